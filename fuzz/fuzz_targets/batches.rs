@@ -30,16 +30,23 @@ fn legacy(data: &[u8]) {
     if data.len() < 26 {
         return;
     }
+
     let mut bytes = data.to_vec();
     let size = (bytes.len() - PREFIX) as i32;
     bytes[8..12].copy_from_slice(&size.to_be_bytes());
     bytes[16] &= 1;
+
     let mut rest = Bytes::from(bytes);
     while let Ok(Some(stored)) = StoredBatch::split_first(&mut rest) {
-        let StoredBatch::Legacy(entry) = stored else { continue };
+        let StoredBatch::Legacy(entry) = stored else {
+            continue;
+        };
+
         let _ = entry.check_crc();
         within_bounds(|| {
-            if let Ok(records) = entry.records(&Limits { max_decompressed_bytes: LIMIT }) {
+            if let Ok(records) = entry.records(&Limits {
+                max_decompressed_bytes: LIMIT,
+            }) {
                 let _ = records.map_while(Result::ok).count();
             }
         });
@@ -47,7 +54,10 @@ fn legacy(data: &[u8]) {
 }
 
 fuzz_target!(|data: &[u8]| {
-    let rules = ProduceRules { max_decompressed_bytes: LIMIT, ..ProduceRules::defaults(Timestamp(1 << 40)) };
+    let rules = ProduceRules {
+        max_decompressed_bytes: LIMIT,
+        ..ProduceRules::defaults(Timestamp(1 << 40))
+    };
     let _ = within_bounds(|| validate_produce(Bytes::copy_from_slice(data), &rules));
     legacy(data);
     if data.len() < HEADER_LEN {
@@ -67,12 +77,16 @@ fuzz_target!(|data: &[u8]| {
     if let Ok(batches) = within_bounds(|| validate_produce(bytes.clone(), &rules)) {
         batches[0].check_crc().expect("the checksum was recomputed");
     }
-    let limits = Limits { max_decompressed_bytes: LIMIT };
+    let limits = Limits {
+        max_decompressed_bytes: LIMIT,
+    };
     let mut rest = bytes;
     while let Ok(Some(batch)) = Batch::split_first(&mut rest) {
         batch.check_crc().expect("the checksum was corrected");
         within_bounds(|| {
-            let Ok(records) = batch.records(&limits) else { return };
+            let Ok(records) = batch.records(&limits) else {
+                return;
+            };
             for record in records.map_while(Result::ok) {
                 let _ = (read_control(&record), read_end_marker(&record));
             }

@@ -13,7 +13,9 @@ use milena_wire::share_record::ShareRecord;
 use milena_wire::transaction_record::TransactionRecord;
 
 fuzz_target!(|data: &[u8]| {
-    every::decode_one(data, |name| !name.ends_with("Request") && !name.ends_with("Response"));
+    every::decode_one(data, |name| {
+        !name.ends_with("Request") && !name.ends_with("Response")
+    });
     let frame = Bytes::copy_from_slice(data);
     let framed = every::within_budget(&[frame.len()], || MetadataRecord::decode(frame.clone()));
     if let Ok(record) = framed {
@@ -21,7 +23,9 @@ fuzz_target!(|data: &[u8]| {
     }
     let _ = every::within_budget(&[frame.len()], || RemoteLogRecord::decode(frame.clone()));
     // the first byte is the length of the key
-    let Some((&cut, pair)) = data.split_first() else { return };
+    let Some((&cut, pair)) = data.split_first() else {
+        return;
+    };
     let (key, value) = pair.split_at(usize::from(cut).min(pair.len()));
     let (key, value) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value));
     let both = [key.len(), value.len()];

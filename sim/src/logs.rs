@@ -15,7 +15,10 @@ pub fn keep_logs(world: &World, level: Level) -> DefaultGuard {
     // the only subscriber would miss it. A second subscriber makes `tracing` ask all of them
     static SECOND_SUBSCRIBER: OnceLock<Dispatch> = OnceLock::new();
     SECOND_SUBSCRIBER.get_or_init(|| Dispatch::new(NoSubscriber::default()));
-    tracing::subscriber::set_default(EventLogger { world: world.clone(), level })
+    tracing::subscriber::set_default(EventLogger {
+        world: world.clone(),
+        level,
+    })
 }
 
 struct EventLogger {
@@ -39,6 +42,7 @@ impl Subscriber for EventLogger {
     fn event(&self, event: &Event<'_>) {
         let mut text = Text::default();
         event.record(&mut text);
+
         let level = match *event.metadata().level() {
             Level::ERROR => "error",
             Level::WARN => "warn",
@@ -46,9 +50,16 @@ impl Subscriber for EventLogger {
             Level::DEBUG => "debug",
             Level::TRACE => "trace",
         };
+
         let target = event.metadata().target().to_owned();
+
         // nodes log while they run, and the world is not locked then
-        self.world.annotate(level, || (format!("{}{}", text.message, text.fields), Data::Logged(target)));
+        self.world.annotate(level, || {
+            (
+                format!("{}{}", text.message, text.fields),
+                Data::Logged(target),
+            )
+        });
     }
 
     fn enter(&self, _: &Id) {}

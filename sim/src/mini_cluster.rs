@@ -48,11 +48,15 @@ async fn open(runtime: &Runtime) -> Result<Log> {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
         _ => disk.sync_dir("").await?,
     }
+
     let file = disk.open("log/0.log", Open::Write).await?;
     disk.sync_dir("log").await?;
     let mut content = vec![0; file.len().await? as usize];
     let read = file.read_up_to_at(0, &mut content).await?;
-    let complete = content[..read].chunks(RECORD).take_while(|record| decode(record).is_some()).count();
+    let complete = content[..read]
+        .chunks(RECORD)
+        .take_while(|record| decode(record).is_some())
+        .count();
     let end = (complete * RECORD) as u64;
     file.set_len(end).await?;
     disk.sync(&file).await?;
@@ -72,15 +76,26 @@ struct Leader {
 
 async fn lead(runtime: Runtime, fsync: bool) -> Result<()> {
     let Log { file, disk, end } = open(&runtime).await?;
-    let (durable, end) = (runtime.shared(end), runtime.shared(end));
-    let leader = Arc::new(Leader { file, disk, end, durable, grown: Signal::new(), fsync });
+    let durable = runtime.shared(end);
+    let end = runtime.shared(end);
+    let leader = Arc::new(Leader {
+        file,
+        disk,
+        end,
+        durable,
+        grown: Signal::new(),
+        fsync,
+    });
+
     let mut listener = runtime.network.listen("", PORT).await?;
     loop {
         let Ok(connection) = listener.accept().await else {
             runtime.sleep(Duration::from_millis(10)).await;
             continue;
         };
-        let (leader, again) = (leader.clone(), runtime.clone());
+
+        let leader = leader.clone();
+        let again = runtime.clone();
         runtime.spawn(Lane::Data, "serve", async move {
             // an error of the connection ends it; an error of the disk ends the service
             let _ = leader.serve(&again, connection).await;
@@ -93,29 +108,42 @@ impl Leader {
         loop {
             let what = connection.read.read_u8().await?;
             let number = connection.read.read_u64().await?;
+
             if what == b'A' {
                 self.append(number).await?;
                 milena_probe::sometimes!("mini cluster: appended");
                 connection.write.write_u64(number).await?;
             } else {
                 let more = || self.durable.with_now(|durable| *durable > number);
+
                 // a follower must not wait forever for new data
-                let _ = runtime.timeout(Duration::from_secs(1), self.grown.until(more)).await;
+                let _ = runtime
+                    .timeout(Duration::from_secs(1), self.grown.until(more))
+                    .await;
                 let durable = self.durable.with(|durable| *durable).await;
                 let len = durable.saturating_sub(number);
                 connection.write.write_u64(len).await?;
-                connection.write.send_file(&*self.file, number, len as usize).await?;
+                connection
+                    .write
+                    .send_file(&*self.file, number, len as usize)
+                    .await?;
             }
         }
     }
 
     async fn append(&self, value: u64) -> Result<()> {
-        let at = self.end.with(|end| std::mem::replace(end, *end + RECORD as u64)).await;
+        let at = self
+            .end
+            .with(|end| std::mem::replace(end, *end + RECORD as u64))
+            .await;
         self.file.write_at(at, &[encode(value)]).await?;
         if self.fsync {
             self.disk.sync(&self.file).await?;
         }
-        self.durable.with(|durable| *durable = (*durable).max(at + RECORD as u64)).await;
+
+        self.durable
+            .with(|durable| *durable = (*durable).max(at + RECORD as u64))
+            .await;
         self.grown.raise();
         Ok(())
     }
@@ -128,7 +156,9 @@ async fn follow(runtime: Runtime) -> Result<()> {
         if let Ok(mut connection) = runtime.network.connect("n0", PORT).await {
             loop {
                 // only the wait has a time limit: a write is never cancelled
-                let pulled = runtime.timeout(Duration::from_secs(5), pull(log.end, &mut connection)).await;
+                let pulled = runtime
+                    .timeout(Duration::from_secs(5), pull(log.end, &mut connection))
+                    .await;
                 let Ok(Ok(content)) = pulled else { break };
                 let len = content.len() as u64;
                 log.file.write_at(log.end, &[content]).await?;
@@ -140,11 +170,16 @@ async fn follow(runtime: Runtime) -> Result<()> {
 }
 
 async fn pull(from: u64, connection: &mut Connection) -> Result<Bytes> {
-    connection.write.write_all(&[&b"F"[..], &from.to_be_bytes()[..]].concat()).await?;
+    connection
+        .write
+        .write_all(&[&b"F"[..], &from.to_be_bytes()[..]].concat())
+        .await?;
+
     let len = connection.read.read_u64().await?;
     if len > 1 << 20 {
         return Err(Error::from(ErrorKind::InvalidData));
     }
+
     let mut content = vec![0; len as usize];
     connection.read.read_exact(&mut content).await?;
     Ok(content.into())
@@ -153,7 +188,11 @@ async fn pull(from: u64, connection: &mut Connection) -> Result<Bytes> {
 async fn append_values(runtime: Runtime, acknowledged: Arc<Mutex<Vec<u64>>>) {
     let mut connection = None;
     for value in 1.. {
-        let sent = runtime.timeout(Duration::from_secs(2), append_value(&runtime, &mut connection, value));
+        let sent = runtime.timeout(
+            Duration::from_secs(2),
+            append_value(&runtime, &mut connection, value),
+        );
+
         match sent.await {
             Ok(Ok(())) => acknowledged.lock().expect("one thread").push(value),
             _ => connection = None,
@@ -162,14 +201,27 @@ async fn append_values(runtime: Runtime, acknowledged: Arc<Mutex<Vec<u64>>>) {
     }
 }
 
-async fn append_value(runtime: &Runtime, connection: &mut Option<Connection>, value: u64) -> Result<()> {
+async fn append_value(
+    runtime: &Runtime,
+    connection: &mut Option<Connection>,
+    value: u64,
+) -> Result<()> {
     if connection.is_none() {
         *connection = Some(runtime.network.connect("n0", PORT).await?);
     }
+
     let connection = connection.as_mut().expect("just made");
-    connection.write.write_all(&[&b"A"[..], &value.to_be_bytes()[..]].concat()).await?;
+    connection
+        .write
+        .write_all(&[&b"A"[..], &value.to_be_bytes()[..]].concat())
+        .await?;
+
     let answer = connection.read.read_u64().await?;
-    if answer == value { Ok(()) } else { Err(ErrorKind::InvalidData.into()) }
+    if answer == value {
+        Ok(())
+    } else {
+        Err(ErrorKind::InvalidData.into())
+    }
 }
 
 /// Runs the cluster for `seconds` of virtual time under faults, ends with a power loss of the leader, and compares
@@ -179,25 +231,48 @@ pub async fn run_cluster(world: World, seconds: u64, fsync: bool) -> Report {
     for (index, node) in nodes.iter().enumerate() {
         node.boot(start(move |runtime| async move {
             // an error ends the process, which is then restarted
-            let _ = if index == 0 { lead(runtime, fsync).await } else { follow(runtime).await };
+            let _ = if index == 0 {
+                lead(runtime, fsync).await
+            } else {
+                follow(runtime).await
+            };
         }));
     }
-    let (client, acknowledged) = (world.node("client"), Arc::new(Mutex::new(Vec::new())));
+
+    let client = world.node("client");
+    let acknowledged = Arc::new(Mutex::new(Vec::new()));
     let list = acknowledged.clone();
     client.boot(start(move |runtime| append_values(runtime, list.clone())));
+
     let all: Vec<Node> = nodes.iter().chain([&client]).cloned().collect();
     let end = world.now() + Duration::from_secs(seconds);
     while world.now() < end {
         break_something(&world, &nodes, &all).await;
     }
+
     let leader = &nodes[0];
     leader.power_loss();
-    let log = leader.disk("data").contents("log/0.log").unwrap_or_default();
+    let log = leader
+        .disk("data")
+        .contents("log/0.log")
+        .unwrap_or_default();
     let have: BTreeSet<u64> = log.chunks(RECORD).filter_map(decode).collect();
     let acknowledged = acknowledged.lock().expect("one thread");
-    let lost = acknowledged.iter().filter(|value| !have.contains(value)).count();
-    let followed = nodes[1].disk("data").contents("log/0.log").unwrap_or_default().len() / RECORD;
-    Report { acknowledged: acknowledged.len(), lost, followed }
+    let lost = acknowledged
+        .iter()
+        .filter(|value| !have.contains(value))
+        .count();
+    let followed = nodes[1]
+        .disk("data")
+        .contents("log/0.log")
+        .unwrap_or_default()
+        .len()
+        / RECORD;
+    Report {
+        acknowledged: acknowledged.len(),
+        lost,
+        followed,
+    }
 }
 
 /// Injects one fault for a while.
@@ -205,7 +280,9 @@ async fn break_something(world: &World, nodes: &[Node], all: &[Node]) {
     let random = world.random(Salt::Faults);
     let some_time = |ms| Duration::from_millis(random.below(ms));
     world.sleep(some_time(1000)).await;
-    let (node, other) = (random.pick(nodes), random.pick(all));
+    let node = random.pick(nodes);
+    let other = random.pick(all);
+
     match random.below(9) {
         0 => node.power_loss(),
         1 => node.kill(),
@@ -237,8 +314,11 @@ async fn break_something(world: &World, nodes: &[Node], all: &[Node]) {
         7 => {
             world.reset_connections(node, other);
         }
-        _ => node.disk("data").inject(DiskFault::once(DiskOp::Read, DiskEffect::Short)),
+        _ => node
+            .disk("data")
+            .inject(DiskFault::once(DiskOp::Read, DiskEffect::Short)),
     }
+
     world.sleep(some_time(1500)).await;
     world.heal_all();
     for node in nodes.iter().filter(|node| !node.is_up()) {

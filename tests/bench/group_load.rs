@@ -56,6 +56,7 @@ impl Member {
     async fn connect(runtime: &Runtime, address: &str, group: String, topic: &str) -> Member {
         let (host, port) = address.rsplit_once(':').expect("an address is HOST:PORT");
         let port = port.parse().expect("a port is a number");
+
         // a JoinGroup request is answered when all members have joined
         let config = RpcConfig {
             request_timeout: Duration::from_secs(600),
@@ -64,11 +65,19 @@ impl Member {
         };
         let connection = RpcClient::connect_with(runtime, host, port, &config).await;
         let connection = connection.expect("the server accepts connections");
-        Member { runtime: runtime.clone(), connection, group: group.into(), topic: topic.to_owned().into() }
+        Member {
+            runtime: runtime.clone(),
+            connection,
+            group: group.into(),
+            topic: topic.to_owned().into(),
+        }
     }
 
     async fn call<R: Request>(&self, request: &R) -> R::Response {
-        self.connection.call(request).await.expect("the server answers")
+        self.connection
+            .call(request)
+            .await
+            .expect("the server answers")
     }
 
     /// Joins the group until its members are complete. Returns the member id and the generation.
@@ -80,6 +89,7 @@ impl Member {
                 metadata: subscription(&self.topic),
                 ..JoinGroupRequestProtocol::default()
             };
+
             let request = JoinGroupRequest {
                 group_id: self.group.clone(),
                 session_timeout_ms: SESSION_TIMEOUT_MS,
@@ -91,6 +101,7 @@ impl Member {
             };
             let joined = self.call(&request).await;
             id = joined.member_id.clone();
+
             if joined.error_code != ErrorCode::None.code() {
                 if joined.error_code != ErrorCode::MemberIdRequired.code() {
                     // the coordinator may still be loading, or have forgotten this member
@@ -99,20 +110,29 @@ impl Member {
                 }
                 continue;
             }
+
             let leads = joined.leader == joined.member_id;
-            let assignments = joined.members.iter().map(|member| SyncGroupRequestAssignment {
-                member_id: member.member_id.clone(),
-                // the size of the group, so that all members know it
-                assignment: Bytes::from(joined.members.len().to_string()),
-                ..SyncGroupRequestAssignment::default()
-            });
+            let assignments = joined
+                .members
+                .iter()
+                .map(|member| SyncGroupRequestAssignment {
+                    member_id: member.member_id.clone(),
+                    // the size of the group, so that all members know it
+                    assignment: Bytes::from(joined.members.len().to_string()),
+                    ..SyncGroupRequestAssignment::default()
+                });
+
             let request = SyncGroupRequest {
                 group_id: self.group.clone(),
                 generation_id: joined.generation_id,
                 member_id: id.clone(),
                 protocol_type: Some("consumer".into()),
                 protocol_name: Some("range".into()),
-                assignments: if leads { assignments.collect() } else { Vec::new() },
+                assignments: if leads {
+                    assignments.collect()
+                } else {
+                    Vec::new()
+                },
                 ..SyncGroupRequest::default()
             };
             let synced = self.call(&request).await;
@@ -120,6 +140,7 @@ impl Member {
             if synced.error_code == ErrorCode::None.code() && complete {
                 return (id, joined.generation_id);
             }
+
             if synced.error_code == ErrorCode::None.code() {
                 self.until_rebalance(&id, joined.generation_id).await;
             }
@@ -162,7 +183,11 @@ impl Member {
                 topics: vec![topic],
                 ..OffsetCommitRequest::default()
             };
-            let answer = self.connection.call_at(OFFSET_COMMIT_VERSION, &request).await;
+            let answer = self
+                .connection
+                .call_at(OFFSET_COMMIT_VERSION, &request)
+                .await;
+
             let answer = answer.expect("the server answers");
             if answer.topics[0].partitions[0].error_code == ErrorCode::None.code() {
                 acknowledged += 1;
@@ -170,6 +195,7 @@ impl Member {
                 self.runtime.sleep(RETRY).await;
             }
         }
+
         acknowledged
     }
 }
@@ -177,6 +203,7 @@ impl Member {
 /// The subscription of a consumer to one topic.
 fn subscription(topic: &Str) -> Bytes {
     const VERSION: i16 = 0;
+
     let value = ConsumerProtocolSubscription {
         topics: vec![topic.clone()],
         ..ConsumerProtocolSubscription::default()
@@ -190,18 +217,27 @@ async fn commits(runtime: &Runtime, address: &str, topic: &str, clients: usize, 
     let mut members = Vec::new();
     for number in 0..clients {
         let member = Member::connect(runtime, address, format!("commits-{number}"), topic).await;
-        while member.commit(Instant::now() + Duration::from_millis(1)).await == 0 {}
+        while member
+            .commit(Instant::now() + Duration::from_millis(1))
+            .await
+            == 0
+        {}
         members.push(member);
     }
-    let (total, end) = (Arc::new(AtomicU64::new(0)), Instant::now() + span);
+
+    let total = Arc::new(AtomicU64::new(0));
+    let end = Instant::now() + span;
+
     let (done, mut running) = mpsc::channel::<()>(1);
     for member in members {
-        let (total, done) = (Arc::clone(&total), done.clone());
+        let total = Arc::clone(&total);
+        let done = done.clone();
         runtime.spawn(Lane::Data, "commits", async move {
             total.fetch_add(member.commit(end).await, Ordering::Relaxed);
             drop(done);
         });
     }
+
     drop(done);
     running.recv().await;
     println!("{}", total.load(Ordering::Relaxed));
@@ -209,51 +245,79 @@ async fn commits(runtime: &Runtime, address: &str, topic: &str, clients: usize, 
 
 /// Runs `groups` whose members only send heartbeats.
 async fn members(runtime: &Runtime, address: &str, topic: &str, groups: usize, each: usize) {
-    let (began, joining) = (Instant::now(), Arc::new(Semaphore::new(JOINING_MAX * each)));
-    let (joined, beats, failed) =
-        (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
+    let began = Instant::now();
+    let joining = Arc::new(Semaphore::new(JOINING_MAX * each));
+    let joined = Arc::new(AtomicUsize::new(0));
+    let beats = Arc::new(AtomicU64::new(0));
+    let failed = Arc::new(AtomicU64::new(0));
+
     for number in 0..groups * each {
         // in order, so that the members of a group join together
-        let slot = Arc::clone(&joining).acquire_owned().await.expect("the semaphore stays open");
-        let member = Member::connect(runtime, address, format!("group-{}", number / each), topic).await;
-        let (runtime, joined) = (runtime.clone(), Arc::clone(&joined));
-        let (beats, failed) = (Arc::clone(&beats), Arc::clone(&failed));
-        member.runtime.clone().spawn(Lane::Data, "member", async move {
-            let (mut id, mut generation) = member.join(each).await;
-            drop(slot);
-            joined.fetch_add(1, Ordering::Relaxed);
-            loop {
-                runtime.sleep(HEARTBEAT).await;
-                beats.fetch_add(1, Ordering::Relaxed);
-                if member.heartbeat(&id, generation).await != ErrorCode::None.code() {
-                    failed.fetch_add(1, Ordering::Relaxed);
-                    (id, generation) = member.join(each).await;
+        let slot = Arc::clone(&joining)
+            .acquire_owned()
+            .await
+            .expect("the semaphore stays open");
+
+        let member =
+            Member::connect(runtime, address, format!("group-{}", number / each), topic).await;
+        let runtime = runtime.clone();
+        let joined = Arc::clone(&joined);
+        let beats = Arc::clone(&beats);
+        let failed = Arc::clone(&failed);
+        member
+            .runtime
+            .clone()
+            .spawn(Lane::Data, "member", async move {
+                let (mut id, mut generation) = member.join(each).await;
+                drop(slot);
+                joined.fetch_add(1, Ordering::Relaxed);
+
+                loop {
+                    runtime.sleep(HEARTBEAT).await;
+                    beats.fetch_add(1, Ordering::Relaxed);
+                    if member.heartbeat(&id, generation).await != ErrorCode::None.code() {
+                        failed.fetch_add(1, Ordering::Relaxed);
+                        (id, generation) = member.join(each).await;
+                    }
                 }
-            }
-        });
+            });
     }
+
     while joined.load(Ordering::Relaxed) < groups * each {
         runtime.sleep(RETRY).await;
     }
+
     println!("{:.1}", began.elapsed().as_secs_f64());
     runtime
         .blocking(|| std::io::stdin().read_to_end(&mut Vec::new()))
         .await
         .expect("standard input can be read");
-    println!("{} {}", beats.load(Ordering::Relaxed), failed.load(Ordering::Relaxed));
+    println!(
+        "{} {}",
+        beats.load(Ordering::Relaxed),
+        failed.load(Ordering::Relaxed)
+    );
 }
 
 fn main() {
     // cargo adds `--bench`
-    let arguments: Vec<String> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
+    let arguments: Vec<String> = std::env::args()
+        .skip(1)
+        .filter(|argument| argument != "--bench")
+        .collect();
     let [what, address, topic, first, second] = &arguments[..] else {
-        println!("usage: group_load commits|members HOST:PORT TOPIC CLIENTS SECONDS|GROUPS MEMBERS");
+        println!(
+            "usage: group_load commits|members HOST:PORT TOPIC CLIENTS SECONDS|GROUPS MEMBERS"
+        );
         return;
     };
+
     let number = |text: &String| text.parse::<usize>().expect("a number");
-    let (first, second) = (number(first), number(second));
+    let first = number(first);
+    let second = number(second);
     let host = Host::new(HostOptions::default()).expect("the system has threads");
     let runtime = host.runtime();
+
     match &what[..] {
         "commits" => {
             let span = Duration::from_secs(second as u64);

@@ -16,11 +16,23 @@ use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Tim
 use crate::support::kafka::{Kafka, tool};
 use crate::support::{ANY_PORT, Scratch, Server};
 
-const CODECS: [Compression; 5] =
-    [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
+const CODECS: [Compression; 5] = [
+    Compression::None,
+    Compression::Gzip,
+    Compression::Snappy,
+    Compression::Lz4,
+    Compression::Zstd,
+];
 /// All topics that `Kafka::write` fills. Their records are one second apart, which gives many small segments.
-const TOPICS: [&str; 7] =
-    ["codec-none", "codec-gzip", "codec-snappy", "codec-lz4", "codec-zstd", "transactions", "compacted"];
+const TOPICS: [&str; 7] = [
+    "codec-none",
+    "codec-gzip",
+    "codec-snappy",
+    "codec-lz4",
+    "codec-zstd",
+    "transactions",
+    "compacted",
+];
 const SEGMENTS_OF_A_MINUTE: &str = "segment.ms=60000";
 /// Without this, Kafka would delete the old records.
 const FOR_EVER: &str = "retention.ms=-1";
@@ -30,15 +42,30 @@ const NEW_YEAR: i64 = 1_767_225_600_000;
 /// A Kafka that compacts as often as possible, with all topics created.
 fn kafka(name: &str) -> Kafka {
     let small = "log.index.size.max.bytes=1048576";
-    let kafka =
-        Kafka::start(name, &["log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=4194304", small]);
+    let kafka = Kafka::start(
+        name,
+        &[
+            "log.cleaner.backoff.ms=300",
+            "log.cleaner.dedupe.buffer.size=4194304",
+            small,
+        ],
+    );
+
     for topic in TOPICS {
-        let compacted =
-            ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "delete.retention.ms=100"];
+        let compacted = [
+            "cleanup.policy=compact",
+            "min.cleanable.dirty.ratio=0.01",
+            "delete.retention.ms=100",
+        ];
         let mut settings = vec![SEGMENTS_OF_A_MINUTE, FOR_EVER];
-        settings.extend(if topic == "compacted" { &compacted[..] } else { &[] });
+        settings.extend(if topic == "compacted" {
+            &compacted[..]
+        } else {
+            &[]
+        });
         kafka.create(topic, &settings);
     }
+
     kafka
 }
 
@@ -51,16 +78,29 @@ struct Ours {
 
 impl Ours {
     async fn mount(runtime: &Runtime, path: &Path) -> Ours {
-        let disk =
-            runtime.storage.mount(path.to_str().expect("UTF-8")).await.expect("the directory is not locked");
-        let points = RecoveryPoints::load(runtime, &disk).await.expect("the checkpoint is readable");
+        let disk = runtime
+            .storage
+            .mount(path.to_str().expect("UTF-8"))
+            .await
+            .expect("the directory is not locked");
+        let points = RecoveryPoints::load(runtime, &disk)
+            .await
+            .expect("the checkpoint is readable");
         let committer = Committer::start(runtime, Lane::Data, disk.clone());
-        Ours { disk, points, committer }
+        Ours {
+            disk,
+            points,
+            committer,
+        }
     }
 
     async fn open(&self, dir: &str) -> (Log, RecoveryReport) {
-        let config = LogConfig { compacted: dir.starts_with("compacted"), ..config() };
-        let opened = Log::open_with(&self.disk, &self.points, dir, config, Timestamp(NEW_YEAR)).await;
+        let config = LogConfig {
+            compacted: dir.starts_with("compacted"),
+            ..config()
+        };
+        let opened =
+            Log::open_with(&self.disk, &self.points, dir, config, Timestamp(NEW_YEAR)).await;
         opened.unwrap_or_else(|error| panic!("{dir}: {error}"))
     }
 
@@ -71,19 +111,30 @@ impl Ours {
 
     async fn commit(&self, log: &mut Log) {
         if let Some(work) = log.take_unsynced() {
-            self.committer.commit(work).await.expect("the disk is healthy");
+            self.committer
+                .commit(work)
+                .await
+                .expect("the disk is healthy");
         }
     }
 }
 
 fn config() -> LogConfig {
-    LogConfig { segment_ms: 60_000, index_interval_bytes: 512, ..LogConfig::default() }
+    LogConfig {
+        segment_ms: 60_000,
+        index_interval_bytes: 512,
+        ..LogConfig::default()
+    }
 }
 
 /// All records of a log, one per line, in the format of `Peer.java`.
 async fn lines(topic: &str, log: &Log) -> Vec<String> {
     let mut lines = Vec::new();
-    for batch in batches(log).await.iter().filter(|batch| !batch.header.attributes.is_control()) {
+    for batch in batches(log)
+        .await
+        .iter()
+        .filter(|batch| !batch.header.attributes.is_control())
+    {
         let epoch = batch.header.partition_leader_epoch.get();
         for record in batch.records(&Limits::default()).expect("a known codec") {
             let record = record.expect("a whole record");
@@ -92,14 +143,17 @@ async fn lines(topic: &str, log: &Log) -> Vec<String> {
                 .iter()
                 .map(|h| format!("{}={}", utf8(&h.key), text(h.value.as_ref())))
                 .collect();
-            let (key, value) = (text(record.key.as_ref()), text(record.value.as_ref()));
-            let (offset, timestamp) = (record.offset.get(), record.timestamp.get());
+            let key = text(record.key.as_ref());
+            let value = text(record.value.as_ref());
+            let offset = record.offset.get();
+            let timestamp = record.timestamp.get();
             lines.push(format!(
                 "{topic}\t{offset}\t{epoch}\t{timestamp}\t{key}\t{value}\t{}",
                 headers.join(",")
             ));
         }
     }
+
     lines
 }
 
@@ -108,15 +162,20 @@ async fn batches(log: &Log) -> Vec<Batch> {
     let mut found = Vec::new();
     let mut next = view.log_start_offset.offset();
     while next < view.log_end_offset.offset() {
-        let slice = view.read(next, 1 << 20, view.log_end_offset.offset(), true).await.expect("readable");
+        let slice = view
+            .read(next, 1 << 20, view.log_end_offset.offset(), true)
+            .await
+            .expect("readable");
         let mut bytes = slice.bytes().await.expect("readable");
         assert!(!bytes.is_empty(), "{log:?} has nothing to read at {next}");
+
         while let Some(batch) = Batch::split_first(&mut bytes).expect("whole batches") {
             batch.check_crc().expect("the batch is intact");
             next = batch.header.next_offset();
             found.push(batch);
         }
     }
+
     found
 }
 
@@ -134,14 +193,25 @@ async fn append_twenty(ours: &Ours, log: &mut Log, compression: Compression, epo
         let mut builder = BatchBuilder::new(compression);
         for i in 0..4 {
             let n = log.log_end_offset().offset().get() + i;
-            let header =
-                Header { key: Bytes::from("h"), value: (i > 0).then(|| Bytes::from(format!("{batch}"))) };
-            let (key, value) = (format!("ours-{}", n % 7), format!("ours, record {n}"));
+            let header = Header {
+                key: Bytes::from("h"),
+                value: (i > 0).then(|| Bytes::from(format!("{batch}"))),
+            };
+            let key = format!("ours-{}", n % 7);
+            let value = format!("ours, record {n}");
             let time = Timestamp(NEW_YEAR + 10_000_000 + n * 1000);
-            builder.append(time, Some(key.as_bytes()), Some(value.as_bytes()), &[header.clone(), header]);
+            builder.append(
+                time,
+                Some(key.as_bytes()),
+                Some(value.as_bytes()),
+                &[header.clone(), header],
+            );
         }
+
         let batch = Batch::parse(builder.build(Offset::ZERO)).expect("what was built parses");
-        log.append(vec![batch], epoch, Timestamp(NEW_YEAR)).await.expect("the disk is healthy");
+        log.append(vec![batch], epoch, Timestamp(NEW_YEAR))
+            .await
+            .expect("the disk is healthy");
         ours.commit(log).await;
     }
 }
@@ -168,10 +238,22 @@ fn only_overwritten_records_and_tombstones_may_be_cleaned() {
     let only = |kept: &[usize]| kept.iter().map(|at| &before[*at]).collect::<Vec<_>>();
     assert!(is_cleaned(&before, &only(&[0, 1, 2, 3])));
     assert!(is_cleaned(&before, &only(&[2, 3])) && is_cleaned(&before, &only(&[2])));
-    assert!(!is_cleaned(&before, &only(&[0, 1, 3])), "the last record of a key must stay");
-    assert!(!is_cleaned(&before, &only(&[1, 2])), "a deleted value must not come back");
-    assert!(!is_cleaned(&before, &only(&[3, 2])), "the order must not change");
-    assert!(!is_cleaned(&before[..2], &only(&[0, 1, 2])), "no record may be added");
+    assert!(
+        !is_cleaned(&before, &only(&[0, 1, 3])),
+        "the last record of a key must stay"
+    );
+    assert!(
+        !is_cleaned(&before, &only(&[1, 2])),
+        "a deleted value must not come back"
+    );
+    assert!(
+        !is_cleaned(&before, &only(&[3, 2])),
+        "the order must not change"
+    );
+    assert!(
+        !is_cleaned(&before[..2], &only(&[0, 1, 2])),
+        "no record may be added"
+    );
 }
 
 /// Opens each of Kafka's directories, reads it, appends to it and closes it. Returns the records that Kafka
@@ -186,25 +268,38 @@ fn take_over(data: &Path, shown: &[String], went_on: bool) -> Vec<String> {
         for topic in TOPICS {
             let dir = format!("{topic}-0");
             let (mut log, report) = ours.open(&dir).await;
-            let theirs: Vec<&String> =
-                shown.iter().filter(|line| line.starts_with(&format!("{topic}\t"))).collect();
+            let theirs: Vec<&String> = shown
+                .iter()
+                .filter(|line| line.starts_with(&format!("{topic}\t")))
+                .collect();
             let before = lines(topic, &log).await;
+
             if went_on && topic == "compacted" {
-                assert!(is_cleaned(&before, &theirs), "{dir}: {report:?}\n{before:?}\nand Kafka: {theirs:?}");
+                assert!(
+                    is_cleaned(&before, &theirs),
+                    "{dir}: {report:?}\n{before:?}\nand Kafka: {theirs:?}"
+                );
             } else {
-                assert_eq!(before.iter().collect::<Vec<_>>(), theirs, "{dir}: {report:?}");
+                assert_eq!(
+                    before.iter().collect::<Vec<_>>(),
+                    theirs,
+                    "{dir}: {report:?}"
+                );
             }
+
             let epoch = LeaderEpoch(log.latest_epoch().expect("it has records").get() + 1);
             let codec = CODECS[expected.len() % CODECS.len()];
             append_twenty(&ours, &mut log, codec, epoch).await;
             let after = lines(topic, &log).await;
             assert_eq!(after.len(), before.len() + 20);
             ours.close(log).await;
+
             let (again, report) = ours.open(&dir).await;
             assert_eq!(lines(topic, &again).await, after, "{dir}: {report:?}");
             ours.close(again).await;
             expected.extend(after);
         }
+
         ours.points.flush().await.expect("the disk is healthy");
         expected
     })
@@ -217,10 +312,13 @@ fn is_compacted(line: &str) -> bool {
 /// Maps each key of the compacted topic to its newest value. A removed tombstone and a remaining one are
 /// equal.
 fn newest<'a>(lines: impl IntoIterator<Item = &'a String>) -> BTreeMap<&'a str, &'a str> {
-    let fields = lines.into_iter().filter(|line| is_compacted(line)).map(|line| {
-        let fields: Vec<&str> = line.split('\t').collect();
-        (fields[4], fields[5])
-    });
+    let fields = lines
+        .into_iter()
+        .filter(|line| is_compacted(line))
+        .map(|line| {
+            let fields: Vec<&str> = line.split('\t').collect();
+            (fields[4], fields[5])
+        });
     let all: BTreeMap<&str, &str> = fields.collect();
     assert!(!all.is_empty(), "there are keys");
     all.into_iter().filter(|(_, value)| *value != "-").collect()
@@ -228,20 +326,39 @@ fn newest<'a>(lines: impl IntoIterator<Item = &'a String>) -> BTreeMap<&'a str, 
 
 /// Checks every file of a partition directory with `kafka-dump-log`.
 fn dump_all(dir: &Path) {
-    let mut files: Vec<PathBuf> =
-        fs::read_dir(dir).expect("it is there").map(|e| e.expect("listed").path()).collect();
+    let mut files: Vec<PathBuf> = fs::read_dir(dir)
+        .expect("it is there")
+        .map(|e| e.expect("listed").path())
+        .collect();
     files.sort();
+
     let named = |suffix: &str| -> Vec<&PathBuf> {
-        files.iter().filter(|path| path.extension().is_some_and(|e| e == suffix)).collect()
+        files
+            .iter()
+            .filter(|path| path.extension().is_some_and(|e| e == suffix))
+            .collect()
     };
     assert!(!named("log").is_empty(), "{} has segments", dir.display());
+
     for kind in ["log", "index", "timeindex", "txnindex", "snapshot"] {
-        let list: Vec<&str> = named(kind).iter().map(|path| path.to_str().expect("UTF-8")).collect();
+        let list: Vec<&str> = named(kind)
+            .iter()
+            .map(|path| path.to_str().expect("UTF-8"))
+            .collect();
         if list.is_empty() {
             continue;
         }
-        let said =
-            tool("kafka-dump-log", &["--deep-iteration", "--print-data-log", "--files", &list.join(",")]);
+
+        let said = tool(
+            "kafka-dump-log",
+            &[
+                "--deep-iteration",
+                "--print-data-log",
+                "--files",
+                &list.join(","),
+            ],
+        );
+
         for bad in [
             "isvalid: false",
             "Mismatches",
@@ -250,9 +367,18 @@ fn dump_all(dir: &Path) {
             "out of order",
             "Exception",
         ] {
-            assert!(!said.contains(bad), "kafka-dump-log on {}: {said}", list.join(","));
+            assert!(
+                !said.contains(bad),
+                "kafka-dump-log on {}: {said}",
+                list.join(",")
+            );
         }
-        assert_eq!(said.matches("Dumping ").count(), list.len(), "each file was read: {said}");
+
+        assert_eq!(
+            said.matches("Dumping ").count(),
+            list.len(),
+            "each file was read: {said}"
+        );
     }
 }
 
@@ -269,7 +395,12 @@ fn directories_of_kafka_can_be_read_appended_to_and_returned() {
     kafka.settle("compacted", 250);
     let shown = kafka.show("read_uncommitted", &TOPICS);
     let committed = kafka.show("read_committed", &["transactions"]);
-    assert!(shown.len() > 3000 && committed.len() < 540, "{} and {}", shown.len(), committed.len());
+    assert!(
+        shown.len() > 3000 && committed.len() < 540,
+        "{} and {}",
+        shown.len(),
+        committed.len()
+    );
     kafka.stop();
 
     let expected = take_over(&kafka.data(), &shown, false);
@@ -279,7 +410,11 @@ fn directories_of_kafka_can_be_read_appended_to_and_returned() {
     kafka.restart();
     let served = kafka.show("read_uncommitted", &TOPICS);
     let kept = |lines: &[String]| -> Vec<String> {
-        lines.iter().filter(|line| !is_compacted(line)).cloned().collect()
+        lines
+            .iter()
+            .filter(|line| !is_compacted(line))
+            .cloned()
+            .collect()
     };
     assert_eq!(kept(&served), kept(&expected), "Kafka returns all records");
     // our appends have rolled the active segment of the compacted topic, so that Kafka can clean it
@@ -288,9 +423,16 @@ fn directories_of_kafka_can_be_read_appended_to_and_returned() {
         "seven of our keys, and those of Kafka's twenty keys that were not deleted"
     );
     assert_eq!(newest(&served), newest(&expected));
-    assert!(served.iter().all(|line| expected.contains(line)), "compaction changes no record");
+    assert!(
+        served.iter().all(|line| expected.contains(line)),
+        "compaction changes no record"
+    );
     let now = kafka.show("read_committed", &["transactions"]);
-    assert_eq!(now.len(), committed.len() + 20, "aborted records stay hidden");
+    assert_eq!(
+        now.len(),
+        committed.len() + 20,
+        "aborted records stay hidden"
+    );
 }
 
 #[test]
@@ -300,9 +442,14 @@ fn the_directories_of_a_killed_kafka_are_recovered() {
     kafka.settle("compacted", 250);
     kafka.write(1);
     kafka.crash();
+
     // the page cache survives a killed process, so all records exist, but there is no clean shutdown marker
     let copy = Scratch::new("kafka-killed-copy");
-    let status = std::process::Command::new("cp").arg("-a").arg(kafka.data()).arg(copy.path()).status();
+    let status = std::process::Command::new("cp")
+        .arg("-a")
+        .arg(kafka.data())
+        .arg(copy.path())
+        .status();
     assert!(status.expect("cp runs").success());
     kafka.restart();
     let shown = kafka.show("read_uncommitted", &TOPICS);
@@ -313,10 +460,13 @@ fn the_directories_of_a_killed_kafka_are_recovered() {
 /// transactions.
 async fn write_alone(ours: &Ours, topic: &str, id: Uuid) -> Vec<String> {
     let dir = format!("{topic}-0");
-    let mut log = Log::create_with(&ours.disk, &ours.points, &dir, id, config()).await.expect("a new log");
+    let mut log = Log::create_with(&ours.disk, &ours.points, &dir, id, config())
+        .await
+        .expect("a new log");
     for codec in CODECS {
         append_twenty(ours, &mut log, codec, LeaderEpoch(0)).await;
     }
+
     if topic == "transactions" {
         for n in 0..6_i16 {
             let time = Timestamp(NEW_YEAR + 20_000_000 + i64::from(n) * 1000);
@@ -324,18 +474,31 @@ async fn write_alone(ours: &Ours, topic: &str, id: Uuid) -> Vec<String> {
             let mut records = BatchBuilder::new(CODECS[n as usize % 5])
                 .producer(producer, ProducerEpoch(0), Sequence(i32::from(n / 2)))
                 .transactional(true);
-            records.append(time, Some(b"t"), Some(format!("in transaction {n}").as_bytes()), &[]);
-            let marker = EndMarker { committed: n % 3 != 0, coordinator_epoch: 0 };
+            records.append(
+                time,
+                Some(b"t"),
+                Some(format!("in transaction {n}").as_bytes()),
+                &[],
+            );
+
+            let marker = EndMarker {
+                committed: n % 3 != 0,
+                coordinator_epoch: 0,
+            };
             let mut end = BatchBuilder::new(Compression::None)
                 .producer(producer, ProducerEpoch(0), Sequence::NONE)
                 .transactional(true);
             end.append_control(time, marker.kind(), &marker.value());
+
             for built in [records, end] {
                 let batch = Batch::parse(built.build(Offset::ZERO)).expect("what was built parses");
-                log.append(vec![batch], LeaderEpoch(0), Timestamp(NEW_YEAR)).await.expect("healthy");
+                log.append(vec![batch], LeaderEpoch(0), Timestamp(NEW_YEAR))
+                    .await
+                    .expect("healthy");
             }
         }
     }
+
     append_twenty(ours, &mut log, Compression::Zstd, LeaderEpoch(1)).await;
     let lines = lines(topic, &log).await;
     ours.close(log).await;
@@ -347,14 +510,22 @@ fn kafka_serves_directories_that_we_have_written() {
     let kafka = Kafka::start("kafka-serves-ours", &[]);
     let ids: Vec<(&str, Uuid)> = ["records", "transactions"]
         .map(|topic| {
-            (topic, kafka.create(topic, &[SEGMENTS_OF_A_MINUTE, FOR_EVER]).parse().expect("a topic id"))
+            (
+                topic,
+                kafka
+                    .create(topic, &[SEGMENTS_OF_A_MINUTE, FOR_EVER])
+                    .parse()
+                    .expect("a topic id"),
+            )
         })
         .into();
+
     // Kafka leads with epoch 0 now, and with 2 after a restart; our epochs are 0 and 1
     kafka.stop();
     for (topic, _) in &ids {
         fs::remove_dir_all(kafka.data().join(format!("{topic}-0"))).expect("Kafka made it");
     }
+
     let host = crate::support::host();
     let runtime = host.runtime();
     let expected: Vec<String> = host.block_on(async {
@@ -363,23 +534,33 @@ fn kafka_serves_directories_that_we_have_written() {
         for (topic, id) in &ids {
             expected.extend(write_alone(&ours, topic, *id).await);
         }
+
         ours.points.flush().await.expect("the disk is healthy");
         expected
     });
+
     drop((runtime, host));
     for (topic, _) in &ids {
         dump_all(&kafka.data().join(format!("{topic}-0")));
     }
+
     kafka.restart();
-    assert_eq!(kafka.show("read_uncommitted", &["records", "transactions"]), expected);
+    assert_eq!(
+        kafka.show("read_uncommitted", &["records", "transactions"]),
+        expected
+    );
+
     let committed = kafka.show("read_committed", &["transactions"]);
     let hidden: Vec<&String> = expected
         .iter()
         .filter(|line| line.contains("in transaction 0") || line.contains("in transaction 3"))
         .collect();
     assert_eq!(hidden.len(), 2, "two transactions were aborted");
-    let visible: Vec<&String> =
-        expected.iter().filter(|line| line.starts_with("transactions\t") && !hidden.contains(line)).collect();
+
+    let visible: Vec<&String> = expected
+        .iter()
+        .filter(|line| line.starts_with("transactions\t") && !hidden.contains(line))
+        .collect();
     assert_eq!(committed.iter().collect::<Vec<_>>(), visible);
 }
 
@@ -387,21 +568,39 @@ fn kafka_serves_directories_that_we_have_written() {
 fn kafka_dump_log_accepts_every_file_of_our_node() {
     let scratch = Scratch::new("dump-ours");
     let data = scratch.path().join("data");
-    let server =
-        Server::start(&data, ANY_PORT, &["--set", "metadata.log.max.record.bytes.between.snapshots=1"]);
+    let server = Server::start(
+        &data,
+        ANY_PORT,
+        &["--set", "metadata.log.max.record.bytes.between.snapshots=1"],
+    );
+
     let metadata = data.join("__cluster_metadata-0");
     let snapshots = || {
         let names = fs::read_dir(&metadata).expect("the node made it");
-        let names = names.map(|entry| entry.expect("listed").file_name().into_string().expect("UTF-8"));
-        names.filter(|name| name.ends_with(".checkpoint") && !name.starts_with(&"0".repeat(20))).count()
+        let names = names.map(|entry| {
+            entry
+                .expect("listed")
+                .file_name()
+                .into_string()
+                .expect("UTF-8")
+        });
+        names
+            .filter(|name| name.ends_with(".checkpoint") && !name.starts_with(&"0".repeat(20)))
+            .count()
     };
+
     for topic in ["orders", "other"] {
         let before = snapshots();
         let produced = std::process::Command::new(env!("CARGO_BIN_EXE_milena"))
             .args(["topic", "create", topic, "-b", &server.address])
             .output()
             .expect("the built binary runs");
-        assert!(produced.status.success(), "{}", String::from_utf8_lossy(&produced.stderr));
+        assert!(
+            produced.status.success(),
+            "{}",
+            String::from_utf8_lossy(&produced.stderr)
+        );
+
         // snapshots are written in the background
         let until = std::time::Instant::now() + std::time::Duration::from_secs(20);
         while snapshots() == before {
@@ -409,26 +608,51 @@ fn kafka_dump_log_accepts_every_file_of_our_node() {
             std::thread::sleep(std::time::Duration::from_millis(20));
         }
     }
+
     assert!(server.stop().success());
     dump_all(&data.join("orders-0"));
+
     for entry in fs::read_dir(&metadata).expect("the node made it") {
         let path = entry.expect("listed").path();
-        if path.extension().is_some_and(|kind| kind == "log" || kind == "checkpoint") {
+        if path
+            .extension()
+            .is_some_and(|kind| kind == "log" || kind == "checkpoint")
+        {
             let said = tool(
                 "kafka-dump-log",
-                &["--cluster-metadata-decoder", "--files", path.to_str().expect("UTF-8")],
+                &[
+                    "--cluster-metadata-decoder",
+                    "--files",
+                    path.to_str().expect("UTF-8"),
+                ],
             );
-            assert!(said.contains("isvalid: true") && !said.contains("isvalid: false"), "{said}");
+
+            assert!(
+                said.contains("isvalid: true") && !said.contains("isvalid: false"),
+                "{said}"
+            );
             assert!(!said.contains("Could not read"), "{said}");
+
             let is_log = path.extension().is_some_and(|kind| kind == "log");
-            let is_formatting =
-                path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(&[b'0'; 20]));
+            let is_formatting = path
+                .file_name()
+                .is_some_and(|name| name.as_encoded_bytes().starts_with(&[b'0'; 20]));
             if !is_log && !is_formatting {
-                assert!(said.contains("SnapshotHeader") && said.contains("SnapshotFooter"), "{said}");
-                assert!(said.contains("KRaftVoters") && said.contains("FEATURE_LEVEL_RECORD"), "{said}");
+                assert!(
+                    said.contains("SnapshotHeader") && said.contains("SnapshotFooter"),
+                    "{said}"
+                );
+                assert!(
+                    said.contains("KRaftVoters") && said.contains("FEATURE_LEVEL_RECORD"),
+                    "{said}"
+                );
             }
+
             if is_log {
-                assert!(said.contains("TOPIC_RECORD") && said.contains("\"orders\""), "{said}");
+                assert!(
+                    said.contains("TOPIC_RECORD") && said.contains("\"orders\""),
+                    "{said}"
+                );
             }
         }
     }

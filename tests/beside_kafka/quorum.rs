@@ -4,7 +4,9 @@
 //! tests: `cargo xtask qualify kafka-quorum`, or `cargo test -p milena --test beside_kafka quorum::`.
 
 use milena_wire::Str;
-use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
 
 use crate::support::cluster::{random_id, wait_for};
 use crate::support::kafka::tool;
@@ -21,14 +23,20 @@ impl Quorum {
     /// Formats all nodes for the same cluster, Kafka's with Kafka's tool, and starts them, Kafka's first.
     fn start() -> Quorum {
         let mut mixed = Mixed::new("mixed", &["broker,controller"; 3], "");
-        let (id, voters) = (random_id(), mixed.cluster.initial_controllers());
+        let id = random_id();
+        let voters = mixed.cluster.initial_controllers();
         for index in 0..OURS {
             mixed.format_kafka(index, &["-t", &id, "--initial-controllers", &voters]);
         }
-        let formatted = mixed.cluster.format(OURS, &["--cluster-id", &id, "--initial-controllers", &voters]);
+
+        let formatted = mixed.cluster.format(
+            OURS,
+            &["--cluster-id", &id, "--initial-controllers", &voters],
+        );
         assert!(formatted.status.success(), "{formatted:?}");
         (0..OURS).for_each(|index| mixed.run(index));
         let mut quorum = Quorum { mixed };
+
         // a cluster starts with the feature levels of its first leader, and Kafka 4.3 supports fewer than
         // ours
         quorum.leader(&[0, 1]);
@@ -40,8 +48,16 @@ impl Quorum {
     fn leader(&self, among: &[usize]) -> (usize, Vec<i32>) {
         let topic_name = Str::from("__cluster_metadata");
         let partitions = vec![PartitionData::default()];
-        let topic = TopicData { topic_name, partitions, ..Default::default() };
-        let request = DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
+        let topic = TopicData {
+            topic_name,
+            partitions,
+            ..Default::default()
+        };
+        let request = DescribeQuorumRequest {
+            topics: vec![topic],
+            ..Default::default()
+        };
+
         wait_for("a leader of the mixed quorum", || {
             among.iter().find_map(|index| {
                 let told = self.mixed.cluster.ask(*index, &request)?;
@@ -59,13 +75,24 @@ impl Quorum {
     /// Creates a topic with Kafka's tool through one of Kafka's brokers.
     fn create_by_kafka(&self, index: usize, topic: &str) {
         let server = self.mixed.address(index);
-        let arguments = ["--bootstrap-server", &server, "--create", "--topic", topic, "--partitions", "3"];
+        let arguments = [
+            "--bootstrap-server",
+            &server,
+            "--create",
+            "--topic",
+            topic,
+            "--partitions",
+            "3",
+        ];
         tool("kafka-topics", &arguments);
     }
 
     fn create_by_ours(&self, topic: &str) {
         wait_for("a topic can be created by ours", || {
-            let created = self.mixed.cluster.command(OURS, &["topic", "create", topic, "--partitions", "3"]);
+            let created = self
+                .mixed
+                .cluster
+                .command(OURS, &["topic", "create", topic, "--partitions", "3"]);
             let said = String::from_utf8_lossy(&created.stderr).into_owned();
             (created.status.success() || said.contains("already exists")).then_some(())
         });
@@ -73,7 +100,11 @@ impl Quorum {
 
     fn until_ours_shows(&self, topic: &str) {
         wait_for("ours shows a topic", || {
-            self.mixed.cluster.succeed(OURS, &["topic", "list"]).contains(topic).then_some(())
+            self.mixed
+                .cluster
+                .succeed(OURS, &["topic", "list"])
+                .contains(topic)
+                .then_some(())
         });
     }
 }
@@ -99,13 +130,20 @@ fn our_controller_follows_kafkas_takes_over_and_returns_leadership() {
     quorum.create_by_kafka(other, "under-ours-by-kafka");
     quorum.until_ours_shows("under-ours-by-kafka");
     quorum.mixed.run(killed);
-    wait_for("Kafka's voter caught up with ours", || quorum.leader(&[OURS]).1.is_empty().then_some(()));
+    wait_for("Kafka's voter caught up with ours", || {
+        quorum.leader(&[OURS]).1.is_empty().then_some(())
+    });
 
     quorum.mixed.cluster.kill(OURS);
     quorum.leader(&[0, 1]);
     quorum.create_by_kafka(killed, "without-ours");
     quorum.mixed.cluster.start(&[OURS]);
-    for topic in ["under-kafka-by-ours", "under-kafka-by-kafka", "under-ours-by-ours", "without-ours"] {
+    for topic in [
+        "under-kafka-by-ours",
+        "under-kafka-by-kafka",
+        "under-ours-by-ours",
+        "without-ours",
+    ] {
         quorum.until_ours_shows(topic);
     }
     quorum.mixed.cluster.stop_all();

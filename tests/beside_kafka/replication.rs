@@ -35,6 +35,7 @@ impl Pair {
         let settings = format!("{SETTINGS}{more}");
         let mut mixed = Mixed::new(name, &["controller", "broker", "broker"], &settings);
         let id = random_id();
+
         if our_controller {
             // this version of Kafka does not support newer levels
             let version = std::env::var("KAFKA_VERSION").unwrap_or_else(|_| "4.3.1".to_owned());
@@ -47,17 +48,23 @@ impl Pair {
             mixed.format_kafka(CONTROLLER, &["-t", &id, "--standalone"]);
             mixed.run(CONTROLLER);
         }
+
         mixed.format_kafka(KAFKA, &["-t", &id]);
         let formatted = mixed.cluster.format(OURS, &["-t", &id]);
         assert!(formatted.status.success(), "{formatted:?}");
         mixed.run(KAFKA);
         mixed.cluster.start(&[OURS]);
+
         let pair = Pair { mixed, written: 0 };
         wait_for("a topic on both", || {
-            let created = pair.ask(OURS, &["topic", "create", TOPIC, "-p", "1", "-r", "2"]).output().ok()?;
+            let created = pair
+                .ask(OURS, &["topic", "create", TOPIC, "-p", "1", "-r", "2"])
+                .output()
+                .ok()?;
             let said = String::from_utf8_lossy(&created.stderr).into_owned();
             (created.status.success() || said.contains("already exists")).then_some(())
         });
+
         pair
     }
 
@@ -71,8 +78,18 @@ impl Pair {
     /// The output of one of our commands with our broker and `input`. The command must succeed.
     fn succeed(&self, arguments: &[&str], input: &str) -> String {
         let mut command = self.ask(OURS, arguments);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it runs");
-        child.stdin.take().expect("it is piped").write_all(input.as_bytes()).expect("it reads all");
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("it runs");
+        child
+            .stdin
+            .take()
+            .expect("it is piped")
+            .write_all(input.as_bytes())
+            .expect("it reads all");
+
         let output = child.wait_with_output().expect("it ends");
         assert!(output.status.success(), "{arguments:?}");
         String::from_utf8(output.stdout).expect("it prints UTF-8")
@@ -82,10 +99,16 @@ impl Pair {
     /// `via`.
     fn is_led(&self, via: usize, leader: usize, in_sync: usize) -> bool {
         let id = i64::from(self.mixed.cluster.members[leader].id);
-        let told = self.ask(via, &["topic", "describe", TOPIC, "--json"]).output().expect("it runs");
+        let told = self
+            .ask(via, &["topic", "describe", TOPIC, "--json"])
+            .output()
+            .expect("it runs");
         let told: Value = serde_json::from_slice(&told.stdout).unwrap_or_default();
         let partition = &told[0]["partitions"][0];
-        partition["leader"] == id && partition["isr"].as_array().is_some_and(|isr| isr.len() == in_sync)
+        partition["leader"] == id
+            && partition["isr"]
+                .as_array()
+                .is_some_and(|isr| isr.len() == in_sync)
     }
 
     fn until_led(&self, via: usize, leader: usize, in_sync: usize) {
@@ -96,13 +119,20 @@ impl Pair {
     /// Makes the broker at `index` the preferred replica, and waits until it leads.
     fn prefer(&self, index: usize) {
         let other = if index == OURS { KAFKA } else { OURS };
-        let ids = [index, other].map(|place| self.mixed.cluster.members[place].id.to_string()).join(",");
-        let moved = self.ask(OURS, &["topic", "reassign", TOPIC, "--to", &ids, "--wait"]).output();
+        let ids = [index, other]
+            .map(|place| self.mixed.cluster.members[place].id.to_string())
+            .join(",");
+        let moved = self
+            .ask(OURS, &["topic", "reassign", TOPIC, "--to", &ids, "--wait"])
+            .output();
         let moved = moved.expect("it runs");
         assert!(moved.status.success(), "{moved:?}");
+
         // a Java process that has just started may lose its session and leave the ISR for a while
         wait_for("the first replica leads", || {
-            self.ask(OURS, &["topic", "elect", TOPIC]).output().expect("it runs");
+            self.ask(OURS, &["topic", "elect", TOPIC])
+                .output()
+                .expect("it runs");
             self.is_led(OURS, index, 2).then_some(())
         });
     }
@@ -111,14 +141,24 @@ impl Pair {
     fn write(&mut self, via: usize) {
         let mut kcat = foreign("kcat", "kcat");
         kcat.args(["-b", &self.mixed.address(via), "-P", "-t", TOPIC, "-p", "0"]);
-        kcat.args(["-X", "enable.idempotence=true", "-X", "message.timeout.ms=30000"]);
+        kcat.args([
+            "-X",
+            "enable.idempotence=true",
+            "-X",
+            "message.timeout.ms=30000",
+        ]);
+
         let mut kcat = kcat.stdin(Stdio::piped()).spawn().expect("kcat runs");
         let mut input = kcat.stdin.take().expect("it is piped");
         for number in self.written..self.written + 1_000 {
             writeln!(input, "{number:06}").expect("kcat takes lines");
         }
+
         drop(input);
-        assert!(kcat.wait().expect("kcat ends").success(), "all lines were acknowledged");
+        assert!(
+            kcat.wait().expect("kcat ends").success(),
+            "all lines were acknowledged"
+        );
         self.written += 1_000;
     }
 
@@ -138,9 +178,17 @@ impl Pair {
             "-e",
             "-q",
         ]);
+
         let read = kcat.output().expect("kcat runs").stdout;
-        let expected: String = (0..self.written).map(|number| format!("{number:06}\n")).collect();
-        assert!(read == expected.as_bytes(), "{} bytes, not {}", read.len(), expected.len());
+        let expected: String = (0..self.written)
+            .map(|number| format!("{number:06}\n"))
+            .collect();
+        assert!(
+            read == expected.as_bytes(),
+            "{} bytes, not {}",
+            read.len(),
+            expected.len()
+        );
     }
 
     fn until_equal(&self) {
@@ -153,11 +201,17 @@ impl Pair {
 
 /// The batches of the topic in a broker's directory.
 fn log(data: &Path) -> Vec<u8> {
-    let files = fs::read_dir(data.join(format!("{TOPIC}-0"))).into_iter().flatten().flatten();
+    let files = fs::read_dir(data.join(format!("{TOPIC}-0")))
+        .into_iter()
+        .flatten()
+        .flatten();
     let mut files: Vec<_> = files.map(|one| one.path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     files.sort();
-    files.iter().flat_map(|path| fs::read(path).unwrap_or_default()).collect()
+    files
+        .iter()
+        .flat_map(|path| fs::read(path).unwrap_or_default())
+        .collect()
 }
 
 fn each_broker_follows_leads_and_returns_leadership(name: &str, our_controller: bool) {
@@ -206,10 +260,24 @@ const FORGETFUL: &str =
 #[test]
 fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     let mut pair = Pair::start("earlier-settings", false, FORGETFUL);
-    let settings = ["--set", "cleanup.policy=compact", "--set", "retention.ms=-1"];
-    pair.succeed(&[["topic", "create", "compacted", "-r", "2"].as_slice(), &settings].concat(), "");
+    let settings = [
+        "--set",
+        "cleanup.policy=compact",
+        "--set",
+        "retention.ms=-1",
+    ];
+    pair.succeed(
+        &[
+            ["topic", "create", "compacted", "-r", "2"].as_slice(),
+            &settings,
+        ]
+        .concat(),
+        "",
+    );
     pair.succeed(&["topic", "create", "inherits", "-r", "2"], "");
-    let lines: String = (0..100).map(|number| format!("key{number}:value{number}\n")).collect();
+    let lines: String = (0..100)
+        .map(|number| format!("key{number}:value{number}\n"))
+        .collect();
     pair.succeed(&["produce", "compacted", "--key-separator", ":"], &lines);
     pair.mixed.stop(CONTROLLER);
     let data = &pair.mixed.cluster.members[CONTROLLER].data;
@@ -226,12 +294,25 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
         pair.succeed(&["topic", "reassign", topic, "--to", &ours, "--wait"], "");
     }
     let read = |topic: &str| {
-        pair.succeed(&["consume", topic, "--from", "beginning", "--exit", "--key-separator", ":"], "")
+        pair.succeed(
+            &[
+                "consume",
+                topic,
+                "--from",
+                "beginning",
+                "--exit",
+                "--key-separator",
+                ":",
+            ],
+            "",
+        )
     };
     // when the second record is deleted, retention has checked every log
     for _ in 0..2 {
         pair.succeed(&["produce", "inherits"], "soon gone\n");
-        wait_for("retention deletes", || read("inherits").is_empty().then_some(()));
+        wait_for("retention deletes", || {
+            read("inherits").is_empty().then_some(())
+        });
     }
     assert_eq!(read("compacted"), lines);
     pair.mixed.cluster.stop_all();

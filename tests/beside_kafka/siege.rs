@@ -55,14 +55,24 @@ impl Writer {
         let mut command = if partition % 2 == 0 {
             let mut kcat = foreign("kcat", "kcat");
             kcat.args(["-b", bootstrap, "-E", "-P", "-t", TOPIC, "-p", &at]);
-            kcat.args(["-X", "enable.idempotence=true", "-X", "message.timeout.ms=120000"]);
+            kcat.args([
+                "-X",
+                "enable.idempotence=true",
+                "-X",
+                "message.timeout.ms=120000",
+            ]);
             kcat
         } else {
             let mut java = script("peer");
             java.args(["feed", bootstrap, TOPIC, &at]);
             java
         };
-        let mut child = command.stdin(Stdio::piped()).spawn().expect("the writer starts");
+
+        let mut child = command
+            .stdin(Stdio::piped())
+            .spawn()
+            .expect("the writer starts");
+
         let mut input = child.stdin.take().expect("it is piped");
         let ends = ends.clone();
         let feeder = thread::spawn(move || {
@@ -88,8 +98,12 @@ impl Writer {
 
 impl Reader {
     fn start(mut command: Command) -> Reader {
-        let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().expect("the reader starts");
+        let mut child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("the reader starts");
+
         let output = child.stdout.take().expect("it is piped");
         let seen = Arc::new(AtomicUsize::new(0));
         let counted = seen.clone();
@@ -109,6 +123,7 @@ impl Reader {
         if partition % 2 == 1 {
             return Reader::read(bootstrap, partition, i32::MAX as usize);
         }
+
         let mut kcat = foreign("kcat", "kcat");
         kcat.args([
             "-b",
@@ -122,6 +137,7 @@ impl Reader {
             "-o",
             "beginning",
         ]);
+
         // this consumer does not end by itself; the test kills it when it has read everything
         kcat.args(["-q", "-u"]);
         Reader::start(kcat)
@@ -130,7 +146,14 @@ impl Reader {
     /// A Java consumer that reads `count` records from the beginning.
     fn read(bootstrap: &str, partition: usize, count: usize) -> Reader {
         let mut java = script("peer");
-        java.args(["follow", bootstrap, TOPIC, &partition.to_string(), &count.to_string()]);
+        java.args([
+            "follow",
+            bootstrap,
+            TOPIC,
+            &partition.to_string(),
+            &count.to_string(),
+        ]);
+
         Reader::start(java)
     }
 
@@ -157,38 +180,71 @@ impl Siege {
     fn start() -> Siege {
         kafka::bring();
         let namespaces = Namespaces::new(3);
-        let mut mixed = Mixed::on(namespaces, "siege", &["broker,controller"; 3], "min.insync.replicas=2");
+        let mut mixed = Mixed::on(
+            namespaces,
+            "siege",
+            &["broker,controller"; 3],
+            "min.insync.replicas=2",
+        );
         let voters = mixed.cluster.initial_controllers();
-        mixed.cluster.format_all(&["--cluster-id", &random_id(), "--initial-controllers", &voters]);
+        mixed.cluster.format_all(&[
+            "--cluster-id",
+            &random_id(),
+            "--initial-controllers",
+            &voters,
+        ]);
         mixed.cluster.start(&[0, 1, 2]);
+
         let siege = Siege { mixed };
         wait_for("a topic on all three", || {
-            let create = ["topic", "create", TOPIC, "-p", &PARTITIONS.to_string(), "-r", "3"];
+            let create = [
+                "topic",
+                "create",
+                TOPIC,
+                "-p",
+                &PARTITIONS.to_string(),
+                "-r",
+                "3",
+            ];
             let created = siege.mixed.cluster.command(0, &create);
             let said = String::from_utf8_lossy(&created.stderr).into_owned();
             (created.status.success() || said.contains("already exists")).then_some(())
         });
+
         siege
     }
 
     fn bootstrap(&self) -> String {
-        (0..3).map(|index| self.mixed.address(index)).collect::<Vec<_>>().join(",")
+        (0..3)
+            .map(|index| self.mixed.address(index))
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
     /// The node index of a partition's leader, after all replicas of all partitions have joined the ISR.
     fn leader_when_whole(&self, partition: usize) -> usize {
         wait_for("all replicas are in sync", || {
-            let told = self.mixed.cluster.command(0, &["topic", "describe", TOPIC, "--json"]);
+            let told = self
+                .mixed
+                .cluster
+                .command(0, &["topic", "describe", TOPIC, "--json"]);
             let told: Value = serde_json::from_slice(&told.stdout).ok()?;
             let partitions = told[0]["partitions"].as_array()?;
             let is_whole = |one: &Value| one["isr"].as_array().is_some_and(|isr| isr.len() == 3);
-            let leader = partitions.get(partition)?["leader"].as_u64().filter(|leader| *leader > 0)?;
-            partitions.iter().all(is_whole).then_some(leader as usize - 1)
+            let leader = partitions.get(partition)?["leader"]
+                .as_u64()
+                .filter(|leader| *leader > 0)?;
+            partitions
+                .iter()
+                .all(is_whole)
+                .then_some(leader as usize - 1)
         })
     }
 
     fn kill(&mut self, places: &[usize]) {
-        places.iter().for_each(|place| self.mixed.cluster.kill(*place));
+        places
+            .iter()
+            .for_each(|place| self.mixed.cluster.kill(*place));
         thread::sleep(DOWN);
         self.mixed.cluster.start(places);
     }
@@ -202,15 +258,23 @@ impl Siege {
     /// Cuts the links between `place` and the other nodes, in both directions or only the incoming one.
     /// Clients can still reach it.
     fn cut_off(&self, place: usize, is_heard: bool) {
-        let namespaces = self.mixed.cluster.namespaces.as_ref().expect("links are cut only if they exist");
+        let namespaces = self
+            .mixed
+            .cluster
+            .namespaces
+            .as_ref()
+            .expect("links are cut only if they exist");
         let others = || (0..3).filter(|other| *other != place);
         let mut cuts: Vec<(usize, usize)> = others().map(|other| (other, place)).collect();
         if !is_heard {
             cuts.extend(others().map(|other| (place, other)));
         }
-        cuts.iter().for_each(|(from, to)| namespaces.cut(*from, *to));
+
+        cuts.iter()
+            .for_each(|(from, to)| namespaces.cut(*from, *to));
         thread::sleep(2 * DOWN);
-        cuts.iter().for_each(|(from, to)| namespaces.mend(*from, *to));
+        cuts.iter()
+            .for_each(|(from, to)| namespaces.mend(*from, *to));
     }
 
     fn rounds(&self) -> usize {
@@ -223,15 +287,34 @@ impl Siege {
         let leader = self.leader_when_whole(round % PARTITIONS);
         let controller = self.mixed.cluster.quorum().0;
         let follower = (leader + 1 + round % 2) % 3;
+
         match round % (self.rounds() / TIMES) {
             0 => (self.kill(&[leader]), "a leader was killed").1,
             1 => (self.kill(&[controller]), "the active controller was killed").1,
             2 => (self.kill(&[follower]), "a follower was killed").1,
             3 => (self.freeze(leader), "a leader was frozen").1,
             4 => (self.freeze(controller), "the active controller was frozen").1,
-            5 => (self.kill(&[leader, follower]), "a leader and a follower were killed at once").1,
-            7 => (self.cut_off(leader, false), "a leader was cut off from the others").1,
-            8 => (self.cut_off(controller, true), "the active controller received nothing").1,
+            5 => {
+                (
+                    self.kill(&[leader, follower]),
+                    "a leader and a follower were killed at once",
+                )
+                    .1
+            }
+            7 => {
+                (
+                    self.cut_off(leader, false),
+                    "a leader was cut off from the others",
+                )
+                    .1
+            }
+            8 => {
+                (
+                    self.cut_off(controller, true),
+                    "the active controller received nothing",
+                )
+                    .1
+            }
             _ => {
                 for place in 0..3 {
                     self.leader_when_whole(0);
@@ -245,38 +328,57 @@ impl Siege {
 
     /// The batches of a partition in a node's directory.
     fn log(&self, place: usize, partition: usize) -> Vec<u8> {
-        let directory = self.mixed.cluster.members[place].data.join(format!("{TOPIC}-{partition}"));
-        let files = fs::read_dir(directory).into_iter().flatten().flatten().map(|one| one.path());
+        let directory = self.mixed.cluster.members[place]
+            .data
+            .join(format!("{TOPIC}-{partition}"));
+        let files = fs::read_dir(directory)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|one| one.path());
         let is_log = |path: &Path| path.extension().is_some_and(|extension| extension == "log");
         let mut files: Vec<_> = files.filter(|path| is_log(path)).collect();
         files.sort();
-        files.iter().flat_map(|path| fs::read(path).unwrap_or_default()).collect()
+        files
+            .iter()
+            .flat_map(|path| fs::read(path).unwrap_or_default())
+            .collect()
     }
 }
 
 #[test]
-#[allow(clippy::disallowed_macros, reason = "it reports its progress, because it takes several minutes")]
+#[allow(
+    clippy::disallowed_macros,
+    reason = "it reports its progress, because it takes several minutes"
+)]
 fn each_record_is_read_once_and_in_order_despite_all_failures() {
     let mut siege = Siege::start();
-    let (bootstrap, ends) = (siege.bootstrap(), Arc::new(AtomicBool::new(false)));
-    let writers: Vec<Writer> =
-        (0..PARTITIONS).map(|partition| Writer::start(&bootstrap, partition, &ends)).collect();
-    let followers: Vec<Reader> =
-        (0..PARTITIONS).map(|partition| Reader::follow(&bootstrap, partition)).collect();
+    let bootstrap = siege.bootstrap();
+    let ends = Arc::new(AtomicBool::new(false));
+    let writers: Vec<Writer> = (0..PARTITIONS)
+        .map(|partition| Writer::start(&bootstrap, partition, &ends))
+        .collect();
+    let followers: Vec<Reader> = (0..PARTITIONS)
+        .map(|partition| Reader::follow(&bootstrap, partition))
+        .collect();
+
     // kcat ends if the topic is unknown at first
     followers.iter().for_each(|follower| follower.until_seen(1));
     let rounds = siege.rounds();
     if siege.mixed.cluster.namespaces.is_none() {
         eprintln!("no links are cut: this machine does not allow network namespaces");
     }
+
     for round in 0..rounds {
         let what = siege.strike(round);
         eprintln!("round {} of {rounds}: {what}", round + 1);
     }
+
     siege.leader_when_whole(0);
     ends.store(true, Ordering::Relaxed);
     let written: Vec<usize> = writers.into_iter().map(Writer::end).collect();
     let expected = |count: usize| (0..count).map(|number| format!("{number:08}"));
+
     for (partition, count) in written.iter().enumerate() {
         eprintln!("partition {partition}: {count} records");
         let read = Reader::read(&bootstrap, partition, *count).end(false);
@@ -285,6 +387,7 @@ fn each_record_is_read_once_and_in_order_despite_all_failures() {
             "Java reads each record of partition {partition} once and in order"
         );
     }
+
     for (partition, follower) in followers.into_iter().enumerate() {
         follower.until_seen(written[partition]);
         let read = follower.end(true);
@@ -293,11 +396,14 @@ fn each_record_is_read_once_and_in_order_despite_all_failures() {
             "partition {partition}: each record once and in order"
         );
     }
+
     for partition in 0..PARTITIONS {
         wait_for("all replicas have the same bytes", || {
             let first = siege.log(0, partition);
-            (!first.is_empty() && (1..3).all(|place| siege.log(place, partition) == first)).then_some(())
+            (!first.is_empty() && (1..3).all(|place| siege.log(place, partition) == first))
+                .then_some(())
         });
     }
+
     siege.mixed.cluster.stop_all();
 }

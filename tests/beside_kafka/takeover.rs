@@ -18,29 +18,60 @@ struct Node {
 impl Node {
     /// Writes `lines` to a topic with acks=all.
     fn write(&self, topic: &str, lines: std::ops::Range<u32>) {
-        self.send(&["-t", topic], &lines.map(|line| format!("{line}\n")).collect::<String>());
+        self.send(
+            &["-t", topic],
+            &lines.map(|line| format!("{line}\n")).collect::<String>(),
+        );
     }
 
     fn send(&self, arguments: &[&str], text: &str) {
         let mut kcat = self.kcat(&["-P", "-X", "acks=all"]);
-        let mut kcat = kcat.args(arguments).stdin(Stdio::piped()).spawn().expect("kcat runs");
-        kcat.stdin.take().expect("piped").write_all(text.as_bytes()).expect("kcat reads");
-        assert!(kcat.wait().expect("it ends").success(), "all lines are acknowledged");
+        let mut kcat = kcat
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .spawn()
+            .expect("kcat runs");
+        kcat.stdin
+            .take()
+            .expect("piped")
+            .write_all(text.as_bytes())
+            .expect("kcat reads");
+        assert!(
+            kcat.wait().expect("it ends").success(),
+            "all lines are acknowledged"
+        );
     }
 
     /// The records of a topic with one partition, each with its key.
     fn pairs(&self, topic: &str) -> String {
-        let output = self.kcat(&["-C", "-e", "-q", "-K:", "-t", topic]).output().expect("kcat runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = self
+            .kcat(&["-C", "-e", "-q", "-K:", "-t", topic])
+            .output()
+            .expect("kcat runs");
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).expect("UTF-8")
     }
 
     /// All records of a topic with one partition.
     fn read(&self, topic: &str) -> Vec<u32> {
-        let output = self.kcat(&["-C", "-e", "-q", "-t", topic]).output().expect("kcat runs");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = self
+            .kcat(&["-C", "-e", "-q", "-t", topic])
+            .output()
+            .expect("kcat runs");
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+
         let text = String::from_utf8(output.stdout).expect("UTF-8");
-        text.lines().map(|line| line.parse().expect("only numbers were written")).collect()
+        text.lines()
+            .map(|line| line.parse().expect("only numbers were written"))
+            .collect()
     }
 
     fn kcat(&self, arguments: &[&str]) -> Command {
@@ -53,15 +84,24 @@ impl Node {
     fn hand_to_kafka(&mut self, topic: &str) {
         self.mixed.run(0);
         wait_for("Kafka serves the topic", || {
-            let listed = self.kcat(&["-L", "-m", "2", "-t", topic]).output().expect("kcat runs");
-            String::from_utf8_lossy(&listed.stdout).contains("leader 1").then_some(())
+            let listed = self
+                .kcat(&["-L", "-m", "2", "-t", topic])
+                .output()
+                .expect("kcat runs");
+            String::from_utf8_lossy(&listed.stdout)
+                .contains("leader 1")
+                .then_some(())
         });
     }
 }
 
 #[test]
 fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
-    let mixed = Mixed::new("takeover", &["broker,controller"], "offsets.topic.replication.factor=1\n");
+    let mixed = Mixed::new(
+        "takeover",
+        &["broker,controller"],
+        "offsets.topic.replication.factor=1\n",
+    );
     mixed.format_kafka(0, &["-t", &random_id(), "--standalone"]);
     let mut node = Node { mixed };
 
@@ -74,9 +114,27 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
     node.hand_to_kafka("ours");
     assert_eq!(node.read("ours"), (0..100).collect::<Vec<_>>());
     let server = node.mixed.address(0);
-    let described = tool("kafka-topics", &["--bootstrap-server", &server, "--describe", "--topic", "ours"]);
+    let described = tool(
+        "kafka-topics",
+        &[
+            "--bootstrap-server",
+            &server,
+            "--describe",
+            "--topic",
+            "ours",
+        ],
+    );
     assert!(described.contains("retention.ms=-1"), "{described}");
-    tool("kafka-topics", &["--bootstrap-server", &server, "--create", "--topic", "theirs"]);
+    tool(
+        "kafka-topics",
+        &[
+            "--bootstrap-server",
+            &server,
+            "--create",
+            "--topic",
+            "theirs",
+        ],
+    );
     node.write("ours", 100..200);
     node.write("theirs", 0..50);
     node.mixed.stop(0);
@@ -95,11 +153,19 @@ fn a_node_moves_from_us_to_kafka_and_back_with_all_its_data() {
     assert_eq!(node.read("ours"), (0..300).collect::<Vec<_>>());
     node.mixed.cluster.stop(0);
 
-    let log = node.mixed.cluster.members[0].data.join("__cluster_metadata-0/00000000000000000000.log");
+    let log = node.mixed.cluster.members[0]
+        .data
+        .join("__cluster_metadata-0/00000000000000000000.log");
     let log = log.to_str().expect("UTF-8");
-    let topics = tool("kafka-metadata-shell", &["--snapshot", log, "ls", "/image/topics/byName"]);
+    let topics = tool(
+        "kafka-metadata-shell",
+        &["--snapshot", log, "ls", "/image/topics/byName"],
+    );
     assert_eq!(
-        topics.split_whitespace().filter(|word| ["ours", "theirs"].contains(word)).count(),
+        topics
+            .split_whitespace()
+            .filter(|word| ["ours", "theirs"].contains(word))
+            .count(),
         2,
         "{topics}"
     );
@@ -117,33 +183,70 @@ fn a_compacted_topic_with_settings_of_earlier_releases_keeps_its_records() {
     node.mixed.run(0);
     let server = node.mixed.address(0);
     wait_for("Kafka answers", || {
-        node.kcat(&["-L", "-m", "2"]).output().expect("kcat runs").status.success().then_some(())
+        node.kcat(&["-L", "-m", "2"])
+            .output()
+            .expect("kcat runs")
+            .status
+            .success()
+            .then_some(())
     });
     let create = ["--bootstrap-server", &server, "--create", "--topic"];
-    let settings = ["--config", "cleanup.policy=compact", "--config", "retention.ms=-1"];
-    tool("kafka-topics", &[create.as_slice(), &["compacted"], &settings].concat());
+    let settings = [
+        "--config",
+        "cleanup.policy=compact",
+        "--config",
+        "retention.ms=-1",
+    ];
+    tool(
+        "kafka-topics",
+        &[create.as_slice(), &["compacted"], &settings].concat(),
+    );
     tool("kafka-topics", &[create.as_slice(), &["inherits"]].concat());
-    let lines: String = (0..100).map(|number| format!("key{number}:value{number}\n")).collect();
+    let lines: String = (0..100)
+        .map(|number| format!("key{number}:value{number}\n"))
+        .collect();
     node.send(&["-t", "compacted", "-K:"], &lines);
     node.mixed.stop(0);
-    let earlier = [("message.format.version", "3.0-IV1"), ("message.downconversion.enable", "true")];
+    let earlier = [
+        ("message.format.version", "3.0-IV1"),
+        ("message.downconversion.enable", "true"),
+    ];
     store(&node.mixed.cluster.members[0].data, "compacted", &earlier);
 
     node.mixed.cluster.start(&[0]);
     // when the second record is deleted, retention has checked every log
     for number in 0..2 {
         node.write("inherits", number..number + 1);
-        wait_for("retention deletes", || node.read("inherits").is_empty().then_some(()));
+        wait_for("retention deletes", || {
+            node.read("inherits").is_empty().then_some(())
+        });
     }
     assert_eq!(node.pairs("compacted"), lines);
     // Kafka's tools can list the stored setting, change others, and delete it
-    let of = ["--bootstrap-server", &server, "--entity-type", "topics", "--entity-name", "compacted"];
+    let of = [
+        "--bootstrap-server",
+        &server,
+        "--entity-type",
+        "topics",
+        "--entity-name",
+        "compacted",
+    ];
     let configs = |more: &[&str]| tool("kafka-configs", &[of.as_slice(), more].concat());
     let shown = configs(&["--describe"]);
-    assert!(shown.contains("message.format.version=null sensitive=true"), "{shown}");
+    assert!(
+        shown.contains("message.format.version=null sensitive=true"),
+        "{shown}"
+    );
     configs(&["--alter", "--add-config", "max.message.bytes=5000"]);
-    configs(&["--alter", "--delete-config", "message.format.version,message.downconversion.enable"]);
+    configs(&[
+        "--alter",
+        "--delete-config",
+        "message.format.version,message.downconversion.enable",
+    ]);
     let shown = configs(&["--describe"]);
-    assert!(shown.contains("max.message.bytes=5000") && !shown.contains("message.format"), "{shown}");
+    assert!(
+        shown.contains("max.message.bytes=5000") && !shown.contains("message.format"),
+        "{shown}"
+    );
     node.mixed.cluster.stop(0);
 }

@@ -7,7 +7,9 @@ use milena_types::Uuid;
 use milena_wire::Str;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
-use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use milena_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use crate::support::cluster::{Cluster, random_id, wait_for};
@@ -25,8 +27,14 @@ fn milena_dev_runs_a_cluster_in_one_process() {
     let port = (20_000 + std::process::id() % 9_000).to_string();
     let run = |nodes: &str| milena(&["dev", "--nodes", nodes, "--data", &data, "--port", &port]);
     let ask = |server: &Server, arguments: &[&str]| {
-        let answer = milena(&[arguments, &["-b", &server.address]].concat()).output().expect("it runs");
-        assert!(answer.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&answer.stderr));
+        let answer = milena(&[arguments, &["-b", &server.address]].concat())
+            .output()
+            .expect("it runs");
+        assert!(
+            answer.status.success(),
+            "{arguments:?}: {}",
+            String::from_utf8_lossy(&answer.stderr)
+        );
         String::from_utf8_lossy(&answer.stdout).into_owned()
     };
     let server = Starting::of(&mut run("3")).serves();
@@ -41,13 +49,31 @@ fn milena_dev_runs_a_cluster_in_one_process() {
     assert!(refused(run("5")).contains("use --nodes 3"));
     let elsewhere = milena(&["dev", "--data", &data, "--port", "19999"]);
     assert!(refused(elsewhere).contains(&format!("use --port {port}")));
-    let own = milena(&["dev", "--data", &data, "--port", &port, "--set", "node.id=7"]);
+    let own = milena(&[
+        "dev",
+        "--data",
+        &data,
+        "--port",
+        &port,
+        "--set",
+        "node.id=7",
+    ]);
     assert!(refused(own).contains("milena dev sets this"));
 
     let server = Starting::of(&mut run("3")).serves();
     let described = ask(&server, &["topic", "describe", "letters", "--json"]);
-    let replicas = described.split("\"replicas\":").nth(1).expect("there is a partition");
-    assert_eq!(replicas.split(']').next().map(|ids| ids.matches(',').count()), Some(2), "{described}");
+    let replicas = described
+        .split("\"replicas\":")
+        .nth(1)
+        .expect("there is a partition");
+    assert_eq!(
+        replicas
+            .split(']')
+            .next()
+            .map(|ids| ids.matches(',').count()),
+        Some(2),
+        "{described}"
+    );
     assert!(server.stop().success());
 }
 
@@ -63,11 +89,20 @@ fn an_interrupted_move_removes_its_throttle() {
     let to = ["--to", "1,2,3", "--wait", "--throttle", "0"];
     let command = [&["topic", "reassign", "orders", "-b", &address][..], &to].concat();
     let mut moving = milena(&command).spawn().expect("the built binary starts");
-    wait_for("a throttle", || set_for_brokers(&cluster).contains("throttled.rate").then_some(()));
-    let interrupted = std::process::Command::new("kill").args(["-INT", &moving.id().to_string()]).status();
+    wait_for("a throttle", || {
+        set_for_brokers(&cluster)
+            .contains("throttled.rate")
+            .then_some(())
+    });
+
+    let interrupted = std::process::Command::new("kill")
+        .args(["-INT", &moving.id().to_string()])
+        .status();
     assert!(interrupted.expect("kill(1) runs").success());
     moving.wait().expect("it ends");
-    wait_for("the throttle is removed", || (!set_for_brokers(&cluster).contains("throttled")).then_some(()));
+    wait_for("the throttle is removed", || {
+        (!set_for_brokers(&cluster).contains("throttled")).then_some(())
+    });
     cluster.stop_all();
 }
 
@@ -75,7 +110,12 @@ fn an_interrupted_move_removes_its_throttle() {
 fn three(name: &str) -> Cluster {
     let mut cluster = Cluster::new(name, &[COMBINED; 3], |_, ports| Cluster::bootstrap(ports));
     let voters = cluster.initial_controllers();
-    cluster.format_all(&["--cluster-id", &random_id(), "--initial-controllers", &voters]);
+    cluster.format_all(&[
+        "--cluster-id",
+        &random_id(),
+        "--initial-controllers",
+        &voters,
+    ]);
     cluster.start(&[0, 1, 2]);
     cluster
 }
@@ -95,7 +135,10 @@ fn create(cluster: &Cluster, index: usize, topic: &str) {
 /// Waits until the node at `index` knows `topic`.
 fn until_shown(cluster: &Cluster, index: usize, topic: &str) {
     wait_for("a topic is known by every node", || {
-        cluster.succeed(index, &["topic", "list"]).contains(topic).then_some(())
+        cluster
+            .succeed(index, &["topic", "list"])
+            .contains(topic)
+            .then_some(())
     });
 }
 
@@ -113,7 +156,8 @@ fn a_three_node_cluster_survives_the_loss_of_its_active_controller() {
     assert_eq!(told.nodes.len(), 3, "each voter has a listener: {told:?}");
 
     cluster.kill(leader);
-    let (left, right) = ((leader + 1) % 3, (leader + 2) % 3);
+    let left = (leader + 1) % 3;
+    let right = (leader + 2) % 3;
     create(&cluster, left, "after");
     until_shown(&cluster, right, "after");
     let (next, again) = cluster.quorum();
@@ -121,7 +165,10 @@ fn a_three_node_cluster_survives_the_loss_of_its_active_controller() {
     let epoch = |told: &milena_wire::messages::describe_quorum_response::DescribeQuorumResponse| {
         told.topics[0].partitions[0].leader_epoch
     };
-    assert!(epoch(&again) > epoch(&told), "the epoch is higher: {again:?}");
+    assert!(
+        epoch(&again) > epoch(&told),
+        "the epoch is higher: {again:?}"
+    );
 
     cluster.start(&[leader]);
     until_shown(&cluster, leader, "after");
@@ -134,6 +181,7 @@ fn a_three_node_cluster_survives_the_loss_of_its_active_controller() {
 fn a_cluster_keeps_its_topics_after_all_processes_are_killed() {
     let mut cluster = three("all-at-once");
     create(&cluster, 0, "kept");
+
     for round in 0..2 {
         (0..3).for_each(|index| cluster.kill(index));
         cluster.start(&[0, 1, 2]);
@@ -157,9 +205,16 @@ fn two_brokers_use_a_separate_controller_from_configured_voters() {
     let (_, told) = cluster.quorum();
     let partition = &told.topics[0].partitions[0];
     assert_eq!(partition.current_voters.len(), 1);
-    let observers: Vec<i32> = partition.observers.iter().map(|one| one.replica_id).collect();
+    let observers: Vec<i32> = partition
+        .observers
+        .iter()
+        .map(|one| one.replica_id)
+        .collect();
     assert_eq!(observers, [2, 3], "brokers follow the metadata log");
-    let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
+    let request = DescribeClusterRequest {
+        endpoint_type: 2,
+        ..Default::default()
+    };
     // a controller registers only after it has started to serve
     wait_for("the controller has registered its listeners", || {
         let told = cluster.ask(0, &request)?;
@@ -185,13 +240,18 @@ fn is_described_by_controllers(cluster: &Cluster, topic: &str) {
         resource_name: Str::copy_from(topic),
         ..Default::default()
     };
-    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let request = DescribeConfigsRequest {
+        resources: vec![resource],
+        ..Default::default()
+    };
+
     for index in 0..3 {
         wait_for("a controller that knows the topic", || {
             let told = cluster.ask(index, &request)?;
             let settings = &told.results[0].configs;
-            (told.results[0].error_code == 0 && settings.iter().any(|one| one.name == *"retention.ms"))
-                .then_some(())
+            (told.results[0].error_code == 0
+                && settings.iter().any(|one| one.name == *"retention.ms"))
+            .then_some(())
         });
     }
 }
@@ -199,8 +259,10 @@ fn is_described_by_controllers(cluster: &Cluster, topic: &str) {
 #[test]
 fn configured_voters_can_be_changed_after_kraft_version_is_raised() {
     let mut cluster = Cluster::new("raised", &[COMBINED; 3], |_, ports| {
-        let voters: Vec<String> =
-            (1..).zip(ports).map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect();
+        let voters: Vec<String> = (1..)
+            .zip(ports)
+            .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))
+            .collect();
         format!("controller.quorum.voters={}", voters.join(","))
     });
     cluster.format_all(&["--cluster-id", &random_id()]);
@@ -209,31 +271,53 @@ fn configured_voters_can_be_changed_after_kraft_version_is_raised() {
     is_described_by_controllers(&cluster, "before");
     let refused = cluster.command(0, &["cluster", "remove", "3"]);
     assert!(!refused.status.success(), "{refused:?}");
+
     let raise = |cluster: &Cluster| {
         let feature = Str::from("kraft.version");
-        let update =
-            FeatureUpdateKey { feature, max_version_level: 1, upgrade_type: 1, ..Default::default() };
-        let request =
-            UpdateFeaturesRequest { timeout_ms: 10_000, feature_updates: vec![update], ..Default::default() };
+        let update = FeatureUpdateKey {
+            feature,
+            max_version_level: 1,
+            upgrade_type: 1,
+            ..Default::default()
+        };
+        let request = UpdateFeaturesRequest {
+            timeout_ms: 10_000,
+            feature_updates: vec![update],
+            ..Default::default()
+        };
         cluster.ask(cluster.quorum().0, &request)
     };
+
     wait_for("every voter has sent its versions to the leader", || {
         let told = raise(&cluster)?;
         (told.error_code == 0).then_some(())
     });
+
     let (_, told) = cluster.quorum();
     let voters = &told.topics[0].partitions[0].current_voters;
-    assert!(voters.len() == 3 && voters.iter().all(|one| one.replica_directory_id != Uuid::ZERO), "{told:?}");
+    assert!(
+        voters.len() == 3
+            && voters
+                .iter()
+                .all(|one| one.replica_directory_id != Uuid::ZERO),
+        "{told:?}"
+    );
+
     let hello = ApiVersionsRequest {
         client_software_name: Str::from("test"),
         client_software_version: Str::from("1"),
         ..Default::default()
     };
+
     wait_for("every node returns the level", || {
         let told = cluster.ask(2, &hello)?;
-        let level = told.finalized_features.iter().find(|feature| feature.name == *"kraft.version")?;
+        let level = told
+            .finalized_features
+            .iter()
+            .find(|feature| feature.name == *"kraft.version")?;
         (level.max_version_level == 1).then_some(())
     });
+
     // the configuration does not add a removed voter again
     wait_for("a controller that was removed", || {
         let told = cluster.command(0, &["cluster", "remove", "3"]);
@@ -243,7 +327,12 @@ fn configured_voters_can_be_changed_after_kraft_version_is_raised() {
     (0..3).for_each(|index| cluster.kill(index));
     cluster.start(&[0, 1, 2]);
     create(&cluster, 2, "after");
-    assert_eq!(cluster.quorum().1.topics[0].partitions[0].current_voters.len(), 2);
+    assert_eq!(
+        cluster.quorum().1.topics[0].partitions[0]
+            .current_voters
+            .len(),
+        2
+    );
     cluster.stop_all();
 }
 
@@ -251,13 +340,19 @@ fn configured_voters_can_be_changed_after_kraft_version_is_raised() {
 fn refuse_another_place(cluster: &Cluster) {
     let elsewhere = [
         format!("3@{}", cluster.address(1)),
-        format!("3@localhost:{}", cluster.members[0].controller.expect("it is a controller")),
+        format!(
+            "3@localhost:{}",
+            cluster.members[0].controller.expect("it is a controller")
+        ),
     ];
+
     for place in &elsewhere {
         wait_for("a controller that is refused", || {
             let told = cluster.command(1, &["cluster", "add", place]);
             assert!(!told.status.success(), "{place}");
-            String::from_utf8_lossy(&told.stderr).contains("Another node answers").then_some(())
+            String::from_utf8_lossy(&told.stderr)
+                .contains("Another node answers")
+                .then_some(())
         });
     }
 }
@@ -266,24 +361,47 @@ fn refuse_another_place(cluster: &Cluster) {
 fn unregister_the_first_node(cluster: &mut Cluster) {
     let forget = |cluster: &Cluster| {
         let told = cluster.command(1, &["cluster", "forget", "1"]);
-        let said = [told.stdout, told.stderr].map(|said| String::from_utf8_lossy(&said).into_owned());
+        let said =
+            [told.stdout, told.stderr].map(|said| String::from_utf8_lossy(&said).into_owned());
         (told.status.success(), said.concat())
     };
     wait_for("a running broker is not unregistered", || {
         let (is_forgotten, said) = forget(cluster);
         assert!(!is_forgotten, "{said}");
-        said.contains("broker 1 is running: stop it first").then_some(())
+        said.contains("broker 1 is running: stop it first")
+            .then_some(())
     });
+
     // like draining
-    cluster.succeed(1, &["cluster", "alter", "--broker", "1", "--set", "cordoned.log.dirs=*"]);
+    cluster.succeed(
+        1,
+        &[
+            "cluster",
+            "alter",
+            "--broker",
+            "1",
+            "--set",
+            "cordoned.log.dirs=*",
+        ],
+    );
+
     cluster.kill(0);
+
     // a third of the partitions exist only on this broker
-    wait_for("a broker with the only copy of a partition is not unregistered", || {
-        forget(cluster).1.contains("no other broker has all records of by-").then_some(())
-    });
+    wait_for(
+        "a broker with the only copy of a partition is not unregistered",
+        || {
+            forget(cluster)
+                .1
+                .contains("no other broker has all records of by-")
+                .then_some(())
+        },
+    );
+
     for topic in ["by-three", "by-two"] {
         cluster.succeed(1, &["topic", "delete", topic]);
     }
+
     let forgotten = "broker 1 is unregistered\ncontroller 1 is unregistered\n";
     wait_for("a stopped node is unregistered", || {
         (forget(cluster) == (true, forgotten.to_owned())).then_some(())
@@ -294,11 +412,20 @@ fn unregister_the_first_node(cluster: &mut Cluster) {
 #[test]
 fn controllers_join_and_leave_a_running_quorum() {
     let mut cluster = Cluster::new("join", &[COMBINED, COMBINED, "controller"], |id, ports| {
-        let auto = if id == 2 { "controller.quorum.auto.join.enable=true\n" } else { "" };
+        let auto = if id == 2 {
+            "controller.quorum.auto.join.enable=true\n"
+        } else {
+            ""
+        };
         format!("{auto}{}", Cluster::bootstrap(&ports[..2]))
     });
     let id = random_id();
-    assert!(cluster.format(0, &["--cluster-id", &id, "--standalone"]).status.success());
+    assert!(
+        cluster
+            .format(0, &["--cluster-id", &id, "--standalone"])
+            .status
+            .success()
+    );
     for index in [1, 2] {
         let formatted = cluster.format(index, &["--cluster-id", &id, "--no-initial-controllers"]);
         assert!(formatted.status.success(), "{formatted:?}");
@@ -308,19 +435,34 @@ fn controllers_join_and_leave_a_running_quorum() {
     let voters = |cluster: &Cluster| -> Vec<(i32, Uuid)> {
         let (_, told) = cluster.quorum();
         let partition = &told.topics[0].partitions[0];
-        partition.current_voters.iter().map(|one| (one.replica_id, one.replica_directory_id)).collect()
+        partition
+            .current_voters
+            .iter()
+            .map(|one| (one.replica_id, one.replica_directory_id))
+            .collect()
     };
     // the second controller joins automatically
-    wait_for("a controller that joined by itself", || (voters(&cluster).len() == 2).then_some(()));
+    wait_for("a controller that joined by itself", || {
+        (voters(&cluster).len() == 2).then_some(())
+    });
     refuse_another_place(&cluster);
     // an operator adds the third one, through a broker that is not the active controller
-    let third = format!("3@127.0.0.1:{}", cluster.members[2].controller.expect("it is a controller"));
+    let third = format!(
+        "3@127.0.0.1:{}",
+        cluster.members[2].controller.expect("it is a controller")
+    );
     wait_for("a controller that was added", || {
         let told = cluster.command(1, &["cluster", "add", &third]);
         let said = String::from_utf8_lossy(&told.stderr).into_owned();
         (told.status.success() || said.contains("is already a voter")).then_some(())
     });
-    assert_eq!(voters(&cluster).iter().map(|(id, _)| *id).collect::<Vec<_>>(), [1, 2, 3]);
+    assert_eq!(
+        voters(&cluster)
+            .iter()
+            .map(|(id, _)| *id)
+            .collect::<Vec<_>>(),
+        [1, 2, 3]
+    );
     create(&cluster, 1, "by-three");
 
     wait_for("a controller that was removed", || {
@@ -328,7 +470,9 @@ fn controllers_join_and_leave_a_running_quorum() {
         let said = String::from_utf8_lossy(&told.stderr).into_owned();
         (told.status.success() || said.contains("is not a voter")).then_some(())
     });
-    wait_for("a quorum of two", || (voters(&cluster).len() == 2).then_some(()));
+    wait_for("a quorum of two", || {
+        (voters(&cluster).len() == 2).then_some(())
+    });
     create(&cluster, 1, "by-two");
     wait_for("the removed controller continues as an observer", || {
         let shown = cluster.succeed(1, &["cluster", "status"]);
@@ -345,28 +489,62 @@ fn controllers_join_and_leave_a_running_quorum() {
 fn a_second_controller_with_the_same_id_is_rejected_and_logged_on_both_sides() {
     // the third node uses the id of the second, and the fourth that of the first, which leads
     let mut cluster = Cluster::new("two-of-one-id", &["controller"; 4], |id, ports| {
-        let own = if id > 2 { format!("node.id={}\n", 5 - id) } else { String::new() };
+        let own = if id > 2 {
+            format!("node.id={}\n", 5 - id)
+        } else {
+            String::new()
+        };
         format!("{own}{}", Cluster::bootstrap(&ports[..1]))
     });
+
     let id = random_id();
     for (index, how) in [(0, "--standalone"), (1, NEW), (2, NEW), (3, NEW)] {
-        assert!(cluster.format(index, &["--cluster-id", &id, how]).status.success());
+        assert!(
+            cluster
+                .format(index, &["--cluster-id", &id, how])
+                .status
+                .success()
+        );
     }
+
     let controllers = |cluster: &Cluster| {
-        let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
+        let request = DescribeClusterRequest {
+            endpoint_type: 2,
+            ..Default::default()
+        };
         let told = cluster.ask(0, &request)?;
-        Some(told.brokers.iter().map(|one| (one.broker_id, one.port)).collect::<Vec<_>>())
+        Some(
+            told.brokers
+                .iter()
+                .map(|one| (one.broker_id, one.port))
+                .collect::<Vec<_>>(),
+        )
     };
+
     cluster.start(&[0, 1]);
-    let known = wait_for("both are registered", || controllers(&cluster).filter(|known| known.len() == 2));
+    let known = wait_for("both are registered", || {
+        controllers(&cluster).filter(|known| known.len() == 2)
+    });
     cluster.start(&[2, 3]);
+
     // each attempt takes up to one second, and is repeated after one
     std::thread::sleep(std::time::Duration::from_secs(6));
-    assert_eq!(controllers(&cluster), Some(known), "no registration was replaced");
+    assert_eq!(
+        controllers(&cluster),
+        Some(known),
+        "no registration was replaced"
+    );
     let leader = cluster.last_words(0);
-    for (index, why) in [(2, "Another controller with node.id=2 runs"), (3, "two nodes have node.id=1")] {
+
+    for (index, why) in [
+        (2, "Another controller with node.id=2 runs"),
+        (3, "two nodes have node.id=1"),
+    ] {
         let said = cluster.last_words(index);
-        assert!(said.contains(why) && leader.contains(why), "{why}: {said}\n\nand the leader: {leader}");
+        assert!(
+            said.contains(why) && leader.contains(why),
+            "{why}: {said}\n\nand the leader: {leader}"
+        );
     }
 }
 
@@ -377,12 +555,19 @@ fn comes_back_with_a_new_disk(cluster: &mut Cluster, id: &str) {
     let formatted = cluster.format(0, &["--cluster-id", id, "--no-initial-controllers"]);
     assert!(formatted.status.success(), "{formatted:?}");
     cluster.start(&[0]);
+
     let set = wait_for("node 2 knows that broker 1 runs", || {
         let told = cluster.command(1, &["cluster", "settings", "--broker", "1"]);
-        told.status.success().then(|| String::from_utf8_lossy(&told.stdout).into_owned())
+        told.status
+            .success()
+            .then(|| String::from_utf8_lossy(&told.stdout).into_owned())
     });
     assert!(!set.contains("cordoned"), "{set}");
-    let first = format!("1@127.0.0.1:{}", cluster.members[0].controller.expect("it is a controller"));
+
+    let first = format!(
+        "1@127.0.0.1:{}",
+        cluster.members[0].controller.expect("it is a controller")
+    );
     wait_for("a controller with a new disk that was added", || {
         let told = cluster.command(1, &["cluster", "add", &first]);
         let said = String::from_utf8_lossy(&told.stderr).into_owned();
@@ -392,22 +577,46 @@ fn comes_back_with_a_new_disk(cluster: &mut Cluster, id: &str) {
 
 #[test]
 fn nodes_of_another_cluster_or_of_none_are_rejected_without_changes() {
-    let mut cluster = Cluster::new("foreign", &["controller", "broker", COMBINED], |_, ports| {
-        Cluster::bootstrap(&ports[..1])
-    });
+    let mut cluster = Cluster::new(
+        "foreign",
+        &["controller", "broker", COMBINED],
+        |_, ports| Cluster::bootstrap(&ports[..1]),
+    );
     let said = cluster.refused(1, &[]);
-    assert!(said.contains("is not formatted") && said.contains("--cluster-id"), "{said}");
+    assert!(
+        said.contains("is not formatted") && said.contains("--cluster-id"),
+        "{said}"
+    );
     assert!(contents(&cluster.members[1].data).is_empty());
-    let (ours, theirs) = (random_id(), random_id());
-    assert!(cluster.format(0, &["--cluster-id", &ours, "--standalone"]).status.success());
-    assert!(cluster.format(1, &["--cluster-id", &theirs]).status.success());
-    assert!(cluster.format(2, &["--cluster-id", &theirs, "--no-initial-controllers"]).status.success());
+
+    let ours = random_id();
+    let theirs = random_id();
+    assert!(
+        cluster
+            .format(0, &["--cluster-id", &ours, "--standalone"])
+            .status
+            .success()
+    );
+    assert!(
+        cluster
+            .format(1, &["--cluster-id", &theirs])
+            .status
+            .success()
+    );
+    assert!(
+        cluster
+            .format(2, &["--cluster-id", &theirs, "--no-initial-controllers"])
+            .status
+            .success()
+    );
     cluster.start(&[0]);
+
     for index in [1, 2] {
         let data = &cluster.members[index].data;
         let before = contents(data);
         let said = cluster.refused(index, &[]);
         assert!(said.contains(&ours) && said.contains(&theirs), "{said}");
+
         // new directories are not formatted either
         let new = data.with_extension("new");
         let dirs = format!("log.dirs={},{}", data.display(), new.display());
@@ -416,6 +625,7 @@ fn nodes_of_another_cluster_or_of_none_are_rejected_without_changes() {
         assert_eq!(contents(data), before);
         assert!(!new.join("meta.properties").exists());
     }
+
     cluster.stop_all();
 }
 
@@ -425,12 +635,19 @@ fn a_second_broker_with_the_id_of_a_live_one_is_rejected() {
         Cluster::bootstrap(&ports[..1])
     });
     let id = random_id();
-    assert!(cluster.format(0, &["--cluster-id", &id, "--standalone"]).status.success());
+    assert!(
+        cluster
+            .format(0, &["--cluster-id", &id, "--standalone"])
+            .status
+            .success()
+    );
     assert!(cluster.format(1, &["--cluster-id", &id]).status.success());
+
     let as_the_other = ["--set", "node.id=2"];
     let formatted = cluster.format(2, &[&["--cluster-id", &id], &as_the_other[..]].concat());
     assert!(formatted.status.success(), "{formatted:?}");
     cluster.start(&[0, 1]);
+
     let soon = ["--set", "initial.broker.registration.timeout.ms=1000"];
     let said = cluster.refused(2, &[&as_the_other[..], &soon].concat());
     assert!(said.contains("another broker runs as node 2"), "{said}");
@@ -440,8 +657,9 @@ fn a_second_broker_with_the_id_of_a_live_one_is_rejected() {
 
 #[test]
 fn formatting_explains_missing_options_and_skips_formatted_directories() {
-    let cluster =
-        Cluster::new("format", &["controller", "broker"], |_, ports| Cluster::bootstrap(&ports[..1]));
+    let cluster = Cluster::new("format", &["controller", "broker"], |_, ports| {
+        Cluster::bootstrap(&ports[..1])
+    });
     let refused = |index: usize, arguments: &[&str]| {
         let output = cluster.format(index, arguments);
         assert!(!output.status.success(), "{arguments:?} was rejected");
@@ -449,32 +667,66 @@ fn formatting_explains_missing_options_and_skips_formatted_directories() {
         assert_eq!(said.trim_end().lines().count(), 1, "one sentence: {said}");
         said
     };
+
     let id = random_id();
     let said = refused(0, &["--cluster-id", &id]);
-    assert!(said.contains("--standalone") && said.contains("--no-initial-controllers"), "{said}");
+    assert!(
+        said.contains("--standalone") && said.contains("--no-initial-controllers"),
+        "{said}"
+    );
+
     let said = refused(1, &["--cluster-id", &id, "--standalone"]);
     assert!(said.contains("for controllers"), "{said}");
     assert!(!cluster.members[0].data.exists() && !cluster.members[1].data.exists());
-    assert!(cluster.format(0, &["--cluster-id", &id, "--standalone"]).status.success());
+    assert!(
+        cluster
+            .format(0, &["--cluster-id", &id, "--standalone"])
+            .status
+            .success()
+    );
+
     let before = contents(&cluster.members[0].data);
     let said = refused(0, &["--cluster-id", &id, "--standalone"]);
     assert!(said.contains("already formatted"), "{said}");
-    let said = refused(0, &["--cluster-id", &random_id(), "--standalone", "--ignore-formatted"]);
+
+    let said = refused(
+        0,
+        &[
+            "--cluster-id",
+            &random_id(),
+            "--standalone",
+            "--ignore-formatted",
+        ],
+    );
     assert!(said.contains("belongs to cluster"), "{said}");
-    assert!(cluster.format(0, &["--cluster-id", &id, "--standalone", "--ignore-formatted"]).status.success());
+
+    assert!(
+        cluster
+            .format(
+                0,
+                &["--cluster-id", &id, "--standalone", "--ignore-formatted"]
+            )
+            .status
+            .success()
+    );
+
     assert_eq!(contents(&cluster.members[0].data), before);
-    let said = fs::read_to_string(cluster.members[0].data.join("meta.properties")).expect("it is formatted");
+    let said = fs::read_to_string(cluster.members[0].data.join("meta.properties"))
+        .expect("it is formatted");
     assert!(said.contains(&id), "{said}");
 }
 
 #[test]
 fn the_next_start_completes_an_interrupted_formatting() {
-    let mut cluster = Cluster::new("cut-short", &[COMBINED], |_, ports| Cluster::bootstrap(&ports[..1]));
+    let mut cluster = Cluster::new("cut-short", &[COMBINED], |_, ports| {
+        Cluster::bootstrap(&ports[..1])
+    });
     let data = cluster.members[0].data.clone();
     let metadata = data.with_extension("metadata");
     let config = fs::read_to_string(&cluster.members[0].config).expect("it was written");
     let config = format!("{config}metadata.log.dir={}\n", metadata.display());
     fs::write(&cluster.members[0].config, config).expect("a file can be written");
+
     // blocks the temporary file for the second `meta.properties`
     let obstacle = data.join("meta.properties.tmp");
     fs::create_dir_all(obstacle.join("in the way")).expect("a directory can be made");

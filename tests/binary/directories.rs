@@ -16,8 +16,10 @@ const PARTITIONS: usize = 6;
 
 /// The setting for these log directories. The first one has the metadata log.
 fn log_dirs(folders: &[&Path]) -> String {
-    let paths: Vec<&str> =
-        folders.iter().map(|path| path.to_str().expect("scratch paths are UTF-8")).collect();
+    let paths: Vec<&str> = folders
+        .iter()
+        .map(|path| path.to_str().expect("scratch paths are UTF-8"))
+        .collect();
     format!("log.dirs={}", paths.join(","))
 }
 
@@ -29,20 +31,34 @@ fn start(folders: &[&Path]) -> Server {
 fn refusal(folders: &[&Path]) -> String {
     let before: Vec<_> = folders.iter().map(|folder| contents(folder)).collect();
     let listen = format!("127.0.0.1:{}", free_port());
-    let output =
-        milena(&["serve", "--listen", &listen, "--set", &log_dirs(folders)]).output().expect("it runs");
+    let output = milena(&["serve", "--listen", &listen, "--set", &log_dirs(folders)])
+        .output()
+        .expect("it runs");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success(), "the start was rejected");
-    assert_eq!(said.trim_end().lines().count(), 1, "the error is one line: {said}");
+    assert_eq!(
+        said.trim_end().lines().count(),
+        1,
+        "the error is one line: {said}"
+    );
+
     for (folder, before) in folders.iter().zip(before) {
-        assert_eq!(contents(folder), before, "{} was changed: {said}", folder.display());
+        assert_eq!(
+            contents(folder),
+            before,
+            "{} was changed: {said}",
+            folder.display()
+        );
     }
+
     said
 }
 
 fn property(folder: &Path, key: &str) -> String {
     let text = fs::read_to_string(folder.join("meta.properties")).expect("it is formatted");
-    let found = text.lines().find_map(|line| line.strip_prefix(&format!("{key}=")));
+    let found = text
+        .lines()
+        .find_map(|line| line.strip_prefix(&format!("{key}=")));
     found.expect("the key is there").to_owned()
 }
 
@@ -55,14 +71,25 @@ fn partitions(folder: &Path) -> BTreeSet<usize> {
 }
 
 fn topic(server: &Server, arguments: &[&str]) -> String {
-    let output = milena(&["topic"]).args(arguments).args(["-b", &server.address]).output().expect("it runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = milena(&["topic"])
+        .args(arguments)
+        .args(["-b", &server.address])
+        .output()
+        .expect("it runs");
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).expect("it prints UTF-8")
 }
 
 /// Writes a record to `partition`.
 fn produce(server: &Server, partition: usize, text: &str) {
-    assert!(is_taken(server, partition, text, PATIENCE), "partition {partition} accepts {text:?}");
+    assert!(
+        is_taken(server, partition, text, PATIENCE),
+        "partition {partition} accepts {text:?}"
+    );
 }
 
 /// Whether `partition` is offline. Its errors are retriable, so the client waits until its timeout.
@@ -74,18 +101,38 @@ fn is_taken(server: &Server, partition: usize, text: &str, patience: Duration) -
     let partition = partition.to_string();
     let mut kcat = crate::support::foreign("kcat", "kcat")
         .args(["-b", &server.address, "-P", "-t", TOPIC, "-p", &partition])
-        .args(["-X", &format!("message.timeout.ms={}", patience.as_millis()), "-X", "acks=all"])
+        .args([
+            "-X",
+            &format!("message.timeout.ms={}", patience.as_millis()),
+            "-X",
+            "acks=all",
+        ])
         .stdin(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
         .expect("kcat starts");
-    kcat.stdin.take().expect("stdin is piped").write_all(text.as_bytes()).expect("kcat reads");
+
+    kcat.stdin
+        .take()
+        .expect("stdin is piped")
+        .write_all(text.as_bytes())
+        .expect("kcat reads");
     kcat.wait().expect("kcat ends").success()
 }
 
 fn consume(server: &Server, partition: usize) -> String {
     let read = crate::support::foreign("kcat", "kcat")
-        .args(["-b", &server.address, "-C", "-q", "-e", "-t", TOPIC, "-p", &partition.to_string()])
+        .args([
+            "-b",
+            &server.address,
+            "-C",
+            "-q",
+            "-e",
+            "-t",
+            TOPIC,
+            "-p",
+            &partition.to_string(),
+        ])
         .output()
         .expect("kcat runs");
     String::from_utf8(read.stdout).expect("the records are UTF-8")
@@ -93,43 +140,77 @@ fn consume(server: &Server, partition: usize) -> String {
 
 #[test]
 fn new_partitions_go_to_the_directory_with_the_fewest_and_checkpoints_are_separate() {
-    let (one, two) = (Scratch::new("dirs-one"), Scratch::new("dirs-two"));
+    let one = Scratch::new("dirs-one");
+    let two = Scratch::new("dirs-two");
     let folders = [one.path(), two.path()];
     let server = start(&folders);
     topic(&server, &["create", TOPIC, "--partitions", "6"]);
     for partition in 0..PARTITIONS {
         produce(&server, partition, &format!("to {partition}"));
     }
+
     assert!(server.stop().success());
     let held = folders.map(partitions);
     assert_eq!(held.each_ref().map(BTreeSet::len), [3, 3]);
     assert!(held[0].is_disjoint(&held[1]));
-    assert_eq!(property(one.path(), "cluster.id"), property(two.path(), "cluster.id"));
-    assert_eq!(property(one.path(), "node.id"), property(two.path(), "node.id"));
-    assert_ne!(property(one.path(), "directory.id"), property(two.path(), "directory.id"));
+    assert_eq!(
+        property(one.path(), "cluster.id"),
+        property(two.path(), "cluster.id")
+    );
+    assert_eq!(
+        property(one.path(), "node.id"),
+        property(two.path(), "node.id")
+    );
+    assert_ne!(
+        property(one.path(), "directory.id"),
+        property(two.path(), "directory.id")
+    );
     assert!(one.path().join("__cluster_metadata-0").exists());
     assert!(!two.path().join("__cluster_metadata-0").exists());
+
     for (folder, held) in folders.iter().zip(&held) {
-        assert!(folder.join(".kafka_cleanshutdown").exists(), "each directory has the clean shutdown marker");
-        let written = fs::read_to_string(folder.join("replication-offset-checkpoint")).expect("it is there");
-        let expected: String = held.iter().map(|partition| format!("{TOPIC} {partition} 1\n")).collect();
+        assert!(
+            folder.join(".kafka_cleanshutdown").exists(),
+            "each directory has the clean shutdown marker"
+        );
+
+        let written =
+            fs::read_to_string(folder.join("replication-offset-checkpoint")).expect("it is there");
+        let expected: String = held
+            .iter()
+            .map(|partition| format!("{TOPIC} {partition} 1\n"))
+            .collect();
         assert_eq!(written, format!("0\n3\n{expected}"));
     }
+
     // change the order, but keep the directory of the metadata log
     let metadata = format!("metadata.log.dir={}", one.path().display());
     let swapped = log_dirs(&[two.path(), one.path()]);
-    let server = Server::start(one.path(), ANY_PORT, &["--set", &swapped, "--set", &metadata]);
+    let server = Server::start(
+        one.path(),
+        ANY_PORT,
+        &["--set", &swapped, "--set", &metadata],
+    );
     for partition in 0..PARTITIONS {
         assert_eq!(consume(&server, partition), format!("to {partition}\n"));
     }
-    assert!(!two.path().join(".kafka_cleanshutdown").exists(), "the marker is removed at the start");
+
+    assert!(
+        !two.path().join(".kafka_cleanshutdown").exists(),
+        "the marker is removed at the start"
+    );
     server.kill();
-    assert!(folders.iter().all(|folder| !folder.join(".kafka_cleanshutdown").exists()));
+    assert!(
+        folders
+            .iter()
+            .all(|folder| !folder.join(".kafka_cleanshutdown").exists())
+    );
 }
 
 #[test]
 fn a_separate_metadata_directory_has_no_partitions() {
-    let (metadata, data) = (Scratch::new("dirs-metadata"), Scratch::new("dirs-data"));
+    let metadata = Scratch::new("dirs-metadata");
+    let data = Scratch::new("dirs-data");
     let set = format!("metadata.log.dir={}", metadata.path().display());
     let server = Server::start(data.path(), ANY_PORT, &["--set", &set]);
     topic(&server, &["create", TOPIC, "--partitions", "2"]);
@@ -143,29 +224,47 @@ fn a_separate_metadata_directory_has_no_partitions() {
 
 #[test]
 fn a_partition_behind_a_link_keeps_its_checkpoints_and_can_be_deleted() {
-    let (data, elsewhere) = (Scratch::new("dirs-link"), Scratch::new("dirs-behind"));
+    let data = Scratch::new("dirs-link");
+    let elsewhere = Scratch::new("dirs-behind");
     let server = Server::start(data.path(), ANY_PORT, &[]);
     topic(&server, &["create", TOPIC, "--partitions", "1"]);
     produce(&server, 0, "here");
     assert!(server.stop().success());
-    let (link, behind) = (data.path().join(format!("{TOPIC}-0")), elsewhere.path().join("moved"));
+
+    let link = data.path().join(format!("{TOPIC}-0"));
+    let behind = elsewhere.path().join("moved");
     fs::rename(&link, &behind).expect("both are ours");
     std::os::unix::fs::symlink(&behind, &link).expect("it can be made");
-    let server = Server::start(data.path(), ANY_PORT, &["--set", "log.segment.delete.delay.ms=0"]);
+
+    let server = Server::start(
+        data.path(),
+        ANY_PORT,
+        &["--set", "log.segment.delete.delay.ms=0"],
+    );
     assert_eq!(consume(&server, 0), "here\n");
-    let points =
-        fs::read_to_string(data.path().join("recovery-point-offset-checkpoint")).expect("it is there");
-    assert!(points.contains(&format!("{TOPIC} 0 1")), "the recovery point is kept: {points}");
+
+    let points = fs::read_to_string(data.path().join("recovery-point-offset-checkpoint"))
+        .expect("it is there");
+    assert!(
+        points.contains(&format!("{TOPIC} 0 1")),
+        "the recovery point is kept: {points}"
+    );
     topic(&server, &["delete", TOPIC]);
     let began = std::time::Instant::now();
+
     let is_there = || {
-        fs::read_dir(data.path())
-            .expect("it is ours")
-            .any(|entry| entry.expect("it can be read").file_name().to_string_lossy().starts_with(TOPIC))
+        fs::read_dir(data.path()).expect("it is ours").any(|entry| {
+            entry
+                .expect("it can be read")
+                .file_name()
+                .to_string_lossy()
+                .starts_with(TOPIC)
+        })
     };
     while is_there() && began.elapsed() < PATIENCE {
         std::thread::sleep(Duration::from_millis(20));
     }
+
     assert!(!is_there(), "the link was removed");
     assert_eq!(
         fs::read_dir(&behind).expect("it still exists").count(),
@@ -177,10 +276,11 @@ fn a_partition_behind_a_link_keeps_its_checkpoints_and_can_be_deleted() {
 
 #[test]
 fn restored_files_of_a_deleted_topic_are_kept_and_linked_segments_are_served() {
-    let (data, elsewhere) = (Scratch::new("dirs-back"), Scratch::new("dirs-backup"));
+    let data = Scratch::new("dirs-back");
+    let elsewhere = Scratch::new("dirs-backup");
     let folder = data.path().join(format!("{TOPIC}-0"));
-    let (first, backup) =
-        (folder.join("00000000000000000000.log"), elsewhere.path().join("00000000000000000000.log"));
+    let first = folder.join("00000000000000000000.log");
+    let backup = elsewhere.path().join("00000000000000000000.log");
     let server = Server::start(data.path(), ANY_PORT, &[]);
     topic(&server, &["create", TOPIC, "--partitions", "1"]);
     produce(&server, 0, "here");
@@ -189,7 +289,11 @@ fn restored_files_of_a_deleted_topic_are_kept_and_linked_segments_are_served() {
     fs::remove_file(&first).expect("it is ours");
     std::os::unix::fs::symlink(&backup, &first).expect("it can be made");
     let whole = contents(&folder);
-    let server = Server::start(data.path(), ANY_PORT, &["--set", "log.segment.delete.delay.ms=0"]);
+    let server = Server::start(
+        data.path(),
+        ANY_PORT,
+        &["--set", "log.segment.delete.delay.ms=0"],
+    );
     assert_eq!(consume(&server, 0), "here\n");
     topic(&server, &["delete", TOPIC]);
     assert!(server.stop().success());
@@ -198,20 +302,32 @@ fn restored_files_of_a_deleted_topic_are_kept_and_linked_segments_are_served() {
     for (path, bytes) in whole {
         fs::write(path, bytes).expect("it can be written");
     }
-    let server = Server::start(data.path(), ANY_PORT, &["--set", "log.segment.delete.delay.ms=0"]);
+    let server = Server::start(
+        data.path(),
+        ANY_PORT,
+        &["--set", "log.segment.delete.delay.ms=0"],
+    );
     assert!(!topic(&server, &["list"]).contains(TOPIC));
     server.terminate();
     let (_, said) = server.ended();
     assert!(said.contains("delete it if you do not need it"), "{said}");
-    let kept =
-        fs::read_dir(data.path()).expect("it is ours").map(|entry| entry.expect("it can be read").path());
-    let kept: Vec<PathBuf> = kept.filter(|path| path.to_string_lossy().ends_with("-stray")).collect();
-    assert_eq!(fs::read(kept[0].join("00000000000000000000.log")).ok(), fs::read(&backup).ok(), "{kept:?}");
+    let kept = fs::read_dir(data.path())
+        .expect("it is ours")
+        .map(|entry| entry.expect("it can be read").path());
+    let kept: Vec<PathBuf> = kept
+        .filter(|path| path.to_string_lossy().ends_with("-stray"))
+        .collect();
+    assert_eq!(
+        fs::read(kept[0].join("00000000000000000000.log")).ok(),
+        fs::read(&backup).ok(),
+        "{kept:?}"
+    );
 }
 
 #[test]
 fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
-    let (one, two) = (Scratch::new("dirs-works"), Scratch::new("dirs-broken"));
+    let one = Scratch::new("dirs-works");
+    let two = Scratch::new("dirs-broken");
     let folders = [one.path(), two.path()];
     let server = start(&folders);
     topic(&server, &["create", TOPIC, "--partitions", "6"]);
@@ -219,7 +335,8 @@ fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
         produce(&server, partition, "before");
     }
     assert!(server.stop().success());
-    let (works, broken) = (partitions(one.path()), partitions(two.path()));
+    let works = partitions(one.path());
+    let broken = partitions(two.path());
     let away = one.path().with_extension("away");
     fs::rename(two.path(), &away).expect("a folder can be renamed");
     fs::write(two.path(), "no directory").expect("a file can be written");
@@ -229,45 +346,69 @@ fn an_unusable_directory_is_skipped_and_used_again_when_it_is_back() {
         produce(&server, *partition, "meanwhile");
     }
     for partition in &broken {
-        assert!(is_refused(&server, *partition, "lost"), "partition {partition} is offline");
+        assert!(
+            is_refused(&server, *partition, "lost"),
+            "partition {partition} is offline"
+        );
     }
-    assert_eq!(partitions(one.path()), works, "its partitions were not created in another directory");
+    assert_eq!(
+        partitions(one.path()),
+        works,
+        "its partitions were not created in another directory"
+    );
     assert!(server.stop().success());
 
     fs::remove_file(two.path()).expect("the file can be removed");
     fs::rename(&away, two.path()).expect("the folder can be put back");
     let server = start(&folders);
     for partition in 0..PARTITIONS {
-        let expected = if works.contains(&partition) { "before\nmeanwhile\n" } else { "before\n" };
-        assert_eq!(consume(&server, partition), expected, "partition {partition}");
+        let expected = if works.contains(&partition) {
+            "before\nmeanwhile\n"
+        } else {
+            "before\n"
+        };
+        assert_eq!(
+            consume(&server, partition),
+            expected,
+            "partition {partition}"
+        );
     }
     assert!(server.stop().success());
 }
 
 #[test]
 fn two_copies_of_a_partition_are_left_for_the_operator() {
-    let (one, two) = (Scratch::new("dirs-right"), Scratch::new("dirs-copied"));
+    let one = Scratch::new("dirs-right");
+    let two = Scratch::new("dirs-copied");
     let folders = [one.path(), two.path()];
     let server = start(&folders);
     topic(&server, &["create", TOPIC, "--partitions", "2"]);
-    let held = *partitions(one.path()).first().expect("there is at least one");
+
+    let held = *partitions(one.path())
+        .first()
+        .expect("there is at least one");
     produce(&server, held, "first");
     assert!(server.stop().success());
+
     let name = format!("{TOPIC}-{held}");
     let copy = two.path().join(&name);
     fs::create_dir(&copy).expect("a folder can be made");
+
     for (file, content) in contents(&one.path().join(&name)) {
         let path = copy.join(file.file_name().expect("it is a file"));
         fs::write(path, content).expect("a file can be copied");
     }
+
     let server = start(&folders);
     assert!(is_refused(&server, held, "where?"));
     server.terminate();
     let (_, said) = server.ended();
-    let (first, second) = (one.path().display(), two.path().display());
+    let first = one.path().display();
+    let second = two.path().display();
     let both = format!("it is in `{first}` and in `{second}`: move the wrong one away");
     assert!(said.contains(&both), "{said}");
     fs::remove_dir_all(&copy).expect("a folder can be removed");
+
     let server = start(&folders);
     produce(&server, held, "second");
     assert_eq!(consume(&server, held), "first\nsecond\n");
@@ -276,7 +417,8 @@ fn two_copies_of_a_partition_are_left_for_the_operator() {
 
 #[test]
 fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
-    let (one, two) = (Scratch::new("dirs-mounted"), Scratch::new("dirs-unmounted"));
+    let one = Scratch::new("dirs-mounted");
+    let two = Scratch::new("dirs-unmounted");
     let folders = [one.path(), two.path()];
     let server = start(&folders);
     topic(&server, &["create", TOPIC, "--partitions", "6"]);
@@ -284,7 +426,8 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
         produce(&server, partition, "before");
     }
     assert!(server.stop().success());
-    let (mounted, unmounted) = (partitions(one.path()), partitions(two.path()));
+    let mounted = partitions(one.path());
+    let unmounted = partitions(two.path());
     assert_eq!((mounted.len(), unmounted.len()), (3, 3));
     let away = one.path().with_extension("away");
     fs::rename(two.path(), &away).expect("a folder can be renamed");
@@ -295,38 +438,73 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
         produce(&server, *partition, "meanwhile");
     }
     for partition in &unmounted {
-        assert!(is_refused(&server, *partition, "lost"), "partition {partition} is offline");
+        assert!(
+            is_refused(&server, *partition, "lost"),
+            "partition {partition} is offline"
+        );
     }
-    assert_eq!(partitions(one.path()), mounted, "its partitions were not created in another directory");
+    assert_eq!(
+        partitions(one.path()),
+        mounted,
+        "its partitions were not created in another directory"
+    );
     assert!(!two.path().join("meta.properties").exists(), "nor there");
     server.terminate();
     let (status, said) = server.ended();
     let cluster = property(one.path(), "cluster.id");
     let advice = format!("--ignore-formatted --cluster-id={cluster}`");
-    assert!(status.success() && said.contains("mount it") && said.contains(&advice), "{said}");
+    assert!(
+        status.success() && said.contains("mount it") && said.contains(&advice),
+        "{said}"
+    );
 
     // mount the disk again
     fs::remove_dir_all(two.path()).expect("the folder can be removed");
     fs::rename(&away, two.path()).expect("the folder can be put back");
     let server = start(&folders);
     for partition in 0..PARTITIONS {
-        let expected = if mounted.contains(&partition) { "before\nmeanwhile\n" } else { "before\n" };
-        assert_eq!(consume(&server, partition), expected, "partition {partition}");
+        let expected = if mounted.contains(&partition) {
+            "before\nmeanwhile\n"
+        } else {
+            "before\n"
+        };
+        assert_eq!(
+            consume(&server, partition),
+            expected,
+            "partition {partition}"
+        );
     }
     assert!(server.stop().success());
 
     // replace the disk by a new one
     fs::remove_dir_all(two.path()).expect("the folder can be removed");
     let cluster = format!("--cluster-id={cluster}");
-    let asked = ["format", "--ignore-formatted", &cluster, "--set", &log_dirs(&folders)];
+    let asked = [
+        "format",
+        "--ignore-formatted",
+        &cluster,
+        "--set",
+        &log_dirs(&folders),
+    ];
     let formatted = milena(&asked).output().expect("it runs");
     let told = String::from_utf8_lossy(&formatted.stdout).into_owned();
-    assert!(formatted.status.success() && told.contains(&two.path().display().to_string()), "{formatted:?}");
+    assert!(
+        formatted.status.success() && told.contains(&two.path().display().to_string()),
+        "{formatted:?}"
+    );
     let server = start(&folders);
     for partition in 0..PARTITIONS {
         produce(&server, partition, "after");
-        let expected = if mounted.contains(&partition) { "before\nmeanwhile\nafter\n" } else { "after\n" };
-        assert_eq!(consume(&server, partition), expected, "partition {partition}");
+        let expected = if mounted.contains(&partition) {
+            "before\nmeanwhile\nafter\n"
+        } else {
+            "after\n"
+        };
+        assert_eq!(
+            consume(&server, partition),
+            expected,
+            "partition {partition}"
+        );
     }
     assert!(server.stop().success());
 }
@@ -353,37 +531,58 @@ fn big() -> String {
 
 /// Starts a node with small segments and a topic in both folders, with one record per partition.
 fn start_with_small_segments(folders: &[&Path]) -> Server {
-    let more = ["--set", &log_dirs(folders), "--set", "log.segment.bytes=1048576"];
+    let more = [
+        "--set",
+        &log_dirs(folders),
+        "--set",
+        "log.segment.bytes=1048576",
+    ];
     let server = Server::start(folders[0], ANY_PORT, &more);
     topic(&server, &["create", TOPIC, "--partitions", "6"]);
     for partition in 0..PARTITIONS {
         produce(&server, partition, "before");
     }
+
     server
 }
 
 #[test]
 fn a_directory_that_fails_at_run_time_goes_offline_alone() {
-    let (one, two) = (Scratch::new("dirs-goes-on"), Scratch::new("dirs-fails"));
+    let one = Scratch::new("dirs-goes-on");
+    let two = Scratch::new("dirs-fails");
     let folders = [one.path(), two.path()];
     let server = start_with_small_segments(&folders);
-    let (works, fails) = (partitions(one.path()), partitions(two.path()));
+    let works = partitions(one.path());
+    let fails = partitions(two.path());
     assert_eq!((works.len(), fails.len()), (3, 3));
     let victim = *fails.first().expect("the directory has partitions");
     let broken = break_partition(two.path(), victim);
 
     produce(&server, victim, &big());
-    assert!(is_refused(&server, victim, &big()), "the next segment cannot be created");
+    assert!(
+        is_refused(&server, victim, &big()),
+        "the next segment cannot be created"
+    );
     for partition in &fails {
-        assert!(is_refused(&server, *partition, "lost"), "partition {partition} is offline");
+        assert!(
+            is_refused(&server, *partition, "lost"),
+            "partition {partition} is offline"
+        );
     }
     for partition in &works {
         produce(&server, *partition, "meanwhile");
         assert_eq!(consume(&server, *partition), "before\nmeanwhile\n");
     }
-    assert!(server.stop().success(), "a node with one usable directory stops cleanly");
+    assert!(
+        server.stop().success(),
+        "a node with one usable directory stops cleanly"
+    );
     let clean = folders.map(|folder| folder.join(".kafka_cleanshutdown").exists());
-    assert_eq!(clean, [true, false], "only the usable directory has the marker");
+    assert_eq!(
+        clean,
+        [true, false],
+        "only the usable directory has the marker"
+    );
 
     mend_partition(&broken);
     let server = start(&folders);
@@ -392,10 +591,15 @@ fn a_directory_that_fails_at_run_time_goes_offline_alone() {
         match (works.contains(&partition), partition == victim) {
             (true, _) => assert_eq!(read, "before\nmeanwhile\n", "partition {partition}"),
             (_, true) => {
-                assert_eq!(read, format!("before\n{}\n", big()), "exactly the acknowledged records")
+                assert_eq!(
+                    read,
+                    format!("before\n{}\n", big()),
+                    "exactly the acknowledged records"
+                )
             }
             _ => assert_eq!(read, "before\n", "partition {partition}"),
         }
+
         produce(&server, partition, "after");
     }
     assert!(server.stop().success());
@@ -403,13 +607,17 @@ fn a_directory_that_fails_at_run_time_goes_offline_alone() {
 
 #[test]
 fn the_node_stops_with_a_reason_when_the_metadata_directory_fails() {
-    let (one, two) = (Scratch::new("dirs-ends"), Scratch::new("dirs-left"));
+    let one = Scratch::new("dirs-ends");
+    let two = Scratch::new("dirs-left");
     let folders = [one.path(), two.path()];
     let server = start_with_small_segments(&folders);
     let victim = *partitions(one.path()).first().expect("it has partitions");
     let broken = break_partition(one.path(), victim);
     produce(&server, victim, &big());
-    assert!(is_refused(&server, victim, &big()), "the next segment cannot be created");
+    assert!(
+        is_refused(&server, victim, &big()),
+        "the next segment cannot be created"
+    );
     let (status, said) = server.ended();
     assert!(!status.success());
     let last = said.lines().last().expect("there is an error");
@@ -417,12 +625,18 @@ fn the_node_stops_with_a_reason_when_the_metadata_directory_fails() {
     let begins = format!(
         "milena: the node failed: the log directory {path}, which holds the metadata log too, failed: "
     );
-    assert!(last.starts_with(&begins) && last.contains(&format!("{TOPIC}-{victim}")), "{said}");
+    assert!(
+        last.starts_with(&begins) && last.contains(&format!("{TOPIC}-{victim}")),
+        "{said}"
+    );
 
     mend_partition(&broken);
     let server = start(&folders);
     for partition in 0..PARTITIONS {
-        assert!(consume(&server, partition).starts_with("before\n"), "partition {partition}");
+        assert!(
+            consume(&server, partition).starts_with("before\n"),
+            "partition {partition}"
+        );
         produce(&server, partition, "after");
     }
     assert!(server.stop().success());
@@ -456,21 +670,36 @@ fn unexpected_entries_are_reported_once_per_file() {
     let album = folder.join("photos-2024");
     fs::create_dir(&album).expect("a directory can be made");
     fs::write(album.join("prague.jpg"), "mine too").expect("a file can be written");
-    fs::write(folder.join("00000000000000000000.log"), "not where it belongs")
-        .expect("a file can be written");
+    fs::write(
+        folder.join("00000000000000000000.log"),
+        "not where it belongs",
+    )
+    .expect("a file can be written");
     for file in [POINTS, WATERMARKS] {
         let text = fs::read_to_string(folder.join(file)).expect("a clean stop wrote it");
-        let ghosts: String = (0..7).map(|partition| format!("ghost {partition} 9\n")).collect();
+        let ghosts: String = (0..7)
+            .map(|partition| format!("ghost {partition} 9\n"))
+            .collect();
         let (head, entries) = text.split_once('\n').expect("it has a version");
         let (count, entries) = entries.split_once('\n').expect("it has a count");
         let count = count.parse::<usize>().expect("it counts") + 7;
-        fs::write(folder.join(file), format!("{head}\n{count}\n{entries}{ghosts}"))
-            .expect("it can be written");
+        fs::write(
+            folder.join(file),
+            format!("{head}\n{count}\n{entries}{ghosts}"),
+        )
+        .expect("it can be written");
     }
     let lines = |said: &str, what: &str| said.lines().filter(|line| line.contains(what)).count();
     let first = said();
     assert_eq!(lines(&first, "WARN"), 4, "{first}");
-    assert_eq!(lines(&first, "`photos-2024` is not the directory of a log, and is ignored"), 1, "{first}");
+    assert_eq!(
+        lines(
+            &first,
+            "`photos-2024` is not the directory of a log, and is ignored"
+        ),
+        1,
+        "{first}"
+    );
     assert_eq!(
         lines(&first, "`letters.txt`") + lines(&first, "`00000000000000000000.log`"),
         2,
@@ -480,18 +709,34 @@ fn unexpected_entries_are_reported_once_per_file() {
         assert_eq!(
             lines(
                 &first,
-                &format!("`{file}` names logs that do not exist, and they were removed from it: `ghost-0`")
+                &format!(
+                    "`{file}` names logs that do not exist, and they were removed from it: `ghost-0`"
+                )
             ),
             1,
             "{first}"
         );
+
         let text = fs::read_to_string(folder.join(file)).expect("a clean stop wrote it");
-        assert!(!text.contains("ghost") && text.contains(&format!("{TOPIC} 1 1")), "{text}");
+        assert!(
+            !text.contains("ghost") && text.contains(&format!("{TOPIC} 1 1")),
+            "{text}"
+        );
     }
-    assert_eq!(fs::read_to_string(folder.join("letters.txt")).expect("it is there"), "mine");
+    assert_eq!(
+        fs::read_to_string(folder.join("letters.txt")).expect("it is there"),
+        "mine"
+    );
     let second = said();
-    assert_eq!(lines(&second, "WARN"), 2, "removed entries are reported only once: {second}");
-    assert_eq!(fs::read_to_string(album.join("prague.jpg")).expect("it is there"), "mine too");
+    assert_eq!(
+        lines(&second, "WARN"),
+        2,
+        "removed entries are reported only once: {second}"
+    );
+    assert_eq!(
+        fs::read_to_string(album.join("prague.jpg")).expect("it is there"),
+        "mine too"
+    );
 }
 
 #[test]
@@ -501,6 +746,7 @@ fn a_metadata_log_without_meta_properties_is_rejected_without_changes() {
     let server = start(&[folder]);
     topic(&server, &["create", TOPIC, "--partitions", "1"]);
     assert!(server.stop().success());
+
     // remove the partition too, or the directory would be rejected as foreign
     fs::remove_dir_all(folder.join(format!("{TOPIC}-0"))).expect("a folder can be removed");
     for entry in fs::read_dir(folder).expect("the folder can be listed") {
@@ -509,8 +755,12 @@ fn a_metadata_log_without_meta_properties_is_rejected_without_changes() {
             fs::remove_file(path).expect("a file can be removed");
         }
     }
+
     let said = refusal(&[folder]);
-    assert!(said.contains("no `meta.properties`, but its metadata log holds records"), "{said}");
+    assert!(
+        said.contains("no `meta.properties`, but its metadata log holds records"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -520,37 +770,58 @@ fn directories_that_do_not_belong_together_are_rejected_without_changes() {
     assert!(start(&[a, b]).stop().success());
     assert!(Server::start(c, ANY_PORT, &[]).stop().success());
     let said = refusal(&[a, c]);
-    assert!(said.contains("belongs to cluster") && said.contains(&property(c, "cluster.id")), "{said}");
+    assert!(
+        said.contains("belongs to cluster") && said.contains(&property(c, "cluster.id")),
+        "{said}"
+    );
 
     let text = fs::read_to_string(b.join("meta.properties")).expect("it is formatted");
     let other = text.replace("node.id=1", "node.id=8");
     assert_ne!(text, other, "the node's default id is 1");
     fs::write(d.join("meta.properties"), &other).expect("a file can be written");
     let said = refusal(&[a, d]);
-    assert!(said.contains("belongs to node 8, but this is node 1"), "{said}");
+    assert!(
+        said.contains("belongs to node 8, but this is node 1"),
+        "{said}"
+    );
 
     let said = refusal(&[b, a]);
-    assert!(said.contains(&format!("set metadata.log.dir={}", a.display())), "{said}");
+    assert!(
+        said.contains(&format!("set metadata.log.dir={}", a.display())),
+        "{said}"
+    );
 
     fs::write(copy.join("meta.properties"), &text).expect("a file can be written");
     let said = refusal(&[a, b, copy]);
-    assert!(said.contains("same directory.id") && said.contains(&property(b, "directory.id")), "{said}");
+    assert!(
+        said.contains("same directory.id") && said.contains(&property(b, "directory.id")),
+        "{said}"
+    );
 
-    fs::write(d.join("meta.properties"), "version=1\nnode.id=one\n").expect("a file can be written");
+    fs::write(d.join("meta.properties"), "version=1\nnode.id=one\n")
+        .expect("a file can be written");
     let said = refusal(&[a, d]);
     assert!(said.contains("node.id"), "{said}");
 
     fs::remove_file(d.join("meta.properties")).expect("a file can be removed");
     let said = refusal(&[d, b]);
-    assert!(said.contains("metadata log") && said.contains("metadata.log.dir"), "{said}");
+    assert!(
+        said.contains("metadata log") && said.contains("metadata.log.dir"),
+        "{said}"
+    );
 
     let server = Server::start(c, ANY_PORT, &[]);
     let said = refusal(&[a, c]);
     assert!(said.contains("in use by another process"), "{said}");
     fs::remove_file(c.join(".lock")).expect("the lock file can be removed");
     let listen = format!("127.0.0.1:{}", free_port());
-    let second = milena(&["serve", "--listen", &listen, "--set", &log_dirs(&[c])]).output().expect("it runs");
+    let second = milena(&["serve", "--listen", &listen, "--set", &log_dirs(&[c])])
+        .output()
+        .expect("it runs");
     let said = String::from_utf8_lossy(&second.stderr).into_owned();
-    assert!(!second.status.success() && said.contains("in use by another process"), "{said}");
+    assert!(
+        !second.status.success() && said.contains("in use by another process"),
+        "{said}"
+    );
     assert!(server.stop().success());
 }

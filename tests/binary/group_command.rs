@@ -16,8 +16,11 @@ use crate::support::{PATIENCE, milena};
 fn session(name: &str) -> Session {
     let session = Session::with(name, &["--set", "group.initial.rebalance.delay.ms=0"]);
     session.succeed(&["topic", "create", "orders", "-p", "3"], b"");
+
     for (partition, count) in [("0", 10), ("1", 20), ("2", 30)] {
-        let lines: String = (0..count).map(|number| format!("{partition}.{number}\n")).collect();
+        let lines: String = (0..count)
+            .map(|number| format!("{partition}.{number}\n"))
+            .collect();
         session.succeed(&["produce", "orders", "-p", partition], lines.as_bytes());
     }
     session
@@ -31,68 +34,125 @@ fn json(session: &Session, arguments: &[&str]) -> Value {
 /// The committed offsets of a group, by partition.
 fn committed(session: &Session, group: &str) -> Vec<Option<i64>> {
     let lag = json(session, &["lag", group]);
-    let partitions = lag[0]["partitions"].as_array().expect("the group has partitions");
-    partitions.iter().map(|partition| partition["committed"].as_i64()).collect()
+    let partitions = lag[0]["partitions"]
+        .as_array()
+        .expect("the group has partitions");
+    partitions
+        .iter()
+        .map(|partition| partition["committed"].as_i64())
+        .collect()
 }
 
-const READ: [&str; 6] = ["consume", "orders", "--group", "billing", "--from", "beginning"];
+const READ: [&str; 6] = [
+    "consume",
+    "orders",
+    "--group",
+    "billing",
+    "--from",
+    "beginning",
+];
 
 #[test]
 fn a_group_reads_each_record_once() {
     let session = session("group-reads");
-    let read = |more: &[&str]| session.succeed(&[&READ, more].concat(), b"").lines().count();
+    let read = |more: &[&str]| {
+        session
+            .succeed(&[&READ, more].concat(), b"")
+            .lines()
+            .count()
+    };
     assert_eq!(read(&["--count", "7"]), 7);
     assert_eq!(read(&["--exit"]), 53);
     assert_eq!(read(&["--exit"]), 0);
     session.succeed(&["produce", "orders"], b"new\n");
-    assert_eq!(session.succeed(&[&READ[..], &["--exit"]].concat(), b""), "new\n");
+    assert_eq!(
+        session.succeed(&[&READ[..], &["--exit"]].concat(), b""),
+        "new\n"
+    );
+
     let lag = &json(&session, &["lag"])[0];
     assert_eq!(
         (&lag["group"], &lag["lag"], &lag["partition_count"]),
         (&"billing".into(), &0.into(), &3.into())
     );
     assert!(
-        session.fail(&["consume", "orders", "--group", "billing", "--from", "5"]).contains("group reset")
+        session
+            .fail(&["consume", "orders", "--group", "billing", "--from", "5"])
+            .contains("group reset")
     );
 }
 
 #[test]
 fn a_group_continues_in_the_other_protocol() {
     let session = session("group-protocols");
-    let read = |more: &[&str]| session.succeed(&[&READ, more].concat(), b"").lines().count();
+    let read = |more: &[&str]| {
+        session
+            .succeed(&[&READ, more].concat(), b"")
+            .lines()
+            .count()
+    };
     assert_eq!(read(&["--count", "7"]), 7);
     assert_eq!(read(&["--group-protocol", "consumer", "--exit"]), 53);
     assert_eq!(json(&session, &["describe"])[0]["type"], "Consumer");
-    assert_eq!(committed(&session, "billing"), [Some(10), Some(20), Some(30)]);
+    assert_eq!(
+        committed(&session, "billing"),
+        [Some(10), Some(20), Some(30)]
+    );
 }
 
 #[test]
 fn a_streams_group_is_shown_with_its_tasks_and_lag() {
-    let session = Session::with("group-streams", &["--set", "group.streams.initial.rebalance.delay.ms=0"]);
+    let session = Session::with(
+        "group-streams",
+        &["--set", "group.streams.initial.rebalance.delay.ms=0"],
+    );
     session.succeed(&["topic", "create", "orders", "-p", "2"], b"");
     let host = crate::support::host();
     let address = session.server.address.parse().expect("it is an address");
     let client = Client::new(&host.runtime(), vec![address], ClientConfig::default());
     let mut part = Subtopology::default();
     part.sources.insert("orders".to_owned());
-    part.changelogs.insert("shop-sums".to_owned(), InternalTopic::default());
-    let mut member =
-        StreamsMember::new(&client, StreamsMemberConfig::new("shop", "p", [("0".into(), part)].into()));
+    part.changelogs
+        .insert("shop-sums".to_owned(), InternalTopic::default());
+    let mut member = StreamsMember::new(
+        &client,
+        StreamsMemberConfig::new("shop", "p", [("0".into(), part)].into()),
+    );
     let begun = Instant::now();
-    while host.block_on(member.heartbeat(&Tasks::default())).expect("it is a member").tasks.active.is_empty()
+    while host
+        .block_on(member.heartbeat(&Tasks::default()))
+        .expect("it is a member")
+        .tasks
+        .active
+        .is_empty()
     {
         assert!(begun.elapsed() < PATIENCE, "the member gets no tasks");
         std::thread::sleep(Duration::from_millis(50));
     }
-    let at =
-        TopicPartition { topic: TopicName::new("orders").expect("a name"), partition: PartitionIndex(1) };
-    host.block_on(member.commit(&[(at, CommittedOffset::new(Offset(0)))].into())).expect("it has the task");
+    let at = TopicPartition {
+        topic: TopicName::new("orders").expect("a name"),
+        partition: PartitionIndex(1),
+    };
+    host.block_on(member.commit(&[(at, CommittedOffset::new(Offset(0)))].into()))
+        .expect("it has the task");
 
     let table = session.succeed(&["group", "describe"], b"");
-    assert!(["Streams", "Stable", "0_0,0_1", "shop-sums"].iter().all(|cell| table.contains(cell)), "{table}");
-    assert_eq!(json(&session, &["describe"])[0]["members"][0]["tasks"]["active"][1], "0_1");
+    assert!(
+        ["Streams", "Stable", "0_0,0_1", "shop-sums"]
+            .iter()
+            .all(|cell| table.contains(cell)),
+        "{table}"
+    );
+    assert_eq!(
+        json(&session, &["describe"])[0]["members"][0]["tasks"]["active"][1],
+        "0_1"
+    );
     assert_eq!(committed(&session, "shop"), [None, Some(0)]);
-    assert!(session.fail(&["group", "delete", "shop"]).contains("has members"));
+    assert!(
+        session
+            .fail(&["group", "delete", "shop"])
+            .contains("has members")
+    );
     host.block_on(member.leave()).expect("it leaves");
     session.succeed(&["group", "delete", "shop"], b"");
 }
@@ -104,21 +164,34 @@ impl Member {
     /// Starts it, and waits until it has its partitions.
     fn start(session: &Session) -> Member {
         let mut command = milena(&READ);
-        command.args(["-b", &session.server.address]).stdout(Stdio::null());
+        command
+            .args(["-b", &session.server.address])
+            .stdout(Stdio::null());
         let member = Member(command.spawn().expect("the built binary runs"));
         let begun = Instant::now();
-        while json(session, &["describe"])[0]["members"][0]["partitions"].as_array().is_none_or(Vec::is_empty)
+
+        while json(session, &["describe"])[0]["members"][0]["partitions"]
+            .as_array()
+            .is_none_or(Vec::is_empty)
         {
             assert!(begun.elapsed() < PATIENCE, "the member gets no partitions");
             std::thread::sleep(Duration::from_millis(50));
         }
+
         member
     }
 
     /// Ends it like Ctrl-C. Returns whether it succeeded.
     fn interrupt(mut self) -> bool {
         let pid = self.0.id().to_string();
-        assert!(Command::new("kill").args(["-INT", &pid]).status().expect("kill(1) runs").success());
+        assert!(
+            Command::new("kill")
+                .args(["-INT", &pid])
+                .status()
+                .expect("kill(1) runs")
+                .success()
+        );
+
         self.0.wait().expect("it ends").success()
     }
 }
@@ -135,31 +208,75 @@ fn a_group_with_members_is_not_reset_or_deleted() {
     let session = session("group-busy");
     let member = Member::start(&session);
     let described = session.succeed(&["group", "describe", "billing"], b"");
-    assert!(described.contains("127.0.0.1") && described.contains("orders:0-2"), "{described}");
-    let reset = ["group", "reset", "billing", "--topic", "orders", "--to", "earliest", "--execute"];
-    assert!(session.fail(&reset).contains("group \"billing\" has members"));
-    assert!(session.fail(&["group", "delete", "billing"]).contains("group \"billing\" has members"));
-    assert!(session.fail(&["group", "delete", "billing", "--topic", "orders:0"]).contains("orders-0: "));
+    assert!(
+        described.contains("127.0.0.1") && described.contains("orders:0-2"),
+        "{described}"
+    );
+
+    let reset = [
+        "group",
+        "reset",
+        "billing",
+        "--topic",
+        "orders",
+        "--to",
+        "earliest",
+        "--execute",
+    ];
+
+    assert!(
+        session
+            .fail(&reset)
+            .contains("group \"billing\" has members")
+    );
+    assert!(
+        session
+            .fail(&["group", "delete", "billing"])
+            .contains("group \"billing\" has members")
+    );
+    assert!(
+        session
+            .fail(&["group", "delete", "billing", "--topic", "orders:0"])
+            .contains("orders-0: ")
+    );
     assert!(member.interrupt(), "it succeeds after Ctrl-C");
+
     // it has left, so nothing waits for its session to end
     assert_eq!(json(&session, &["list"])[0]["state"], "Empty");
     session.succeed(&reset, b"");
-    assert_eq!(session.succeed(&["group", "delete", "billing"], b""), "deleted billing\n");
+    assert_eq!(
+        session.succeed(&["group", "delete", "billing"], b""),
+        "deleted billing\n"
+    );
     assert_eq!(json(&session, &["list"]), Value::Array(Vec::new()));
 }
 
 #[test]
 fn offsets_are_reset_after_a_preview() {
     let session = session("group-reset");
-    let reset =
-        |arguments: &[&str]| session.succeed(&[&["group", "reset", "billing"], arguments].concat(), b"");
+    let reset = |arguments: &[&str]| {
+        session.succeed(&[&["group", "reset", "billing"], arguments].concat(), b"")
+    };
     reset(&["--topic", "orders", "--to", "15", "--execute"]);
-    assert_eq!(committed(&session, "billing"), [Some(10), Some(15), Some(15)]);
+    assert_eq!(
+        committed(&session, "billing"),
+        [Some(10), Some(15), Some(15)]
+    );
     let preview = reset(&["--all-topics", "--to", "earliest"]);
-    assert_eq!(preview.lines().count(), 4, "a heading and three partitions: {preview}");
-    assert_eq!(committed(&session, "billing"), [Some(10), Some(15), Some(15)]);
+    assert_eq!(
+        preview.lines().count(),
+        4,
+        "a heading and three partitions: {preview}"
+    );
+    assert_eq!(
+        committed(&session, "billing"),
+        [Some(10), Some(15), Some(15)]
+    );
     reset(&["--topic", "orders:1,2", "--shift-by", "-5", "--execute"]);
-    assert_eq!(committed(&session, "billing"), [Some(10), Some(10), Some(10)]);
+    assert_eq!(
+        committed(&session, "billing"),
+        [Some(10), Some(10), Some(10)]
+    );
     reset(&["--topic", "orders:2", "--by-duration", "1h", "--execute"]);
     reset(&["--topic", "orders:0", "--to", "@0", "--execute"]);
     assert_eq!(committed(&session, "billing"), [Some(0), Some(10), Some(0)]);
@@ -167,15 +284,25 @@ fn offsets_are_reset_after_a_preview() {
     let exported = reset(&["--all-topics", "--to", "current", "--csv"]);
     assert_eq!(exported, "orders,0,0\norders,1,10\norders,2,0\n");
     let file = session.data.path().with_extension("csv");
-    let saved = format!("\u{feff}{}\r\n;;\r\n", exported.replace(',', ";").replace('\n', "\r\n"));
+    let saved = format!(
+        "\u{feff}{}\r\n;;\r\n",
+        exported.replace(',', ";").replace('\n', "\r\n")
+    );
     std::fs::write(&file, saved.replace(";10", ";11")).expect("the file can be written");
-    reset(&["--from-file", file.to_str().expect("the path is UTF-8"), "--execute"]);
+    reset(&[
+        "--from-file",
+        file.to_str().expect("the path is UTF-8"),
+        "--execute",
+    ]);
     assert_eq!(committed(&session, "billing"), [Some(0), Some(11), Some(0)]);
     std::fs::remove_file(&file).expect("the file can be removed");
 
-    let refused = |arguments: &[&str]| session.fail(&[&["group", "reset", "billing"], arguments].concat());
+    let refused =
+        |arguments: &[&str]| session.fail(&[&["group", "reset", "billing"], arguments].concat());
     assert!(refused(&["--topic", "orders:3", "--to", "latest"]).contains("no partition 3"));
-    assert!(refused(&["--topic", "nothing", "--to", "latest"]).contains("UNKNOWN_TOPIC_OR_PARTITION"));
+    assert!(
+        refused(&["--topic", "nothing", "--to", "latest"]).contains("UNKNOWN_TOPIC_OR_PARTITION")
+    );
     assert!(refused(&["--from-file", "/no/such/file"]).contains("/no/such/file"));
 }
 
@@ -183,28 +310,75 @@ fn offsets_are_reset_after_a_preview() {
 fn groups_are_deleted_one_by_one() {
     let session = session("group-delete");
     for group in ["a", "b"] {
-        session.succeed(&["group", "reset", group, "--topic", "orders", "--to", "latest", "--execute"], b"");
+        session.succeed(
+            &[
+                "group",
+                "reset",
+                group,
+                "--topic",
+                "orders",
+                "--to",
+                "latest",
+                "--execute",
+            ],
+            b"",
+        );
     }
+
     let deleted = session.succeed(&["group", "delete", "a", "--topic", "orders:0,1"], b"");
     assert_eq!(deleted, "deleted the offsets of a in orders:0,1\n");
     assert_eq!(committed(&session, "a"), [Some(30)]);
     let output = session.run(&["group", "delete", "a", "missing", "b"], b"");
     assert!(!output.status.success());
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "deleted a\ndeleted b\n");
-    assert_eq!(String::from_utf8_lossy(&output.stderr), "milena: there is no group \"missing\"\n");
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout),
+        "deleted a\ndeleted b\n"
+    );
+    assert_eq!(
+        String::from_utf8_lossy(&output.stderr),
+        "milena: there is no group \"missing\"\n"
+    );
 }
 
 #[test]
 fn group_ids_stay_text() {
     let session = session("group-text");
     let odd = "=1+1\u{1b}[31m注文\u{202e}";
-    session.succeed(&["group", "reset", odd, "--topic", "orders:0", "--to", "latest", "--execute"], b"");
+    session.succeed(
+        &[
+            "group",
+            "reset",
+            odd,
+            "--topic",
+            "orders:0",
+            "--to",
+            "latest",
+            "--execute",
+        ],
+        b"",
+    );
+
     let listed = session.succeed(&["group", "list"], b"");
     let (heading, row) = listed.split_once('\n').expect("it has two lines");
-    assert!(row.starts_with("=1+1\\u{1b}[31m注文\\u{202e}  Classic"), "{row:?}");
+    assert!(
+        row.starts_with("=1+1\\u{1b}[31m注文\\u{202e}  Classic"),
+        "{row:?}"
+    );
+
     // each of the two wide characters takes two columns
-    assert_eq!(heading.find("TYPE"), row.chars().position(|character| character == 'C').map(|at| at + 2));
+    assert_eq!(
+        heading.find("TYPE"),
+        row.chars()
+            .position(|character| character == 'C')
+            .map(|at| at + 2)
+    );
     assert_eq!(json(&session, &["list"])[0]["group"], odd);
-    let csv = ["group", "reset", odd, "plain", "--topic", "orders:0", "--to", "earliest", "--csv"];
-    assert_eq!(session.succeed(&csv, b""), format!("\"'{odd}\",orders,0,0\nplain,orders,0,0\n"));
+
+    let csv = [
+        "group", "reset", odd, "plain", "--topic", "orders:0", "--to", "earliest", "--csv",
+    ];
+    assert_eq!(
+        session.succeed(&csv, b""),
+        format!("\"'{odd}\",orders,0,0\nplain,orders,0,0\n")
+    );
 }

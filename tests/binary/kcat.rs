@@ -12,30 +12,50 @@ use std::time::Duration;
 
 use milena_batch::{BatchBuilder, Compression, EndMarker, compress};
 use milena_samples::payloads as shapes;
-use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use milena_types::{
+    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp,
+};
 
 use crate::support::{ANY_PORT, PATIENCE, Scratch, Server, book, foreign, free_port, milena};
 
 fn kcat(address: &str, arguments: &[&str]) -> Command {
     let mut command = foreign("kcat", "kcat");
-    command.args(["-b", address, "-E"]).args(arguments).stdin(Stdio::null());
+    command
+        .args(["-b", address, "-E"])
+        .args(arguments)
+        .stdin(Stdio::null());
     command
 }
 
 fn succeed(mut command: Command) -> Output {
     let output = command.output().expect("kcat runs");
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     output
 }
 
 /// The lines of the book that kcat sends. It skips empty ones.
 fn lines_sent() -> Vec<String> {
-    book().lines().filter(|line| !line.is_empty()).map(str::to_owned).collect()
+    book()
+        .lines()
+        .filter(|line| !line.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn consume(address: &str, topic: &str) -> Vec<String> {
-    let output = succeed(kcat(address, &["-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q"]));
-    String::from_utf8(output.stdout).expect("the book is UTF-8").lines().map(str::to_owned).collect()
+    let output = succeed(kcat(
+        address,
+        &["-C", "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q"],
+    ));
+    String::from_utf8(output.stdout)
+        .expect("the book is UTF-8")
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 #[test]
@@ -46,18 +66,33 @@ fn a_book_can_be_written_and_read_with_every_codec() {
     let file = file.to_str().expect("the path is UTF-8");
     let sent = lines_sent();
     assert!(sent.len() > 8000, "the book has its lines");
+
     let mut stored = BTreeMap::new();
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
         let topic = format!("book-{codec}");
-        succeed(kcat(&server.address, &["-P", "-t", &topic, "-p", "0", "-z", codec, "-l", file]));
-        assert!(consume(&server.address, &topic) == sent, "{codec}: the lines are identical and in order");
-        let log = data.path().join(format!("{topic}-0/00000000000000000000.log"));
+        succeed(kcat(
+            &server.address,
+            &["-P", "-t", &topic, "-p", "0", "-z", codec, "-l", file],
+        ));
+        assert!(
+            consume(&server.address, &topic) == sent,
+            "{codec}: the lines are identical and in order"
+        );
+
+        let log = data
+            .path()
+            .join(format!("{topic}-0/00000000000000000000.log"));
         stored.insert(codec, fs::metadata(log).expect("the topic has a log").len());
     }
+
     // librdkafka silently sends uncompressed data if it believes that the broker does not support a codec
     for (codec, bytes) in &stored {
-        assert!(*codec == "none" || bytes * 4 < stored["none"] * 3, "{codec} was switched off: {stored:?}");
+        assert!(
+            *codec == "none" || bytes * 4 < stored["none"] * 3,
+            "{codec} was switched off: {stored:?}"
+        );
     }
+
     assert!(server.stop().success(), "a clean shutdown has exit code 0");
 }
 
@@ -68,6 +103,7 @@ fn kcat_reads_batches_that_the_broker_has_recompressed() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/opticks.txt");
     let file = file.to_str().expect("the path is UTF-8");
     let sent = lines_sent();
+
     for (codec, level) in [
         ("gzip", "compression.gzip.level=9"),
         ("snappy", "compression.gzip.level=9"),
@@ -78,14 +114,26 @@ fn kcat_reads_batches_that_the_broker_has_recompressed() {
     ] {
         let topic = format!("stored-{}", level.replace('=', "-")) + codec;
         let stored_as = format!("compression.type={codec}");
-        let arguments = ["topic", "create", &topic, "--set", &stored_as, "--set", level];
-        succeed(milena(&[&arguments[..], &["--bootstrap", &server.address]].concat()));
+        let arguments = [
+            "topic", "create", &topic, "--set", &stored_as, "--set", level,
+        ];
+        succeed(milena(
+            &[&arguments[..], &["--bootstrap", &server.address]].concat(),
+        ));
+
         // kcat sends gzip, but snappy if the topic uses gzip, because the broker would not recompress the
         // batches
         let from = if codec == "gzip" { "snappy" } else { "gzip" };
-        succeed(kcat(&server.address, &["-P", "-t", &topic, "-p", "0", "-z", from, "-l", file]));
-        assert!(consume(&server.address, &topic) == sent, "{codec} {level}: the same lines, in order");
+        succeed(kcat(
+            &server.address,
+            &["-P", "-t", &topic, "-p", "0", "-z", from, "-l", file],
+        ));
+        assert!(
+            consume(&server.address, &topic) == sent,
+            "{codec} {level}: the same lines, in order"
+        );
     }
+
     assert!(server.stop().success(), "a clean shutdown has exit code 0");
 }
 
@@ -93,12 +141,27 @@ fn kcat_reads_batches_that_the_broker_has_recompressed() {
 /// records of the topic afterwards.
 fn send_through_kills(name: &str, settings: &[&str]) -> Vec<String> {
     const KILLS: usize = 3;
+
     let data = Scratch::new(name);
     let port = free_port();
     let mut server = Server::start(data.path(), port, &[]);
-    let mut arguments = vec!["-P", "-t", name, "-p", "0", "-X", "message.timeout.ms=120000"];
+
+    let mut arguments = vec![
+        "-P",
+        "-t",
+        name,
+        "-p",
+        "0",
+        "-X",
+        "message.timeout.ms=120000",
+    ];
     arguments.extend_from_slice(settings);
-    let mut producer = kcat(&server.address, &arguments).stdin(Stdio::piped()).spawn().expect("kcat runs");
+
+    let mut producer = kcat(&server.address, &arguments)
+        .stdin(Stdio::piped())
+        .spawn()
+        .expect("kcat runs");
+
     let mut input = producer.stdin.take().expect("stdin is piped");
     let sent = lines_sent();
     let each = sent.len() / (KILLS + 1);
@@ -110,47 +173,69 @@ fn send_through_kills(name: &str, settings: &[&str]) -> Vec<String> {
             // slow down, so that the kills happen while records are sent
             thread::sleep(Duration::from_millis(10));
         }
+
         if number < KILLS {
             server.kill();
             server = Server::start(data.path(), port, &[]);
         }
     }
+
     drop(input);
     let status = producer.wait().expect("kcat ends");
-    assert!(status.success(), "kcat reports that every line was acknowledged: {status}");
+    assert!(
+        status.success(),
+        "kcat reports that every line was acknowledged: {status}"
+    );
     consume(&server.address, name)
 }
 
 #[test]
 fn an_idempotent_producer_has_no_loss_duplicate_or_reordering_after_kills() {
     let received = send_through_kills("idempotent", &["-X", "enable.idempotence=true"]);
-    assert!(received == lines_sent(), "no line is missing, duplicated or out of order");
+    assert!(
+        received == lines_sent(),
+        "no line is missing, duplicated or out of order"
+    );
 }
 
 #[test]
 fn a_plain_producer_loses_no_acknowledged_record_after_kills() {
     let received = send_through_kills("plain", &["-X", "acks=all", "-X", "retries=1000000"]);
     let count = |lines: Vec<String>| {
-        lines.into_iter().fold(BTreeMap::<String, usize>::new(), |mut counts, line| {
-            *counts.entry(line).or_default() += 1;
-            counts
-        })
+        lines
+            .into_iter()
+            .fold(BTreeMap::<String, usize>::new(), |mut counts, line| {
+                *counts.entry(line).or_default() += 1;
+                counts
+            })
     };
-    let (sent, received) = (count(lines_sent()), count(received));
+    let sent = count(lines_sent());
+    let received = count(received);
+
     for (line, times) in &sent {
         let found = received.get(line).copied().unwrap_or(0);
-        assert!(found >= *times, "{line:?} was sent {times} times and found {found} times");
+        assert!(
+            found >= *times,
+            "{line:?} was sent {times} times and found {found} times"
+        );
     }
-    assert!(received.keys().all(|line| sent.contains_key(line)), "all records were sent");
+
+    assert!(
+        received.keys().all(|line| sent.contains_key(line)),
+        "all records were sent"
+    );
 }
 
 /// Sends `records` unchanged to partition 0 of `topic`, and returns the error code. It uses Produce version
 /// 8, the last one before flexible versions, without a client id and a transaction.
 fn produce_raw(stream: &mut TcpStream, topic: &str, records: &[u8]) -> ErrorCode {
     const TO_CODE: usize = 4 + 4 + 2 + 4 + 4;
+
     let name = [&(topic.len() as i16).to_be_bytes()[..], topic.as_bytes()].concat();
     let parts: [&[u8]; 7] = [
-        &[0, 0, 0, 8, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0x27, 0x10],
+        &[
+            0, 0, 0, 8, 0, 0, 0, 7, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0x27, 0x10,
+        ],
         &1i32.to_be_bytes(),
         &name,
         &1i32.to_be_bytes(),
@@ -160,14 +245,28 @@ fn produce_raw(stream: &mut TcpStream, topic: &str, records: &[u8]) -> ErrorCode
     ];
     let request = parts.concat();
     let framed = [&(request.len() as i32).to_be_bytes()[..], &request].concat();
-    stream.write_all(&framed).expect("the connection takes a request");
+    stream
+        .write_all(&framed)
+        .expect("the connection takes a request");
+
     let mut len = [0; 4];
-    stream.read_exact(&mut len).expect("the connection is answered");
+    stream
+        .read_exact(&mut len)
+        .expect("the connection is answered");
+
     let mut reply = vec![0; u32::from_be_bytes(len) as usize];
-    stream.read_exact(&mut reply).expect("the whole reply comes");
-    assert_eq!(reply[..4], [0, 0, 0, 7], "the reply has the request's correlation id");
-    let code =
-        reply[TO_CODE + topic.len()..].first_chunk().expect("the error code follows the topic and partition");
+    stream
+        .read_exact(&mut reply)
+        .expect("the whole reply comes");
+    assert_eq!(
+        reply[..4],
+        [0, 0, 0, 7],
+        "the reply has the request's correlation id"
+    );
+
+    let code = reply[TO_CODE + topic.len()..]
+        .first_chunk()
+        .expect("the error code follows the topic and partition");
     ErrorCode::from_wire(i16::from_be_bytes(*code)).expect("a known error code")
 }
 
@@ -184,24 +283,43 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
         "--bootstrap",
         &server.address,
     ]));
+
     let mut stream = TcpStream::connect(&server.address).expect("it listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout can be set");
+    stream
+        .set_read_timeout(Some(PATIENCE))
+        .expect("a timeout can be set");
+
     let mut batches = Vec::new();
-    for (name, codec, count, payload) in
-        [shapes::lz4_payloads(), shapes::gzip_payloads(), shapes::snappy_payloads(), shapes::zstd_payloads()]
-            .concat()
+    for (name, codec, count, payload) in [
+        shapes::lz4_payloads(),
+        shapes::gzip_payloads(),
+        shapes::snappy_payloads(),
+        shapes::zstd_payloads(),
+    ]
+    .concat()
     {
-        batches.push((name.to_owned(), count, shapes::batch(codec, count, &payload)));
+        batches.push((
+            name.to_owned(),
+            count,
+            shapes::batch(codec, count, &payload),
+        ));
     }
+
     let wide = ("nothing but wide numbers", shapes::wide_record());
     for codec in Compression::ALL {
         for (name, record) in shapes::odd_records().into_iter().chain([wide.clone()]) {
             let mut payload = Vec::new();
             compress(codec, &record, &mut payload);
-            batches.push((format!("{codec}, {name}"), 1, shapes::batch(codec, 1, &payload)));
+            batches.push((
+                format!("{codec}, {name}"),
+                1,
+                shapes::batch(codec, 1, &payload),
+            ));
         }
     }
-    let (mut taken, mut refused) = (Vec::new(), 0);
+
+    let mut taken = Vec::new();
+    let mut refused = 0;
     for (name, count, batch) in &batches {
         match produce_raw(&mut stream, "shapes", batch) {
             ErrorCode::None => taken.extend((0..*count).map(|_| name)),
@@ -211,16 +329,31 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
             }
         }
     }
-    assert!(taken.len() > 30 && refused > 90, "only {} batches accepted and {refused} rejected", taken.len());
+
+    assert!(
+        taken.len() > 30 && refused > 90,
+        "only {} batches accepted and {refused} rejected",
+        taken.len()
+    );
+
     // kcat would wait forever for data that it cannot read
     let mut command = foreign("timeout", "coreutils");
     command.args(["60", "kcat", "-b", &server.address, "-E", "-C"]);
     command.args(["-t", "shapes", "-p", "0", "-o", "beginning"]);
-    let output = command.args(["-e", "-q", "-f", "%o\n"]).stdin(Stdio::null()).output().expect("kcat runs");
+    let output = command
+        .args(["-e", "-q", "-f", "%o\n"])
+        .stdin(Stdio::null())
+        .output()
+        .expect("kcat runs");
     let read = String::from_utf8(output.stdout).expect("offsets are digits");
     let offsets: Vec<String> = (0..taken.len()).map(|offset| offset.to_string()).collect();
     let read: Vec<&str> = read.lines().collect();
-    let passed = read.iter().zip(&offsets).take_while(|(read, offset)| read == offset).count();
+    let passed = read
+        .iter()
+        .zip(&offsets)
+        .take_while(|(read, offset)| read == offset)
+        .count();
+
     assert_eq!(
         passed,
         taken.len(),
@@ -228,6 +361,7 @@ fn kcat_can_read_all_unusual_batches_that_the_broker_accepts() {
         taken.get(passed),
         String::from_utf8_lossy(&output.stderr)
     );
+
     assert_eq!(read.len(), taken.len(), "no record is read twice");
     assert!(output.status.success(), "{}", output.status);
     assert!(server.stop().success(), "a clean shutdown has exit code 0");
@@ -238,10 +372,21 @@ const OPEN_AT: Timestamp = Timestamp(4_000_000_000_000);
 
 /// Batches from offset `base` on: an aborted transaction, a committed one, and an open one.
 fn transactions(base: i64) -> Vec<u8> {
-    let (mut bytes, mut next) = (Vec::new(), base);
+    let mut bytes = Vec::new();
+    let mut next = base;
     for (producer, values, committed, time) in [
-        (1_000, &["aborted", "aborted too"][..], Some(false), Timestamp(1_700_000_000_000)),
-        (1_001, &["committed"], Some(true), Timestamp(1_700_000_000_000)),
+        (
+            1_000,
+            &["aborted", "aborted too"][..],
+            Some(false),
+            Timestamp(1_700_000_000_000),
+        ),
+        (
+            1_001,
+            &["committed"],
+            Some(true),
+            Timestamp(1_700_000_000_000),
+        ),
         (1_002, &["open"], None, OPEN_AT),
     ] {
         let of = |sequence| {
@@ -255,15 +400,22 @@ fn transactions(base: i64) -> Vec<u8> {
         for value in values {
             records.append(time, None, Some(value.as_bytes()), &[]);
         }
+
         bytes.extend_from_slice(&records.build(Offset(next)));
         next += values.len() as i64;
+
         if let Some(committed) = committed {
-            let (mut end, marker) = (of(Sequence::NONE), EndMarker { committed, coordinator_epoch: 0 });
+            let mut end = of(Sequence::NONE);
+            let marker = EndMarker {
+                committed,
+                coordinator_epoch: 0,
+            };
             end.append_control(time, marker.kind(), &marker.value());
             bytes.extend_from_slice(&end.build(Offset(next)));
             next += 1;
         }
     }
+
     bytes
 }
 
@@ -273,25 +425,72 @@ fn read_committed_consumers_do_not_see_aborted_or_open_transactions() {
     let server = Server::start(data.path(), ANY_PORT, &[]);
     let file = data.path().join("line");
     fs::write(&file, "alone\n").expect("the folder is ours");
-    succeed(kcat(&server.address, &["-P", "-t", "t", "-p", "0", "-l", file.to_str().expect("UTF-8")]));
+
+    succeed(kcat(
+        &server.address,
+        &[
+            "-P",
+            "-t",
+            "t",
+            "-p",
+            "0",
+            "-l",
+            file.to_str().expect("UTF-8"),
+        ],
+    ));
+
     server.kill();
+
     // the state after a broker has handled transactions, after the existing record
-    fs::write(data.path().join("t-0/00000000000000000001.log"), transactions(1)).expect("the folder is ours");
+    fs::write(
+        data.path().join("t-0/00000000000000000001.log"),
+        transactions(1),
+    )
+    .expect("the folder is ours");
+
     let server = Server::start(data.path(), ANY_PORT, &[]);
     let read = |isolation: &str| {
         let isolation = format!("isolation.level={isolation}");
-        let ends = ["-C", "-t", "t", "-p", "0", "-o", "beginning", "-e", "-q", "-X", &isolation];
+        let ends = [
+            "-C",
+            "-t",
+            "t",
+            "-p",
+            "0",
+            "-o",
+            "beginning",
+            "-e",
+            "-q",
+            "-X",
+            &isolation,
+        ];
         let output = succeed(kcat(&server.address, &ends));
-        String::from_utf8(output.stdout).expect("UTF-8").lines().map(str::to_owned).collect::<Vec<_>>()
+        String::from_utf8(output.stdout)
+            .expect("UTF-8")
+            .lines()
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
     };
-    assert_eq!(read("read_uncommitted"), ["alone", "aborted", "aborted too", "committed", "open"]);
+
+    assert_eq!(
+        read("read_uncommitted"),
+        ["alone", "aborted", "aborted too", "committed", "open"]
+    );
     assert_eq!(read("read_committed"), ["alone", "committed"]);
+
     let offset_at = |time: &str, isolation: &str| {
         let isolation = format!("isolation.level={isolation}");
         let asked = format!("t:0:{time}");
-        let output = succeed(kcat(&server.address, &["-Q", "-t", &asked, "-X", &isolation]));
-        String::from_utf8(output.stdout).expect("UTF-8").trim().to_owned()
+        let output = succeed(kcat(
+            &server.address,
+            &["-Q", "-t", &asked, "-X", &isolation],
+        ));
+        String::from_utf8(output.stdout)
+            .expect("UTF-8")
+            .trim()
+            .to_owned()
     };
+
     // one line, two aborted records with their marker, one committed record with its marker: the open
     // transaction starts at 6
     assert_eq!(offset_at("-1", "read_uncommitted"), "t [0] offset 7");

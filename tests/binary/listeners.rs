@@ -22,16 +22,31 @@ fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
     let port = port.parse().expect("a port");
     let runtime = host.runtime();
     host.block_on(async {
-        let client = RpcClient::connect(&runtime, name, port, "listeners-test").await.expect("it listens");
+        let client = RpcClient::connect(&runtime, name, port, "listeners-test")
+            .await
+            .expect("it listens");
         let listed = async || -> Vec<(i32, String)> {
-            let told = client.call(&MetadataRequest::default()).await.expect("it answers");
-            told.brokers.iter().map(|one| (one.node_id, format!("{}:{}", one.host, one.port))).collect()
+            let told = client
+                .call(&MetadataRequest::default())
+                .await
+                .expect("it answers");
+            told.brokers
+                .iter()
+                .map(|one| (one.node_id, format!("{}:{}", one.host, one.port)))
+                .collect()
         };
+
         loop {
             let found = listed().await;
-            let told = client.call(&DescribeClusterRequest::default()).await.expect("it answers");
-            let described =
-                told.brokers.iter().map(|one| (one.broker_id, format!("{}:{}", one.host, one.port)));
+            let told = client
+                .call(&DescribeClusterRequest::default())
+                .await
+                .expect("it answers");
+            let described = told
+                .brokers
+                .iter()
+                .map(|one| (one.broker_id, format!("{}:{}", one.host, one.port)));
+
             // a broker may be unfenced between two requests
             if listed().await == found {
                 assert_eq!(described.collect::<Vec<_>>(), found);
@@ -44,9 +59,15 @@ fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
 /// The address of the listener `name`, as printed by `server`.
 fn address_of(server: &Server, name: &str) -> String {
     let begin = format!("milena: listener {name} is at ");
-    let said = server.said.iter().find_map(|line| line.strip_prefix(&begin));
+    let said = server
+        .said
+        .iter()
+        .find_map(|line| line.strip_prefix(&begin));
     let said = said.unwrap_or_else(|| panic!("it says where {name} is: {:?}", server.said));
-    said.split(',').next().expect("it begins with the address").to_owned()
+    said.split(',')
+        .next()
+        .expect("it begins with the address")
+        .to_owned()
 }
 
 #[test]
@@ -69,17 +90,36 @@ fn a_client_gets_the_addresses_of_the_listener_that_it_uses() {
     );
     fs::write(&config, text).expect("a file can be written");
     let server = Server::begin(&config).serves();
-    assert_eq!(server.address, format!("127.0.0.1:{}", ports[1]), "the first listener for clients");
-    assert_eq!(address_of(&server, "PLAINTEXT"), format!("127.0.0.1:{}", ports[2]));
+    assert_eq!(
+        server.address,
+        format!("127.0.0.1:{}", ports[1]),
+        "the first listener for clients"
+    );
+    assert_eq!(
+        address_of(&server, "PLAINTEXT"),
+        format!("127.0.0.1:{}", ports[2])
+    );
 
-    let (outer, inner) = (format!("127.0.0.1:{}", ports[1]), format!("127.0.0.1:{}", ports[2]));
+    let outer = format!("127.0.0.1:{}", ports[1]);
+    let inner = format!("127.0.0.1:{}", ports[2]);
     let host = host();
-    assert_eq!(brokers(&host, &outer), [(1, format!("localhost:{}", ports[1]))]);
+    assert_eq!(
+        brokers(&host, &outer),
+        [(1, format!("localhost:{}", ports[1]))]
+    );
     assert_eq!(brokers(&host, &inner), [(1, inner.clone())]);
 
-    let created = milena(&["topic", "create", TOPIC, "-b", &outer]).output().expect("it runs");
-    assert!(created.status.success(), "{}", String::from_utf8_lossy(&created.stderr));
-    let described = milena(&["topic", "list", "-b", &inner]).output().expect("it runs");
+    let created = milena(&["topic", "create", TOPIC, "-b", &outer])
+        .output()
+        .expect("it runs");
+    assert!(
+        created.status.success(),
+        "{}",
+        String::from_utf8_lossy(&created.stderr)
+    );
+    let described = milena(&["topic", "list", "-b", &inner])
+        .output()
+        .expect("it runs");
     assert!(String::from_utf8_lossy(&described.stdout).contains(TOPIC));
     assert!(server.stop().success());
 }
@@ -88,25 +128,50 @@ fn a_client_gets_the_addresses_of_the_listener_that_it_uses() {
 fn brokers_replicate_over_the_listener_between_them() {
     // the advertised address for clients, which no node may use
     let trap = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    trap.set_nonblocking(true).expect("it can be asked without waiting");
+    trap.set_nonblocking(true)
+        .expect("it can be asked without waiting");
     let clients = trap.local_addr().expect("it is bound");
-    let mut cluster = Cluster::new("listeners-cluster", &["broker,controller"; 3], |id, ports| {
-        let controller = ports[usize::try_from(id - 1).expect("ids count from 1")];
-        let only = if id == 1 { ",ONLY://127.0.0.1:0" } else { "" };
-        format!(
-            "{}\nlisteners=BETWEEN://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:{controller}{only}\n\
+    let mut cluster = Cluster::new(
+        "listeners-cluster",
+        &["broker,controller"; 3],
+        |id, ports| {
+            let controller = ports[usize::try_from(id - 1).expect("ids count from 1")];
+            let only = if id == 1 { ",ONLY://127.0.0.1:0" } else { "" };
+            format!(
+                "{}\nlisteners=BETWEEN://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:{controller}{only}\n\
              advertised.listeners=CLIENTS://{clients},BETWEEN://127.0.0.1:0{only}\n\
              inter.broker.listener.name=BETWEEN\n\
              listener.security.protocol.map=BETWEEN:PLAINTEXT,CLIENTS:PLAINTEXT,ONLY:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
-            Cluster::bootstrap(ports)
-        )
-    });
+                Cluster::bootstrap(ports)
+            )
+        },
+    );
     let voters = cluster.initial_controllers();
-    cluster.format_all(&["--cluster-id", &random_id(), "--initial-controllers", &voters]);
+    cluster.format_all(&[
+        "--cluster-id",
+        &random_id(),
+        "--initial-controllers",
+        &voters,
+    ]);
     cluster.start(&[0, 1, 2]);
     let host = host();
-    wait_for("all brokers", || (brokers(&host, &cluster.address(0)).len() == 3).then_some(()));
-    cluster.succeed(0, &["topic", "create", TOPIC, "-p", "3", "-r", "3", "--set", "min.insync.replicas=3"]);
+    wait_for("all brokers", || {
+        (brokers(&host, &cluster.address(0)).len() == 3).then_some(())
+    });
+    cluster.succeed(
+        0,
+        &[
+            "topic",
+            "create",
+            TOPIC,
+            "-p",
+            "3",
+            "-r",
+            "3",
+            "--set",
+            "min.insync.replicas=3",
+        ],
+    );
     let mut produce = milena(&["produce", TOPIC, "-b", &cluster.address(0)]);
     let line = fs::File::open(&cluster.members[0].config).expect("it is there");
     let produced = produce.stdin(line).output().expect("it runs");
@@ -119,8 +184,19 @@ fn brokers_replicate_over_the_listener_between_them() {
     let server = cluster.server(0);
     assert_eq!(brokers(&host, &address_of(server, "CLIENTS")).len(), 3);
     let only = address_of(server, "ONLY");
-    assert_eq!(brokers(&host, &only), [(1, only.clone())], "no other broker has this listener");
-    let called = trap.accept().map(|(_, from)| from).map_err(|error| error.kind());
-    assert_eq!(called.err(), Some(ErrorKind::WouldBlock), "no node uses the listener for clients");
+    assert_eq!(
+        brokers(&host, &only),
+        [(1, only.clone())],
+        "no other broker has this listener"
+    );
+    let called = trap
+        .accept()
+        .map(|(_, from)| from)
+        .map_err(|error| error.kind());
+    assert_eq!(
+        called.err(),
+        Some(ErrorKind::WouldBlock),
+        "no node uses the listener for clients"
+    );
     cluster.stop_all();
 }

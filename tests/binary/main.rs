@@ -1,6 +1,10 @@
 //! Tests of the real binary as a process. They are one program, because each program links the product.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real processes and files")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "tests use real processes and files"
+)]
 
 mod cluster;
 mod command_line;

@@ -24,25 +24,49 @@ fn three(name: &str, session_ms: u32) -> Cluster {
         )
     });
     let voters = cluster.initial_controllers();
-    cluster.format_all(&["--cluster-id", &random_id(), "--initial-controllers", &voters]);
+    cluster.format_all(&[
+        "--cluster-id",
+        &random_id(),
+        "--initial-controllers",
+        &voters,
+    ]);
     cluster.start(&[0, 1, 2]);
+
     wait_for("a topic on all three", || {
-        let create = ["topic", "create", TOPIC, "-p", "1", "-r", "3", "--set", "min.insync.replicas=2"];
+        let create = [
+            "topic",
+            "create",
+            TOPIC,
+            "-p",
+            "1",
+            "-r",
+            "3",
+            "--set",
+            "min.insync.replicas=2",
+        ];
         let created = cluster.command(0, &create);
         let said = String::from_utf8_lossy(&created.stderr).into_owned();
         (created.status.success() || said.contains("already exists")).then_some(())
     });
+
     cluster
 }
 
 /// The batches of the topic in a node's directory.
 fn log(data: &Path) -> Vec<u8> {
     let dir = data.join(format!("{TOPIC}-0"));
-    let mut files: Vec<_> =
-        fs::read_dir(&dir).into_iter().flatten().flatten().map(|one| one.path()).collect();
+    let mut files: Vec<_> = fs::read_dir(&dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|one| one.path())
+        .collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     files.sort();
-    files.iter().flat_map(|path| fs::read(path).unwrap_or_default()).collect()
+    files
+        .iter()
+        .flat_map(|path| fs::read(path).unwrap_or_default())
+        .collect()
 }
 
 /// A producer that writes lines through one node.
@@ -53,8 +77,20 @@ struct Writer {
 
 impl Writer {
     fn start(cluster: &Cluster, index: usize) -> Writer {
-        let mut command = milena(&["produce", TOPIC, "--timeout", "100", "-b", &cluster.address(index)]);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut command = milena(&[
+            "produce",
+            TOPIC,
+            "--timeout",
+            "100",
+            "-b",
+            &cluster.address(index),
+        ]);
+
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+
         let mut process = command.spawn().expect("it can be started");
         let input = process.stdin.take().expect("it is piped");
         Writer { process, input }
@@ -71,14 +107,21 @@ impl Writer {
     fn end(self) {
         drop(self.input);
         let ended = self.process.wait_with_output().expect("it ends");
-        assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+        assert!(
+            ended.status.success(),
+            "{}",
+            String::from_utf8_lossy(&ended.stderr)
+        );
     }
 }
 
 fn until_equal(cluster: &Cluster) {
     wait_for("all replicas have the same bytes", || {
         let first = log(&cluster.members[0].data);
-        let equal = cluster.members.iter().all(|member| log(&member.data) == first);
+        let equal = cluster
+            .members
+            .iter()
+            .all(|member| log(&member.data) == first);
         (equal && !first.is_empty()).then_some(())
     });
 }
@@ -98,9 +141,11 @@ fn acknowledged_records_survive_the_loss_of_any_node() {
         written += 400;
         cluster.start(&[killed]);
         until_equal(&cluster);
+
         // kill the next node only after this one has joined the ISR
         std::thread::sleep(Duration::from_secs(1));
     }
+
     let count = written.to_string();
     let read = cluster.succeed(1, &["consume", TOPIC, "--from", "beginning", "-n", &count]);
     let expected: Vec<String> = (0..written).map(|number| format!("{number:06}")).collect();
@@ -114,17 +159,22 @@ fn acknowledged_records_survive_the_loss_of_any_node() {
 fn a_topic_can_be_moved_while_it_is_written() {
     let mut cluster = three("moves", 9_000);
     wait_for("node 2 knows the topic", || {
-        cluster.command(1, &["topic", "describe", TOPIC]).status.success().then_some(())
+        cluster
+            .command(1, &["topic", "describe", TOPIC])
+            .status
+            .success()
+            .then_some(())
     });
     let mut writer = Writer::start(&cluster, 0);
-    let (mut written, holds) =
-        (0, |cluster: &Cluster, index: usize| !log(&cluster.members[index].data).is_empty());
+    let mut written = 0;
+    let holds = |cluster: &Cluster, index: usize| !log(&cluster.members[index].data).is_empty();
     for brokers in ["1,2", "3,2", "1,3"] {
         writer.write(written..written + 100);
         let told = cluster.succeed(1, &["topic", "reassign", TOPIC, "--to", brokers, "--wait"]);
         assert!(told.contains("1 of 1 have arrived"), "{told}");
         writer.write(written + 100..written + 200);
         written += 200;
+
         for index in 0..3 {
             let is_to = brokers.contains(&(index + 1).to_string());
             wait_for("exactly the selected brokers have the partition", || {
@@ -136,13 +186,22 @@ fn a_topic_can_be_moved_while_it_is_written() {
     let count = written.to_string();
     let read = cluster.succeed(1, &["consume", TOPIC, "--from", "beginning", "-n", &count]);
     let expected: Vec<String> = (0..written).map(|number| format!("{number:06}")).collect();
-    assert_eq!(read.lines().collect::<Vec<_>>(), expected, "each once, in its order");
+    assert_eq!(
+        read.lines().collect::<Vec<_>>(),
+        expected,
+        "each once, in its order"
+    );
 
     let refused = cluster.command(1, &["topic", "reassign", TOPIC, "--to", "1,9"]);
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(!refused.status.success() && said.contains("broker 9"), "{said}");
+    assert!(
+        !refused.status.success() && said.contains("broker 9"),
+        "{said}"
+    );
     cluster.succeed(0, &["cluster", "drain", "1", "--wait"]);
-    wait_for("the drained broker is empty", || (!holds(&cluster, 0)).then_some(()));
+    wait_for("the drained broker is empty", || {
+        (!holds(&cluster, 0)).then_some(())
+    });
     let described = cluster.succeed(1, &["topic", "describe", TOPIC]);
     assert!(described.contains("2,3"), "{described}");
     // a drained broker gets no new partitions either (KIP-1066)
@@ -153,8 +212,11 @@ fn a_topic_can_be_moved_while_it_is_written() {
         let described = cluster.succeed(1, &["topic", "describe", &name, "--json"]);
         let told: serde_json::Value = serde_json::from_str(&described).expect("it prints JSON");
         let partitions = told[0]["partitions"].as_array().expect("it has partitions");
-        let is_elsewhere =
-            |one: &serde_json::Value| one["replicas"].as_array().is_some_and(|on| !on.contains(&1.into()));
+        let is_elsewhere = |one: &serde_json::Value| {
+            one["replicas"]
+                .as_array()
+                .is_some_and(|on| !on.contains(&1.into()))
+        };
         (partitions.len() == 6 && partitions.iter().all(is_elsewhere)).then_some(())
     });
     cluster.stop_all();

@@ -20,16 +20,38 @@ const FORGETFUL: [&str; 6] = [
 
 fn run(server: &Server, arguments: &[&str], input: &str) -> String {
     let mut command = milena(arguments);
-    command.args(["-b", &server.address]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    command
+        .args(["-b", &server.address])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped());
+
     let mut child = command.spawn().expect("the built binary runs");
-    child.stdin.take().expect("it is piped").write_all(input.as_bytes()).expect("it reads all");
+    child
+        .stdin
+        .take()
+        .expect("it is piped")
+        .write_all(input.as_bytes())
+        .expect("it reads all");
+
     let output = child.wait_with_output().expect("it ends");
     assert!(output.status.success(), "{arguments:?}");
     String::from_utf8(output.stdout).expect("it prints UTF-8")
 }
 
 fn read(server: &Server, topic: &str) -> String {
-    run(server, &["consume", topic, "--from", "beginning", "--exit", "--key-separator", ":"], "")
+    run(
+        server,
+        &[
+            "consume",
+            topic,
+            "--from",
+            "beginning",
+            "--exit",
+            "--key-separator",
+            ":",
+        ],
+        "",
+    )
 }
 
 /// Waits until retention has checked every log: a topic with the default retention has lost its records
@@ -37,7 +59,9 @@ fn read(server: &Server, topic: &str) -> String {
 fn until_retention_ran(server: &Server) {
     for _ in 0..2 {
         run(server, &["produce", "inherits"], "soon gone\n");
-        wait_for("retention deletes", || read(server, "inherits").is_empty().then_some(()));
+        wait_for("retention deletes", || {
+            read(server, "inherits").is_empty().then_some(())
+        });
     }
 }
 
@@ -45,14 +69,23 @@ fn until_retention_ran(server: &Server) {
 fn records_survive_unknown_and_unreadable_settings() {
     let data = Scratch::new("stored-settings");
     let server = Server::start(data.path(), ANY_PORT, &[]);
-    let lines: String = (0..100).map(|number| format!("key{number}:value{number}\n")).collect();
-    for (topic, setting) in [("compacted", "cleanup.policy=compact"), ("kept", "retention.ms=-1")] {
+    let lines: String = (0..100)
+        .map(|number| format!("key{number}:value{number}\n"))
+        .collect();
+    for (topic, setting) in [
+        ("compacted", "cleanup.policy=compact"),
+        ("kept", "retention.ms=-1"),
+    ] {
         run(&server, &["topic", "create", topic, "--set", setting], "");
         run(&server, &["produce", topic, "--key-separator", ":"], &lines);
     }
     run(&server, &["topic", "create", "inherits"], "");
     assert!(server.stop().success());
-    store(data.path(), "compacted", &[("message.format.version", "3.0-IV1")]);
+    store(
+        data.path(),
+        "compacted",
+        &[("message.format.version", "3.0-IV1")],
+    );
     store(data.path(), "kept", &[("retention.ms", "for ever")]);
 
     let server = Server::start(data.path(), ANY_PORT, &FORGETFUL);
@@ -64,11 +97,41 @@ fn records_survive_unknown_and_unreadable_settings() {
     // an operator can list the stored setting, change others, and delete it
     let own = || run(&server, &["topic", "settings", "compacted", "--json"], "");
     assert!(own().contains("message.format.version"), "{}", own());
-    run(&server, &["topic", "alter", "compacted", "--set", "max.message.bytes=5000"], "");
-    run(&server, &["topic", "alter", "compacted", "--unset", "message.format.version"], "");
-    assert!(own().contains("5000") && !own().contains("message.format.version"), "{}", own());
-    run(&server, &["topic", "alter", "kept", "--set", "retention.ms=1"], "");
-    wait_for("a valid retention applies", || read(&server, "kept").is_empty().then_some(()));
+    run(
+        &server,
+        &[
+            "topic",
+            "alter",
+            "compacted",
+            "--set",
+            "max.message.bytes=5000",
+        ],
+        "",
+    );
+    run(
+        &server,
+        &[
+            "topic",
+            "alter",
+            "compacted",
+            "--unset",
+            "message.format.version",
+        ],
+        "",
+    );
+    assert!(
+        own().contains("5000") && !own().contains("message.format.version"),
+        "{}",
+        own()
+    );
+    run(
+        &server,
+        &["topic", "alter", "kept", "--set", "retention.ms=1"],
+        "",
+    );
+    wait_for("a valid retention applies", || {
+        read(&server, "kept").is_empty().then_some(())
+    });
     assert_eq!(read(&server, "compacted"), lines);
     assert!(server.stop().success());
 }

@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_client::{
-    Client, ClientConfig, FetchOptions, Isolation, Offset, PartitionIndex, Payload, Producer, ProducerConfig,
-    TopicName, TopicPartition, partition_of_key,
+    Client, ClientConfig, FetchOptions, Isolation, Offset, PartitionIndex, Payload, Producer,
+    ProducerConfig, TopicName, TopicPartition, partition_of_key,
 };
 use milena_host::{Host, HostOptions};
 use milena_streams::{Builder, Lookup, Metrics, Serde, Streams, StreamsConfig};
@@ -32,22 +32,47 @@ const SUMS: i64 = 1000;
 const PATIENCE: Duration = Duration::from_secs(120);
 
 fn main() -> Outcome {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    tracing_subscriber::fmt()
+        .with_writer(std::io::stderr)
+        .init();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let (server, command) = arguments.split_first().ok_or("expected HOST:PORT and a command")?;
+    let (server, command) = arguments
+        .split_first()
+        .ok_or("expected HOST:PORT and a command")?;
     let host = Host::new(HostOptions::default())?;
-    let client = Client::new(&host.runtime(), vec![server.parse()?], ClientConfig::default());
+    let client = Client::new(
+        &host.runtime(),
+        vec![server.parse()?],
+        ClientConfig::default(),
+    );
+
     host.block_on(async {
         match *command {
             ["fill", topic, records, keys, per_second] => {
                 let keys = keys.parse()?;
-                let record = |n: i64| (key(key_of(n, keys)), Bytes::copy_from_slice(&n.to_be_bytes()));
-                fill(&client, topic, records.parse()?, per_second.parse()?, record).await
+                let record = |n: i64| {
+                    (
+                        key(key_of(n, keys)),
+                        Bytes::copy_from_slice(&n.to_be_bytes()),
+                    )
+                };
+
+                fill(
+                    &client,
+                    topic,
+                    records.parse()?,
+                    per_second.parse()?,
+                    record,
+                )
+                .await
             }
             ["blobs", topic, records, bytes] => {
                 let bytes = bytes.parse()?;
-                fill(&client, topic, records.parse()?, 0, |n| (blob_key(n), blob(n, bytes))).await
+                fill(&client, topic, records.parse()?, 0, |n| {
+                    (blob_key(n), blob(n, bytes))
+                })
+                .await
             }
             ["aggregate", ref settings @ ..] => aggregate(&client, settings).await,
             ["check", records, keys] => check(&client, records.parse()?, keys.parse()?).await,
@@ -57,7 +82,9 @@ fn main() -> Outcome {
             ["count", application, records, ref settings @ ..] => {
                 count(&client, application, records.parse()?, settings).await
             }
-            ["restore", application, ref settings @ ..] => restore(&client, application, settings).await,
+            ["restore", application, ref settings @ ..] => {
+                restore(&client, application, settings).await
+            }
             _ => Err("unknown command".into()),
         }
     })
@@ -82,11 +109,16 @@ fn blob_key(n: i64) -> String {
 
 /// Bytes that do not compress.
 fn blob(n: i64, bytes: i64) -> Bytes {
-    (0..bytes / 8).flat_map(|word| scatter(n * bytes + word).to_be_bytes()).collect()
+    (0..bytes / 8)
+        .flat_map(|word| scatter(n * bytes + word).to_be_bytes())
+        .collect()
 }
 
 async fn partitions(client: &Client, topic: &TopicName) -> Outcome<i32> {
-    Ok(client.describe_topics(std::slice::from_ref(topic)).await?.topics[topic]
+    Ok(client
+        .describe_topics(std::slice::from_ref(topic))
+        .await?
+        .topics[topic]
         .partitions
         .len()
         .try_into()?)
@@ -100,22 +132,54 @@ async fn fill(
     record: impl Fn(i64) -> (String, Bytes),
 ) -> Outcome {
     const STEP: i64 = 10_000;
-    let (topic, runtime) = (TopicName::new(topic)?, client.runtime());
-    let (count, start) = (partitions(client, &topic).await?, runtime.clock.now());
-    let producer =
-        Producer::new(client, ProducerConfig { batch_bytes: 128 << 10, ..ProducerConfig::default() });
+
+    let topic = TopicName::new(topic)?;
+    let runtime = client.runtime();
+    let count = partitions(client, &topic).await?;
+    let start = runtime.clock.now();
+
+    let producer = Producer::new(
+        client,
+        ProducerConfig {
+            batch_bytes: 128 << 10,
+            ..ProducerConfig::default()
+        },
+    );
+
     for first in (1..=records).step_by(STEP as usize) {
-        let (mut batches, timestamp) = (BTreeMap::<_, Vec<_>>::new(), runtime.clock.wall());
+        let mut batches = BTreeMap::<_, Vec<_>>::new();
+        let timestamp = runtime.clock.wall();
+
         for (key, value) in (first..=records.min(first + STEP - 1)).map(&record) {
-            let batch = batches.entry(partition_of_key(key.as_bytes(), count)).or_default();
-            batch.push(Payload { timestamp, key: Some(key.into()), value: Some(value), headers: Vec::new() });
+            let batch = batches
+                .entry(partition_of_key(key.as_bytes(), count))
+                .or_default();
+            batch.push(Payload {
+                timestamp,
+                key: Some(key.into()),
+                value: Some(value),
+                headers: Vec::new(),
+            });
         }
+
         for (partition, batch) in batches {
-            producer.send_all(&TopicPartition { topic: topic.clone(), partition }, batch).await?;
+            producer
+                .send_all(
+                    &TopicPartition {
+                        topic: topic.clone(),
+                        partition,
+                    },
+                    batch,
+                )
+                .await?;
         }
-        let due = Duration::from_secs(first.cast_unsigned()).checked_div(per_second).unwrap_or_default();
+
+        let due = Duration::from_secs(first.cast_unsigned())
+            .checked_div(per_second)
+            .unwrap_or_default();
         runtime.sleep_until(start.after(due)).await;
     }
+
     Ok(producer.flush_all().await?)
 }
 
@@ -131,10 +195,21 @@ async fn start(client: &Client, builder: &Builder, settings: &[&str]) -> Outcome
 async fn aggregate(client: &Client, settings: &[&str]) -> Outcome {
     let builder = Builder::new("aggregate");
     let numbers = builder.stream("numbers", Serde::string(), Serde::long());
-    numbers.group_by_key().count("counts").to_stream().to("counts");
+    numbers
+        .group_by_key()
+        .count("counts")
+        .to_stream()
+        .to("counts");
+
     let by_remainder = numbers.group_by(|_, n| key((n % SUMS).cast_unsigned()));
-    by_remainder.reduce(|sum, n| sum + n, "sums").to_stream().to("sums");
-    Ok(start(client, &builder, settings).await?.until_stopped().await?)
+    by_remainder
+        .reduce(|sum, n| sum + n, "sums")
+        .to_stream()
+        .to("sums");
+    Ok(start(client, &builder, settings)
+        .await?
+        .until_stopped()
+        .await?)
 }
 
 async fn check_counts(client: &Client, topic: &str, records: i64, keys: u64) -> Outcome {
@@ -154,17 +229,25 @@ async fn check(client: &Client, records: i64, keys: u64) -> Outcome {
 async fn check_topic(client: &Client, topic: &TopicName, expected: &[i64]) -> Outcome {
     let reader = |partition| client.reader(topic, PartitionIndex(partition), Offset::ZERO);
     let mut readers: Vec<_> = (0..partitions(client, topic).await?).map(reader).collect();
-    let options = FetchOptions { isolation: Isolation::ReadCommitted, ..FetchOptions::default() };
-    let (mut seen, mut updates, clock) = (vec![0; expected.len()], 0, &client.runtime().clock);
+    let options = FetchOptions {
+        isolation: Isolation::ReadCommitted,
+        ..FetchOptions::default()
+    };
+
+    let mut seen = vec![0; expected.len()];
+    let mut updates = 0;
+    let clock = &client.runtime().clock;
     let mut last_update = clock.now();
     loop {
         let mut is_at_end = true;
         for reader in &mut readers {
             let fetched = reader.next(&options).await?;
             is_at_end &= fetched.next_offset >= fetched.last_stable_offset.offset();
+
             for record in fetched.records {
-                let key: usize =
-                    str::from_utf8(&record.key.ok_or("no key")?)?.trim_start_matches("key-").parse()?;
+                let key: usize = str::from_utf8(&record.key.ok_or("no key")?)?
+                    .trim_start_matches("key-")
+                    .parse()?;
                 let value = i64::from_be_bytes(record.value.ok_or("no value")?[..].try_into()?);
                 if value <= seen[key] || value > expected[key] {
                     return Err(format!(
@@ -173,14 +256,27 @@ async fn check_topic(client: &Client, topic: &TopicName, expected: &[i64]) -> Ou
                     )
                     .into());
                 }
-                (seen[key], updates, last_update) = (value, updates + 1, clock.now());
+
+                seen[key] = value;
+                updates = updates + 1;
+                last_update = clock.now();
             }
         }
-        let wrong = seen.iter().zip(expected).filter(|(seen, expected)| seen != expected).count();
+
+        let wrong = seen
+            .iter()
+            .zip(expected)
+            .filter(|(seen, expected)| seen != expected)
+            .count();
+
         if is_at_end && wrong == 0 {
-            println!("{topic} has {updates} updates, and the exact result for {} keys", expected.len());
+            println!(
+                "{topic} has {updates} updates, and the exact result for {} keys",
+                expected.len()
+            );
             return Ok(());
         }
+
         if clock.now().since(last_update) > PATIENCE {
             return Err(format!("{topic}: {wrong} keys stay below their result").into());
         }
@@ -188,25 +284,39 @@ async fn check_topic(client: &Client, topic: &TopicName, expected: &[i64]) -> Ou
 }
 
 /// The time at which `condition` holds.
-async fn when(client: &Client, streams: &Streams, condition: impl Fn(&Metrics) -> bool) -> Outcome<Instant> {
+async fn when(
+    client: &Client,
+    streams: &Streams,
+    condition: impl Fn(&Metrics) -> bool,
+) -> Outcome<Instant> {
     while !condition(&streams.metrics()) {
-        if let Ok(outcome) =
-            client.runtime().timeout(Duration::from_millis(10), streams.until_stopped()).await
+        if let Ok(outcome) = client
+            .runtime()
+            .timeout(Duration::from_millis(10), streams.until_stopped())
+            .await
         {
             outcome?;
         }
     }
+
     Ok(client.runtime().clock.now())
 }
 
 async fn count(client: &Client, application: &str, records: u64, settings: &[&str]) -> Outcome {
     let builder = Builder::new(application);
-    let counts = builder.stream("numbers", Serde::string(), Serde::long()).group_by_key().count("counts");
+    let counts = builder
+        .stream("numbers", Serde::string(), Serde::long())
+        .group_by_key()
+        .count("counts");
     counts.to_stream().to(&format!("{application}-out"));
+
     let streams = start(client, &builder, settings).await?;
     streams.until_running().await?;
     let start = client.runtime().clock.now();
-    let end = when(client, &streams, |metrics| metrics.records.processed >= records).await?;
+    let end = when(client, &streams, |metrics| {
+        metrics.records.processed >= records
+    })
+    .await?;
     streams.close().await?;
     println!("{}", end.since(start).as_secs_f64());
     Ok(())
@@ -218,9 +328,13 @@ async fn restore(client: &Client, application: &str, settings: &[&str]) -> Outco
     let streams = start(client, &builder, settings).await?;
     let start = when(client, &streams, |metrics| !metrics.tasks.is_empty()).await?;
     streams.until_running().await?;
-    let (seconds, records) =
-        (client.runtime().clock.now().since(start).as_secs_f64(), streams.metrics().restored);
-    let view = streams.topology().key_value_view::<String, Bytes>("blobs")?;
+
+    let seconds = client.runtime().clock.now().since(start).as_secs_f64();
+    let records = streams.metrics().restored;
+    let view = streams
+        .topology()
+        .key_value_view::<String, Bytes>("blobs")?;
+
     for n in (1..=records.cast_signed()).step_by(997) {
         let found = streams.get(&view, &blob_key(n)).await?;
         if !matches!(&found, Lookup::Local { value: Some(value), .. } if *value == blob(n, value.len() as i64))
@@ -228,6 +342,7 @@ async fn restore(client: &Client, application: &str, settings: &[&str]) -> Outco
             return Err(format!("blob {n} was not restored").into());
         }
     }
+
     streams.close().await?;
     println!("{seconds} {records}");
     Ok(())

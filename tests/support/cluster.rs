@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use milena_host::Host;
 use milena_rpc::RpcClient;
 use milena_wire::Str;
-use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
 use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
 
 use super::namespaces::Namespaces;
@@ -53,8 +55,15 @@ pub fn random_id() -> String {
 }
 
 fn said(output: &Output) -> String {
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout.clone()).expect("it prints UTF-8").trim().to_owned()
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    String::from_utf8(output.stdout.clone())
+        .expect("it prints UTF-8")
+        .trim()
+        .to_owned()
 }
 
 /// Waits until `look` returns a value. Fails after a long timeout.
@@ -64,14 +73,21 @@ pub fn wait_for<R>(what: &str, mut look: impl FnMut() -> Option<R>) -> R {
         if let Some(found) = look() {
             return found;
         }
-        assert!(begun.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+
+        assert!(
+            begun.elapsed() < PATIENCE,
+            "{what}: not within {PATIENCE:?}"
+        );
         std::thread::sleep(LOOK_AGAIN);
     }
 }
 
 /// The host of the node at `index`.
 pub fn host(namespaces: Option<&Namespaces>, index: usize) -> String {
-    namespaces.map_or_else(|| "127.0.0.1".to_owned(), |namespaces| namespaces.address(index))
+    namespaces.map_or_else(
+        || "127.0.0.1".to_owned(),
+        |namespaces| namespaces.address(index),
+    )
 }
 
 impl Cluster {
@@ -90,17 +106,19 @@ impl Cluster {
     ) -> Cluster {
         let scratch = Scratch::new(name);
         let ports = free_ports(roles.len());
+
         let mut members = Vec::new();
         for (index, roles) in roles.iter().enumerate() {
             let id = i32::try_from(index).expect("few") + 1;
-            let (config, data) =
-                (scratch.path().join(format!("{id}.properties")), scratch.path().join(format!("{id}")));
+            let config = scratch.path().join(format!("{id}.properties"));
+            let data = scratch.path().join(format!("{id}"));
             let controller = roles.contains("controller").then_some(ports[index]);
             let mut listeners = Vec::new();
             let host = host(namespaces.as_ref(), index);
             if roles.contains("broker") {
                 listeners.push(format!("PLAINTEXT://{host}:0"));
             }
+
             listeners.extend(controller.map(|port| format!("CONTROLLER://{host}:{port}")));
             let text = format!(
                 "process.roles={roles}\nnode.id={id}\nlisteners={}\nlog.dirs={}\n{}\n",
@@ -109,22 +127,41 @@ impl Cluster {
                 more(id, &ports)
             );
             fs::write(&config, text).expect("a file can be written");
-            members.push(Member { id, controller, config, data, server: None });
+
+            members.push(Member {
+                id,
+                controller,
+                config,
+                data,
+                server: None,
+            });
         }
+
         let host = super::host();
-        Cluster { namespaces, scratch, host, members }
+        Cluster {
+            namespaces,
+            scratch,
+            host,
+            members,
+        }
     }
 
     /// The value of `controller.quorum.bootstrap.servers` for these controller ports.
     pub fn bootstrap(ports: &[u16]) -> String {
-        let all: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        let all: Vec<String> = ports
+            .iter()
+            .map(|port| format!("127.0.0.1:{port}"))
+            .collect();
         format!("controller.quorum.bootstrap.servers={}", all.join(","))
     }
 
     /// Runs `milena format` with a node's property file.
     pub fn format(&self, index: usize, arguments: &[&str]) -> Output {
         let config = self.members[index].config.to_str().expect("UTF-8");
-        milena(&["format", "--config", config]).args(arguments).output().expect("it runs")
+        milena(&["format", "--config", config])
+            .args(arguments)
+            .output()
+            .expect("it runs")
     }
 
     /// Formats all nodes with the same options.
@@ -136,10 +173,19 @@ impl Cluster {
 
     /// The value of `--initial-controllers` with all controllers.
     pub fn initial_controllers(&self) -> String {
-        let voters = self.members.iter().enumerate().filter_map(|(index, member)| {
-            let host = host(self.namespaces.as_ref(), index);
-            Some(format!("{}@{host}:{}:{}", member.id, member.controller?, random_id()))
-        });
+        let voters = self
+            .members
+            .iter()
+            .enumerate()
+            .filter_map(|(index, member)| {
+                let host = host(self.namespaces.as_ref(), index);
+                Some(format!(
+                    "{}@{host}:{}:{}",
+                    member.id,
+                    member.controller?,
+                    random_id()
+                ))
+            });
         voters.collect::<Vec<_>>().join(",")
     }
 
@@ -152,7 +198,11 @@ impl Cluster {
             }
             None => Server::begin(&self.members[index].config),
         };
-        let starting: Vec<(usize, Starting)> = indices.iter().map(|index| (*index, begin(*index))).collect();
+
+        let starting: Vec<(usize, Starting)> = indices
+            .iter()
+            .map(|index| (*index, begin(*index)))
+            .collect();
         for (index, starting) in starting {
             self.members[index].server = Some(starting.serves());
         }
@@ -161,10 +211,18 @@ impl Cluster {
     /// Starts a node that must be rejected, with these additional options. Returns the one-line error.
     pub fn refused(&self, index: usize, more: &[&str]) -> String {
         let config = self.members[index].config.to_str().expect("UTF-8");
-        let output = milena(&["serve", "--config", config]).args(more).output().expect("it runs");
+        let output = milena(&["serve", "--config", config])
+            .args(more)
+            .output()
+            .expect("it runs");
         assert!(!output.status.success(), "the start was rejected");
+
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(said.trim_end().lines().count(), 1, "the error is one line: {said}");
+        assert_eq!(
+            said.trim_end().lines().count(),
+            1,
+            "the error is one line: {said}"
+        );
         said
     }
 
@@ -175,14 +233,29 @@ impl Cluster {
 
     /// Sends a signal to a running node; `signal` is an option of kill(1).
     pub fn signal(&self, index: usize, signal: &str) {
-        let id = self.members[index].server.as_ref().expect("it runs").pid().to_string();
-        assert!(Command::new("kill").args([signal, &id]).status().expect("`kill` runs").success());
+        let id = self.members[index]
+            .server
+            .as_ref()
+            .expect("it runs")
+            .pid()
+            .to_string();
+
+        assert!(
+            Command::new("kill")
+                .args([signal, &id])
+                .status()
+                .expect("`kill` runs")
+                .success()
+        );
     }
 
     /// Stops a node with SIGTERM and waits.
     pub fn stop(&mut self, index: usize) {
         let status = self.members[index].server.take().expect("it runs").stop();
-        assert!(status.success(), "the node was not stopped cleanly: {status:?}");
+        assert!(
+            status.success(),
+            "the node was not stopped cleanly: {status:?}"
+        );
     }
 
     /// Stops a node with SIGTERM. Returns its standard error.
@@ -194,12 +267,19 @@ impl Cluster {
 
     /// Stops all nodes at the same time with SIGTERM, and waits.
     pub fn stop_all(&mut self) {
-        let servers: Vec<Server> =
-            self.members.iter_mut().filter_map(|member| member.server.take()).collect();
+        let servers: Vec<Server> = self
+            .members
+            .iter_mut()
+            .filter_map(|member| member.server.take())
+            .collect();
         servers.iter().for_each(Server::terminate);
+
         for server in servers {
             let (status, said) = server.ended();
-            assert!(status.success(), "a node was not stopped cleanly: {status:?}: {said}");
+            assert!(
+                status.success(),
+                "a node was not stopped cleanly: {status:?}: {said}"
+            );
         }
     }
 
@@ -210,12 +290,20 @@ impl Cluster {
 
     /// The client address of a running node.
     pub fn address(&self, index: usize) -> String {
-        self.members[index].server.as_ref().expect("it runs").address.clone()
+        self.members[index]
+            .server
+            .as_ref()
+            .expect("it runs")
+            .address
+            .clone()
     }
 
     /// Runs one of our commands with a node.
     pub fn command(&self, index: usize, arguments: &[&str]) -> Output {
-        milena(arguments).args(["-b", &self.address(index)]).output().expect("it runs")
+        milena(arguments)
+            .args(["-b", &self.address(index)])
+            .output()
+            .expect("it runs")
     }
 
     /// Runs a command that must succeed. Returns its output.
@@ -229,7 +317,9 @@ impl Cluster {
         let runtime = self.host.runtime();
         self.host.block_on(async {
             let host = host(self.namespaces.as_ref(), index);
-            let client = RpcClient::connect(&runtime, &host, port, "cluster-test").await.ok()?;
+            let client = RpcClient::connect(&runtime, &host, port, "cluster-test")
+                .await
+                .ok()?;
             client.call(request).await.ok()
         })
     }
@@ -238,8 +328,16 @@ impl Cluster {
     pub fn quorum(&self) -> (usize, DescribeQuorumResponse) {
         let partition = PartitionData::default();
         let topic_name = Str::from("__cluster_metadata");
-        let topic = TopicData { topic_name, partitions: vec![partition], ..Default::default() };
-        let request = DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
+        let topic = TopicData {
+            topic_name,
+            partitions: vec![partition],
+            ..Default::default()
+        };
+        let request = DescribeQuorumRequest {
+            topics: vec![topic],
+            ..Default::default()
+        };
+
         wait_for("a leader of the quorum", || {
             let running = |member: &&Member| member.controller.is_some() && member.server.is_some();
             self.members.iter().filter(running).find_map(|member| {
@@ -256,7 +354,9 @@ impl Cluster {
             let (_, told) = self.quorum();
             let partition = &told.topics[0].partitions[0];
             let mut replicas = partition.current_voters.iter().chain(&partition.observers);
-            let end = replicas.find(|replica| replica.replica_id == id)?.log_end_offset;
+            let end = replicas
+                .find(|replica| replica.replica_id == id)?
+                .log_end_offset;
             (end >= partition.high_watermark).then_some(())
         });
     }

@@ -20,14 +20,25 @@ impl Kafka {
     /// Starts Kafka with additional settings.
     pub fn start(name: &str, settings: &[&str]) -> Kafka {
         let scratch = Scratch::new(name);
+
         // the script also uses the next port
         let port = free_port();
         let bootstrap = format!("127.0.0.1:{port}");
+
         let port = port.to_string();
-        let mut arguments = vec!["up", "--dir", text(scratch.path()), "--base-port", &port, "--heap", "512m"];
+        let mut arguments = vec![
+            "up",
+            "--dir",
+            text(scratch.path()),
+            "--base-port",
+            &port,
+            "--heap",
+            "512m",
+        ];
         for setting in settings {
             arguments.extend(["--prop", setting]);
         }
+
         said(script("kafka").args(&arguments));
         Kafka { scratch, bootstrap }
     }
@@ -67,18 +78,26 @@ impl Kafka {
 
     /// Waits until the cleaner has left at most this many records.
     pub fn settle(&self, topic: &str, records: u32) {
-        peer(&["settle", &self.bootstrap, topic, &records.to_string()], &[]);
+        peer(
+            &["settle", &self.bootstrap, topic, &records.to_string()],
+            &[],
+        );
     }
 
     /// The records that Kafka's consumer returns for these topics, one per line.
     pub fn show(&self, isolation: &str, topics: &[&str]) -> Vec<String> {
-        peer(&["show", &self.bootstrap, isolation], topics).lines().map(str::to_owned).collect()
+        peer(&["show", &self.bootstrap, isolation], topics)
+            .lines()
+            .map(str::to_owned)
+            .collect()
     }
 }
 
 impl Drop for Kafka {
     fn drop(&mut self) {
-        let _ = script("kafka").args(["down", "--dir", text(self.scratch.path())]).output();
+        let _ = script("kafka")
+            .args(["down", "--dir", text(self.scratch.path())])
+            .output();
     }
 }
 
@@ -98,16 +117,27 @@ fn peer(arguments: &[&str], more: &[&str]) -> String {
 
 /// One of the scripts in `tests/peer-kafka`.
 pub fn script(name: &str) -> Command {
-    let mut command =
-        Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/peer-kafka").join(name));
+    let mut command = Command::new(
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../../../tests/peer-kafka")
+            .join(name),
+    );
     command.stdin(Stdio::null());
     command
 }
 
 fn said(command: &mut Command) -> String {
-    let Output { status, stdout, stderr } = command.output().expect("a script of tests/peer-kafka runs");
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command.output().expect("a script of tests/peer-kafka runs");
     let stdout = String::from_utf8(stdout).expect("scripts and tools print UTF-8");
-    assert!(status.success(), "{command:?}: {status}\n{stdout}\n{}", String::from_utf8_lossy(&stderr));
+    assert!(
+        status.success(),
+        "{command:?}: {status}\n{stdout}\n{}",
+        String::from_utf8_lossy(&stderr)
+    );
     stdout
 }
 

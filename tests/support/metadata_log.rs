@@ -34,13 +34,22 @@ pub fn store(data: &Path, topic: &str, settings: &[(&str, &str)]) {
         let record = record.encode_at(0).expect("a record that can be written");
         batch.append(Timestamp(0), None, Some(&record), &[]);
     }
-    let mut log = OpenOptions::new().append(true).open(path).expect("the log can be written");
-    log.write_all(&batch.build(end)).expect("the log can be written");
+
+    let mut log = OpenOptions::new()
+        .append(true)
+        .open(path)
+        .expect("the log can be written");
+    log.write_all(&batch.build(end))
+        .expect("the log can be written");
 }
 
 fn newest_segment(directory: &Path) -> PathBuf {
-    let files = fs::read_dir(directory).expect("there is a metadata log").flatten().map(|file| file.path());
-    let segments = files.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
+    let files = fs::read_dir(directory)
+        .expect("there is a metadata log")
+        .flatten()
+        .map(|file| file.path());
+    let segments =
+        files.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
     segments.max().expect("a log has a segment")
 }
 
@@ -49,7 +58,10 @@ fn end(segment: &Path) -> (Offset, LeaderEpoch) {
     let mut bytes = Bytes::from(fs::read(segment).expect("the log can be read"));
     let mut last = None;
     while let Some(batch) = Batch::split_first(&mut bytes).expect("the log is whole") {
-        last = Some((batch.header.next_offset(), batch.header.partition_leader_epoch));
+        last = Some((
+            batch.header.next_offset(),
+            batch.header.partition_leader_epoch,
+        ));
     }
     last.expect("the log has at least one batch")
 }

@@ -35,18 +35,29 @@ impl Mixed {
     /// Like `new`, with each node in a network namespace of `namespaces`.
     pub fn on(namespaces: Option<Namespaces>, name: &str, roles: &[&str], settings: &str) -> Mixed {
         let clients = free_ports(roles.len());
-        let (ports_of_clients, roles_of) =
-            (clients.clone(), roles.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
-        let hosts: Vec<String> = (0..roles.len()).map(|place| host(namespaces.as_ref(), place)).collect();
+        let ports_of_clients = clients.clone();
+        let roles_of = roles
+            .iter()
+            .map(|one| (*one).to_owned())
+            .collect::<Vec<_>>();
+
+        let hosts: Vec<String> = (0..roles.len())
+            .map(|place| host(namespaces.as_ref(), place))
+            .collect();
         let cluster = Cluster::on(namespaces, name, roles, move |id, ports| {
             let place = usize::try_from(id - 1).expect("ids count from 1");
             let mut listeners = Vec::new();
             if roles_of[place].contains("broker") {
-                listeners.push(format!("PLAINTEXT://{}:{}", hosts[place], ports_of_clients[place]));
+                listeners.push(format!(
+                    "PLAINTEXT://{}:{}",
+                    hosts[place], ports_of_clients[place]
+                ));
             }
+
             if roles_of[place].contains("controller") {
                 listeners.push(format!("CONTROLLER://{}:{}", hosts[place], ports[place]));
             }
+
             let controllers: Vec<String> = (0..ports.len())
                 .filter(|place| roles_of[*place].contains("controller"))
                 .map(|place| format!("{}:{}", hosts[place], ports[place]))
@@ -56,6 +67,7 @@ impl Mixed {
             } else {
                 ""
             };
+
             format!(
                 "listeners={}\ncontroller.listener.names=CONTROLLER\n{between}\
                  listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
@@ -64,20 +76,35 @@ impl Mixed {
                 controllers.join(",")
             )
         });
-        Mixed { cluster, clients, kafkas: BTreeMap::new() }
+
+        Mixed {
+            cluster,
+            clients,
+            kafkas: BTreeMap::new(),
+        }
     }
 
     /// Formats a node with Kafka's tool.
     pub fn format_kafka(&self, index: usize, arguments: &[&str]) {
         let file = self.cluster.members[index].config.to_str().expect("UTF-8");
-        tool("kafka-storage", &[&["format", "-c", file], arguments].concat());
+        tool(
+            "kafka-storage",
+            &[&["format", "-c", file], arguments].concat(),
+        );
     }
 
     /// Starts a node of Kafka.
     pub fn run(&mut self, index: usize) {
         let mut command = script("kafka");
-        command.args(["tool", "kafka-server-start"]).arg(&self.cluster.members[index].config);
-        let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("Kafka starts");
+        command
+            .args(["tool", "kafka-server-start"])
+            .arg(&self.cluster.members[index].config);
+
+        let child = command
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("Kafka starts");
         self.kafkas.insert(index, child);
     }
 
@@ -92,17 +119,31 @@ impl Mixed {
     /// Stops a node of Kafka with SIGTERM, and waits.
     pub fn stop(&mut self, index: usize) {
         self.signal(index, "-TERM");
-        self.kafkas.remove(&index).expect("it runs").wait().expect("a child that was asked to ends");
+        self.kafkas
+            .remove(&index)
+            .expect("it runs")
+            .wait()
+            .expect("a child that was asked to ends");
     }
 
     /// Sends a signal to a node of Kafka.
     pub fn signal(&self, index: usize, signal: &str) {
         let id = self.kafkas[&index].id().to_string();
-        assert!(Command::new("kill").args([signal, &id]).status().expect("`kill` runs").success());
+        assert!(
+            Command::new("kill")
+                .args([signal, &id])
+                .status()
+                .expect("`kill` runs")
+                .success()
+        );
     }
 
     /// The client address of a broker.
     pub fn address(&self, index: usize) -> String {
-        format!("{}:{}", host(self.cluster.namespaces.as_ref(), index), self.clients[index])
+        format!(
+            "{}:{}",
+            host(self.cluster.namespaces.as_ref(), index),
+            self.clients[index]
+        )
     }
 }

@@ -42,6 +42,7 @@ pub fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
             }
         }
     }
+
     found
 }
 
@@ -52,8 +53,10 @@ impl Scratch {
     /// Creates a new directory. `name` is part of its path.
     pub fn new(name: &str) -> Scratch {
         static CREATED: AtomicU32 = AtomicU32::new(0);
+
         let number = CREATED.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("milena-{name}-{}-{number}", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("milena-{name}-{}-{number}", std::process::id()));
         let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(&path).expect("a temporary directory can be made");
         Scratch(path)
@@ -101,6 +104,7 @@ const PORTS: std::ops::Range<u32> = 10_000..20_000;
 /// A free port that no other test uses. It is even, and the next port is reserved too.
 pub fn free_port() -> u16 {
     static CHOSEN: AtomicU32 = AtomicU32::new(0);
+
     // parallel test programs start at different ports
     let begin = std::process::id().wrapping_mul(64);
     let pairs = (PORTS.end - PORTS.start) / 2;
@@ -108,7 +112,9 @@ pub fn free_port() -> u16 {
         let pair = begin.wrapping_add(CHOSEN.fetch_add(1, Ordering::Relaxed)) % pairs;
         u16::try_from(PORTS.start + 2 * pair).expect("the range is one of ports")
     });
-    tried.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).expect("a loopback port is free")
+    tried
+        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .expect("a loopback port is free")
 }
 
 /// A `milena serve` that is still starting. It is killed when this is dropped.
@@ -117,11 +123,21 @@ pub struct Starting(Server);
 impl Starting {
     /// Starts a process that will print its address.
     pub fn of(command: &mut Command) -> Starting {
-        let spawned = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let spawned = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn();
+
         let mut child = spawned.expect("the built binary starts");
         let lines = lines_of(child.stdout.take().expect("stdout is piped"));
         let errors = Some(passed_on(child.stderr.take().expect("stderr is piped")));
-        Starting(Server { child, address: String::new(), lines, said: Vec::new(), errors })
+        Starting(Server {
+            child,
+            address: String::new(),
+            lines,
+            said: Vec::new(),
+            errors,
+        })
     }
 
     /// The process, for a command that does not print a broker's address.
@@ -134,7 +150,11 @@ impl Starting {
         let Starting(mut server) = self;
         let line = server.wait_for("listening on ");
         let (_, address) = line.split_once("listening on ").expect("it was waited for");
-        server.address = address.split([' ', ',']).next().expect("it says where").to_owned();
+        server.address = address
+            .split([' ', ','])
+            .next()
+            .expect("it says where")
+            .to_owned();
         server
     }
 }
@@ -161,7 +181,11 @@ impl Server {
 
     /// Starts the server with a property file, without waiting until it is ready.
     pub fn begin(config: &Path) -> Starting {
-        Starting::of(&mut milena(&["serve", "--config", config.to_str().expect("the scratch path is UTF-8")]))
+        Starting::of(&mut milena(&[
+            "serve",
+            "--config",
+            config.to_str().expect("the scratch path is UTF-8"),
+        ]))
     }
 
     /// Waits for an output line that contains `text`, and returns it.
@@ -198,7 +222,10 @@ impl Server {
 
     /// Sends SIGTERM.
     pub fn terminate(&self) {
-        let status = Command::new("kill").arg(self.child.id().to_string()).status().expect("kill(1) runs");
+        let status = Command::new("kill")
+            .arg(self.child.id().to_string())
+            .status()
+            .expect("kill(1) runs");
         assert!(status.success(), "SIGTERM was sent");
     }
 
@@ -206,7 +233,10 @@ impl Server {
     pub fn ended(mut self) -> (ExitStatus, String) {
         let status = self.child.wait().expect("the server ends");
         let errors = self.errors.take().expect("they are taken once");
-        (status, errors.join().expect("standard error is read to its end"))
+        (
+            status,
+            errors.join().expect("standard error is read to its end"),
+        )
     }
 
     /// Its process id.
@@ -231,11 +261,15 @@ fn lines_of(stdout: impl Read + Send + 'static) -> mpsc::Receiver<String> {
             }
         }
     });
+
     receiver
 }
 
 /// Prints the process's standard error, and stores it.
-#[allow(clippy::disallowed_macros, reason = "the output helps to debug failing tests")]
+#[allow(
+    clippy::disallowed_macros,
+    reason = "the output helps to debug failing tests"
+)]
 fn passed_on(stderr: impl Read + Send + 'static) -> thread::JoinHandle<String> {
     thread::spawn(move || {
         let mut said = String::new();
@@ -256,7 +290,10 @@ pub fn book() -> String {
 
 /// A foreign program. If it is missing, the test fails with the package to install.
 pub fn foreign(program: &str, package: &str) -> Command {
-    let found = Command::new("sh").args(["-c", &format!("command -v {program}")]).output().expect("sh runs");
+    let found = Command::new("sh")
+        .args(["-c", &format!("command -v {program}")])
+        .output()
+        .expect("sh runs");
     assert!(
         found.status.success(),
         "this test needs {program}: install it (Debian: apt-get install {package})"

@@ -27,14 +27,20 @@ impl Drop for Namespaces {
 fn quietly(line: &str) -> bool {
     let mut words = line.split_whitespace();
     let mut command = Command::new(words.next().expect("a program"));
-    let status = command.args(words).stdout(Stdio::null()).stderr(Stdio::null()).status();
+    let status = command
+        .args(words)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status();
     status.is_ok_and(|status| status.success())
 }
 
 impl Namespaces {
     /// Creates network namespaces; `None` if this machine does not allow it.
     pub fn new(places: usize) -> Option<Namespaces> {
-        let names = (0..places).map(|place| format!("milena-{}-{place}", std::process::id())).collect();
+        let names = (0..places)
+            .map(|place| format!("milena-{}-{place}", std::process::id()))
+            .collect();
         let namespaces = Namespaces { names };
         namespaces.is_made().then_some(namespaces)
     }
@@ -46,26 +52,39 @@ impl Namespaces {
 
     /// Creates a namespace that can be reached from the test's own.
     fn settle(&self, place: usize) -> bool {
-        let (name, here, there) = (&self.names[place], self.address(self.names.len()), self.address(place));
+        let name = &self.names[place];
+        let here = self.address(self.names.len());
+        let there = self.address(place);
         let way = format!("mil{}-{place}", std::process::id() % 100_000);
         quietly(&format!("ip netns add {name}"))
             && quietly(&format!("ip -n {name} link set lo up"))
-            && quietly(&format!("ip link add {way} type veth peer name home netns {name}"))
+            && quietly(&format!(
+                "ip link add {way} type veth peer name home netns {name}"
+            ))
             && quietly(&format!("ip addr add {here} peer {there}/32 dev {way}"))
             && quietly(&format!("ip link set {way} up"))
-            && quietly(&format!("ip -n {name} addr add {there} peer {here}/32 dev home"))
+            && quietly(&format!(
+                "ip -n {name} addr add {there} peer {here}/32 dev home"
+            ))
             && quietly(&format!("ip -n {name} link set home up"))
     }
 
     fn join(&self, one: usize, other: usize) -> bool {
         let end = |from: usize, to: usize| {
-            let (name, own, theirs) = (&self.names[from], self.address(from), self.address(to));
+            let name = &self.names[from];
+            let own = self.address(from);
+            let theirs = self.address(to);
             quietly(&format!("ip -n {name} link set to{to} up"))
-                && quietly(&format!("ip -n {name} route add {theirs}/32 dev to{to} src {own}"))
+                && quietly(&format!(
+                    "ip -n {name} route add {theirs}/32 dev to{to} src {own}"
+                ))
         };
-        let (first, second) = (&self.names[one], &self.names[other]);
-        quietly(&format!("ip link add to{other} netns {first} type veth peer name to{one} netns {second}"))
-            && end(one, other)
+
+        let first = &self.names[one];
+        let second = &self.names[other];
+        quietly(&format!(
+            "ip link add to{other} netns {first} type veth peer name to{one} netns {second}"
+        )) && end(one, other)
             && end(other, one)
     }
 
@@ -77,7 +96,10 @@ impl Namespaces {
     /// Runs `command` in the namespace `place`.
     pub fn at(&self, place: usize, command: &Command) -> Command {
         let mut there = Command::new("ip");
-        there.args(["netns", "exec", &self.names[place]]).arg(command.get_program()).args(command.get_args());
+        there
+            .args(["netns", "exec", &self.names[place]])
+            .arg(command.get_program())
+            .args(command.get_args());
         there.stdin(Stdio::null());
         there
     }

@@ -20,7 +20,10 @@ impl Session {
     /// Starts the server with more arguments.
     pub fn with(name: &str, more: &[&str]) -> Session {
         let data = Scratch::new(name);
-        Session { server: Server::start(data.path(), ANY_PORT, more), data }
+        Session {
+            server: Server::start(data.path(), ANY_PORT, more),
+            data,
+        }
     }
 
     /// Runs a command with `input` on its standard input.
@@ -46,7 +49,11 @@ impl Session {
     /// The standard output of a command that succeeds.
     pub fn succeed(&self, arguments: &[&str], input: &[u8]) -> String {
         let output = self.run(arguments, input);
-        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "{arguments:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).expect("it prints UTF-8")
     }
 

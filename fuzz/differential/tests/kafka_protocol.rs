@@ -172,24 +172,29 @@ impl MessageVisitor for Compare {
             self.not_compared += M::VERSIONS.count();
             return;
         };
+
         self.messages += 1;
         let range = their_key.valid_versions();
+
         for version in M::VERSIONS {
             if !(range.min..=range.max).contains(&version) {
                 self.not_compared += 1;
                 continue;
             }
+
             self.versions += 1;
             for round in 0..self.rounds {
                 let seed =
                     round << 32 ^ (key.code() as u64) << 16 ^ (version as u64) << 1 ^ u64::from(is_request);
                 let mut random = Random::new(seed);
                 let mut bytes = random_bytes(&mut random, &definition, version);
+
                 // one third of the inputs is valid, with unknown tags
                 let is_valid = round % 3 == 0;
                 if !is_valid {
                     mutate(&mut random, &mut bytes);
                 }
+
                 let input = Input { bytes: Bytes::from(bytes), version, is_valid };
                 self.compare::<M>(&input, &definition, their_key, is_request);
             }
@@ -219,6 +224,7 @@ impl Compare {
             (Ok(_), Err(theirs)) => ("only Milena accepts", String::new(), theirs.clone()),
             (Err(ours), Ok(_)) => ("only kafka-protocol accepts", ours.clone(), String::new()),
         };
+
         let place = || {
             format!("{} version {version}: {bytes:02x?}\nours   {mine:02x?}\ntheirs {other:02x?}", M::NAME)
         };
@@ -243,6 +249,7 @@ fn every_disagreement_with_kafka_protocol_is_explained() {
         agreed_refuse: 0,
     };
     milena_wire::every_message(&mut compare);
+
     println!(
         "{} messages at {} versions ({} versions only in Milena): {} inputs accepted and written identically by both, {} refused by \
          both",
@@ -252,8 +259,10 @@ fn every_disagreement_with_kafka_protocol_is_explained() {
         compare.agreed_accept,
         compare.agreed_refuse
     );
+
     let vacuous = compare.agreed_accept < 100 || compare.agreed_refuse < 100;
     assert!(compare.only.is_some() || !vacuous, "too little was compared");
+
     // with fewer inputs, some rows may not be needed
     compare.table.finish(compare.only.is_none() && compare.rounds >= ROUNDS);
 }

@@ -12,19 +12,28 @@ const FAILURES: &str = "target/sim/failures";
 
 /// The text of the file; `None` if the run did not fail.
 pub fn failure_file(report: &Report, commit: &str) -> Option<String> {
-    let (broken, kept) = (report.broken.as_ref()?, report.kept(commit)?);
+    let broken = report.broken.as_ref()?;
+    let kept = report.kept(commit)?;
     let message = broken.message.replace('\n', "\n# ");
-    Some(format!("# {message}\n# cargo sim replay {FAILURES}/{}\n{kept}", name(report)?))
+    Some(format!(
+        "# {message}\n# cargo sim replay {FAILURES}/{}\n{kept}",
+        name(report)?
+    ))
 }
 
 fn name(report: &Report) -> Option<String> {
-    Some(format!("{}-{}.plan", report.broken.as_ref()?.rule, report.seed))
+    Some(format!(
+        "{}-{}.plan",
+        report.broken.as_ref()?.rule,
+        report.seed
+    ))
 }
 
 /// Saves the failure under `root` and returns its path.
 pub fn save_failure(root: &Path, report: &Report, commit: &str) -> io::Result<PathBuf> {
     let nothing = || io::Error::other("a run that did not fail, or has no plan");
-    let (text, name) = (failure_file(report, commit).ok_or_else(nothing)?, name(report).ok_or_else(nothing)?);
+    let text = failure_file(report, commit).ok_or_else(nothing)?;
+    let name = name(report).ok_or_else(nothing)?;
     let folder = root.join(FAILURES);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(&name), text)?;

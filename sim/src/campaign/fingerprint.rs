@@ -20,15 +20,21 @@ pub fn fingerprint(rule: &str, message: &str) -> String {
 /// or `;`, where messages describe circumstances.
 pub fn normal(message: &str) -> String {
     let message = message.split(['\n', ';']).next().unwrap_or_default();
-    let (mut out, mut word, mut depth) = (String::new(), String::new(), 0_usize);
+    let mut out = String::new();
+    let mut word = String::new();
+    let mut depth = 0_usize;
     for letter in message.chars().chain([' ']) {
-        if letter.is_alphanumeric() || (letter == '.' && word.ends_with(|last: char| last.is_ascii_digit())) {
+        if letter.is_alphanumeric()
+            || (letter == '.' && word.ends_with(|last: char| last.is_ascii_digit()))
+        {
             word.push(letter);
             continue;
         }
+
         if depth == 0 {
             push_word(&mut out, &word);
         }
+
         word.clear();
         match letter {
             '[' | '{' => {
@@ -49,24 +55,33 @@ pub fn normal(message: &str) -> String {
             _ => {}
         }
     }
+
     out.trim_end().to_owned()
 }
 
 fn push_word(out: &mut String, word: &str) {
-    let (digits, letters) = (word.chars().any(|c| c.is_ascii_digit()), word.chars().any(char::is_alphabetic));
+    let digits = word.chars().any(|c| c.is_ascii_digit());
+    let letters = word.chars().any(char::is_alphabetic);
     if digits && letters && word.chars().count() >= ID_MIN {
         out.push_str("ID");
         return;
     }
+
     let mut letters = word.char_indices().peekable();
     while let Some((at, letter)) = letters.next() {
         if !letter.is_ascii_digit() {
             out.push(letter);
             continue;
         }
-        while letters.next_if(|(_, next)| next.is_ascii_digit() || *next == '.').is_some() {}
+
+        while letters
+            .next_if(|(_, next)| next.is_ascii_digit() || *next == '.')
+            .is_some()
+        {}
+
         out.push(NUMBER);
         let rest = letters.peek().map_or("", |(next, _)| &word[*next..]);
+
         // a time is a number in any unit
         if UNITS.contains(&rest) && word[..at].is_empty() {
             return;
@@ -81,14 +96,23 @@ mod tests {
     #[test]
     fn numbers_ids_lists_and_circumstances_are_ignored() {
         for (one, other) in [
-            ("p1#3 was acknowledged at t1-1", "p0#77 was acknowledged at t0-2"),
+            (
+                "p1#3 was acknowledged at t1-1",
+                "p0#77 was acknowledged at t0-2",
+            ),
             (
                 "stuck within 90s after 1.5ms; the node: stopped",
                 "stuck within 2.25s after 900µs; the node: up",
             ),
             ("said [Some(1), None] at -1", "said [] at 22"),
-            ("topic t0 is Zq8vXw1kRZyd0abcdefghQ now", "topic t3 is AAbv12kRZyd0xxxdefghQ8 now"),
-            ("a <= b (src/storage/log/src/read.rs:37)", "a <= b (src/storage/log/src/read.rs:41)"),
+            (
+                "topic t0 is Zq8vXw1kRZyd0abcdefghQ now",
+                "topic t3 is AAbv12kRZyd0xxxdefghQ8 now",
+            ),
+            (
+                "a <= b (src/storage/log/src/read.rs:37)",
+                "a <= b (src/storage/log/src/read.rs:41)",
+            ),
         ] {
             assert_eq!(normal(one), normal(other));
             assert_eq!(fingerprint("x", one), fingerprint("x", other));

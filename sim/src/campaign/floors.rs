@@ -29,20 +29,33 @@ impl Floor {
 /// nodes have their own sections.
 pub fn check(settings: &Settings, tally: &Tally, nodes: u16) -> Vec<Floor> {
     let runs = tally.runs;
-    let of = |section: &str| if nodes == 1 { section.to_owned() } else { format!("cluster-{section}") };
+    let of = |section: &str| {
+        if nodes == 1 {
+            section.to_owned()
+        } else {
+            format!("cluster-{section}")
+        }
+    };
+
     let sums = settings.numbers(&of("per-run")).map(|(name, least)| Floor {
         name: format!("{name}, a run"),
         least,
         reached: tally.get(name).0 / runs.max(1),
     });
-    let rates = settings.numbers(&of("runs-per-1000")).map(|(name, least)| Floor {
-        name: format!("{name}, runs of 1000"),
-        least,
-        reached: tally.get(name).1 * 1000 / runs.max(1),
-    });
+
+    let rates = settings
+        .numbers(&of("runs-per-1000"))
+        .map(|(name, least)| Floor {
+            name: format!("{name}, runs of 1000"),
+            least,
+            reached: tally.get(name).1 * 1000 / runs.max(1),
+        });
+
     // rare events need a long campaign
-    let rare =
-        settings.numbers(&of("runs-per-10000")).filter(|_| runs >= RARE_RUNS).map(|(name, least)| Floor {
+    let rare = settings
+        .numbers(&of("runs-per-10000"))
+        .filter(|_| runs >= RARE_RUNS)
+        .map(|(name, least)| Floor {
             name: format!("{name}, runs of 10000"),
             least,
             reached: tally.get(name).1 * 10_000 / runs.max(1),
@@ -52,9 +65,18 @@ pub fn check(settings: &Settings, tally: &Tally, nodes: u16) -> Vec<Floor> {
 
 /// A table with one line for each floor.
 pub fn table(floors: &[Floor]) -> String {
-    let width = floors.iter().map(|floor| floor.name.chars().count()).max().unwrap_or(0);
+    let width = floors
+        .iter()
+        .map(|floor| floor.name.chars().count())
+        .max()
+        .unwrap_or(0);
+
     let line = |floor: &Floor| {
-        let Floor { name, least, reached } = floor;
+        let Floor {
+            name,
+            least,
+            reached,
+        } = floor;
         let verdict = if floor.holds() { "" } else { "  BELOW" };
         format!("{name:<width$}  {reached:>9}  floor {least:>6}{verdict}\n")
     };
@@ -70,7 +92,10 @@ mod tests {
         let settings =
             Settings::read("[per-run]\n\"events\" = 1\n[runs-per-1000]\n\"virtual seconds\" = 0\n");
         let floors = check(&settings.unwrap(), &Tally::default(), 1);
-        assert_eq!(floors.iter().map(Floor::holds).collect::<Vec<_>>(), [false, true]);
+        assert_eq!(
+            floors.iter().map(Floor::holds).collect::<Vec<_>>(),
+            [false, true]
+        );
         assert!(table(&floors).contains("BELOW"));
     }
 }

@@ -49,7 +49,11 @@ impl Pool {
     /// A pool of `jobs` workers of the simulator `program`.
     pub fn of(program: &Path, jobs: usize) -> Pool {
         let lanes = (0..jobs.max(1)).map(|_| None).collect();
-        Pool { program: program.to_owned(), patience: TIMEOUT, lanes }
+        Pool {
+            program: program.to_owned(),
+            patience: TIMEOUT,
+            lanes,
+        }
     }
 
     /// The same pool with another time limit for a run.
@@ -72,16 +76,23 @@ impl Pool {
         work: impl Iterator<Item = Request> + Send,
         mut take: impl FnMut(usize, Report) -> bool,
     ) -> io::Result<()> {
-        let (work, over) = (Mutex::new(work.enumerate()), AtomicBool::new(false));
+        let work = Mutex::new(work.enumerate());
+        let over = AtomicBool::new(false);
         let (sender, receiver) = mpsc::sync_channel(self.lanes.len());
-        let (program, patience) = (&self.program, self.patience);
+        let program = &self.program;
+        let patience = self.patience;
         thread::scope(|scope| {
             for lane in &mut self.lanes {
-                let (work, over, sender) = (&work, &over, sender.clone());
+                let work = &work;
+                let over = &over;
+                let sender = sender.clone();
                 scope.spawn(move || {
                     while !over.load(Ordering::Relaxed) {
                         let next = work.lock().unwrap_or_else(PoisonError::into_inner).next();
-                        let Some((number, request)) = next else { return };
+                        let Some((number, request)) = next else {
+                            return;
+                        };
+
                         let answer = run_in(lane, program, patience, &request);
                         if sender.send((number, answer)).is_err() {
                             return;
@@ -89,6 +100,7 @@ impl Pool {
                     }
                 });
             }
+
             drop(sender);
             let mut problem = Ok(());
             while let Ok((number, answer)) = receiver.recv() {
@@ -103,6 +115,7 @@ impl Pool {
                     over.store(true, Ordering::Relaxed);
                 }
             }
+
             problem
         })
     }
@@ -121,6 +134,7 @@ impl Pool {
             }
             !is_wanted
         })?;
+
         Ok(first)
     }
 }
@@ -147,6 +161,7 @@ fn run_in(
         Some(lane) => lane,
         None => Lane::start(program)?,
     };
+
     // a worker that is gone does not answer either
     let _ = writeln!(lane.requests, "{}", serde_json::to_string(request)?);
     match lane.answers.recv_timeout(patience) {
@@ -174,13 +189,13 @@ impl Lane {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
+
         let mut child = command.spawn()?;
         let missing = || io::Error::other("a worker without pipes");
-        let (requests, output, mut errors) = (
-            child.stdin.take().ok_or_else(missing)?,
-            child.stdout.take().ok_or_else(missing)?,
-            child.stderr.take().ok_or_else(missing)?,
-        );
+        let requests = child.stdin.take().ok_or_else(missing)?;
+        let output = child.stdout.take().ok_or_else(missing)?;
+        let mut errors = child.stderr.take().ok_or_else(missing)?;
+
         let (sender, answers) = mpsc::channel();
         thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
@@ -189,6 +204,7 @@ impl Lane {
                 }
             }
         });
+
         let last_words = thread::spawn(move || {
             let mut said = Vec::new();
             // an unreadable message is left out
@@ -196,7 +212,13 @@ impl Lane {
             let _ = io::copy(&mut errors, &mut io::sink());
             String::from_utf8_lossy(&said).trim().to_owned()
         });
-        Ok(Lane { child, requests, answers, last_words })
+
+        Ok(Lane {
+            child,
+            requests,
+            answers,
+            last_words,
+        })
     }
 
     /// The report of a run whose worker died.
@@ -204,7 +226,15 @@ impl Lane {
         let status = self.child.wait()?;
         drop(self.requests);
         let said = self.last_words.join().unwrap_or_default();
-        let rule = if said.contains("memory allocation of") { "out-of-memory" } else { "died" };
-        Ok(Report::of_dead(request, rule, format!("its process died of {status}: {said}")))
+        let rule = if said.contains("memory allocation of") {
+            "out-of-memory"
+        } else {
+            "died"
+        };
+        Ok(Report::of_dead(
+            request,
+            rule,
+            format!("its process died of {status}: {said}"),
+        ))
     }
 }

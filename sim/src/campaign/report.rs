@@ -36,12 +36,22 @@ pub struct Request {
 impl Request {
     /// The run of the plan that `seed` draws.
     pub fn of_seed(seed: u64) -> Request {
-        Request { seed, plan: None, only: None, twice: false, nodes: 1, families: None }
+        Request {
+            seed,
+            plan: None,
+            only: None,
+            twice: false,
+            nodes: 1,
+            families: None,
+        }
     }
 
     /// The run of `plan`.
     pub fn of_plan(plan: &Plan) -> Request {
-        Request { plan: Some(plan.to_string()), ..Request::of_seed(plan.seed) }
+        Request {
+            plan: Some(plan.to_string()),
+            ..Request::of_seed(plan.seed)
+        }
     }
 
     /// The plan to run.
@@ -103,7 +113,11 @@ impl Report {
         let result = &outcome.result;
         let rule = outcome.rule().or((!equal).then_some(DOUBLE_RUN));
         let broken = rule.map(|rule| {
-            let detail = result.failure.as_ref().map_or("ran differently the second time".to_owned(), detail);
+            let detail = result
+                .failure
+                .as_ref()
+                .map_or("ran differently the second time".to_owned(), detail);
+
             Broken {
                 rule: rule.to_owned(),
                 fingerprint: fingerprint(rule, &detail),
@@ -112,6 +126,7 @@ impl Report {
                 plan: outcome.plan.to_string(),
             }
         });
+
         Report {
             seed: outcome.plan.seed,
             hash: result.hash,
@@ -119,7 +134,10 @@ impl Report {
             polls: result.polls,
             simulated_ms: u64::try_from(result.simulated.as_millis()).unwrap_or(u64::MAX),
             acknowledged: outcome.counts.acknowledged,
-            longest_stall_ms: outcome.counts.longest_stall.map_or(0, |stall| stall.span.as_millis() as u64),
+            longest_stall_ms: outcome
+                .counts
+                .longest_stall
+                .map_or(0, |stall| stall.span.as_millis() as u64),
             least_explained: outcome
                 .counts
                 .least_explained
@@ -131,11 +149,27 @@ impl Report {
 
     /// The report of a run whose process died or was ended.
     pub(super) fn of_dead(request: &Request, rule: &str, message: String) -> Report {
-        let drawn = || request.to_plan().map_or_else(|problem| problem, |plan| plan.to_string());
+        let drawn = || {
+            request
+                .to_plan()
+                .map_or_else(|problem| problem, |plan| plan.to_string())
+        };
+
         let plan = request.plan.clone().unwrap_or_else(drawn);
         let fingerprint = fingerprint(rule, &message);
-        let broken = Broken { rule: rule.to_owned(), fingerprint, message, at_ns: 0, plan };
-        Report { seed: request.seed, broken: Some(broken), ..Report::default() }
+        let broken = Broken {
+            rule: rule.to_owned(),
+            fingerprint,
+            message,
+            at_ns: 0,
+            plan,
+        };
+
+        Report {
+            seed: request.seed,
+            broken: Some(broken),
+            ..Report::default()
+        }
     }
 
     /// The failed plan as it is saved; `None` if the run did not fail.
@@ -148,7 +182,10 @@ impl Report {
             commit: commit.to_owned(),
             hash: self.hash,
         };
-        Some(SavedPlan { plan, broke: Some(broke) })
+        Some(SavedPlan {
+            plan,
+            broke: Some(broke),
+        })
     }
 
     /// Whether it is the same kind of failure as `broken`.
@@ -163,6 +200,8 @@ fn detail(failure: &Failure) -> String {
     match failure {
         Failure::Oracle { message, .. } => message.clone(),
         Failure::Panic { task, message, .. } => format!("{task}: {message}"),
-        Failure::Deadlock { .. } | Failure::TimeLimit { .. } | Failure::PollLimit { .. } => String::new(),
+        Failure::Deadlock { .. } | Failure::TimeLimit { .. } | Failure::PollLimit { .. } => {
+            String::new()
+        }
     }
 }

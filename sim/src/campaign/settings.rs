@@ -18,23 +18,36 @@ pub struct Settings(BTreeMap<String, BTreeMap<String, Value>>);
 impl Settings {
     /// Reads `text`. The error names the line.
     pub fn read(text: &str) -> Result<Settings, String> {
-        let (mut settings, mut section) = (Settings::default(), String::new());
+        let mut settings = Settings::default();
+        let mut section = String::new();
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
             let wrong = |what: &str| format!("line {number}: {what}: {line}");
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
-            if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+
+            if let Some(name) = line
+                .strip_prefix('[')
+                .and_then(|rest| rest.strip_suffix(']'))
+            {
                 section = unquoted(name);
                 continue;
             }
+
             let (key, rest) = split_key(line).ok_or_else(|| wrong("not a `key = value`"))?;
             let value = value(rest).ok_or_else(|| wrong("not a string, number or list"))?;
-            if settings.0.entry(section.clone()).or_default().insert(key, value).is_some() {
+            if settings
+                .0
+                .entry(section.clone())
+                .or_default()
+                .insert(key, value)
+                .is_some()
+            {
                 return Err(wrong("duplicate key"));
             }
         }
+
         Ok(settings)
     }
 
@@ -64,10 +77,14 @@ impl Settings {
 
     /// The numbers of `section`, by name.
     pub fn numbers(&self, section: &str) -> impl Iterator<Item = (&str, u64)> + use<'_> {
-        self.0.get(section).into_iter().flatten().filter_map(|(key, value)| match value {
-            Value::Number(number) => Some((key.as_str(), *number)),
-            _ => None,
-        })
+        self.0
+            .get(section)
+            .into_iter()
+            .flatten()
+            .filter_map(|(key, value)| match value {
+                Value::Number(number) => Some((key.as_str(), *number)),
+                _ => None,
+            })
     }
 }
 
@@ -96,11 +113,23 @@ fn value(text: &str) -> Option<Value> {
         let rest = rest.trim_start();
         return (rest.is_empty() || rest.starts_with('#')).then(|| Value::Text(inner.to_owned()));
     }
+
     if let Some(list) = text.strip_prefix('[') {
-        let items = list.split_once(']')?.0.split(',').map(str::trim).filter(|item| !item.is_empty());
+        let items = list
+            .split_once(']')?
+            .0
+            .split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty());
         return Some(Value::List(items.map(unquoted).collect()));
     }
-    let number = text.split('#').next().unwrap_or_default().trim().replace('_', "");
+
+    let number = text
+        .split('#')
+        .next()
+        .unwrap_or_default()
+        .trim()
+        .replace('_', "");
     number.parse().ok().map(Value::Number)
 }
 
@@ -110,18 +139,34 @@ mod tests {
 
     #[test]
     fn strings_numbers_and_lists_are_read() {
-        let text = "a = \"b c\" # d\n# e\nlist = [\"x\", \"y\"]\n[per \"run\"]\n\"k: l\" = 1_000 # m\n";
+        let text =
+            "a = \"b c\" # d\n# e\nlist = [\"x\", \"y\"]\n[per \"run\"]\n\"k: l\" = 1_000 # m\n";
         let settings = Settings::read(text).unwrap();
         assert_eq!(settings.text("", "a"), Some("b c"));
         assert_eq!(settings.list("", "list"), ["x", "y"]);
-        assert_eq!(settings.numbers("per \"run").collect::<Vec<_>>(), [("k: l", 1000)]);
+        assert_eq!(
+            settings.numbers("per \"run").collect::<Vec<_>>(),
+            [("k: l", 1000)]
+        );
         assert_eq!(settings.number("", "a"), None);
     }
 
     #[test]
     fn other_text_is_rejected_with_its_line() {
-        for wrong in ["a", "a = b", "a = \"b", "a = -1", "a = 1\na = 2", "a = \"b\" c"] {
-            assert!(Settings::read(&format!("\n{wrong}")).unwrap_err().starts_with("line "), "{wrong}");
+        for wrong in [
+            "a",
+            "a = b",
+            "a = \"b",
+            "a = -1",
+            "a = 1\na = 2",
+            "a = \"b\" c",
+        ] {
+            assert!(
+                Settings::read(&format!("\n{wrong}"))
+                    .unwrap_err()
+                    .starts_with("line "),
+                "{wrong}"
+            );
         }
     }
 }

@@ -7,8 +7,11 @@ use crate::run::Outcome;
 
 /// The sums of one run by name.
 pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
-    let (result, counts) = (&outcome.result, &outcome.counts);
-    let (disk, net, nodes) = (&result.disk, &result.net, &result.nodes);
+    let result = &outcome.result;
+    let counts = &outcome.counts;
+    let disk = &result.disk;
+    let net = &result.net;
+    let nodes = &result.nodes;
     let sums: &[(&str, u64)] = &[
         ("records sent", counts.sent),
         ("records acknowledged", counts.acknowledged),
@@ -25,8 +28,14 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
         ("virtual seconds", result.simulated.as_secs()),
         ("events", result.events),
         ("polls", result.polls),
-        ("disk: power losses with unsynced writes", disk.crashes_with_unsynced_writes),
-        ("disk: power losses with unsynced names", disk.crashes_with_unsynced_names),
+        (
+            "disk: power losses with unsynced writes",
+            disk.crashes_with_unsynced_writes,
+        ),
+        (
+            "disk: power losses with unsynced names",
+            disk.crashes_with_unsynced_names,
+        ),
         ("disk: lost writes", disk.lost_writes),
         ("disk: torn writes", disk.torn_writes),
         ("disk: lost names", disk.lost_names),
@@ -61,16 +70,45 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
         ("node: pauses", nodes.pauses),
         ("node: clock faults", nodes.clock_faults),
     ];
-    let mut all: BTreeMap<String, u64> =
-        sums.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
-    all.extend(counts.did.iter().map(|(what, count)| (format!("did: {what}"), *count)));
-    all.extend(counts.looks.iter().map(|(oracle, count)| (format!("looks: {oracle}"), *count)));
-    all.extend(result.marks.iter().map(|(mark, count)| (format!("mark: {mark}"), *count)));
-    all.extend(result.buggified.iter().map(|(site, count)| (format!("buggify: {site}"), *count)));
+
+    let mut all: BTreeMap<String, u64> = sums
+        .iter()
+        .map(|(name, count)| ((*name).to_owned(), *count))
+        .collect();
+    all.extend(
+        counts
+            .did
+            .iter()
+            .map(|(what, count)| (format!("did: {what}"), *count)),
+    );
+    all.extend(
+        counts
+            .looks
+            .iter()
+            .map(|(oracle, count)| (format!("looks: {oracle}"), *count)),
+    );
+    all.extend(
+        result
+            .marks
+            .iter()
+            .map(|(mark, count)| (format!("mark: {mark}"), *count)),
+    );
+    all.extend(
+        result
+            .buggified
+            .iter()
+            .map(|(site, count)| (format!("buggify: {site}"), *count)),
+    );
+
     for family in FAMILIES {
         let of_family = |name: &str| family.kinds.iter().any(|kind| kind.name == name);
-        let any = outcome.plan.faults.iter().any(|fault| of_family(&fault.kind));
+        let any = outcome
+            .plan
+            .faults
+            .iter()
+            .any(|fault| of_family(&fault.kind));
         all.insert(format!("runs with: {}", family.name), u64::from(any));
     }
+
     all
 }

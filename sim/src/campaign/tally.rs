@@ -30,14 +30,22 @@ impl Tally {
 
     /// All sums.
     pub fn iter(&self) -> impl Iterator<Item = (&str, u64, u64)> {
-        self.sums.iter().map(|(name, (sum, runs))| (name.as_str(), *sum, *runs))
+        self.sums
+            .iter()
+            .map(|(name, (sum, runs))| (name.as_str(), *sum, *runs))
     }
 
     /// Adds a run.
     pub fn take_in(&mut self, report: &Report) {
         self.runs += 1;
-        self.longest_stall = self.longest_stall.max(Some((report.longest_stall_ms, report.seed)));
-        let own = report.least_explained.clone().map(|stall| (stall, report.seed));
+        self.longest_stall = self
+            .longest_stall
+            .max(Some((report.longest_stall_ms, report.seed)));
+
+        let own = report
+            .least_explained
+            .clone()
+            .map(|stall| (stall, report.seed));
         self.least_explained = self.least_explained.take().max(own);
         for (name, count) in &report.sums {
             self.add(name, *count);

@@ -15,7 +15,14 @@ const MEMORY_MAX: u64 = 4 << 30;
 pub fn serve() -> io::Result<()> {
     let hard = getrlimit(Resource::As).maximum;
     let most = hard.map_or(MEMORY_MAX, |hard| hard.min(MEMORY_MAX));
-    setrlimit(Resource::As, Rlimit { current: Some(most), maximum: hard })?;
+    setrlimit(
+        Resource::As,
+        Rlimit {
+            current: Some(most),
+            maximum: hard,
+        },
+    )?;
+
     for line in io::stdin().lock().lines() {
         let request: Request = serde_json::from_str(&line?)?;
         let mut out = io::stdout().lock();
@@ -23,6 +30,7 @@ pub fn serve() -> io::Result<()> {
         writeln!(out)?;
         out.flush()?;
     }
+
     Ok(())
 }
 
@@ -32,7 +40,10 @@ pub fn answer(request: &Request) -> Report {
         Ok(plan) => plan,
         Err(problem) => return Report::of_dead(request, "plan", problem),
     };
-    let how = How { only: request.only.clone(), ..How::default() };
+    let how = How {
+        only: request.only.clone(),
+        ..How::default()
+    };
     let outcome = execute(plan, &how);
     let is_repeated = || {
         let again = execute(outcome.plan.clone(), &how);

@@ -10,17 +10,29 @@ use milena_world::DiskControl;
 use crate::observation::Payload;
 
 /// Checks that the record of `payload` is durable at `offset`. The error says what is missing.
-pub(crate) fn check_durable(disk: &DiskControl, payload: Payload, offset: Offset) -> Result<(), String> {
+pub(crate) fn check_durable(
+    disk: &DiskControl,
+    payload: Payload,
+    offset: Offset,
+) -> Result<(), String> {
     let dir = payload.tp.to_string();
     let names = disk.durable_names(&dir);
-    let bases = names.iter().filter_map(|name| base_of(name, SegmentFile::Log));
+    let bases = names
+        .iter()
+        .filter_map(|name| base_of(name, SegmentFile::Log));
     let Some(base) = bases.filter(|base| *base <= offset).max() else {
-        return Err(format!("{dir} has no segment with a durable name for offset {offset}"));
+        return Err(format!(
+            "{dir} has no segment with a durable name for offset {offset}"
+        ));
     };
+
     let path = format!("{dir}/{}", segment_file(base, SegmentFile::Log));
     let found = disk.with_durable(&path, |bytes| find(bytes, offset));
-    let batch = found.flatten().ok_or_else(|| format!("offset {offset} is not durable in {path}"))?;
-    holds(batch, payload, offset).map_err(|problem| format!("the durable content of {path} has {problem}"))
+    let batch = found
+        .flatten()
+        .ok_or_else(|| format!("offset {offset} is not durable in {path}"))?;
+    holds(batch, payload, offset)
+        .map_err(|problem| format!("the durable content of {path} has {problem}"))
 }
 
 /// The bytes of the batch that contains `offset`, if they are complete.
@@ -43,7 +55,11 @@ fn holds(bytes: Bytes, payload: Payload, offset: Offset) -> Result<(), String> {
     let said = |error: &dyn std::fmt::Display| format!("{error} at {offset}");
     let batch = Batch::parse(bytes).map_err(|error| said(&error))?;
     batch.check_crc().map_err(|error| said(&error))?;
-    for record in batch.records(&Limits::default()).map_err(|error| said(&error))? {
+
+    for record in batch
+        .records(&Limits::default())
+        .map_err(|error| said(&error))?
+    {
         let record = record.map_err(|error| said(&error))?;
         if record.offset == offset {
             return match Payload::decode(record.value.as_deref().unwrap_or_default()) {
@@ -53,5 +69,6 @@ fn holds(bytes: Bytes, payload: Payload, offset: Offset) -> Result<(), String> {
             };
         }
     }
+
     Err(format!("a batch without {offset}"))
 }

@@ -21,7 +21,12 @@ impl Cluster {
     /// The numbers of the voters, according to this node, and whether it leads them.
     pub(crate) fn voters(&self) -> Option<(Vec<usize>, bool)> {
         let metalog = self.running()?.metalog;
-        let numbers = metalog.voters()?.set.iter().map(|voter| voter.key.id.get() as usize - 1).collect();
+        let numbers = metalog
+            .voters()?
+            .set
+            .iter()
+            .map(|voter| voter.key.id.get() as usize - 1)
+            .collect();
         Some((numbers, metalog.leadership().is_self))
     }
 
@@ -34,12 +39,16 @@ impl Cluster {
     /// The nodes that have replicas of `tp` according to the metadata, in order. `None` if that is unknown or
     /// changes.
     pub async fn replica_nodes(&self, tp: PlanPartition) -> Option<Vec<usize>> {
-        self.of_partition(tp, |partition| partition.replicas.clone()).await
+        self.of_partition(tp, |partition| partition.replicas.clone())
+            .await
     }
 
     /// As [`Cluster::replica_nodes`], only replicas in the ISR and ELR.
     pub(crate) async fn eligible(&self, tp: PlanPartition) -> Option<Vec<usize>> {
-        self.of_partition(tp, |partition| [&partition.isr[..], &partition.elr].concat()).await
+        self.of_partition(tp, |partition| {
+            [&partition.isr[..], &partition.elr].concat()
+        })
+        .await
     }
 
     async fn of_partition(
@@ -50,10 +59,13 @@ impl Cluster {
         let serving = self.members().find(|member| member.running().is_some())?;
         let snapshot = serving.snapshot().await?;
         let topic = snapshot.image.topic(&tp.topic_name())?;
-        let partition = topic.partition(tp.index()).filter(|partition| !partition.is_reassigning())?;
+        let partition = topic
+            .partition(tp.index())
+            .filter(|partition| !partition.is_reassigning())?;
         let ids = ids_of(partition).into_iter();
-        let mut nodes: Vec<usize> =
-            ids.map(|id| usize::try_from(id.get() - 1).expect("ids count from 1")).collect();
+        let mut nodes: Vec<usize> = ids
+            .map(|id| usize::try_from(id.get() - 1).expect("ids count from 1"))
+            .collect();
         nodes.sort_unstable();
         Some(nodes)
     }
@@ -67,7 +79,10 @@ impl Cluster {
     pub(crate) async fn leader(&self, tp: PlanPartition) -> Option<usize> {
         let serving = self.members().find(|member| member.running().is_some())?;
         let snapshot = serving.snapshot().await?;
-        let partition = snapshot.image.topic(&tp.topic_name())?.partition(tp.index())?;
+        let partition = snapshot
+            .image
+            .topic(&tp.topic_name())?
+            .partition(tp.index())?;
         usize::try_from(partition.leader?.get() - 1).ok()
     }
 
@@ -76,23 +91,41 @@ impl Cluster {
         let snapshot = self.snapshot().await?;
         let node = NodeId(i32::from(self.index) + 1);
         snapshot.hosted.iter().find_map(|(id, hosted)| {
-            let Hosted::Online(partition) = hosted else { return None };
-            let registered = snapshot.image.topic_by_id(id.topic_id)?.partition(id.partition)?;
-            let (is, said) = (partition.directory_id(), registered.directory_of(node)?);
-            (is != said)
-                .then(|| format!("{} is in directory {is}, and the metadata says {said}", partition.name))
+            let Hosted::Online(partition) = hosted else {
+                return None;
+            };
+
+            let registered = snapshot
+                .image
+                .topic_by_id(id.topic_id)?
+                .partition(id.partition)?;
+            let is = partition.directory_id();
+            let said = registered.directory_of(node)?;
+            (is != said).then(|| {
+                format!(
+                    "{} is in directory {is}, and the metadata says {said}",
+                    partition.name
+                )
+            })
         })
     }
 
     /// Whether this node leads `tp` and no other replica can get into the ISR, because a record is corrupted
     /// that only the leader has.
     pub(crate) async fn blocks_isr(&self, tp: PlanPartition) -> bool {
-        let Some(snapshot) = self.snapshot().await else { return false };
+        let Some(snapshot) = self.snapshot().await else {
+            return false;
+        };
         let Ok((partition, _)) = snapshot.by_name(&tp.topic_name(), tp.index().get()) else {
             return false;
         };
-        let registered = snapshot.image.topic(&tp.topic_name()).and_then(|it| it.partition(tp.index()));
-        let is_alone = |it: &Partition| it.isr.len() == 1 && it.elr.is_empty() && it.replicas.len() > 1;
+
+        let registered = snapshot
+            .image
+            .topic(&tp.topic_name())
+            .and_then(|it| it.partition(tp.index()));
+        let is_alone =
+            |it: &Partition| it.isr.len() == 1 && it.elr.is_empty() && it.replicas.len() > 1;
         registered.is_some_and(is_alone) && partition.keeps_followers_back()
     }
 
@@ -106,6 +139,7 @@ impl Cluster {
                 .map(|it| it.leader_epoch)
                 .collect()
         };
+
         let broker = self.running().and_then(|running| running.broker.upgrade());
         broker.is_some_and(|broker| {
             epochs(&broker.snapshot_now().image) < self.metadata_reader.with_image(epochs)
@@ -114,7 +148,9 @@ impl Cluster {
 
     /// Whether no running node moves a replica to another log directory.
     pub(crate) fn no_replica_moves(&self) -> bool {
-        let brokers = self.members().filter_map(|member| member.running()?.broker.upgrade());
+        let brokers = self
+            .members()
+            .filter_map(|member| member.running()?.broker.upgrade());
         brokers.into_iter().all(|broker| broker.is_settled())
     }
 
@@ -125,22 +161,34 @@ impl Cluster {
         let Some(serving) = self.members().find(|member| member.running().is_some()) else {
             return Vec::new();
         };
-        let Some(snapshot) = serving.snapshot().await else { return Vec::new() };
+        let Some(snapshot) = serving.snapshot().await else {
+            return Vec::new();
+        };
+
         let mut found = Vec::new();
         for topic in snapshot.image.topics() {
             let number = match topic.name.as_str() {
                 GROUPS_TOPIC => Some(GROUPS),
                 transactions::STATE_TOPIC => Some(transactions::STATE),
-                name => name.strip_prefix('t').and_then(|number| number.parse().ok()),
+                name => name
+                    .strip_prefix('t')
+                    .and_then(|number| number.parse().ok()),
             };
             let is_new = |number: &u16| *number >= UNUSED_TOPICS && *number != COMPACTED.topic;
-            let Some(number) = number.filter(is_new) else { continue };
-            let without_leader = topic.partitions.iter().filter(|(_, partition)| partition.leader.is_none());
-            found.extend(
-                without_leader
-                    .map(|(index, _)| PlanPartition { topic: number, partition: index.get() as u16 }),
-            );
+            let Some(number) = number.filter(is_new) else {
+                continue;
+            };
+
+            let without_leader = topic
+                .partitions
+                .iter()
+                .filter(|(_, partition)| partition.leader.is_none());
+            found.extend(without_leader.map(|(index, _)| PlanPartition {
+                topic: number,
+                partition: index.get() as u16,
+            }));
         }
+
         found
     }
 
@@ -150,39 +198,68 @@ impl Cluster {
         if self.plan.nodes > 1 {
             return None;
         }
+
         let snapshot = self.snapshot().await?;
-        let (partition, _) = snapshot.by_name(&tp.topic_name(), i32::from(tp.partition)).ok()?;
+        let (partition, _) = snapshot
+            .by_name(&tp.topic_name(), i32::from(tp.partition))
+            .ok()?;
         let readable = partition.readable(LeaderEpoch(-1)).await.ok()?;
         Some(readable.high_watermark.offset())
     }
 
     /// The leader epochs that this node knows for the records at `offsets`, if it leads `tp` now.
-    pub async fn epochs_at(&self, tp: PlanPartition, offsets: &[Offset]) -> Option<Vec<Option<LeaderEpoch>>> {
+    pub async fn epochs_at(
+        &self,
+        tp: PlanPartition,
+        offsets: &[Offset],
+    ) -> Option<Vec<Option<LeaderEpoch>>> {
         let snapshot = self.snapshot().await?;
-        let (partition, _) = snapshot.by_name(&tp.topic_name(), i32::from(tp.partition)).ok()?;
+        let (partition, _) = snapshot
+            .by_name(&tp.topic_name(), i32::from(tp.partition))
+            .ok()?;
         let readable = partition.readable(LeaderEpoch(-1)).await.ok()?;
-        Some(offsets.iter().map(|offset| readable.view.epoch_at(*offset)).collect())
+        Some(
+            offsets
+                .iter()
+                .map(|offset| readable.view.epoch_at(*offset))
+                .collect(),
+        )
     }
 
     /// The state of `tp`, if the leader according to the metadata leads.
     pub(crate) fn standing(&self, tp: PlanPartition) -> Option<Observation> {
-        let decided = self.metadata_reader.partition(&tp.topic_name(), tp.index())?;
+        let decided = self
+            .metadata_reader
+            .partition(&tp.topic_name(), tp.index())?;
+
         let of = |member: Cluster| {
             let broker = member.running()?.broker.upgrade()?;
-            let found = broker.snapshot_now().by_name(&tp.topic_name(), i32::from(tp.partition));
-            Some((NodeId(i32::from(member.index) + 1), found.ok()?.0.standing()))
+            let found = broker
+                .snapshot_now()
+                .by_name(&tp.topic_name(), i32::from(tp.partition));
+            Some((
+                NodeId(i32::from(member.index) + 1),
+                found.ok()?.0.standing(),
+            ))
         };
         let standings: BTreeMap<NodeId, Standing> = self.members().filter_map(of).collect();
         let leader = standings.get(&decided.leader?)?;
         let (partition_epoch, waits_for) = leader.leads.as_ref()?;
+
         // the broker may have read more metadata than this reader
-        if leader.leader_epoch != decided.leader_epoch || *partition_epoch > decided.partition_epoch {
+        if leader.leader_epoch != decided.leader_epoch || *partition_epoch > decided.partition_epoch
+        {
             return None;
         }
+
         let counted = decided.isr.iter().chain(&decided.elr).filter_map(|node| {
             let log_end = standings.get(node)?.log_end.offset();
-            Some(Counted { node: node.get(), log_end })
+            Some(Counted {
+                node: node.get(),
+                log_end,
+            })
         });
+
         let passed_over = decided.isr.iter().filter(|node| !waits_for.contains(node));
         Some(Observation::Standing {
             tp,
@@ -195,6 +272,9 @@ impl Cluster {
     /// The metadata quorum's epoch and high watermark, according to this node.
     pub fn quorum(&self) -> Option<(LeaderEpoch, Option<Offset>)> {
         let metalog = self.running()?.metalog;
-        Some((metalog.leadership().epoch, metalog.high_watermark().map(|watermark| watermark.offset())))
+        Some((
+            metalog.leadership().epoch,
+            metalog.high_watermark().map(|watermark| watermark.offset()),
+        ))
     }
 }

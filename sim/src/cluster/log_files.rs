@@ -19,9 +19,15 @@ pub(crate) fn report_stopped_epochs(cluster: &Cluster, served: &[PlanPartition])
     for tp in served.iter().copied() {
         let disk = cluster.disk_of(tp);
         let (batches, end) = epochs_of(&disk, &disk.files(), tp);
+
         if let Some(entries) = checkpoint(&disk, tp) {
             let known = EpochsKnown::CheckpointStopped(entries);
-            cluster.observe(&Observation::Epochs { tp, known, batches, end });
+            cluster.observe(&Observation::Epochs {
+                tp,
+                known,
+                batches,
+                end,
+            });
         }
     }
 }
@@ -30,11 +36,22 @@ pub(crate) fn report_stopped_epochs(cluster: &Cluster, served: &[PlanPartition])
 /// last segment.
 pub(crate) fn have_equal_ends(cluster: &Cluster, tp: PlanPartition) -> bool {
     let end = |member: Cluster| {
-        let (disk, files) = (member.disk_of(tp), member.disk_of(tp).files());
-        let name = log_files(&files, tp).last().and_then(|path| path.rsplit('/').next());
-        log_end(&disk, tp).max(name.and_then(|name| base_of(name, SegmentFile::Log)).unwrap_or(Offset::ZERO))
+        let disk = member.disk_of(tp);
+        let files = member.disk_of(tp).files();
+        let name = log_files(&files, tp)
+            .last()
+            .and_then(|path| path.rsplit('/').next());
+        log_end(&disk, tp).max(
+            name.and_then(|name| base_of(name, SegmentFile::Log))
+                .unwrap_or(Offset::ZERO),
+        )
     };
-    let ends: BTreeSet<Offset> = cluster.members().filter(|member| member.hosts(tp)).map(end).collect();
+
+    let ends: BTreeSet<Offset> = cluster
+        .members()
+        .filter(|member| member.hosts(tp))
+        .map(end)
+        .collect();
     ends.len() <= 1
 }
 
@@ -47,7 +64,9 @@ pub(crate) fn log_end(disk: &DiskControl, tp: PlanPartition) -> Offset {
 pub(crate) fn begins(disk: &DiskControl, tp: PlanPartition) -> Option<Offset> {
     let files = disk.files();
     let name = log_files(&files, tp).next()?.rsplit('/').next()?;
-    let start = durable_offsets(disk, LOG_STARTS).get(&tp.to_string()).copied();
+    let start = durable_offsets(disk, LOG_STARTS)
+        .get(&tp.to_string())
+        .copied();
     base_of(name, SegmentFile::Log).max(start)
 }
 
@@ -66,7 +85,8 @@ pub(crate) fn digests(disk: &DiskControl, tp: PlanPartition) -> Vec<(Offset, u64
 fn log_files(files: &[String], tp: PlanPartition) -> impl Iterator<Item = &String> {
     let prefix = format!("{tp}/");
     files.iter().filter(move |path| {
-        path.strip_prefix(&prefix).is_some_and(|name| base_of(name, SegmentFile::Log).is_some())
+        path.strip_prefix(&prefix)
+            .is_some_and(|name| base_of(name, SegmentFile::Log).is_some())
     })
 }
 
@@ -78,7 +98,13 @@ pub(crate) fn epochs_of(
 ) -> (Vec<(Offset, LeaderEpoch)>, Offset) {
     let batches = batches(disk, files, tp);
     let end = batches.last().map_or(Offset::ZERO, |last| last.next);
-    (batches.iter().map(|batch| (batch.base, batch.leader_epoch)).collect(), end)
+    (
+        batches
+            .iter()
+            .map(|batch| (batch.base, batch.leader_epoch))
+            .collect(),
+        end,
+    )
 }
 
 pub(crate) fn checkpoint(disk: &DiskControl, tp: PlanPartition) -> Option<Vec<EpochStart>> {
@@ -88,20 +114,24 @@ pub(crate) fn checkpoint(disk: &DiskControl, tp: PlanPartition) -> Option<Vec<Ep
 }
 
 pub(crate) fn batches(disk: &DiskControl, files: &[String], tp: PlanPartition) -> Vec<LogBatch> {
-    let (mut batches, mut codecs) = (Vec::new(), Codecs::default());
+    let mut batches = Vec::new();
+    let mut codecs = Codecs::default();
     for path in log_files(files, tp) {
         let mut bytes = Bytes::from(disk.contents(path).unwrap_or_default());
         while !bytes.is_empty() {
             match Batch::split_first(&mut bytes) {
                 Ok(Some(batch)) => batches.push(look(&batch, &mut codecs)),
                 other => {
-                    let reason = other.err().map_or("a torn batch".to_owned(), |error| error.to_string());
+                    let reason = other
+                        .err()
+                        .map_or("a torn batch".to_owned(), |error| error.to_string());
                     batches.push(torn(batches.last(), format!("{path}: {reason}")));
                     break;
                 }
             }
         }
     }
+
     batches
 }
 
@@ -118,8 +148,10 @@ fn look(batch: &Batch, codecs: &mut Codecs) -> LogBatch {
             }
         }
     }
+
     senders.sort_unstable();
     senders.dedup();
+
     LogBatch {
         base: header.base_offset,
         next: header.next_offset(),

@@ -50,20 +50,30 @@ impl MetadataReader {
         process: (String, u64),
         report: impl Fn(&Observation) + Send + 'static,
     ) {
-        let (metadata_reader, world) = (self.clone(), world.clone());
+        let metadata_reader = self.clone();
+        let world = world.clone();
         let process = format!("{} {}", process.0, process.1);
         let mut subscription = metalog.subscribe(Offset::ZERO);
-        let (metalog, mut led) = (metalog.clone(), None);
+        let metalog = metalog.clone();
+        let mut led = None;
         runtime.spawn(Lane::Control, "watch", async move {
             while let Some(event) = subscription.next().await {
                 metadata_reader.note_new(&event, &world);
                 for what in metadata_reader.take_in(&event) {
-                    report(&Observation::Metadata { process: process.clone(), what });
+                    report(&Observation::Metadata {
+                        process: process.clone(),
+                        what,
+                    });
                 }
+
                 match event {
-                    MetaEvent::Leadership(leadership) if leadership.is_self => led = Some(leadership.epoch),
+                    MetaEvent::Leadership(leadership) if leadership.is_self => {
+                        led = Some(leadership.epoch)
+                    }
                     MetaEvent::Committed { epoch, .. } => {
-                        committed(&metalog, led.filter(|led| *led == epoch)).iter().for_each(&report);
+                        committed(&metalog, led.filter(|led| *led == epoch))
+                            .iter()
+                            .for_each(&report);
                     }
                     MetaEvent::Leadership(_) | MetaEvent::Snapshot { .. } => {}
                 }
@@ -77,12 +87,24 @@ impl MetadataReader {
 
     /// Notes new decisions about partitions.
     fn note_new(&self, event: &MetaEvent, world: &World) {
-        let MetaEvent::Committed { base_offset, records, .. } = event else { return };
+        let MetaEvent::Committed {
+            base_offset,
+            records,
+            ..
+        } = event
+        else {
+            return;
+        };
+
         let mut reported = self.lock();
         if reported.batches.contains_key(base_offset) {
             return;
         }
-        for line in records.iter().filter_map(|record| reported.changes.report(record)) {
+
+        for line in records
+            .iter()
+            .filter_map(|record| reported.changes.report(record))
+        {
             world.note("op", line);
         }
     }
@@ -91,15 +113,28 @@ impl MetadataReader {
     fn take_in(&self, event: &MetaEvent) -> Vec<OfMetadata> {
         let mut reported = self.lock();
         match event {
-            MetaEvent::Committed { base_offset, last_offset, epoch, records, .. } => {
+            MetaEvent::Committed {
+                base_offset,
+                last_offset,
+                epoch,
+                records,
+                ..
+            } => {
                 let digest = digest(format!("{records:?}").as_bytes());
-                let (base, last) = (*base_offset, *last_offset);
-                let batch = OfMetadata::Batch { base, last, epoch: *epoch, digest };
+                let base = *base_offset;
+                let last = *last_offset;
+                let batch = OfMetadata::Batch {
+                    base,
+                    last,
+                    epoch: *epoch,
+                    digest,
+                };
                 let state = reported.go_on(base, last, records);
                 std::iter::once(batch).chain(state).collect()
             }
             MetaEvent::Snapshot { id, records, .. } => {
                 let shown = Image::restore(records, id.end);
+
                 // not all batches that it replaces may have been read
                 let complete = reported.image_at(id.end);
                 reported.snapshots += u64::from(complete.is_some());
@@ -107,11 +142,20 @@ impl MetadataReader {
                 if reported.image.next_offset() < id.end {
                     reported.image = shown;
                 }
-                is_true.map(|is_true| OfMetadata::Snapshot { end: id.end, is_true }).into_iter().collect()
+
+                is_true
+                    .map(|is_true| OfMetadata::Snapshot {
+                        end: id.end,
+                        is_true,
+                    })
+                    .into_iter()
+                    .collect()
             }
             MetaEvent::Leadership(leadership) if leadership.is_self => {
                 reported.epochs.insert(leadership.epoch);
-                vec![OfMetadata::Leads { epoch: leadership.epoch }]
+                vec![OfMetadata::Leads {
+                    epoch: leadership.epoch,
+                }]
             }
             MetaEvent::Leadership(_) => Vec::new(),
         }
@@ -119,7 +163,11 @@ impl MetadataReader {
 
     /// A partition in the newest metadata that any process has read.
     pub(crate) fn partition(&self, topic: &str, index: PartitionIndex) -> Option<Partition> {
-        self.lock().image.topic(topic).and_then(|topic| topic.partition(index)).cloned()
+        self.lock()
+            .image
+            .topic(topic)
+            .and_then(|topic| topic.partition(index))
+            .cloned()
     }
 
     /// Looks at the newest metadata that any process has read.
@@ -129,53 +177,83 @@ impl MetadataReader {
 
     /// The offset after the last batch that any process has read.
     pub(crate) fn end(&self) -> Offset {
-        self.lock().batches.values().next_back().map_or(Offset::ZERO, |(last, _)| last.next())
+        self.lock()
+            .batches
+            .values()
+            .next_back()
+            .map_or(Offset::ZERO, |(last, _)| last.next())
     }
 
     /// All records that any process has read, in order.
     pub(crate) fn records(&self) -> Vec<(Offset, MetadataRecord)> {
         let told = self.lock();
         let batches = told.batches.iter();
-        batches.flat_map(|(base, (_, records))| (base.get()..).map(Offset).zip(records.clone())).collect()
+        batches
+            .flat_map(|(base, (_, records))| (base.get()..).map(Offset).zip(records.clone()))
+            .collect()
     }
 
     /// How much was read so far.
     pub(crate) fn counts(&self) -> ReadCounts {
         let told = self.lock();
-        ReadCounts { terms: told.epochs.len() as u64, snapshots: told.snapshots, compared: told.compared }
+        ReadCounts {
+            terms: told.epochs.len() as u64,
+            snapshots: told.snapshots,
+            compared: told.compared,
+        }
     }
 }
 
 /// The high watermark and the voters of `metalog`, if the record of these is committed. `led` is an epoch in which it has
 /// raised the high watermark as the leader.
 fn committed(metalog: &MetaLog, led: Option<LeaderEpoch>) -> Option<Observation> {
-    let (end, in_force) = (metalog.high_watermark()?.offset(), metalog.voters()?);
+    let end = metalog.high_watermark()?.offset();
+    let in_force = metalog.voters()?;
     let since = match in_force.origin {
         VotersOrigin::Bootstrap => Offset(-1),
         VotersOrigin::Log(at) => at,
     };
+
     let voters: Vec<NodeId> = in_force.set.iter().map(|voter| voter.key.id).collect();
     let led = led.filter(|led| *led == metalog.leadership().epoch);
     let node = metalog.node_id();
-    (since < end && !voters.is_empty())
-        .then_some(Observation::Voter { node, what: OfVoter::Committed { end, led, voters, since } })
+    (since < end && !voters.is_empty()).then_some(Observation::Voter {
+        node,
+        what: OfVoter::Committed {
+            end,
+            led,
+            voters,
+            since,
+        },
+    })
 }
 
 impl Told {
     /// Takes a batch. Returns the state of the metadata after it if no process has read it before.
-    fn go_on(&mut self, base: Offset, last: Offset, records: &[MetadataRecord]) -> Option<OfMetadata> {
+    fn go_on(
+        &mut self,
+        base: Offset,
+        last: Offset,
+        records: &[MetadataRecord],
+    ) -> Option<OfMetadata> {
         if self.batches.contains_key(&base) {
             self.compared += 1;
             return None;
         }
+
         self.batches.insert(base, (last, records.to_vec()));
+
         // a process that continued from a snapshot may be ahead
         if self.image.next_offset() != base {
             return None;
         }
+
         add(&mut self.image, base, last, records);
         let end = last.next();
-        (!self.image.in_transaction()).then(|| OfMetadata::State { end, problem: self.image.check().err() })
+        (!self.image.in_transaction()).then(|| OfMetadata::State {
+            end,
+            problem: self.image.check().err(),
+        })
     }
 
     /// The metadata of the whole log below `end`; `None` if not all of its batches were read.
@@ -209,7 +287,11 @@ mod tests {
 
     fn topic(name: &str) -> MetadataRecord {
         let topic_id = Uuid::from_entropy(1, name.len() as u64);
-        MetadataRecord::Topic(TopicRecord { name: Str::copy_from(name), topic_id, ..Default::default() })
+        MetadataRecord::Topic(TopicRecord {
+            name: Str::copy_from(name),
+            topic_id,
+            ..Default::default()
+        })
     }
 
     fn batch(base: i64, records: Vec<MetadataRecord>) -> MetaEvent {
@@ -223,25 +305,49 @@ mod tests {
     }
 
     fn snapshot(end: i64, records: Vec<MetadataRecord>) -> MetaEvent {
-        let id = SnapshotId { end: Offset(end), epoch: LeaderEpoch(1) };
-        MetaEvent::Snapshot { id, records, append_time: Timestamp(0) }
+        let id = SnapshotId {
+            end: Offset(end),
+            epoch: LeaderEpoch(1),
+        };
+        MetaEvent::Snapshot {
+            id,
+            records,
+            append_time: Timestamp(0),
+        }
     }
 
     #[test]
     fn every_batch_is_reported_and_each_state_once() {
         let metadata_reader = MetadataReader::default();
-        let [OfMetadata::Batch { digest: first, .. }, OfMetadata::State { end, problem }] =
-            &metadata_reader.take_in(&batch(0, vec![topic("a")]))[..]
+        let [
+            OfMetadata::Batch { digest: first, .. },
+            OfMetadata::State { end, problem },
+        ] = &metadata_reader.take_in(&batch(0, vec![topic("a")]))[..]
         else {
             panic!("a batch and a state")
         };
+
         assert_eq!(*end, Offset(1));
+
         // half of the records of a new topic
-        assert!(problem.as_ref().is_some_and(|problem| problem.contains("no partitions")), "{problem:?}");
+        assert!(
+            problem
+                .as_ref()
+                .is_some_and(|problem| problem.contains("no partitions")),
+            "{problem:?}"
+        );
+
         let again = metadata_reader.take_in(&batch(0, vec![topic("a")]));
-        assert!(matches!(&again[..], [OfMetadata::Batch { digest, .. }] if digest == first), "{again:?}");
+        assert!(
+            matches!(&again[..], [OfMetadata::Batch { digest, .. }] if digest == first),
+            "{again:?}"
+        );
+
         let other = metadata_reader.take_in(&batch(0, vec![topic("bb")]));
-        assert!(matches!(&other[..], [OfMetadata::Batch { digest, .. }] if digest != first), "{other:?}");
+        assert!(
+            matches!(&other[..], [OfMetadata::Batch { digest, .. }] if digest != first),
+            "{other:?}"
+        );
         assert_eq!(metadata_reader.counts().compared, 2);
     }
 
@@ -251,15 +357,31 @@ mod tests {
         metadata_reader.take_in(&batch(0, vec![topic("a")]));
         metadata_reader.take_in(&batch(1, vec![topic("bb"), topic("ccc")]));
         let all = || vec![topic("a"), topic("bb"), topic("ccc")];
-        let reported = |end, is_true| vec![OfMetadata::Snapshot { end: Offset(end), is_true }];
-        assert_eq!(metadata_reader.take_in(&snapshot(3, all())), reported(3, true));
-        assert_eq!(metadata_reader.take_in(&snapshot(1, all())), reported(1, false), "it has later records");
+        let reported = |end, is_true| {
+            vec![OfMetadata::Snapshot {
+                end: Offset(end),
+                is_true,
+            }]
+        };
+        assert_eq!(
+            metadata_reader.take_in(&snapshot(3, all())),
+            reported(3, true)
+        );
+        assert_eq!(
+            metadata_reader.take_in(&snapshot(1, all())),
+            reported(1, false),
+            "it has later records"
+        );
         assert_eq!(
             metadata_reader.take_in(&snapshot(3, vec![topic("a")])),
             reported(3, false),
             "it lacks a record"
         );
-        assert_eq!(metadata_reader.take_in(&snapshot(9, Vec::new())), [], "not all batches were read");
+        assert_eq!(
+            metadata_reader.take_in(&snapshot(9, Vec::new())),
+            [],
+            "not all batches were read"
+        );
         assert_eq!(metadata_reader.counts().snapshots, 3);
     }
 
@@ -267,10 +389,21 @@ mod tests {
     fn only_a_leader_reports_leadership() {
         let metadata_reader = MetadataReader::default();
         let leads = |is_self| {
-            let (epoch, leader) = (LeaderEpoch(3), Some(NodeId(1)));
-            metadata_reader.take_in(&MetaEvent::Leadership(Leadership { epoch, leader, is_self }))
+            let epoch = LeaderEpoch(3);
+            let leader = Some(NodeId(1));
+            metadata_reader.take_in(&MetaEvent::Leadership(Leadership {
+                epoch,
+                leader,
+                is_self,
+            }))
         };
-        assert_eq!(leads(true), [OfMetadata::Leads { epoch: LeaderEpoch(3) }]);
+
+        assert_eq!(
+            leads(true),
+            [OfMetadata::Leads {
+                epoch: LeaderEpoch(3)
+            }]
+        );
         assert_eq!(leads(false), []);
     }
 }

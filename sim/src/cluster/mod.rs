@@ -145,6 +145,7 @@ impl Cluster {
         for client in 0..plan.clients {
             cluster.client(i64::from(client)).boot_idle();
         }
+
         cluster
     }
 
@@ -163,22 +164,32 @@ impl Cluster {
     }
 
     fn at(&self, index: u16) -> Cluster {
-        Cluster { node: self.world.node(&Plan::node_name(index)), index, ..self.clone() }
+        Cluster {
+            node: self.world.node(&Plan::node_name(index)),
+            index,
+            ..self.clone()
+        }
     }
 
     /// Reports observations of the nodes to `judge` from now on.
     pub fn set_judge(&self, judge: &Judge) {
         self.lock().judge = Some(judge.clone());
-        self.members().for_each(|member| member.watch_recovery_points());
+        self.members()
+            .for_each(|member| member.watch_recovery_points());
+
         if self.plan.nodes > 1 {
             let judge = judge.clone();
-            self.traffic.watch(&self.world, &self.control, move |node, seen| judge.observe(node, seen));
+            self.traffic
+                .watch(&self.world, &self.control, move |node, seen| {
+                    judge.observe(node, seen)
+                });
         }
     }
 
     fn watch_recovery_points(&self) {
         for index in 0..self.plan.disks {
-            let (cluster, disk) = (self.clone(), self.disk_at(index));
+            let cluster = self.clone();
+            let disk = self.disk_at(index);
             self.spawn("watch-witness", async move {
                 let mut settled = 0;
                 loop {
@@ -196,9 +207,13 @@ impl Cluster {
 
     /// Reports an observation of this node to the judge.
     pub(crate) fn observe(&self, seen: &Observation) {
-        if matches!(seen, Observation::Rotted { tp: None, .. } | Observation::Misdirected) {
+        if matches!(
+            seen,
+            Observation::Rotted { tp: None, .. } | Observation::Misdirected
+        ) {
             self.lock().more_than_records = true;
         }
+
         let judge = self.lock().judge.clone();
         if let Some(judge) = judge {
             judge.observe(&self.node, seen);
@@ -213,17 +228,25 @@ impl Cluster {
     /// Compares the recovery points on a disk with its batches: all of them, or only those that changed.
     fn check_recovery_points(&self, index: u16, all: bool) {
         let disk = self.disk_at(index);
+
         // if another disk has a copy of the log too, one of them is set aside and its recovery point is removed
         // later
         let others = (0..self.plan.disks).filter(|other| *other != index);
         let elsewhere = others.flat_map(|other| self.disk_at(other).durable_names(""));
         let gone = self.moved.iter().cloned().chain(elsewhere).collect();
         let claims = durable_claims(&disk, &gone);
-        let before = self.member(|member| member.claims.insert(index, claims.clone())).unwrap_or_default();
+        let before = self
+            .member(|member| member.claims.insert(index, claims.clone()))
+            .unwrap_or_default();
+
         for (dir, claims) in claims {
             if all || before.get(&dir) != Some(&claims) {
                 let durable = durable_end(&disk, &dir, self.plan.may_have_holes(&dir));
-                self.observe(&Observation::Witness { dir: self.own(dir), claims, durable });
+                self.observe(&Observation::Witness {
+                    dir: self.own(dir),
+                    claims,
+                    durable,
+                });
             }
         }
     }
@@ -233,19 +256,29 @@ impl Cluster {
         if disk.with_durable(CLEAN_SHUTDOWN, |_| ()).is_none() {
             return;
         }
+
         let mut claims = durable_claims(disk, &self.moved);
         for tp in self.plan.partitions() {
             claims.entry(tp.to_string()).or_default();
         }
+
         for (dir, claims) in claims {
             let durable = durable_end(disk, &dir, self.plan.may_have_holes(&dir));
-            self.observe(&Observation::CleanStop { dir: self.own(dir), claims, durable });
+            self.observe(&Observation::CleanStop {
+                dir: self.own(dir),
+                claims,
+                durable,
+            });
         }
     }
 
     /// The name of `dir` of this node in messages.
     fn own(&self, dir: String) -> String {
-        if self.plan.nodes == 1 { dir } else { format!("{}:{dir}", self.node.name()) }
+        if self.plan.nodes == 1 {
+            dir
+        } else {
+            format!("{}:{dir}", self.node.name())
+        }
     }
 
     /// The plan of the run.
@@ -255,7 +288,8 @@ impl Cluster {
 
     /// A client machine.
     pub fn client(&self, index: i64) -> Node {
-        let index = u16::try_from(index.rem_euclid(i64::from(self.plan.clients))).expect("clients are few");
+        let index =
+            u16::try_from(index.rem_euclid(i64::from(self.plan.clients))).expect("clients are few");
         self.world.node(&Plan::client_name(index))
     }
 
@@ -278,23 +312,33 @@ impl Cluster {
     /// serves from or last served from. If it never served the partition, it is the disk with the longer log.
     pub fn disk_of(&self, tp: PlanPartition) -> DiskControl {
         let dir = tp.to_string();
+
         // a search is expensive, and with one disk there is no choice
         let mut found: Vec<DiskControl> = match self.plan.disks {
             1 => Vec::new(),
-            _ => self.disks().filter(|disk| disk.is_populated(&dir)).collect(),
+            _ => self
+                .disks()
+                .filter(|disk| disk.is_populated(&dir))
+                .collect(),
         };
+
         if found.len() > 1 {
             let served = self.served_from(tp);
             found.sort_by_key(|disk| (directory_id(disk) == served, log_end(disk, tp)));
         }
+
         found.pop().unwrap_or_else(|| self.disk_at(0))
     }
 
     /// The log directory from which this node serves `tp`, or last served it.
     fn served_from(&self, tp: PlanPartition) -> Option<DirectoryId> {
         let broker = self.running().and_then(|running| running.broker.upgrade());
-        let found = broker
-            .and_then(|broker| broker.snapshot_now().by_name(&tp.topic_name(), i32::from(tp.partition)).ok());
+        let found = broker.and_then(|broker| {
+            broker
+                .snapshot_now()
+                .by_name(&tp.topic_name(), i32::from(tp.partition))
+                .ok()
+        });
         self.member(|member| {
             let now = found.map(|(partition, _)| partition.directory_id());
             member.served_from.extend(now.map(|id| (tp, id)));
@@ -319,16 +363,26 @@ impl Cluster {
     ) -> Result<(), String> {
         let look = |member: Cluster| {
             let is_gone = member.member(|member| member.new_disk_at.is_some_and(|at| at >= sent));
-            check_durable(&member.disk_of(payload.tp), payload, offset).err().filter(|_| !is_gone)
+            check_durable(&member.disk_of(payload.tp), payload, offset)
+                .err()
+                .filter(|_| !is_gone)
         };
+
         let missing: Vec<String> = self.members().filter_map(look).collect();
         let there = usize::from(self.plan.nodes) - missing.len();
-        if there >= usize::from(self.plan.min_insync_replicas()) { Ok(()) } else { Err(missing.join("; ")) }
+        if there >= usize::from(self.plan.min_insync_replicas()) {
+            Ok(())
+        } else {
+            Err(missing.join("; "))
+        }
     }
 
     /// The cluster as seen by a fault of disk `disk` of node `node`.
     pub(crate) fn at_disk(&self, node: u16, disk: u16) -> Cluster {
-        Cluster { disk_index: disk, ..self.at(node) }
+        Cluster {
+            disk_index: disk,
+            ..self.at(node)
+        }
     }
 
     /// The runtime of a machine without faults.
@@ -343,15 +397,18 @@ impl Cluster {
 
     /// Keeps all nodes running from now on.
     pub fn supervise(&self) {
-        let (world, members) = (self.world.clone(), self.members().collect::<Vec<_>>());
+        let world = self.world.clone();
+        let members = self.members().collect::<Vec<_>>();
         self.spawn("supervisor", async move {
             loop {
                 for member in &members {
-                    let may_start = member.member(|known| !known.is_away && world.now() >= known.down_until);
+                    let may_start =
+                        member.member(|known| !known.is_away && world.now() >= known.down_until);
                     if may_start && !member.node.is_up() {
                         member.boot();
                     }
                 }
+
                 world.sleep(POLL_INTERVAL).await;
             }
         });
@@ -365,15 +422,22 @@ impl Cluster {
             member.down_until = self.world.now() + RESTART;
             member.starts - 1
         });
+
         let properties = self.plan.properties(self.index, number);
         let settings = parse_properties(&properties, "plan").expect("plans hold properties");
         let config = match ServerConfig::new(settings) {
             Ok((config, _)) => config,
-            Err(error) => return self.world.fail("plan", format!("invalid node settings: {error}")),
+            Err(error) => {
+                return self
+                    .world
+                    .fail("plan", format!("invalid node settings: {error}"));
+            }
         };
+
         let cluster = self.clone();
         self.node.boot(start(move |runtime| {
-            let (cluster, config) = (cluster.clone(), config.clone());
+            let cluster = cluster.clone();
+            let config = config.clone();
             async move { cluster.run_node(runtime, config).await }
         }));
     }
@@ -381,14 +445,19 @@ impl Cluster {
     async fn run_node(self, runtime: Runtime, config: ServerConfig) {
         let incarnation = self.node.incarnation();
         if let Some(id) = self.cluster_to_format() {
-            match milena_node::format(&runtime, &config, Formatting::of_the_rest(&id, Format::Configured))
-                .await
+            match milena_node::format(
+                &runtime,
+                &config,
+                Formatting::of_the_rest(&id, Format::Configured),
+            )
+            .await
             {
                 // a disk that could not be used is formatted before a later start
                 Ok(done) => self.member(|member| member.has_new_disk &= !done.left_out.is_empty()),
                 Err(error) => return self.ended(format!("format: {error}")),
             }
         }
+
         let node = match milena_node::Node::start(&runtime, config).await {
             Ok(node) => node,
             Err(error) => return self.ended(format!("start: {error}")),
@@ -400,12 +469,16 @@ impl Cluster {
             metalog: node.metalog().clone(),
             stop: stop.clone(),
         };
+
         // beyond the promises a single node may lose its metadata log, and write another one
         if self.plan.nodes > 1 || self.plan.is_within_promises() {
-            let (cluster, process) = (self.clone(), (self.node.name(), incarnation));
+            let cluster = self.clone();
+            let process = (self.node.name(), incarnation);
             let report = move |seen: &Observation| cluster.observe(seen);
-            self.metadata_reader.follow(&self.world, &runtime, &running.metalog, process, report);
+            self.metadata_reader
+                .follow(&self.world, &runtime, &running.metalog, process, report);
         }
+
         self.member(|member| member.running = Some(running));
         self.world.note("serves", incarnation);
         let reason = select! {
@@ -424,23 +497,33 @@ impl Cluster {
     fn cluster_to_format(&self) -> Option<String> {
         // after the repair, disks that could not be formatted at first are formatted as well
         let is_new = |disk: DiskControl| disk.contents(META_PROPERTIES).is_none();
-        let has_new_disk =
-            self.member(|member| member.has_new_disk) || (self.is_healed() && self.disks().any(is_new));
+        let has_new_disk = self.member(|member| member.has_new_disk)
+            || (self.is_healed() && self.disks().any(is_new));
         if self.plan.nodes > 1 {
             // if the node has run, an empty directory may be a disk that is not mounted
             return (has_new_disk || !self.has_run()).then(|| CLUSTER.to_owned());
         }
-        let properties = self.disk_at(0).contents(META_PROPERTIES).filter(|_| has_new_disk)?;
+
+        let properties = self
+            .disk_at(0)
+            .contents(META_PROPERTIES)
+            .filter(|_| has_new_disk)?;
         let properties = String::from_utf8_lossy(&properties).into_owned();
-        properties.lines().find_map(|line| line.strip_prefix("cluster.id=")).map(str::to_owned)
+        properties
+            .lines()
+            .find_map(|line| line.strip_prefix("cluster.id="))
+            .map(str::to_owned)
     }
 
     /// Whether the node's metadata log has durable records, so that it has run.
     pub(crate) fn has_run(&self) -> bool {
-        let (disk, is_log) =
-            (self.disk_at(0), |file: &String| file.starts_with(METADATA) && file.ends_with(".log"));
+        let disk = self.disk_at(0);
+        let is_log = |file: &String| file.starts_with(METADATA) && file.ends_with(".log");
         let holds_records = |file: &String| disk.with_durable(file, |content| !content.is_empty());
-        disk.files().iter().filter(|file| is_log(file)).any(|file| holds_records(file) == Some(true))
+        disk.files()
+            .iter()
+            .filter(|file| is_log(file))
+            .any(|file| holds_records(file) == Some(true))
     }
 
     /// Replaces the disk that the fault acts on by an empty one.
@@ -452,17 +535,20 @@ impl Cluster {
 
     async fn stop_node(&self, node: milena_node::Node) -> String {
         let snapshot = node.broker().expect("it is a broker").snapshot().await;
+
         // a stop does not touch partitions that are out of service
         let mut served = Vec::new();
         for tp in self.plan.partitions() {
             let found = snapshot.by_name(&tp.topic_name(), i32::from(tp.partition));
             let Ok((partition, _)) = found else { continue };
+
             let readable = partition.readable(LeaderEpoch(-1)).await;
             if !matches!(readable, Err(ErrorCode::KafkaStorageError)) {
                 self.member(|member| member.served_from.insert(tp, partition.directory_id()));
                 served.push(tp);
             }
         }
+
         match node.stop().await {
             Ok(()) => {
                 // a log directory that failed during the stop has no mark of a clean stop
@@ -477,14 +563,19 @@ impl Cluster {
 
     fn ended(&self, reason: String) {
         self.world.note("ended", &reason);
-        let is_whole =
-            !self.plan.faults.iter().any(|fault| fault.node() == self.index && fault.affects_disk());
+        let is_whole = !self
+            .plan
+            .faults
+            .iter()
+            .any(|fault| fault.node() == self.index && fault.affects_disk());
+
         if reason != STOPPED && is_whole && self.plan.is_within_promises() {
             // no client and no clock may end a node
             self.observe(&Observation::Stuck {
                 what: format!("a node ended, and its disks were whole: {reason}"),
             });
         }
+
         self.member(|member| {
             member.running = None;
             member.end_reasons.push(reason);
@@ -525,22 +616,34 @@ impl Cluster {
     pub(crate) async fn has_applied_all_metadata(&self) -> bool {
         let decided = self.members().filter_map(|member| member.quorum()?.1).max();
         for member in self.members() {
-            let known = member.snapshot().await.map(|snapshot| snapshot.image.next_offset());
+            let known = member
+                .snapshot()
+                .await
+                .map(|snapshot| snapshot.image.next_offset());
             if decided.is_none() || known < decided {
                 return false;
             }
         }
+
         true
     }
 
     /// The nodes that stay down.
     pub(crate) fn away(&self) -> BTreeSet<u16> {
-        self.lock().members.iter().filter(|(_, member)| member.is_away).map(|(index, _)| *index).collect()
+        self.lock()
+            .members
+            .iter()
+            .filter(|(_, member)| member.is_away)
+            .map(|(index, _)| *index)
+            .collect()
     }
 
     /// Lets all nodes start again that stay down.
     pub(crate) fn power_on_all(&self) {
-        self.lock().members.values_mut().for_each(|member| member.is_away = false);
+        self.lock()
+            .members
+            .values_mut()
+            .for_each(|member| member.is_away = false);
     }
 
     /// Stops the node cleanly if it runs, and restarts it after `down`. Returns whether it ran.
@@ -558,27 +661,43 @@ impl Cluster {
     /// (without power), `mute`, `deaf` or `slow`. Client 0 is never broken, since it must make progress.
     pub fn break_forever(&self, index: i64, how: &str) {
         let client = self.client(index);
-        let index = u16::try_from(index.rem_euclid(i64::from(self.plan.clients))).expect("clients are few");
-        if index == 0 || self.lock().broken_clients.insert(index, how.to_owned()).is_some() {
+        let index =
+            u16::try_from(index.rem_euclid(i64::from(self.plan.clients))).expect("clients are few");
+        if index == 0
+            || self
+                .lock()
+                .broken_clients
+                .insert(index, how.to_owned())
+                .is_some()
+        {
             return;
         }
+
         match how {
             "dead" => client.kill(),
             "dark" => client.power_loss(),
-            _ => self.members().for_each(|member| member.cut_off(&client, how)),
+            _ => self
+                .members()
+                .for_each(|member| member.cut_off(&client, how)),
         }
+
         self.observe(&Observation::Did { what: "outcast" });
     }
 
     fn cut_off(&self, client: &Node, how: &str) {
-        let (there, back) = ((client, &self.node), (&self.node, client));
+        let there = (client, &self.node);
+        let back = (&self.node, client);
+
         match how {
-            "mute" => self.world.link(there.0, there.1, |link| link.blocked = true),
+            "mute" => self
+                .world
+                .link(there.0, there.1, |link| link.blocked = true),
             "deaf" => self.world.link(back.0, back.1, |link| link.blocked = true),
             "slow" => {
                 for (from, to) in [there, back] {
                     self.world.link(from, to, |link| {
-                        (link.latency_ns, link.bandwidth) = (CRAWL_NS, Some(CRAWL_BYTES_PER_SECOND));
+                        link.latency_ns = CRAWL_NS;
+                        link.bandwidth = Some(CRAWL_BYTES_PER_SECOND);
                     });
                 }
             }
@@ -602,7 +721,13 @@ impl Cluster {
         self.world.heal_all();
         self.keep_broken_clients();
         self.members().for_each(|member| member.heal_node());
-        if self.plan.faults.iter().any(|fault| fault.kind == "clock-drift") {
+
+        if self
+            .plan
+            .faults
+            .iter()
+            .any(|fault| fault.kind == "clock-drift")
+        {
             self.world.nodes().iter().for_each(|node| node.set_drift(0));
         }
     }
@@ -611,12 +736,15 @@ impl Cluster {
     pub(crate) fn keep_broken_clients(&self) {
         let broken_clients = self.lock().broken_clients.clone();
         for (index, how) in broken_clients {
-            self.members().for_each(|member| member.cut_off(&self.client(i64::from(index)), &how));
+            self.members()
+                .for_each(|member| member.cut_off(&self.client(i64::from(index)), &how));
         }
     }
 
     fn heal_node(&self) {
-        self.node.set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
+        self.node
+            .set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
+
         for disk in self.disks() {
             disk.clear_faults();
             disk.set_capacity(None);
@@ -624,6 +752,7 @@ impl Cluster {
             disk.unstall();
             disk.mount();
         }
+
         self.node.resume();
         self.member(|member| member.down_until = Duration::ZERO);
     }
@@ -640,7 +769,9 @@ impl Cluster {
             let from = member.end_reasons.len().saturating_sub(3);
             member.end_reasons[from..].join("; ")
         };
-        let reported = self.members().map(|each| format!("{}: {}", each.node.name(), each.member(last)));
+        let reported = self
+            .members()
+            .map(|each| format!("{}: {}", each.node.name(), each.member(last)));
         reported.collect::<Vec<_>>().join(", ")
     }
 
@@ -652,7 +783,9 @@ impl Cluster {
     /// Whether all nodes serve except those that stay down.
     pub fn serves(&self) -> bool {
         let away = self.away();
-        self.members().filter(|member| !away.contains(&member.index)).all(|member| member.running().is_some())
+        self.members()
+            .filter(|member| !away.contains(&member.index))
+            .all(|member| member.running().is_some())
     }
 
     /// Ends the time for which this node stays down.

@@ -19,17 +19,23 @@ impl PartitionChanges {
                 None
             }
             MetadataRecord::Partition(one) => {
-                let (topic, index) = (self.0.get(&one.topic_id)?, one.partition_id);
+                let topic = self.0.get(&one.topic_id)?;
+                let index = one.partition_id;
                 Some(format!(
                     "decided {topic}-{index}: leader {}, replicas {:?}, isr {:?}",
                     one.leader, one.replicas, one.isr
                 ))
             }
             MetadataRecord::PartitionChange(change) => {
-                let mut text = format!("decided {}-{}:", self.0.get(&change.topic_id)?, change.partition_id);
+                let mut text = format!(
+                    "decided {}-{}:",
+                    self.0.get(&change.topic_id)?,
+                    change.partition_id
+                );
                 if change.leader > -2 {
                     let _ = write!(text, " leader {}", change.leader);
                 }
+
                 let lists = [
                     ("isr", &change.isr),
                     ("eligible", &change.eligible_leader_replicas),
@@ -38,15 +44,18 @@ impl PartitionChanges {
                     ("adding", &change.adding_replicas),
                     ("removing", &change.removing_replicas),
                 ];
+
                 for (name, list) in lists {
                     if let Some(list) = list {
                         let _ = write!(text, " {name} {list:?}");
                     }
                 }
+
                 if let Some(directories) = &change.directories {
                     let shown = directories.iter().map(|id| id.to_string()[..4].to_owned());
                     let _ = write!(text, " directories {}", shown.collect::<Vec<_>>().join(","));
                 }
+
                 Some(text)
             }
             _ => None,

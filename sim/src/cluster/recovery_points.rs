@@ -20,7 +20,10 @@ const BATCH_HEADER: usize = 61;
 /// The durable recovery points by directory; empty if the file is missing or unreadable. Deleted logs are left out,
 /// because their directory is renamed before its recovery point is removed, and so are logs that may have moved to
 /// other nodes or disks.
-pub(crate) fn durable_claims(disk: &DiskControl, gone: &BTreeSet<String>) -> BTreeMap<String, Offset> {
+pub(crate) fn durable_claims(
+    disk: &DiskControl,
+    gone: &BTreeSet<String>,
+) -> BTreeMap<String, Offset> {
     let mut claims = durable_offsets(disk, RECOVERY_POINTS);
     let names = disk.durable_names("");
     claims.retain(|dir, _| must_exist(dir, &names, gone));
@@ -31,20 +34,24 @@ pub(crate) fn durable_claims(disk: &DiskControl, gone: &BTreeSet<String>) -> BTr
 fn must_exist(dir: &str, names: &[String], gone: &BTreeSet<String>) -> bool {
     let prefix = format!("{dir}.");
     // a follower deletes its log to start again at offset 0
-    let is_replaced =
-        names.iter().any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX));
+    let is_replaced = names
+        .iter()
+        .any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX));
     names.iter().any(|name| name == dir) || !(gone.contains(dir) || is_reborn(dir) || is_replaced)
 }
 
 /// The offsets in a durable file, by directory.
 pub(crate) fn durable_offsets(disk: &DiskControl, path: &str) -> BTreeMap<String, Offset> {
     let text = disk.with_durable(path, |bytes| String::from_utf8_lossy(bytes).into_owned());
-    text.and_then(|text| decode_offsets(&text).ok()).unwrap_or_default()
+    text.and_then(|text| decode_offsets(&text).ok())
+        .unwrap_or_default()
 }
 
 /// Whether `dir` belongs to a topic that the plan deletes and creates again.
 fn is_reborn(dir: &str) -> bool {
-    let topic = dir.strip_prefix('t').and_then(|rest| rest.split('-').next()?.parse::<u16>().ok());
+    let topic = dir
+        .strip_prefix('t')
+        .and_then(|rest| rest.split('-').next()?.parse::<u16>().ok());
     topic.is_some_and(|topic| topic >= RECREATED_TOPICS)
 }
 
@@ -56,12 +63,17 @@ fn segments(disk: &DiskControl, dir: &str) -> Vec<(Offset, String)> {
     let mut segments: BTreeMap<Offset, String> = BTreeMap::new();
     for name in &names {
         let base = base_of(name.strip_suffix(SWAP).unwrap_or(name), SegmentFile::Log);
-        if let Some(base) = base.filter(|base| name.ends_with(SWAP) || !segments.contains_key(base)) {
+        if let Some(base) = base.filter(|base| name.ends_with(SWAP) || !segments.contains_key(base))
+        {
             segments.insert(base, format!("{dir}/{name}"));
         }
     }
+
     let segments: Vec<(Offset, String)> = segments.into_iter().collect();
-    let start = durable_offsets(disk, LOG_STARTS).get(dir).copied().unwrap_or(Offset::ZERO);
+    let start = durable_offsets(disk, LOG_STARTS)
+        .get(dir)
+        .copied()
+        .unwrap_or(Offset::ZERO);
     let is_below = |pair: &&[(Offset, String)]| pair[1].0 <= start;
     let below = segments.windows(2).take_while(is_below).count();
     segments[below..].to_vec()
@@ -75,34 +87,46 @@ pub(super) fn durable_end(disk: &DiskControl, dir: &str, is_compacted: bool) -> 
         if is_compacted && base < end {
             continue; // the segment before replaces it
         }
-        let (next, is_whole) =
-            disk.with_durable(&path, |bytes| end_of(bytes, base, is_compacted)).unwrap_or((base, false));
+
+        let (next, is_whole) = disk
+            .with_durable(&path, |bytes| end_of(bytes, base, is_compacted))
+            .unwrap_or((base, false));
         if base != end {
             return end;
         }
+
         end = next;
         if !is_whole {
             return end;
         }
     }
+
     end
 }
 
 /// Where the complete batches of a segment end, and whether the file has nothing else.
 fn end_of(bytes: &[u8], base: Offset, may_have_holes: bool) -> (Offset, bool) {
-    let (mut rest, mut end) = (bytes, base);
+    let mut rest = bytes;
+    let mut end = base;
     while !rest.is_empty() {
-        let Ok(header) = BatchHeader::parse(rest) else { return (end, false) };
-        let Some(complete) = rest.get(..header.total_len()) else { return (end, false) };
-        let is_good =
-            Batch::parse(Bytes::copy_from_slice(complete)).is_ok_and(|batch| batch.check_crc().is_ok());
+        let Ok(header) = BatchHeader::parse(rest) else {
+            return (end, false);
+        };
+        let Some(complete) = rest.get(..header.total_len()) else {
+            return (end, false);
+        };
+
+        let is_good = Batch::parse(Bytes::copy_from_slice(complete))
+            .is_ok_and(|batch| batch.check_crc().is_ok());
         let follows = header.base_offset == end || (may_have_holes && header.base_offset > end);
         if !follows || !is_good {
             return (end, false);
         }
+
         end = header.next_offset();
         rest = &rest[header.total_len()..];
     }
+
     (end, true)
 }
 
@@ -115,26 +139,34 @@ pub(crate) fn records_below(
 ) -> Option<(String, u64)> {
     let mut found = Vec::new();
     for (_, path) in segments(disk, &tp.to_string()) {
-        let batches = disk.with_durable(&path, |bytes| batches_below(bytes, point)).unwrap_or_default();
+        let batches = disk
+            .with_durable(&path, |bytes| batches_below(bytes, point))
+            .unwrap_or_default();
         found.extend(batches.into_iter().map(|records| (path.clone(), records)));
     }
-    let (path, (start, len)) = found.get((which % found.len().max(1) as u64) as usize)?.clone();
+
+    let (path, (start, len)) = found
+        .get((which % found.len().max(1) as u64) as usize)?
+        .clone();
     Some((path, (start as u64) * 8 + which / 7 % (len as u64 * 8)))
 }
 
 /// The position and length of the records of each batch below `point`.
 fn batches_below(bytes: &[u8], point: Offset) -> Vec<(usize, usize)> {
-    let (mut position, mut found) = (0, Vec::new());
+    let mut position = 0;
+    let mut found = Vec::new();
     while let Ok(header) = BatchHeader::parse(&bytes[position..]) {
         let len = header.total_len();
         if position + len > bytes.len() || header.next_offset() > point {
             break;
         }
+
         if len > BATCH_HEADER {
             found.push((position + BATCH_HEADER, len - BATCH_HEADER));
         }
         position += len;
     }
+
     found
 }
 

@@ -37,17 +37,31 @@ impl Traffic {
         report: impl Fn(&Node, &Observation) + Send + 'static,
     ) {
         world.tap(CONTROLLER_PORT);
-        let (traffic, world) = (self.clone(), world.clone());
+        let traffic = self.clone();
+        let world = world.clone();
         drop(machine.spawn("watch-traffic", async move {
             let (votes, said, fetched) = Default::default();
-            let mut reader = Reader { traffic, world: world.clone(), votes, said, fetched, seen: Vec::new() };
+            let mut reader = Reader {
+                traffic,
+                world: world.clone(),
+                votes,
+                said,
+                fetched,
+                seen: Vec::new(),
+            };
+
             loop {
                 let frame = world.next_frame().await;
-                let Some(node) = id_of(&frame.from) else { continue };
-                match frame.is_request {
-                    true => reader.request(node, &frame),
-                    false => reader.response(node, &frame),
+                let Some(node) = id_of(&frame.from) else {
+                    continue;
                 };
+
+                if frame.is_request {
+                    reader.request(node, &frame)
+                } else {
+                    reader.response(node, &frame)
+                };
+
                 reader
                     .seen
                     .drain(..)
@@ -92,13 +106,25 @@ impl Reader {
                 let request: VoteRequest = milena_wire::decode(bytes, header.api_version).ok()?;
                 let asked = request.topics.first()?.partitions.first()?;
                 let vote = (!asked.pre_vote).then_some(node);
-                self.votes.insert((sent.connection, header.correlation_id), (header.api_version, vote));
-                self.says(node, &sent.from, Ballot { epoch: LeaderEpoch(asked.replica_epoch), vote });
+                self.votes.insert(
+                    (sent.connection, header.correlation_id),
+                    (header.api_version, vote),
+                );
+
+                self.says(
+                    node,
+                    &sent.from,
+                    Ballot {
+                        epoch: LeaderEpoch(asked.replica_epoch),
+                        vote,
+                    },
+                );
             }
             ApiKey::Fetch => {
                 let request: FetchRequest = milena_wire::decode(bytes, header.api_version).ok()?;
                 let asked = request.topics.first()?.partitions.first()?;
-                let (epoch, offset) = (LeaderEpoch(asked.current_leader_epoch), Offset(asked.fetch_offset));
+                let epoch = LeaderEpoch(asked.current_leader_epoch);
+                let offset = Offset(asked.fetch_offset);
                 self.says(node, &sent.from, Ballot { epoch, vote: None });
                 if self.fetched.insert(node, (epoch, offset)) != Some((epoch, offset)) {
                     self.seen.push(OfVoter::Fetches { epoch, offset });
@@ -108,22 +134,34 @@ impl Reader {
             ApiKey::AlterPartition => drop(self.traffic.waiting().pop()?.send(sent.clone())),
             _ => {}
         }
+
         Some(())
     }
 
     /// `None` if the response says nothing of interest.
     fn response(&mut self, node: NodeId, sent: &Frame) -> Option<()> {
         let mut bytes = sent.bytes.clone();
-        let (version, candidate) =
-            self.votes.remove(&(sent.connection, i32::from_be_bytes(*bytes.first_chunk()?)))?;
+        let (version, candidate) = self
+            .votes
+            .remove(&(sent.connection, i32::from_be_bytes(*bytes.first_chunk()?)))?;
         frame::decode_response_header(&mut bytes, ApiKey::Vote, version).ok()?;
+
         let response: VoteResponse = milena_wire::decode(bytes, version).ok()?;
         let answer = response.topics.first()?.partitions.first()?;
         let vote = candidate.filter(|_| answer.vote_granted);
-        self.says(node, &sent.from, Ballot { epoch: LeaderEpoch(answer.leader_epoch), vote });
+        self.says(
+            node,
+            &sent.from,
+            Ballot {
+                epoch: LeaderEpoch(answer.leader_epoch),
+                vote,
+            },
+        );
+
         if vote.is_some() {
             self.world.announce_mark(VOTE, &sent.from);
         }
+
         Some(())
     }
 
@@ -132,13 +170,20 @@ impl Reader {
         if self.said.insert(node, (start, ballot)) == Some((start, ballot)) {
             return;
         }
+
         let file = machine.disk(DATA).durable(QUORUM_STATE);
-        let state = file.and_then(|file| quorum_state::decode(&String::from_utf8_lossy(&file)).ok());
+        let state =
+            file.and_then(|file| quorum_state::decode(&String::from_utf8_lossy(&file)).ok());
         let saved = Ballot {
             epoch: state.map_or(LeaderEpoch(0), |state| state.epoch),
             vote: state.and_then(|state| Some(state.voted?.id)),
         };
         let knows_leader = state.is_some_and(|state| state.leader.is_some());
-        self.seen.push(OfVoter::Said { start, ballot, saved, knows_leader });
+        self.seen.push(OfVoter::Said {
+            start,
+            ballot,
+            saved,
+            knows_leader,
+        });
     }
 }

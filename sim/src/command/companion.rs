@@ -10,7 +10,16 @@ use crate::companion::Counts;
 use crate::logs::keep_logs;
 
 /// The kinds of events that `--log` prints beside the logs.
-const SHOWN: [&str; 8] = ["boot", "kill", "power-loss", "pause", "resume", "reset-both", "link", "op"];
+const SHOWN: [&str; 8] = [
+    "boot",
+    "kill",
+    "power-loss",
+    "pause",
+    "resume",
+    "reset-both",
+    "link",
+    "op",
+];
 
 #[derive(Args)]
 pub(super) struct Seeds {
@@ -30,26 +39,36 @@ pub(super) fn run<F>(asked: &Seeds, limit: Duration, phases: fn(World) -> F) -> 
 where
     F: Future<Output = Counts> + 'static,
 {
-    let (mut sum, mut failed, log) = (Counts::new(), 0_u64, asked.log);
+    let mut sum = Counts::new();
+    let mut failed = 0_u64;
+    let log = asked.log;
+
     for seed in (0..asked.seeds).map(|number| asked.from.wrapping_add(number)) {
-        let options = Options { record: log.is_some(), ..Options::new(seed, limit) };
+        let options = Options {
+            record: log.is_some(),
+            ..Options::new(seed, limit)
+        };
         let result = run_with(options, move |world| async move {
             let _kept = log.map(|level| keep_logs(&world, level));
             phases(world).await
         });
+
         for event in &result.trace {
             if matches!(event.data, Data::Logged(_)) || SHOWN.contains(&event.kind) {
                 say!("{event}");
             }
         }
+
         if let Some(failure) = result.failure {
             failed += 1;
             say!("seed {seed}: {failure}");
         }
+
         for (name, count) in result.value.into_iter().flatten() {
             *sum.entry(name).or_default() += count;
         }
     }
+
     say!("{} seeds, {failed} failed: {sum:?}", asked.seeds);
     failed == 0
 }

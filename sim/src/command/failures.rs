@@ -25,18 +25,37 @@ pub(super) struct Failures {
     last: Option<usize>,
 }
 
-fn describe(Failed { seed, rule, message, file, .. }: &Failed) -> String {
-    format!("seed {seed} broke {rule}: {message}\n  cargo sim replay {}", file.display())
+fn describe(
+    Failed {
+        seed,
+        rule,
+        message,
+        file,
+        ..
+    }: &Failed,
+) -> String {
+    format!(
+        "seed {seed} broke {rule}: {message}\n  cargo sim replay {}",
+        file.display()
+    )
 }
 
 impl Failures {
     pub(super) fn new(root: &Path, commit: String) -> Failures {
-        Failures { root: root.to_owned(), commit, all: Vec::new(), last: None }
+        Failures {
+            root: root.to_owned(),
+            commit,
+            all: Vec::new(),
+            last: None,
+        }
     }
 
     /// Saves `report` if it failed. Returns whether it did.
     pub(super) fn take_in(&mut self, report: &Report) -> io::Result<bool> {
-        let Some(broken) = &report.broken else { return Ok(false) };
+        let Some(broken) = &report.broken else {
+            return Ok(false);
+        };
+
         let file = save_failure(&self.root, report, &self.commit)?;
         let failed = Failed {
             seed: report.seed,
@@ -61,24 +80,36 @@ impl Failures {
 
     /// Prints each failure with the command that replays it.
     pub(super) fn print(&self) {
-        self.all.iter().for_each(|failed| say!("{}", describe(failed)));
+        self.all
+            .iter()
+            .for_each(|failed| say!("{}", describe(failed)));
     }
 
     /// The newest failure, to be printed before the campaign ends.
     pub(super) fn last_kept(&self) -> String {
-        self.last.map_or_else(String::new, |place| describe(&self.all[place]))
+        self.last
+            .map_or_else(String::new, |place| describe(&self.all[place]))
     }
 
     /// Lines with each kind of failure once, the most frequent first.
     pub(super) fn by_fingerprint(&self) -> Vec<String> {
         let mut kinds: BTreeMap<&str, Vec<&Failed>> = BTreeMap::new();
-        self.all.iter().for_each(|failed| kinds.entry(&failed.fingerprint).or_default().push(failed));
+        self.all
+            .iter()
+            .for_each(|failed| kinds.entry(&failed.fingerprint).or_default().push(failed));
         let mut kinds: Vec<_> = kinds.into_values().collect();
         kinds.sort_by_key(|kind| std::cmp::Reverse(kind.len()));
 
         let mut lines = Vec::new();
         for kind in kinds {
-            let Failed { seed, rule, fingerprint, message, file } = kind[0];
+            let Failed {
+                seed,
+                rule,
+                fingerprint,
+                message,
+                file,
+            } = kind[0];
+
             lines.push(format!(
                 "{:>5} times {rule}/{fingerprint}, first by seed {seed}: {message}",
                 kind.len()
@@ -122,20 +153,41 @@ mod tests {
         );
         let plan: Plan = text.parse().unwrap();
         let empty = milena_world::run(seed, AT, |_| async {});
-        let result = RunResult { failure, hash: 0xfeed, ..empty };
-        Report::of(&Outcome { plan, result, counts: Counts::default() }, true)
+        let result = RunResult {
+            failure,
+            hash: 0xfeed,
+            ..empty
+        };
+
+        Report::of(
+            &Outcome {
+                plan,
+                result,
+                counts: Counts::default(),
+            },
+            true,
+        )
     }
 
     fn lost(offset: i64) -> Option<Failure> {
-        let message = format!("the record at offset {offset} of t0-0 is missing\nit was acknowledged");
-        Some(Failure::Oracle { oracle: "acknowledged-lost", message, at: AT })
+        let message =
+            format!("the record at offset {offset} of t0-0 is missing\nit was acknowledged");
+        Some(Failure::Oracle {
+            oracle: "acknowledged-lost",
+            message,
+            at: AT,
+        })
     }
 
     #[test]
     fn what_a_user_sees_of_failing_seeds() {
         let root = std::env::temp_dir().join(format!("milena-failures-{}", std::process::id()));
-        let panic =
-            Failure::Panic { node: "n1".to_owned(), task: "committer", message: "a gap".to_owned(), at: AT };
+        let panic = Failure::Panic {
+            node: "n1".to_owned(),
+            task: "committer",
+            message: "a gap".to_owned(),
+            at: AT,
+        };
         let reports = [
             report(42, lost(17)),
             report(3, Some(panic)),
@@ -148,7 +200,8 @@ mod tests {
         for report in &reports {
             assert_eq!(failures.take_in(report).unwrap(), report.broken.is_some());
         }
-        let saved = fs::read_to_string(root.join("target/sim/failures/acknowledged-lost-42.plan")).unwrap();
+        let saved =
+            fs::read_to_string(root.join("target/sim/failures/acknowledged-lost-42.plan")).unwrap();
         fs::remove_dir_all(&root).unwrap();
 
         let of_run: Vec<String> = failures.all.iter().map(describe).collect();

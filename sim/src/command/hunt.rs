@@ -42,18 +42,26 @@ fn span(text: &str) -> Result<Duration, String> {
         _ => return Err(wrong()),
     };
     let number: u64 = text[..text.len() - 1].parse().map_err(|_| wrong())?;
-    number.checked_mul(seconds).map(Duration::from_secs).ok_or_else(wrong)
+    number
+        .checked_mul(seconds)
+        .map(Duration::from_secs)
+        .ok_or_else(wrong)
 }
 
 pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     let from = match hunt.from {
         Some(from) => from,
-        None => u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos() % (1 << 48))?,
+        None => {
+            u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos() % (1 << 48))?
+        }
     };
-    let (mut tally, mut failures) = (Tally::default(), Failures::new(&root(), commit()));
+    let mut tally = Tally::default();
+    let mut failures = Failures::new(&root(), commit());
     let mut pool = Pool::new(jobs(hunt.jobs))?;
     let progress = ProgressBar::new(hunt.time.as_secs(), "seconds", hunt.json);
-    let (mut problem, mut next) = (None, from);
+    let mut problem = None;
+    let mut next = from;
+
     // the pool stops asking for seeds when the time is up
     let begun = std::time::Instant::now();
     let time = hunt.time;
@@ -61,21 +69,25 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
         next = next.wrapping_add(1);
         (begun.elapsed() < time).then(|| Request::of_seed(next.wrapping_sub(1)))
     });
+
     pool.run(work, |_, report| {
         tally.take_in(&report);
         let kept = failures.take_in(&report);
         if matches!(kept, Ok(true)) && !hunt.json {
             progress.note(failures.last_kept());
         }
+
         problem = kept.err();
         let reported = format!("{} seeds, {} failed", tally.runs, failures.len());
         progress.at(progress.elapsed().as_secs(), reported);
         problem.is_none()
     })?;
+
     progress.clear();
     if let Some(error) = problem {
         return Err(format!("a failure cannot be saved: {error}").into());
     }
+
     print_summary(hunt, from, &tally, &failures, progress.elapsed());
     Ok(failures.is_empty())
 }
@@ -85,9 +97,11 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
     let (virtual_seconds, _) = tally.get("virtual seconds");
     let per_second = tally.runs as f64 / seconds;
     let hours_an_hour = virtual_seconds as f64 / seconds;
+
     if hunt.json {
-        let sums =
-            tally.iter().map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
+        let sums = tally
+            .iter()
+            .map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
         say!(
             "{}",
             json!({
@@ -96,15 +110,23 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
                 "sums": sums.collect::<serde_json::Map<_, _>>(),
             })
         );
+
         return;
     }
+
     say!("marks, in how many of 1000 runs:");
     for (name, sum, runs) in tally.iter().filter(|(name, ..)| name.starts_with("mark: ")) {
-        say!("{:>5}  {} ({sum} times)", runs * 1000 / tally.runs.max(1), &name["mark: ".len()..]);
+        say!(
+            "{:>5}  {} ({sum} times)",
+            runs * 1000 / tally.runs.max(1),
+            &name["mark: ".len()..]
+        );
     }
+
     for line in failures.by_fingerprint() {
         say!("{line}");
     }
+
     say!(
         "{} seeds from {from}, {} failed; {seconds:.0} s, {per_second:.1} seeds a second, {hours_an_hour:.0} \
          simulated hours an hour",

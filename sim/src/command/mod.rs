@@ -82,18 +82,29 @@ type Problem = Box<dyn std::error::Error>;
 pub fn main() -> ExitCode {
     let done = match Cli::parse().command {
         Command::Run(run) => run::run(&run),
-        Command::Registry(seeds) => Ok(companion::run(&seeds, registry::LIMIT, registry::run_phases)),
+        Command::Registry(seeds) => Ok(companion::run(
+            &seeds,
+            registry::LIMIT,
+            registry::run_phases,
+        )),
         Command::Connect(seeds) => Ok(companion::run(&seeds, connect::LIMIT, connect::run_phases)),
         Command::Streams(seeds) => Ok(companion::run(&seeds, streams::LIMIT, streams::run_phases)),
-        Command::Security(seeds) => Ok(companion::run(&seeds, security::LIMIT, security::run_phases)),
+        Command::Security(seeds) => Ok(companion::run(
+            &seeds,
+            security::LIMIT,
+            security::run_phases,
+        )),
         Command::Hunt(hunt) => hunt::hunt(&hunt),
         Command::Shrink(shrink) => shrink::shrink(&shrink),
-        Command::Worker => crate::campaign::serve().map(|()| true).map_err(Problem::from),
+        Command::Worker => crate::campaign::serve()
+            .map(|()| true)
+            .map_err(Problem::from),
         Command::Replay(replay) => replay::replay(&replay),
         Command::Museum(museum) => museum::museum(&museum),
         Command::Scenario(play) => scenario::play(&play),
         Command::Oracles(oracles) => oracles::oracles(&oracles),
     };
+
     match done {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -108,7 +119,9 @@ pub fn main() -> ExitCode {
 fn root() -> PathBuf {
     let here = std::env::current_dir().unwrap_or_else(|_| PathBuf::from("."));
     let has_floors = |folder: &&std::path::Path| folder.join("sim/floors.toml").is_file();
-    here.ancestors().find(has_floors).map_or(here.clone(), PathBuf::from)
+    here.ancestors()
+        .find(has_floors)
+        .map_or(here.clone(), PathBuf::from)
 }
 
 /// The number of jobs: as requested, at least one, or the number of cores.
@@ -121,12 +134,26 @@ fn jobs(asked: Option<usize>) -> usize {
 /// The current commit, with `+` if there are changes; `unknown` outside a repository.
 fn commit() -> String {
     let git = |arguments: &[&str]| {
-        let output = Process::new("git").args(arguments).current_dir(root()).output().ok()?;
-        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+        let output = Process::new("git")
+            .args(arguments)
+            .current_dir(root())
+            .output()
+            .ok()?;
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
     };
-    let Some(commit) = git(&["rev-parse", "--short=12", "HEAD"]) else { return "unknown".to_owned() };
+    let Some(commit) = git(&["rev-parse", "--short=12", "HEAD"]) else {
+        return "unknown".to_owned();
+    };
+
     let changed = git(&["status", "--porcelain"]).is_some_and(|changes| !changes.is_empty());
-    if changed { format!("{commit}+") } else { commit }
+    if changed {
+        format!("{commit}+")
+    } else {
+        commit
+    }
 }
 
 /// How this build differs from the commit that a plan was saved on; `None` if it does not.
@@ -135,8 +162,17 @@ fn differs(kept_on: &str) -> Option<String> {
     if kept_on == now && !now.ends_with('+') {
         return None;
     }
+
     let output = Process::new("git")
-        .args(["diff", "--name-only", kept_on.trim_end_matches('+'), "--", "src", "sim", "Cargo.lock"])
+        .args([
+            "diff",
+            "--name-only",
+            kept_on.trim_end_matches('+'),
+            "--",
+            "src",
+            "sim",
+            "Cargo.lock",
+        ])
         .current_dir(root())
         .output();
     let known = output.ok().filter(|output| output.status.success());

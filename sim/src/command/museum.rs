@@ -74,23 +74,27 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
     if museum.check {
         return check_some(museum, &root, &bugs);
     }
+
     if let Some(count) = museum.explore {
         for bug in &bugs {
             good &= print_result(museum, bug, || explore_one(museum, &root, bug, count));
         }
         return Ok(good);
     }
+
     if museum.families {
         for bug in bugs.iter().filter(|bug| !bug.families.is_empty()) {
             good &= print_result(museum, bug, || families_of(museum, &root, bug));
         }
         return Ok(good);
     }
+
     if !museum.table {
         for bug in &bugs {
             good &= print_result(museum, bug, || measure_one(museum, &root, bug));
         }
     }
+
     let all = planted_bugs(&root, &[])?;
     fs::write(root.join(PAGE), page(&root, &all)).map_err(|error| format!("{PAGE}: {error}"))?;
     Ok(good)
@@ -100,19 +104,30 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
 fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool, Problem> {
     let mut good = true;
     for bug in bugs {
-        good &= print_result(museum, bug, || check(root, bug).map(|()| "applies".to_owned()));
+        good &= print_result(museum, bug, || {
+            check(root, bug).map(|()| "applies".to_owned())
+        });
     }
+
     if !good {
         return Ok(false);
     }
+
     let changed = changed_files(root)?;
     let commit = sources(root)?;
     let is_changed = |bug: &PlantedBug| {
         let folders = bug.patch.folders();
-        changed.iter().any(|file| folders.iter().any(|folder| file.starts_with(folder)))
+        changed
+            .iter()
+            .any(|file| folders.iter().any(|folder| file.starts_with(folder)))
     };
+
     // a bug that is rare or was not measured may be missed in a short search
-    let median = |bug: &&PlantedBug| Some(Record::load(root, bug)).filter(Record::counts)?.median();
+    let median = |bug: &&PlantedBug| {
+        Some(Record::load(root, bug))
+            .filter(Record::counts)?
+            .median()
+    };
     let mut order: Vec<(bool, u64, &PlantedBug)> = bugs
         .iter()
         .filter_map(|bug| Some((bug, median(&bug).filter(|median| *median <= MEDIAN_MAX)?)))
@@ -122,26 +137,44 @@ fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool,
     for (_, _, bug) in order.into_iter().take(museum.at_most) {
         good &= print_result(museum, bug, || find(root, bug, &commit, jobs(museum.jobs)));
     }
+
     Ok(good)
 }
 
 /// Shows the shrunk failure of one bug, with a simulator that has the bug.
 fn replay(root: &Path, bugs: &[PlantedBug], options: &[String]) -> Result<bool, Problem> {
-    let [bug] = bugs else { return Err("--replay takes one bug".into()) };
+    let [bug] = bugs else {
+        return Err("--replay takes one bug".into());
+    };
+
     let plan = shrunk_file(root, bug);
     if !plan.is_file() {
-        return Err(format!("{} has no shrunk failure yet: cargo sim museum {}", bug.id, bug.id).into());
+        return Err(format!(
+            "{} has no shrunk failure yet: cargo sim museum {}",
+            bug.id, bug.id
+        )
+        .into());
     }
+
     let mut command = Command::new(simulator(root, bug, &sources(root)?)?);
-    command.arg("replay").arg(plan).args(["--only", &bug.check]).args(options);
+    command
+        .arg("replay")
+        .arg(plan)
+        .args(["--only", &bug.check])
+        .args(options);
+
     // a failure status is expected: the run breaks the check
-    command.status().map_err(|error| format!("the simulator cannot be run: {error}"))?;
+    command
+        .status()
+        .map_err(|error| format!("the simulator cannot be run: {error}"))?;
     Ok(true)
 }
 
 /// Prints progress on standard error.
 fn progress(museum: &Museum, bug: &PlantedBug) -> impl FnMut(Progress<'_>) {
-    let (id, begun, quiet) = (bug.id.clone(), Instant::now(), museum.json);
+    let id = bug.id.clone();
+    let begun = Instant::now();
+    let quiet = museum.json;
     let mut bar: Option<ProgressBar> = None;
     move |progress| {
         let seconds = begun.elapsed().as_secs();
@@ -151,46 +184,95 @@ fn progress(museum: &Museum, bug: &PlantedBug) -> impl FnMut(Progress<'_>) {
                 eprintln!("{id}: {seconds:>4} s  {what}");
             }
             Progress::Done(done, of) => {
-                bar.get_or_insert_with(|| ProgressBar::new(of, "done", quiet)).at(done, id.clone());
+                bar.get_or_insert_with(|| ProgressBar::new(of, "done", quiet))
+                    .at(done, id.clone());
             }
             Progress::Range(record) => {
                 let last = record.found_after.last().copied().flatten();
-                let last = last.map_or("not found".to_owned(), |seeds| format!("found after {seeds}"));
-                eprintln!("{id}: {seconds:>4} s  range {} of {RANGES}: {last}", record.found_after.len());
+                let last = last.map_or("not found".to_owned(), |seeds| {
+                    format!("found after {seeds}")
+                });
+                eprintln!(
+                    "{id}: {seconds:>4} s  range {} of {RANGES}: {last}",
+                    record.found_after.len()
+                );
             }
         }
     }
 }
 
 fn list(found: &[Option<u64>]) -> String {
-    let each = found.iter().map(|seeds| seeds.map_or("-".to_owned(), |seeds| seeds.to_string()));
+    let each = found
+        .iter()
+        .map(|seeds| seeds.map_or("-".to_owned(), |seeds| seeds.to_string()));
     each.collect::<Vec<_>>().join(", ")
 }
 
-fn explore_one(museum: &Museum, root: &Path, bug: &PlantedBug, count: u64) -> Result<String, String> {
-    let found = explore(root, bug, &sources(root)?, (jobs(museum.jobs), count), progress(museum, bug))?;
-    Ok(format!("budget {}; found after {}", bug.seeds, list(&found)))
+fn explore_one(
+    museum: &Museum,
+    root: &Path,
+    bug: &PlantedBug,
+    count: u64,
+) -> Result<String, String> {
+    let found = explore(
+        root,
+        bug,
+        &sources(root)?,
+        (jobs(museum.jobs), count),
+        progress(museum, bug),
+    )?;
+
+    Ok(format!(
+        "budget {}; found after {}",
+        bug.seeds,
+        list(&found)
+    ))
 }
 
 fn families_of(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String, String> {
-    let sets = measure_families(root, bug, &sources(root)?, jobs(museum.jobs), progress(museum, bug))?;
+    let sets = measure_families(
+        root,
+        bug,
+        &sources(root)?,
+        jobs(museum.jobs),
+        progress(museum, bug),
+    )?;
+
     let mut lines = Vec::new();
     for set in &sets {
-        let without = set.without.iter().map(|(family, found)| format!(", without {family} {found}"));
-        let needed = if set.is_needed() { "needed" } else { "NOT needed" };
-        let (families, found) = (set.families.join(" "), list(&set.found));
-        lines.push(format!("{families} {needed}: {found}{}", without.collect::<String>()));
+        let without = set
+            .without
+            .iter()
+            .map(|(family, found)| format!(", without {family} {found}"));
+        let needed = if set.is_needed() {
+            "needed"
+        } else {
+            "NOT needed"
+        };
+        let families = set.families.join(" ");
+        let found = list(&set.found);
+        lines.push(format!(
+            "{families} {needed}: {found}{}",
+            without.collect::<String>()
+        ));
     }
+
     let text = lines.join("; ");
-    if sets.iter().all(|set| set.is_needed()) { Ok(text) } else { Err(text) }
+    if sets.iter().all(|set| set.is_needed()) {
+        Ok(text)
+    } else {
+        Err(text)
+    }
 }
 
 fn measure_one(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String, String> {
     let limits = (jobs(museum.jobs), museum.ranges.unwrap_or(RANGES));
     let record = measure(root, bug, &sources(root)?, limits, progress(museum, bug))?;
-    let (median, measured) = (record.median(), record.found_after.len());
+    let median = record.median();
+    let measured = record.found_after.len();
     let median = median.map_or("never".to_owned(), |median| median.to_string());
     let text = format!("median {median}, {} misses of {measured}", record.misses());
+
     match record.passes_unit_tests {
         Some(true) if !record.is_complete() && record.misses() < measured => {
             Ok(format!("{text}; not measured in all {RANGES} ranges yet"))
@@ -202,18 +284,31 @@ fn measure_one(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String,
 }
 
 /// Runs `work` and prints its result. Returns whether it succeeded.
-fn print_result(museum: &Museum, bug: &PlantedBug, work: impl FnOnce() -> Result<String, String>) -> bool {
+fn print_result(
+    museum: &Museum,
+    bug: &PlantedBug,
+    work: impl FnOnce() -> Result<String, String>,
+) -> bool {
     let begun = Instant::now();
     let result = work();
     let (good, text) = match &result {
         Ok(text) => (true, text),
         Err(text) => (false, text),
     };
-    let (PlantedBug { id, check, .. }, seconds) = (bug, begun.elapsed().as_secs());
+    let PlantedBug { id, check, .. } = bug;
+    let seconds = begun.elapsed().as_secs();
+
     if museum.json {
-        say!("{}", json!({ "id": id, "oracle": check, "good": good, "told": text, "seconds": seconds }));
+        say!(
+            "{}",
+            json!({ "id": id, "oracle": check, "good": good, "told": text, "seconds": seconds })
+        );
     } else {
-        say!("{} {id:<32} {check:<20} {seconds:>4} s  {text}", if good { "good" } else { "BAD " });
+        say!(
+            "{} {id:<32} {check:<20} {seconds:>4} s  {text}",
+            if good { "good" } else { "BAD " }
+        );
     }
+
     good
 }

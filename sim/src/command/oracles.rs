@@ -27,17 +27,31 @@ pub(super) fn oracles(options: &Oracles) -> Result<bool, Problem> {
         }
         return Ok(true);
     }
+
     let root = root();
     let bugs = museum::planted_bugs(&root, &[])?;
     let mut good = true;
-    for (file, page) in [(page::PAGE, page::page(&root)?), (museum::PAGE, museum::page(&root, &bugs))] {
+    for (file, page) in [
+        (page::PAGE, page::page(&root)?),
+        (museum::PAGE, museum::page(&root, &bugs)),
+    ] {
         if options.write {
             fs::write(root.join(file), page)?;
             continue;
         }
+
         let is_current = fs::read_to_string(root.join(file))? == page;
-        say!("{file}: {}", if is_current { "good" } else { "out of date: cargo sim oracles --write" });
+        say!(
+            "{file}: {}",
+            if is_current {
+                "good"
+            } else {
+                "out of date: cargo sim oracles --write"
+            }
+        );
+
         good &= is_current;
     }
+
     Ok(good)
 }

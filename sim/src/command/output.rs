@@ -19,12 +19,19 @@ impl ProgressBar {
         if quiet || !stderr().is_terminal() {
             bar.set_draw_target(ProgressDrawTarget::hidden());
         }
-        let template = format!("{{bar:30}} {{pos}}/{{len}} {what}, {{per_sec}}, {{eta}} left  {{msg}}");
+
+        let template =
+            format!("{{bar:30}} {{pos}}/{{len}} {what}, {{per_sec}}, {{eta}} left  {{msg}}");
+
         // the template is a constant: if it is wrong, the default bar stays
         if let Ok(style) = ProgressStyle::with_template(&template) {
             bar.set_style(style);
         }
-        ProgressBar { bar, begun: Instant::now() }
+
+        ProgressBar {
+            bar,
+            begun: Instant::now(),
+        }
     }
 
     /// The real time since the bar was created.

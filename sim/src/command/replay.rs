@@ -12,7 +12,9 @@ use crate::campaign::{self, Report};
 use crate::draw::draw_nodes;
 use crate::plan::Plan;
 use crate::run::{How, Outcome, execute};
-use crate::view::{About, Filter, LINE_HEADER, Layer, LogLevels, View, browser, line, page, picture, step};
+use crate::view::{
+    About, Filter, LINE_HEADER, Layer, LogLevels, View, browser, line, page, picture, step,
+};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -102,7 +104,9 @@ impl std::str::FromStr for Until {
 /// Parses a time to nanoseconds.
 fn time(text: &str) -> Result<u64, String> {
     let units = [("ms", 1e6), ("us", 1e3), ("ns", 1.0), ("s", 1e9)];
-    let found = units.iter().find_map(|(unit, ns)| Some((text.strip_suffix(unit)?, *ns)));
+    let found = units
+        .iter()
+        .find_map(|(unit, ns)| Some((text.strip_suffix(unit)?, *ns)));
     let number = found.and_then(|(number, ns)| Some((number.trim().parse::<f64>().ok()?, ns)));
     match number {
         Some((number, ns)) if number >= 0.0 => Ok((number * ns) as u64),
@@ -122,25 +126,47 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
     if replay.plan {
         return check_written(write!(stdout(), "{plan}")).map(|()| true);
     }
+
     // partitions log what they are told at this level, and most views need it
-    let how = How { only: replay.only.clone(), record: true, log: Some(Level::TRACE) };
+    let how = How {
+        only: replay.only.clone(),
+        record: true,
+        log: Some(Level::TRACE),
+    };
     let outcome = execute(plan, &how);
     let view = View::of(&outcome.result.trace);
+
     if let Some(file) = &replay.html {
         let title = format!("seed {}", outcome.plan.seed);
         let about = About::of(&outcome.result, title, outcome.plan.to_string(), commit());
-        let about = About { stall: outcome.counts.longest_stall, ..about };
-        write_page(&page(&view, &about), file, replay.picture.as_deref(), &replay.look)?;
+        let about = About {
+            stall: outcome.counts.longest_stall,
+            ..about
+        };
+        write_page(
+            &page(&view, &about),
+            file,
+            replay.picture.as_deref(),
+            &replay.look,
+        )?;
         return Ok(outcome.result.failure.is_none());
     }
+
     let mut out = BufWriter::new(stdout().lock());
     check_written(show(replay, &outcome, &view, &mut out))?;
+
     if let Some(broke) = broke {
         if let Some(differs) = super::differs(&broke.commit) {
             check_written(writeln!(out, "# {differs}"))?;
         }
-        check_written(writeln!(out, "# {}", campaign::verdict(&broke, &Report::of(&outcome, true))))?;
+
+        check_written(writeln!(
+            out,
+            "# {}",
+            campaign::verdict(&broke, &Report::of(&outcome, true))
+        ))?;
     }
+
     check_written(out.flush())?;
     Ok(outcome.result.failure.is_none())
 }
@@ -156,9 +182,15 @@ fn check_written(written: std::io::Result<()>) -> Result<(), Problem> {
 }
 
 /// Writes a page, and a picture of it if requested.
-pub(super) fn write_page(text: &str, file: &Path, wanted: Option<&Path>, look: &str) -> Result<(), Problem> {
+pub(super) fn write_page(
+    text: &str,
+    file: &Path,
+    wanted: Option<&Path>,
+    look: &str,
+) -> Result<(), Problem> {
     std::fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()))?;
     say!("{} shows the run; open it in a browser", file.display());
+
     if let Some(out) = wanted {
         let browser = browser().ok_or("a picture needs Chromium in the path")?;
         picture(&browser, file, look, out)?;
@@ -167,15 +199,22 @@ pub(super) fn write_page(text: &str, file: &Path, wanted: Option<&Path>, look: &
     Ok(())
 }
 
-fn show(replay: &Replay, outcome: &Outcome, view: &View, out: &mut impl Write) -> std::io::Result<()> {
+fn show(
+    replay: &Replay,
+    outcome: &Outcome,
+    view: &View,
+    out: &mut impl Write,
+) -> std::io::Result<()> {
     if let Some(wanted) = replay.why {
         return why(view, wanted, out);
     }
+
     let (until_step, until_ns) = match replay.until {
         None => (None, None),
         Some(Until::Step(step)) => (Some(step), None),
         Some(Until::Time(ns)) => (None, Some(ns)),
     };
+
     let filter = Filter {
         nodes: replay.node.clone(),
         kinds: replay.kind.clone(),
@@ -189,32 +228,48 @@ fn show(replay: &Replay, outcome: &Outcome, view: &View, out: &mut impl Write) -
     if replay.step {
         return step(view, &filter, stdin().lock(), out);
     }
+
     write!(out, "{}", comment(&outcome.plan))?;
     writeln!(out, "{LINE_HEADER}")?;
     for moment in view.moments.iter().filter(|moment| filter.takes(moment)) {
         writeln!(out, "{}", line(moment))?;
     }
+
     for (what, there_are) in filter.misses(view) {
         writeln!(out, "# this run has no {what}; there are {there_are}")?;
     }
+
     verdict(outcome, view, out)
 }
 
 fn comment(plan: &Plan) -> String {
-    plan.to_string().lines().map(|line| format!("# {line}\n")).collect()
+    plan.to_string()
+        .lines()
+        .map(|line| format!("# {line}\n"))
+        .collect()
 }
 
 fn why(view: &View, wanted: u64, out: &mut impl Write) -> std::io::Result<()> {
     let reported = |index: &usize| view.moments[*index].step == wanted;
-    let found =
-        view.at_step(wanted).into_iter().flat_map(|first| first..view.moments.len()).take_while(reported);
+    let found = view
+        .at_step(wanted)
+        .into_iter()
+        .flat_map(|first| first..view.moments.len())
+        .take_while(reported);
+
     let of_step: Vec<usize> = found.collect();
     let is_told = |index: &&usize| view.moments[**index].layer != Layer::Engine;
     match of_step.iter().rfind(is_told).or(of_step.last()).copied() {
-        None => writeln!(out, "the run has no step {wanted}; it ended after {}", last_step(view)),
+        None => writeln!(
+            out,
+            "the run has no step {wanted}; it ended after {}",
+            last_step(view)
+        ),
         Some(index) => {
             writeln!(out, "{LINE_HEADER}")?;
-            view.why(index).iter().try_for_each(|index| writeln!(out, "{}", line(&view.moments[*index])))
+            view.why(index)
+                .iter()
+                .try_for_each(|index| writeln!(out, "{}", line(&view.moments[*index])))
         }
     }
 }
@@ -228,24 +283,40 @@ fn verdict(outcome: &Outcome, view: &View, out: &mut impl Write) -> std::io::Res
     writeln!(
         out,
         "# {:?} simulated, {} events, hash {:016x}; {} records acknowledged, {} read",
-        result.simulated, result.events, result.hash, outcome.counts.acknowledged, outcome.counts.read
+        result.simulated,
+        result.events,
+        result.hash,
+        outcome.counts.acknowledged,
+        outcome.counts.read
     )?;
+
     let counts = &outcome.counts;
-    for (what, stall) in
-        [("longest stall", counts.longest_stall), ("least explained", counts.least_explained)]
-    {
+    for (what, stall) in [
+        ("longest stall", counts.longest_stall),
+        ("least explained", counts.least_explained),
+    ] {
         stall.map_or(Ok(()), |stall| writeln!(out, "# {what}: {stall}"))?;
     }
+
     for (rule, count) in &outcome.counts.passed_over {
         writeln!(out, "# ignored: {rule}, {count} times")?;
     }
-    let Some(failure) = &result.failure else { return writeln!(out, "# nothing was broken") };
+
+    let Some(failure) = &result.failure else {
+        return writeln!(out, "# nothing was broken");
+    };
+
     writeln!(out, "# {failure}")?;
-    if let Some(index) = view.moments.iter().rposition(|moment| moment.kind == "failure") {
+    if let Some(index) = view
+        .moments
+        .iter()
+        .rposition(|moment| moment.kind == "failure")
+    {
         writeln!(out, "# what led to it, newest first:")?;
         for index in view.why(index) {
             writeln!(out, "#{}", line(&view.moments[index]))?;
         }
     }
+
     Ok(())
 }

@@ -62,16 +62,20 @@ pub(super) fn run(run: &Run) -> Result<bool, Problem> {
     if run.control {
         return super::control::run(run.nodes, run.from, run.seeds, run.first);
     }
+
     let mut failures = Failures::new(&root(), commit());
     let mut pool = Pool::new(jobs(run.jobs))?;
-    let (mut tally, mut results) = (Tally::default(), Vec::new());
-    let (mut problem, progress) = (None, ProgressBar::new(run.seeds, "seeds", run.json));
+    let mut tally = Tally::default();
+    let mut results = Vec::new();
+    let mut problem = None;
+    let progress = ProgressBar::new(run.seeds, "seeds", run.json);
     let request = |seed| Request {
         only: run.only.clone(),
         twice: run.twice,
         nodes: run.nodes,
         ..Request::of_seed(seed)
     };
+
     let work = (0..run.seeds).map(|number| request(run.from.wrapping_add(number)));
     pool.run(work, |_, report| {
         tally.take_in(&report);
@@ -81,22 +85,31 @@ pub(super) fn run(run: &Run) -> Result<bool, Problem> {
         if failed && !run.json {
             progress.note(failures.last_kept());
         }
+
         problem = kept.err();
         progress.at(tally.runs, format!("{} failed", failures.len()));
         problem.is_none() && !(run.first && failed)
     })?;
+
     progress.clear();
     if let Some(error) = problem {
         return Err(format!("a failure cannot be saved: {error}").into());
     }
-    let floors = if run.floors || run.json { floors_of(&tally, run.nodes)? } else { Vec::new() };
+
+    let floors = if run.floors || run.json {
+        floors_of(&tally, run.nodes)?
+    } else {
+        Vec::new()
+    };
     let floors_hold = floors.iter().all(floors::Floor::holds);
+
     if run.json {
         results.sort_by_key(|result| result["seed"].as_u64());
         say!("{}", summary(&tally, &failures, &floors, results));
     } else {
         print(run, &tally, &failures, &floors, &progress, pool.jobs());
     }
+
     Ok(failures.is_empty() && (floors_hold || !run.floors))
 }
 
@@ -107,6 +120,7 @@ pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
     if known.contains(&only) {
         return Ok(());
     }
+
     let meant = nearest(only, known.iter().copied()).map(|rule| format!("did you mean `{rule}`? "));
     let meant = meant.unwrap_or_default();
     Err(format!("no oracle is called `{only}`; {meant}`cargo sim oracles` lists them").into())
@@ -132,11 +146,18 @@ fn result(report: &Report) -> Value {
     })
 }
 
-fn summary(tally: &Tally, failures: &Failures, floors: &[floors::Floor], results: Vec<Value>) -> Value {
+fn summary(
+    tally: &Tally,
+    failures: &Failures,
+    floors: &[floors::Floor],
+    results: Vec<Value>,
+) -> Value {
     let floors = floors.iter().map(|floor| {
         json!({ "name": floor.name, "least": floor.least, "reached": floor.reached, "holds": floor.holds() })
     });
-    let sums = tally.iter().map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
+    let sums = tally
+        .iter()
+        .map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
     json!({
         "runs": tally.runs,
         "failures": failures.json(),
@@ -159,15 +180,21 @@ fn print(
             say!("{name:<60} {sum:>12} in {runs} runs");
         }
     }
+
     if !floors.is_empty() {
         say!("{}", floors::table(floors).trim_end());
     }
-    if let (Some((ms, longest)), Some(((_, stall), seed))) = (tally.longest_stall, &tally.least_explained) {
+
+    if let (Some((ms, longest)), Some(((_, stall), seed))) =
+        (tally.longest_stall, &tally.least_explained)
+    {
         say!("longest stall: {:.3} s in seed {longest}", ms as f64 / 1e3);
         say!("least explained: in seed {seed} {stall}");
     }
+
     failures.print();
-    let (seconds, failed) = (progress.elapsed().as_secs_f64(), failures.len());
+    let seconds = progress.elapsed().as_secs_f64();
+    let failed = failures.len();
     say!(
         "{} seeds from {}, {failed} failed; {seconds:.1} s, {:.0} a minute, {jobs} at a time",
         tally.runs,

@@ -64,23 +64,30 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
         print!("{}", scenario::usage());
         return Ok(true);
     }
+
     if play.docs {
         say!("{DOCS_HEADER}");
     }
-    let (mut good, files) = (true, files(&play.files)?);
+
+    let mut good = true;
+    let files = files(&play.files)?;
     if files.is_empty() {
         return Err("no scenario found; their names end in .txt".into());
     }
     if play.html.is_some() && files.len() > 1 {
         return Err(format!("--html takes one scenario, not {}", files.len()).into());
     }
+
     for file in files {
-        let text = fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-        let read = Scenario::read(&text).map_err(|mistake| format!("{}:{mistake}", file.display()))?;
+        let text =
+            fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))?;
+        let read =
+            Scenario::read(&text).map_err(|mistake| format!("{}:{mistake}", file.display()))?;
         if play.docs {
             say!("{}", scenario::docs(&file, &read));
             continue;
         }
+
         let played = scenario::play(&read);
         if let Some(out) = &play.html {
             super::replay::write_page(
@@ -90,27 +97,41 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
                 &play.look,
             )?;
         }
+
         if play.rewrite && played.failure.is_none() {
             let rewritten = read.rewritten(&played.said);
             if rewritten != text {
-                fs::write(&file, &rewritten).map_err(|error| format!("{}: {error}", file.display()))?;
+                fs::write(&file, &rewritten)
+                    .map_err(|error| format!("{}: {error}", file.display()))?;
                 say!("{} rewritten", file.display());
             }
         }
-        let now = if play.rewrite { Scenario::read(&fs::read_to_string(&file)?)? } else { read };
+
+        let now = if play.rewrite {
+            Scenario::read(&fs::read_to_string(&file)?)?
+        } else {
+            read
+        };
         let differences = scenario::differences(&file, &now, &played);
-        differences.iter().for_each(|difference| say!("{difference}"));
+        differences
+            .iter()
+            .for_each(|difference| say!("{difference}"));
         if differences.is_empty() {
             say!("{}: {} commands", file.display(), now.blocks.len());
         }
+
         good &= differences.is_empty();
     }
+
     Ok(good)
 }
 
 fn page_of(file: &Path, text: String, played: &Played) -> String {
     let title = file.display().to_string();
-    page(&View::of(&played.result.trace), &About::of(&played.result, title, text, commit()))
+    page(
+        &View::of(&played.result.trace),
+        &About::of(&played.result, title, text, commit()),
+    )
 }
 
 /// The given files and the files in given folders, sorted by name.
@@ -120,8 +141,10 @@ fn files(named: &[PathBuf]) -> Result<Vec<PathBuf>, Problem> {
         match fs::metadata(path) {
             Err(error) => return Err(format!("{}: {error}", path.display()).into()),
             Ok(found) if found.is_dir() => {
-                let mut inside: Vec<PathBuf> =
-                    fs::read_dir(path)?.flatten().map(|entry| entry.path()).collect();
+                let mut inside: Vec<PathBuf> = fs::read_dir(path)?
+                    .flatten()
+                    .map(|entry| entry.path())
+                    .collect();
                 inside.retain(|path| is_scenario(path));
                 inside.sort();
                 files.extend(inside);
@@ -129,6 +152,7 @@ fn files(named: &[PathBuf]) -> Result<Vec<PathBuf>, Problem> {
             Ok(_) => files.push(path.clone()),
         }
     }
+
     Ok(files)
 }
 

@@ -43,18 +43,36 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
     let kept = read_kept(&shrink.file)?;
     let mut pool = Pool::new(jobs(shrink.jobs))?;
     let progress = ProgressBar::new(shrink.runs, "runs at most", shrink.json);
-    let twice = kept.broke.as_ref().is_some_and(|broke| broke.rule == DOUBLE_RUN);
-    let limits = Limits { runs: shrink.runs, only: shrink.only.clone(), twice };
+    let twice = kept
+        .broke
+        .as_ref()
+        .is_some_and(|broke| broke.rule == DOUBLE_RUN);
+    let limits = Limits {
+        runs: shrink.runs,
+        only: shrink.only.clone(),
+        twice,
+    };
     let shrunk = shrink_plan(&mut pool, &kept.plan, None, &limits, |step| {
-        progress.at(step.runs, format!("{} lines; {}", lines(&step.plan.to_string()), step.name));
+        progress.at(
+            step.runs,
+            format!("{} lines; {}", lines(&step.plan.to_string()), step.name),
+        );
     })?;
     progress.clear();
+
     let file = shrink.file.display();
     let Some(shrunk) = shrunk else {
         return Err(format!("{file} does not fail on this build").into());
     };
-    let to = shrink.to.clone().unwrap_or_else(|| shrink.file.with_extension("shrunk.plan"));
-    let text = shrunk_file(&shrunk, &format!("{file}, {} lines", lines(&kept.to_string())))?;
+
+    let to = shrink
+        .to
+        .clone()
+        .unwrap_or_else(|| shrink.file.with_extension("shrunk.plan"));
+    let text = shrunk_file(
+        &shrunk,
+        &format!("{file}, {} lines", lines(&kept.to_string())),
+    )?;
     fs::write(&to, &text).map_err(|error| format!("{}: {error}", to.display()))?;
     print_result(shrink, &kept, &shrunk, &text, &to);
     Ok(true)
@@ -63,12 +81,15 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
 /// Reads a saved plan. The error names the line.
 pub(super) fn read_kept(file: &Path) -> Result<SavedPlan, Problem> {
     let text = fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
-    text.parse().map_err(|error: crate::plan::PlanError| error.in_file(file).into())
+    text.parse()
+        .map_err(|error: crate::plan::PlanError| error.in_file(file).into())
 }
 
 /// The number of lines without comments.
 pub(super) fn lines(text: &str) -> usize {
-    text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()).count()
+    text.lines()
+        .filter(|line| !line.starts_with('#') && !line.trim().is_empty())
+        .count()
 }
 
 /// The text of a small plan that was shrunk from `from`.
@@ -76,15 +97,21 @@ pub(super) fn shrunk_file(shrunk: &Shrunk, from: &str) -> Result<String, Problem
     let (Some(kept), Some(broken)) = (shrunk.report.kept(&commit()), &shrunk.report.broken) else {
         return Err("the report has no failure".into());
     };
-    let (runs, seconds) = (shrunk.runs, shrunk.elapsed.as_secs_f64());
+
+    let runs = shrunk.runs;
+    let seconds = shrunk.elapsed.as_secs_f64();
     let message = broken.message.replace('\n', "\n# ");
-    Ok(format!("# {message}\n# shrunk from {from}, in {runs} runs, {seconds:.1} s\n{kept}"))
+    Ok(format!(
+        "# {message}\n# shrunk from {from}, in {runs} runs, {seconds:.1} s\n{kept}"
+    ))
 }
 
 fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, to: &Path) {
-    let (before, after) = (lines(&kept.to_string()), lines(text));
+    let before = lines(&kept.to_string());
+    let after = lines(text);
     let broken = shrunk.report.broken.as_ref();
     let now = broken.map_or("", |broken| broken.fingerprint.as_str());
+
     if shrink.json {
         say!(
             "{}",
@@ -94,16 +121,35 @@ fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, 
                 "finished": shrunk.finished, "plan": to,
             })
         );
+
         return;
     }
+
     print!("{text}");
     if let Some(broke) = kept.broke.as_ref().filter(|broke| broke.fingerprint != now) {
-        let (rule, was) = (&broke.rule, &broke.fingerprint);
-        say!("it was saved as {rule}/{was} at commit {}, and fails in another way now", broke.commit);
+        let rule = &broke.rule;
+        let was = &broke.fingerprint;
+        say!(
+            "it was saved as {rule}/{was} at commit {}, and fails in another way now",
+            broke.commit
+        );
     }
-    let rest =
-        if shrunk.finished { "" } else { "; the limit of runs was reached before everything was tried" };
-    say!("{before} lines to {after}, {} runs, {:.1} s{rest}", shrunk.runs, shrunk.elapsed.as_secs_f64());
-    let only = shrink.only.as_ref().map(|rule| format!(" --only {rule}")).unwrap_or_default();
+
+    let rest = if shrunk.finished {
+        ""
+    } else {
+        "; the limit of runs was reached before everything was tried"
+    };
+    say!(
+        "{before} lines to {after}, {} runs, {:.1} s{rest}",
+        shrunk.runs,
+        shrunk.elapsed.as_secs_f64()
+    );
+
+    let only = shrink
+        .only
+        .as_ref()
+        .map(|rule| format!(" --only {rule}"))
+        .unwrap_or_default();
     say!("  cargo sim replay {}{only}", to.display());
 }

@@ -41,6 +41,7 @@ struct Client {
 pub(super) fn begin(nodes: &Nodes, known: &KnownState, number: u16) -> Task {
     let machine = nodes.world.node(&format!("c{number}"));
     machine.boot_idle();
+
     let client = Client {
         world: nodes.world.clone(),
         random: nodes.world.random(Salt::Workload),
@@ -54,8 +55,11 @@ pub(super) fn begin(nodes: &Nodes, known: &KnownState, number: u16) -> Task {
 }
 
 async fn connect(runtime: &Runtime, host: &str) -> Result<RpcClient, RpcError> {
-    let config =
-        RpcConfig { connect_timeout: TIMEOUT, request_timeout: TIMEOUT, ..RpcConfig::new("several") };
+    let config = RpcConfig {
+        connect_timeout: TIMEOUT,
+        request_timeout: TIMEOUT,
+        ..RpcConfig::new("several")
+    };
     RpcClient::connect_with(runtime, host, PORT, &config).await
 }
 
@@ -68,10 +72,15 @@ impl Client {
                     if self.known.is_over() || self.act(&connection).await.is_err() {
                         break;
                     }
-                    self.world.sleep(self.random.span(Duration::ZERO, PAUSE)).await;
+                    self.world
+                        .sleep(self.random.span(Duration::ZERO, PAUSE))
+                        .await;
                 }
             }
-            self.world.sleep(self.random.span(Duration::from_millis(1), PAUSE)).await;
+
+            self.world
+                .sleep(self.random.span(Duration::from_millis(1), PAUSE))
+                .await;
         }
     }
 
@@ -98,19 +107,25 @@ impl Client {
             replication_factor: 1,
             ..Default::default()
         };
-        let request =
-            CreateTopicsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
+        let request = CreateTopicsRequest {
+            topics: vec![topic],
+            timeout_ms: TIMEOUT_MS,
+            ..Default::default()
+        };
+
         let reported = connection.call(&request).await?;
         let reported = reported.topics.first().expect("an answer a topic");
         match ErrorCode::from_wire(reported.error_code) {
             Some(ErrorCode::None) => {
                 self.known.learn(&name, Fate::Made(Some(reported.topic_id)));
-                self.is_shown(connection, &name, Some(reported.topic_id)).await?;
+                self.is_shown(connection, &name, Some(reported.topic_id))
+                    .await?;
             }
             // a broker repeats a request to the controller if it does not know whether it was received
             Some(ErrorCode::TopicAlreadyExists) => self.known.learn(&name, Fate::Made(None)),
             _ => self.known.unanswered(),
         }
+
         Ok(())
     }
 
@@ -119,11 +134,20 @@ impl Client {
         if made.is_empty() {
             return Ok(());
         }
+
         let (name, topic_id) = self.random.pick(&made).clone();
         self.known.learn(&name, Fate::DeleteRequested);
-        let topic = DeleteTopicState { name: None, topic_id, ..Default::default() };
-        let request =
-            DeleteTopicsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
+        let topic = DeleteTopicState {
+            name: None,
+            topic_id,
+            ..Default::default()
+        };
+        let request = DeleteTopicsRequest {
+            topics: vec![topic],
+            timeout_ms: TIMEOUT_MS,
+            ..Default::default()
+        };
+
         let reported = connection.call(&request).await?;
         let reported = reported.responses.first().expect("an answer a topic");
         match ErrorCode::from_wire(reported.error_code) {
@@ -135,6 +159,7 @@ impl Client {
             Some(ErrorCode::UnknownTopicId) => self.known.learn(&name, Fate::Deleted),
             _ => self.known.unanswered(),
         }
+
         Ok(())
     }
 
@@ -145,12 +170,16 @@ impl Client {
         name: &str,
         expected: Option<TopicId>,
     ) -> Result<(), RpcError> {
-        let topic = MetadataRequestTopic { name: Some(Str::copy_from(name)), ..Default::default() };
+        let topic = MetadataRequestTopic {
+            name: Some(Str::copy_from(name)),
+            ..Default::default()
+        };
         let request = MetadataRequest {
             topics: Some(vec![topic]),
             allow_auto_topic_creation: false,
             ..Default::default()
         };
+
         let reported = connection.call(&request).await?;
         let reported = reported.topics.first().expect("an answer a topic");
         let is_there = reported.error_code != ErrorCode::UnknownTopicOrPartition.code();
@@ -160,11 +189,16 @@ impl Client {
             );
             self.world.fail("topics-shown", message);
         }
+
         Ok(())
     }
 
     async fn producer_id(&mut self, connection: &RpcClient) -> Result<(), RpcError> {
-        let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
+        let request = InitProducerIdRequest {
+            transactional_id: None,
+            ..Default::default()
+        };
+
         let reported = connection.call(&request).await?;
         if reported.error_code == ErrorCode::None.code()
             && !self.known.is_new_producer_id(reported.producer_id)
@@ -172,6 +206,7 @@ impl Client {
             let message = format!("producer id {} was given out twice", reported.producer_id);
             self.world.fail("producer-id-shared", message);
         }
+
         Ok(())
     }
 }
@@ -182,6 +217,7 @@ pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: D
     let machine = nodes.world.node("c0");
     let runtime = machine.runtime().expect("nothing happens to clients");
     let until = nodes.world.now() + patience;
+
     let mut first: Option<BTreeMap<String, TopicId>> = None;
     for broker in nodes.brokers() {
         let shown = loop {
@@ -193,19 +229,23 @@ pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: D
                 },
                 Err(error) => error.to_string(),
             };
+
             if nodes.world.now() >= until {
                 let message = format!("{broker}, long after all faults were repaired: {wrong}");
                 return nodes.world.fail("topics-agree", message);
             }
+
             nodes.world.sleep(Duration::from_millis(100)).await;
         };
         first.get_or_insert(shown);
     }
+
     for broker in nodes.brokers() {
         while let Err(wrong) = takes(&runtime, &broker).await {
             if nodes.world.now() >= until {
-                let message =
-                    format!("{broker} cannot create a topic, long after all faults were repaired: {wrong}");
+                let message = format!(
+                    "{broker} cannot create a topic, long after all faults were repaired: {wrong}"
+                );
                 return nodes.world.fail("liveness", message);
             }
             nodes.world.sleep(Duration::from_millis(100)).await;
@@ -215,20 +255,45 @@ pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: D
 
 async fn topics_of(runtime: &Runtime, broker: &str) -> Result<BTreeMap<String, TopicId>, RpcError> {
     let connection = connect(runtime, broker).await?;
-    let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+    let request = MetadataRequest {
+        topics: None,
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
     let reported = connection.call(&request).await?;
-    let topics =
-        reported.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic.topic_id)));
+    let topics = reported
+        .topics
+        .iter()
+        .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic.topic_id)));
     Ok(topics.collect())
 }
 
 async fn takes(runtime: &Runtime, broker: &str) -> Result<(), String> {
-    let connection = connect(runtime, broker).await.map_err(|error| error.to_string())?;
+    let connection = connect(runtime, broker)
+        .await
+        .map_err(|error| error.to_string())?;
     let name = Str::copy_from(&format!("after-{broker}"));
-    let topic = CreatableTopic { name, num_partitions: 1, replication_factor: 1, ..Default::default() };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
-    let reported = connection.call(&request).await.map_err(|error| error.to_string())?;
-    match reported.topics.first().and_then(|topic| ErrorCode::from_wire(topic.error_code)) {
+    let topic = CreatableTopic {
+        name,
+        num_partitions: 1,
+        replication_factor: 1,
+        ..Default::default()
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: TIMEOUT_MS,
+        ..Default::default()
+    };
+    let reported = connection
+        .call(&request)
+        .await
+        .map_err(|error| error.to_string())?;
+
+    match reported
+        .topics
+        .first()
+        .and_then(|topic| ErrorCode::from_wire(topic.error_code))
+    {
         Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => Ok(()),
         other => Err(format!("{other:?}")),
     }

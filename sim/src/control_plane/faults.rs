@@ -18,14 +18,19 @@ const JUMP_MS: u64 = 600_000;
 
 /// Injects faults for `span`. Returns how many.
 pub(crate) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
-    let (world, random) = (nodes.world.clone(), nodes.world.random(Salt::Faults));
+    let world = nodes.world.clone();
+    let random = nodes.world.random(Salt::Faults);
     let until = world.now() + span;
+
     let mut faults = 0;
     loop {
-        world.sleep(random.span(Duration::from_millis(20), PAUSE_MAX)).await;
+        world
+            .sleep(random.span(Duration::from_millis(20), PAUSE_MAX))
+            .await;
         if world.now() >= until {
             return faults;
         }
+
         faults += 1;
         inject(nodes, &random);
     }
@@ -34,14 +39,19 @@ pub(crate) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
 /// From now on, until clients stop, strikes some nodes right after a vote, a change of voters or a truncation.
 pub(super) fn aim(nodes: &Nodes, known: &KnownState) {
     for (_, mark) in MOMENTS {
-        let (this, known, random) = (nodes.clone(), known.clone(), nodes.world.random(Salt::Faults));
+        let this = nodes.clone();
+        let known = known.clone();
+        let random = nodes.world.random(Salt::Faults);
         nodes.later(async move {
             loop {
                 let machine = this.world.next_mark(mark).await;
                 if known.is_over() {
                     return;
                 }
-                let victim = (0..this.count()).find(|index| this.node(*index).index() == machine.index());
+
+                let victim =
+                    (0..this.count()).find(|index| this.node(*index).index() == machine.index());
+
                 // if every vote were followed by a fault, no leader would stay
                 if let Some(victim) = victim.filter(|_| random.below(3) == 0) {
                     known.count(|counts| counts.aimed += 1);
@@ -53,8 +63,8 @@ pub(super) fn aim(nodes: &Nodes, known: &KnownState) {
 }
 
 fn strike(nodes: &Nodes, random: &Random, victim: u16) {
-    let (short, long) =
-        (random.span(Duration::ZERO, Duration::from_millis(50)), random.span(PAUSE_MAX, DURATION_MAX));
+    let short = random.span(Duration::ZERO, Duration::from_millis(50));
+    let long = random.span(PAUSE_MAX, DURATION_MAX);
     match random.below(5) {
         0 => nodes.kill(victim, short),
         1 => nodes.power_loss(victim, short),
@@ -66,6 +76,7 @@ fn strike(nodes: &Nodes, random: &Random, victim: u16) {
 fn inject(nodes: &Nodes, random: &Random) {
     let victim = random.below(u64::from(nodes.count())) as u16;
     let duration = random.span(Duration::from_millis(1), DURATION_MAX);
+
     match random.below(12) {
         0 | 1 => nodes.kill(victim, duration),
         2 | 3 => nodes.power_loss(victim, duration),
@@ -76,7 +87,9 @@ fn inject(nodes: &Nodes, random: &Random) {
         9 => slow(nodes, random, victim, duration),
         10 => {
             let other = (victim + 1) % nodes.count();
-            nodes.world.reset_connections(&nodes.node(victim), &nodes.node(other));
+            nodes
+                .world
+                .reset_connections(&nodes.node(victim), &nodes.node(other));
         }
         _ => {
             let by = random.between(0, 2 * JUMP_MS) as i64 - JUMP_MS as i64;
@@ -88,7 +101,8 @@ fn inject(nodes: &Nodes, random: &Random) {
 }
 
 fn pause(nodes: &Nodes, victim: u16, duration: Duration) {
-    let (world, node) = (nodes.world.clone(), nodes.node(victim));
+    let world = nodes.world.clone();
+    let node = nodes.node(victim);
     node.pause();
     nodes.later(async move {
         world.sleep(duration).await;
@@ -99,19 +113,28 @@ fn pause(nodes: &Nodes, victim: u16, duration: Duration) {
 /// Blocks the links between a node and the others: to it, from it, or both.
 fn cut(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
     let way = random.below(3);
-    let (own, this) = (nodes.clone(), nodes.clone());
+    let own = nodes.clone();
+
+    let this = nodes.clone();
     let block = move |blocked: bool| {
         let node = this.node(victim);
-        for other in (0..this.count()).filter(|other| *other != victim).map(|other| this.node(other)) {
+        for other in (0..this.count())
+            .filter(|other| *other != victim)
+            .map(|other| this.node(other))
+        {
             if way != 1 {
-                this.world.link(&node, &other, |link| link.blocked = blocked);
+                this.world
+                    .link(&node, &other, |link| link.blocked = blocked);
             }
+
             if way != 2 {
-                this.world.link(&other, &node, |link| link.blocked = blocked);
+                this.world
+                    .link(&other, &node, |link| link.blocked = blocked);
             }
         }
     };
     block(true);
+
     let world = own.world.clone();
     own.later(async move {
         world.sleep(duration).await;
@@ -122,12 +145,19 @@ fn cut(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
 /// Makes the links of a node slow.
 fn slow(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
     let latency_ns = (1_000_000, random.between(1_000_001, 1_500_000_000));
-    let (this, world) = (nodes.clone(), nodes.world.clone());
+    let this = nodes.clone();
+    let world = nodes.world.clone();
+
     let set = move |latency_ns: (u64, u64)| {
         let node = this.node(victim);
-        for other in (0..this.count()).filter(|other| *other != victim).map(|other| this.node(other)) {
-            this.world.link(&node, &other, |link| link.latency_ns = latency_ns);
-            this.world.link(&other, &node, |link| link.latency_ns = latency_ns);
+        for other in (0..this.count())
+            .filter(|other| *other != victim)
+            .map(|other| this.node(other))
+        {
+            this.world
+                .link(&node, &other, |link| link.latency_ns = latency_ns);
+            this.world
+                .link(&other, &node, |link| link.latency_ns = latency_ns);
         }
     };
     set(latency_ns);

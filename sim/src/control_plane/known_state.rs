@@ -78,7 +78,10 @@ impl KnownState {
     /// The existing topics that `client` created, with their ids.
     pub(super) fn made_by(&self, client: &str) -> Vec<(String, TopicId)> {
         let reported = self.lock();
-        let own = reported.topics.iter().filter(|(name, _)| name.starts_with(client));
+        let own = reported
+            .topics
+            .iter()
+            .filter(|(name, _)| name.starts_with(client));
         let made = own.filter_map(|(name, fate)| match fate {
             Fate::Made(Some(id)) => Some((name.clone(), *id)),
             _ => None,
@@ -97,9 +100,13 @@ impl KnownState {
                 _ => false,
             };
             if wrong {
-                return Some(format!("{name} is {fate:?}, but the broker shows {:?}", topics.get(name)));
+                return Some(format!(
+                    "{name} is {fate:?}, but the broker shows {:?}",
+                    topics.get(name)
+                ));
             }
         }
+
         topics
             .keys()
             .find(|name| !reported.topics.contains_key(*name))
@@ -126,12 +133,21 @@ mod tests {
         known.learn("gone", Fate::Deleted);
         known.learn("asked", Fate::CreateRequested);
         known.learn("doomed", Fate::DeleteRequested);
-        let shown =
-            |names: &[(&str, Uuid)]| names.iter().map(|(name, id)| ((*name).to_owned(), *id)).collect();
+
+        let shown = |names: &[(&str, Uuid)]| {
+            names
+                .iter()
+                .map(|(name, id)| ((*name).to_owned(), *id))
+                .collect()
+        };
         let other = Uuid::from_entropy(2, 2);
         let base = [("made", id), ("there", other)];
         assert_eq!(known.contradiction(&shown(&base)), None);
-        assert_eq!(known.contradiction(&shown(&[base[0], base[1], ("asked", id), ("doomed", id)])), None);
+        assert_eq!(
+            known.contradiction(&shown(&[base[0], base[1], ("asked", id), ("doomed", id)])),
+            None
+        );
+
         for wrong in [
             &[base[1]][..],
             &[("made", other), base[1]],

@@ -72,25 +72,36 @@ impl Counts {
 
 /// Runs `seed` with this number of controllers.
 pub fn execute(seed: u64, controllers: u16, record: bool) -> RunResult<Counts> {
-    let options = Options { record, ..Options::new(seed, LIMIT) };
+    let options = Options {
+        record,
+        ..Options::new(seed, LIMIT)
+    };
     run_with(options, move |world| run_phases(world, controllers))
 }
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World, controllers: u16) -> Counts {
-    let (known, metadata_reader) = (KnownState::default(), MetadataReader::default());
+    let known = KnownState::default();
+    let metadata_reader = MetadataReader::default();
     let nodes = Nodes::new(&world, Shape::draw(&world, controllers), &metadata_reader);
     nodes.supervise();
     if !nodes.until_all_serve(TIMEOUT).await {
-        world.fail("liveness", format!("not all nodes serve before any fault: {}", nodes.last_end()));
+        world.fail(
+            "liveness",
+            format!("not all nodes serve before any fault: {}", nodes.last_end()),
+        );
     }
-    let mut clients: Vec<_> = (0..CLIENTS).map(|client| clients::begin(&nodes, &known, client)).collect();
+    let mut clients: Vec<_> = (0..CLIENTS)
+        .map(|client| clients::begin(&nodes, &known, client))
+        .collect();
     // every other seed keeps its voters, and with them a majority more often
     if world.random(milena_world::Salt::Workload).below(2) == 0 {
         clients.push(voter_changes::begin(&nodes, &known, controllers, TIMEOUT));
     }
     faults::aim(&nodes, &known);
-    let span = world.random(milena_world::Salt::Faults).span(FAULT_PHASE.0, FAULT_PHASE.1);
+    let span = world
+        .random(milena_world::Salt::Faults)
+        .span(FAULT_PHASE.0, FAULT_PHASE.1);
     let faults = faults::inject_faults(&nodes, span).await;
     known.end();
     nodes.heal();
@@ -100,11 +111,20 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
     if !nodes.until_all_serve(TIMEOUT).await {
         world.fail(
             "liveness",
-            format!("not all nodes serve after all faults were repaired: {}", nodes.last_end()),
+            format!(
+                "not all nodes serve after all faults were repaired: {}",
+                nodes.last_end()
+            ),
         );
     }
     clients::check_brokers(&nodes, &known, TIMEOUT).await;
 
     let read = metadata_reader.counts();
-    Counts { faults, terms: read.terms, snapshots: read.snapshots, compared: read.compared, ..known.counts() }
+    Counts {
+        faults,
+        terms: read.terms,
+        snapshots: read.snapshots,
+        compared: read.compared,
+        ..known.counts()
+    }
 }

@@ -51,7 +51,10 @@ impl Shape {
             random.between(500, 3_000),
             random.between(2_000, 15_000),
         );
-        let (apart, configured) = (random.below(3) == 0, random.below(3) == 0);
+
+        let apart = random.below(3) == 0;
+        let configured = random.below(3) == 0;
+
         // most clusters take snapshots of the metadata and keep few of them
         let knobs = match random.below(4) {
             0 => knobs,
@@ -64,17 +67,29 @@ impl Shape {
                 random.between(8_000, 40_000),
             ),
         };
-        Shape { controllers, apart, configured, knobs }
+
+        Shape {
+            controllers,
+            apart,
+            configured,
+            knobs,
+        }
     }
 
     /// Adds lines to the properties of every node.
     pub(crate) fn with(self, properties: &str) -> Shape {
-        Shape { knobs: self.knobs + properties, ..self }
+        Shape {
+            knobs: self.knobs + properties,
+            ..self
+        }
     }
 
     /// Makes every node both a controller and a broker.
     pub(crate) fn combined(self) -> Shape {
-        Shape { apart: false, ..self }
+        Shape {
+            apart: false,
+            ..self
+        }
     }
 
     fn nodes(&self) -> u16 {
@@ -90,24 +105,30 @@ impl Shape {
     }
 
     fn properties(&self, index: u16) -> String {
-        let (mut roles, mut listeners) = (Vec::new(), Vec::new());
+        let mut roles = Vec::new();
+        let mut listeners = Vec::new();
         let host = host(index);
         if self.is_broker(index) {
             roles.push("broker");
             listeners.push(format!("PLAINTEXT://{host}:{PORT}"));
         }
+
         if self.is_controller(index) {
             roles.push("controller");
             listeners.push(format!("CONTROLLER://{host}:{CONTROLLER_PORT}"));
         }
+
         let at = |index: u16| format!("{}:{CONTROLLER_PORT}", self::host(index));
         let servers: Vec<String> = (0..self.controllers).map(at).collect();
-        let voters: Vec<String> =
-            (0..self.controllers).map(|index| format!("{}@{}", index + 1, at(index))).collect();
-        let quorum = match self.configured {
-            true => format!("controller.quorum.voters={}", voters.join(",")),
-            false => format!("controller.quorum.bootstrap.servers={}", servers.join(",")),
+        let voters: Vec<String> = (0..self.controllers)
+            .map(|index| format!("{}@{}", index + 1, at(index)))
+            .collect();
+        let quorum = if self.configured {
+            format!("controller.quorum.voters={}", voters.join(","))
+        } else {
+            format!("controller.quorum.bootstrap.servers={}", servers.join(","))
         };
+
         format!(
             "process.roles={}\nnode.id={}\nlog.dirs=data\nlisteners={}\n{quorum}\n{}",
             roles.join(","),
@@ -118,9 +139,10 @@ impl Shape {
     }
 
     fn format(&self, index: u16) -> Format {
-        match self.configured || !self.is_controller(index) {
-            true => Format::Configured,
-            false => Format::InitialControllers((0..self.controllers).map(first_voter).collect()),
+        if self.configured || !self.is_controller(index) {
+            Format::Configured
+        } else {
+            Format::InitialControllers((0..self.controllers).map(first_voter).collect())
         }
     }
 }
@@ -132,7 +154,10 @@ fn host(index: u16) -> String {
 fn first_voter(index: u16) -> InitialController {
     InitialController {
         id: NodeId(i32::from(index) + 1),
-        endpoint: Endpoint { host: host(index), port: CONTROLLER_PORT },
+        endpoint: Endpoint {
+            host: host(index),
+            port: CONTROLLER_PORT,
+        },
         directory: Uuid::from_entropy(u64::from(index) + 1, 0x5eed),
     }
 }
@@ -165,7 +190,9 @@ struct State {
 impl State {
     /// The end of the metadata that the broker shows; zero if it does not run.
     fn shown(&self) -> Offset {
-        self.broker.upgrade().map_or(Offset::ZERO, |broker| broker.snapshot_now().image.next_offset())
+        self.broker.upgrade().map_or(Offset::ZERO, |broker| {
+            broker.snapshot_now().image.next_offset()
+        })
     }
 }
 
@@ -173,8 +200,12 @@ impl Nodes {
     pub(crate) fn new(world: &World, shape: Shape, metadata_reader: &MetadataReader) -> Nodes {
         let lab = world.node("lab");
         lab.boot_idle();
-        let state = Arc::new(Mutex::new(vec![State::default(); usize::from(shape.nodes())]));
+        let state = Arc::new(Mutex::new(vec![
+            State::default();
+            usize::from(shape.nodes())
+        ]));
         world.note("shape", format!("{shape:?}"));
+
         Nodes {
             world: world.clone(),
             shape: Arc::new(shape),
@@ -206,11 +237,16 @@ impl Nodes {
 
     /// The hosts of the brokers.
     pub(crate) fn brokers(&self) -> Vec<String> {
-        (0..self.count()).filter(|index| self.shape.is_broker(*index)).map(host).collect()
+        (0..self.count())
+            .filter(|index| self.shape.is_broker(*index))
+            .map(host)
+            .collect()
     }
 
     fn state_of(&self, name: &str) -> State {
-        let index = (0..self.count()).position(|index| host(index) == name).expect("the host of a node");
+        let index = (0..self.count())
+            .position(|index| host(index) == name)
+            .expect("the host of a node");
         self.lock()[index].clone()
     }
 
@@ -230,13 +266,20 @@ impl Nodes {
     /// The end of the newest metadata that any node has read.
     pub(crate) fn known_by_any(&self) -> Offset {
         let state = self.lock().clone();
-        state.iter().map(State::shown).fold(self.metadata_reader.end(), Offset::max)
+        state
+            .iter()
+            .map(State::shown)
+            .fold(self.metadata_reader.end(), Offset::max)
     }
 
     /// Keeps all nodes running from now on.
     pub(crate) fn supervise(&self) {
-        let (oracles, world) = (self.oracles.clone(), self.world.clone());
-        Traffic::default().watch(&self.world, &self.lab, move |_, seen| oracles.observe(&world, seen));
+        let oracles = self.oracles.clone();
+        let world = self.world.clone();
+        Traffic::default().watch(&self.world, &self.lab, move |_, seen| {
+            oracles.observe(&world, seen)
+        });
+
         let nodes = self.clone();
         drop(self.lab.spawn("supervisor", async move {
             loop {
@@ -254,17 +297,20 @@ impl Nodes {
     fn boot(&self, index: u16) {
         self.lock()[usize::from(index)].serves = None;
         self.lock()[usize::from(index)].committed_at_start = self.metadata_reader.end();
-        let settings = parse_properties(&self.shape.properties(index), "shape").expect("they are properties");
+        let settings =
+            parse_properties(&self.shape.properties(index), "shape").expect("they are properties");
         let (config, _) = ServerConfig::new(settings).expect("a node takes them");
         let nodes = self.clone();
         self.node(index).boot(start(move |runtime| {
-            let (nodes, config) = (nodes.clone(), config.clone());
+            let nodes = nodes.clone();
+            let config = config.clone();
             async move { nodes.run(index, runtime, config).await }
         }));
     }
 
     async fn run(self, index: u16, runtime: Runtime, config: ServerConfig) {
         let incarnation = self.node(index).incarnation();
+
         // an operator formats once, and again if a crash interrupted it
         let how = self.shape.format(index);
         if let Err(error) =
@@ -272,11 +318,14 @@ impl Nodes {
         {
             return self.ended_by_itself(index, format!("format: {error}"));
         }
+
         let node = match milena_node::Node::start(&runtime, config).await {
             Ok(node) => node,
             Err(error) => return self.ended_by_itself(index, format!("start: {error}")),
         };
-        let (oracles, world) = (self.oracles.clone(), self.world.clone());
+
+        let oracles = self.oracles.clone();
+        let world = self.world.clone();
         let report = move |seen: &_| oracles.observe(&world, seen);
         self.metadata_reader.follow(
             &self.world,
@@ -285,15 +334,20 @@ impl Nodes {
             (host(index), incarnation),
             report,
         );
-        self.lock()[usize::from(index)].broker = node.broker().map(Arc::downgrade).unwrap_or_default();
+
+        self.lock()[usize::from(index)].broker =
+            node.broker().map(Arc::downgrade).unwrap_or_default();
         let stop = Arc::new(Notify::new());
         self.lock()[usize::from(index)].serves = Some((incarnation, stop.clone()));
-        self.world.note("serves", format!("{} {incarnation}", host(index)));
+        self.world
+            .note("serves", format!("{} {incarnation}", host(index)));
+
         let reason = select! {
             reason = node.failed() => Some(reason),
             () = stop.notified() => None,
         };
         self.lock()[usize::from(index)].serves = None;
+
         match reason {
             Some(reason) => self.ended_by_itself(index, format!("failed: {reason}")),
             None => match node.stop().await {
@@ -304,7 +358,10 @@ impl Nodes {
     }
 
     fn ended_by_itself(&self, index: u16, reason: String) {
-        self.world.fail("node-ended", format!("{} ended by itself: {reason}", host(index)));
+        self.world.fail(
+            "node-ended",
+            format!("{} ended by itself: {reason}", host(index)),
+        );
     }
 
     fn set_down(&self, index: u16, down: Duration) {
@@ -351,7 +408,8 @@ impl Nodes {
         (0..self.count()).zip(&state).all(|(index, state)| {
             let node = self.node(index);
             let serves = state.serves.as_ref();
-            node.is_up() && serves.is_some_and(|(incarnation, _)| *incarnation == node.incarnation())
+            node.is_up()
+                && serves.is_some_and(|(incarnation, _)| *incarnation == node.incarnation())
         })
     }
 
@@ -370,9 +428,16 @@ impl Nodes {
     /// The nodes that do not serve, and why each ended last.
     pub(crate) fn last_end(&self) -> String {
         let state = self.lock().clone();
-        let silent = (0..self.count()).zip(&state).filter(|(_, state)| state.serves.is_none());
+        let silent = (0..self.count())
+            .zip(&state)
+            .filter(|(_, state)| state.serves.is_none());
+
         let reported = |(index, state): (u16, &State)| {
-            format!("{} (last end: {})", host(index), state.last_end.as_deref().unwrap_or("none"))
+            format!(
+                "{} (last end: {})",
+                host(index),
+                state.last_end.as_deref().unwrap_or("none")
+            )
         };
         silent.map(reported).collect::<Vec<_>>().join(", ")
     }

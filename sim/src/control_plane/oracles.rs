@@ -21,7 +21,12 @@ impl Oracles {
 
     /// Passes an observation to the oracles. The run fails if a rule is broken.
     pub(super) fn observe(&self, world: &World, seen: &Observation) {
-        for (rule, oracle) in self.0.lock().unwrap_or_else(PoisonError::into_inner).iter_mut() {
+        for (rule, oracle) in self
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter_mut()
+        {
             // these oracles do not use the time
             if let Err(broken) = oracle.observe(seen, 0) {
                 world.fail(rule.id, broken);

@@ -10,7 +10,9 @@ use crate::plan::{Act, Args, Plan};
 pub(super) fn use_consumer_protocol(plan: &mut Plan) {
     let mut random = Stream::new(plan.seed, Salt::Workload, "consumer groups");
     let mut pick = |of: &[u64]| of[random.below(of.len() as u64) as usize];
-    let (session_ms, is_mixed) = (pick(&[600, 1_000, 3_000]), pick(&[0, 1, 1]) == 1);
+    let session_ms = pick(&[600, 1_000, 3_000]);
+    let is_mixed = pick(&[0, 1, 1]) == 1;
+
     let settings = [
         ("session.timeout.ms", session_ms),
         ("min.session.timeout.ms", session_ms),
@@ -18,26 +20,45 @@ pub(super) fn use_consumer_protocol(plan: &mut Plan) {
         ("min.heartbeat.interval.ms", session_ms / 5),
         ("assignment.interval.ms", pick(&[0, 0, 300])),
     ];
+
     for knobs in &mut plan.knobs {
         for (key, value) in settings {
             *knobs = std::mem::take(knobs).with(&format!("group.consumer.{key}"), value);
         }
     }
-    let assignor = |random: &mut Stream| if random.below(2) == 0 { "uniform" } else { "range" };
+
+    let assignor = |random: &mut Stream| {
+        if random.below(2) == 0 {
+            "uniform"
+        } else {
+            "range"
+        }
+    };
+
     for act in plan.acts.iter_mut().filter(|act| act.kind == GROUP_MEMBER) {
-        let mut args = std::mem::take(&mut act.args).without("session_ms").with("session_ms", session_ms);
+        let mut args = std::mem::take(&mut act.args)
+            .without("session_ms")
+            .with("session_ms", session_ms);
         if !is_mixed || random.below(2) == 0 {
-            args = args.without("assignor").with("assignor", format!("server-{}", assignor(&mut random)));
+            args = args
+                .without("assignor")
+                .with("assignor", format!("server-{}", assignor(&mut random)));
         }
         act.args = args;
     }
+
     for member in 0..random.between(2, 3) {
         let args = Args::new()
             .with("member", member)
             .with("assignor", assignor(&mut random))
             .with("pause_us", random.between(100_000, 400_000));
-        let (at_us, client) =
-            (random.below(plan.safety_ms * 250), random.below(u64::from(plan.clients)) as u16);
-        plan.acts.push(Act { at_us, client, kind: HEARTBEATS.to_owned(), args });
+        let at_us = random.below(plan.safety_ms * 250);
+        let client = random.below(u64::from(plan.clients)) as u16;
+        plan.acts.push(Act {
+            at_us,
+            client,
+            kind: HEARTBEATS.to_owned(),
+            args,
+        });
     }
 }

@@ -27,20 +27,28 @@ pub(super) fn with_groups(mut plan: Plan) -> Plan {
     if !is_classic && !random.chance(CONSUMER_GROUPS) {
         return plan;
     }
-    let mut draw =
-        Draw { duration_us: plan.safety_ms * 1_000, clients: plan.clients, random, acts: Vec::new() };
+
+    let mut draw = Draw {
+        duration_us: plan.safety_ms * 1_000,
+        clients: plan.clients,
+        random,
+        acts: Vec::new(),
+    };
     for group in 0..draw.random.between(1, 2) {
         draw.group(group);
     }
+
     for number in 0..draw.random.below(3) {
         draw.committer(number);
     }
+
     draw.compaction();
     settings(&mut plan, &mut draw.random);
     plan.acts.append(&mut draw.acts);
     if !is_classic {
         use_consumer_protocol(&mut plan);
     }
+
     plan.acts.sort_by_key(|act| act.at_us);
     plan.faults.sort_by_key(|fault| fault.at_us);
     plan
@@ -60,7 +68,12 @@ impl Draw {
 
     fn add(&mut self, at_us: u64, kind: &str, args: Args) {
         let client = self.random.below(u64::from(self.clients)) as u16;
-        self.acts.push(Act { at_us, client, kind: kind.to_owned(), args });
+        self.acts.push(Act {
+            at_us,
+            client,
+            kind: kind.to_owned(),
+            args,
+        });
     }
 
     /// The members of a group, and what happens to them.
@@ -72,8 +85,15 @@ impl Draw {
             .with("session_ms", self.pick(&[400, 1_000, 3_000]))
             .with(
                 "assignor",
-                self.pick(&["range", "roundrobin", "cooperative-sticky", "cooperative-sticky", "any"]),
+                self.pick(&[
+                    "range",
+                    "roundrobin",
+                    "cooperative-sticky",
+                    "cooperative-sticky",
+                    "any",
+                ]),
             );
+
         let is_static = self.random.below(4) == 0;
         let members = self.random.between(1, MEMBERS_MAX);
         for member in 0..members {
@@ -85,6 +105,7 @@ impl Draw {
                 .with("work_us", self.pick(&[0, 1_000, 20_000, 200_000]));
             self.lives(&own);
         }
+
         for _ in 0..self.random.below(3) {
             let args = Args::new()
                 .with("group", group)
@@ -101,9 +122,17 @@ impl Draw {
         let mut at_us = self.random.below(self.duration_us / 2);
         for _ in 0..LIVES_MAX {
             let stays = self.random.below(3) == 0;
-            let us = if stays { 0 } else { self.random.between(200_000, self.duration_us / 2) };
+            let us = if stays {
+                0
+            } else {
+                self.random.between(200_000, self.duration_us / 2)
+            };
             let end = self.pick(&["close", "drop", "kill", "kill", "power"]);
-            self.add(at_us, GROUP_MEMBER, member.clone().with("us", us).with("end", end));
+            self.add(
+                at_us,
+                GROUP_MEMBER,
+                member.clone().with("us", us).with("end", end),
+            );
             at_us += us + self.random.between(0, 2_000_000);
             if stays || at_us >= self.duration_us {
                 return;
@@ -140,13 +169,20 @@ fn settings(plan: &mut Plan, random: &mut Stream) {
         .with("offsets.load.buffer.size", pick(&[1, 500, 5_242_880]))
         .with("offsets.commit.timeout.ms", pick(&[300, 5_000, 5_000]))
         .with("offsets.topic.compression.codec", pick(&[0, 0, 3]));
+
     // a lone replica must not lose its disk
-    let is_safe = plan.faults.iter().all(|fault| fault.data_loss() < DataLoss::Corruption);
+    let is_safe = plan
+        .faults
+        .iter()
+        .all(|fault| fault.data_loss() < DataLoss::Corruption);
     if plan.nodes > 1 && pick(&[0, 0, 0, 1]) == 1 && is_safe {
         set = set.with(REPLICAS, 1);
     }
+
     if pick(&[0, 0, 1]) == 1 {
-        set = set.with(RETENTION, 1).with("offsets.retention.check.interval.ms", pick(&[50, 500]));
+        set = set
+            .with(RETENTION, 1)
+            .with("offsets.retention.check.interval.ms", pick(&[50, 500]));
         let at_us = plan.safety_ms * pick(&[300, 500, 700, 900]);
         let jump = |node| {
             let args = Args::new().with("client", -1).with("ms", EXPIRY_JUMP_MS);
@@ -154,11 +190,17 @@ fn settings(plan: &mut Plan, random: &mut Stream) {
         };
         plan.faults.extend((0..plan.nodes).map(jump));
     }
+
     if plan.knobs.is_empty() {
         plan.knobs.push(Args::new());
     }
+
     for knobs in &mut plan.knobs {
-        *knobs = set.iter().fold(std::mem::take(knobs), |knobs, (key, value)| knobs.with(key, value));
+        *knobs = set
+            .iter()
+            .fold(std::mem::take(knobs), |knobs, (key, value)| {
+                knobs.with(key, value)
+            });
     }
 }
 
@@ -171,16 +213,25 @@ mod tests {
 
     #[test]
     fn only_plans_with_groups_have_their_settings() {
-        let (mut with, mut expiring) = (0, 0);
+        let mut with = 0;
+        let mut expiring = 0;
         for seed in 0..300 {
             let plan = draw_nodes(seed, if seed % 2 == 0 { 1 } else { 3 });
             let has_settings = plan.properties(0, 0).contains("offsets.topic.");
-            assert_eq!(has_settings, plan.has_groups() || plan.has_transactions(), "seed {seed}");
+            assert_eq!(
+                has_settings,
+                plan.has_groups() || plan.has_transactions(),
+                "seed {seed}"
+            );
             assert_eq!(plan.group_partitions().count() > 0, plan.has_groups());
             with += u32::from(plan.has_groups());
             expiring += u32::from(plan.offsets_expire());
         }
-        assert!((90..150).contains(&with) && expiring > 10, "{with} {expiring}");
+
+        assert!(
+            (90..150).contains(&with) && expiring > 10,
+            "{with} {expiring}"
+        );
     }
 
     #[test]
@@ -190,7 +241,14 @@ mod tests {
         let plan: Plan = text.parse().expect("a plan");
         let settings = parse_properties(&plan.properties(0, 0), "plan").expect("properties");
         let (config, _) = ServerConfig::new(settings).expect("a configuration");
-        assert_eq!((config.groups.topic_partitions, config.groups.topic_replication_factor), (2, 3));
+        assert_eq!(
+            (
+                config.groups.topic_partitions,
+                config.groups.topic_replication_factor
+            ),
+            (2, 3)
+        );
+
         assert!(config.groups.min_session_timeout.as_millis() <= 100);
     }
 }

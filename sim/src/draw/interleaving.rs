@@ -15,7 +15,10 @@ pub(super) fn with_interleaving(mut plan: Plan) -> Plan {
     if !random.chance(INTERLEAVED) {
         return plan;
     }
-    (plan.yield_percent, plan.preempt_us) = (100, random.between(100, 400));
+
+    plan.yield_percent = 100;
+    plan.preempt_us = random.between(100, 400);
+
     plan.readers[0] = Reader {
         topic: plan.producers[0].topic,
         kind: ReaderKind::Tail,
@@ -23,5 +26,6 @@ pub(super) fn with_interleaving(mut plan: Plan) -> Plan {
         pause_us: 0,
         ..Reader::default()
     };
+
     plan
 }

@@ -12,7 +12,9 @@ use milena_world::{Ratio, Salt, Stream, WINDOW};
 
 use crate::fault::disk::{replaced_disk, rot_vouched};
 use crate::fault::{Chance, FAMILIES, FaultSchedule};
-use crate::plan::{Act, Args, Codec, Fault, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic};
+use crate::plan::{
+    Act, Args, Codec, Fault, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic,
+};
 use crate::workload::{OPERATIONS, Work};
 use groups::with_groups;
 use interleaving::with_interleaving;
@@ -34,7 +36,12 @@ const SEVERAL_DISKS: Ratio = Ratio::new(1, 4);
 /// The most log directories.
 const DISKS_MAX: u64 = 3;
 /// The share of fault families that a seed has. A few seeds have few, since other faults could hide a bug.
-const DENSITIES: &[Ratio] = &[Ratio::new(1, 6), Ratio::new(1, 3), Ratio::new(1, 2), Ratio::new(2, 3)];
+const DENSITIES: &[Ratio] = &[
+    Ratio::new(1, 6),
+    Ratio::new(1, 3),
+    Ratio::new(1, 2),
+    Ratio::new(2, 3),
+];
 
 /// The plan of `seed` with one node.
 pub fn draw(seed: u64) -> Plan {
@@ -44,7 +51,11 @@ pub fn draw(seed: u64) -> Plan {
 /// The plan of `seed` with this number of nodes.
 pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
     let plan = draw_of(seed, nodes, None);
-    let plan = if nodes == 1 { plan } else { with_long_outages(spread(plan)) };
+    let plan = if nodes == 1 {
+        plan
+    } else {
+        with_long_outages(spread(plan))
+    };
     with_transactions(with_groups(with_interleaving(plan)))
 }
 
@@ -60,37 +71,59 @@ pub fn draw_with(seed: u64, nodes: u16, families: &[String]) -> Plan {
         Last::Stop if !is_one("stop") => Last::Nothing,
         last => last,
     };
-    Plan { buggify: false, last, ..plan }
+    Plan {
+        buggify: false,
+        last,
+        ..plan
+    }
 }
 
 fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     let mut config = Stream::new(seed, Salt::Config, "plan");
     let mut work = Stream::new(seed, Salt::Workload, "plan");
     let mut chance = Stream::new(seed, Salt::Faults, "plan");
+
     // several nodes need time to detect that one is gone
     let safety_ms = work.between(3_000, 15_000) * if nodes > 1 { 2 } else { 1 };
-    let safety_ms = if has_long_outages(seed, nodes) { OUTAGES_MS } else { safety_ms };
+    let safety_ms = if has_long_outages(seed, nodes) {
+        OUTAGES_MS
+    } else {
+        safety_ms
+    };
     let clients = work.between(1, 3) as u16;
     let auto_partitions = config.between(1, PARTITIONS_MAX) as u16;
-    let mut knobs: Vec<Args> =
-        (0..config.between(1, 3)).map(|_| knobs(&mut config, auto_partitions, nodes)).collect();
+    let mut knobs: Vec<Args> = (0..config.between(1, 3))
+        .map(|_| knobs(&mut config, auto_partitions, nodes))
+        .collect();
     let value_bytes = pick(&mut work, &[0, 40, 200, 200, 2_000]);
     let batch_bytes = pick(&mut work, &[1, 300, 300, 2_000, 16_384]);
+
     // a segment has room for a batch of any size that is sent
     let room = value_bytes.max(batch_bytes) + BATCH_OVERHEAD;
-    let mut topics: Vec<Topic> =
-        (0..work.between(1, 3)).map(|_| topic(&mut config, auto_partitions, room)).collect();
+    let mut topics: Vec<Topic> = (0..work.between(1, 3))
+        .map(|_| topic(&mut config, auto_partitions, room))
+        .collect();
     deletion(seed, &mut knobs, &mut topics);
     flush_times(seed, &mut topics);
+
     let count = work.between(1, 4);
-    let of = Load { clients, topics: topics.len() as u64, value_bytes, batch_bytes, safety_ms, count };
+    let of = Load {
+        clients,
+        topics: topics.len() as u64,
+        value_bytes,
+        batch_bytes,
+        safety_ms,
+        count,
+    };
     let producers = (0..count).map(|_| producer(&mut work, &of)).collect();
     let readers = readers(&mut work, clients, topics.len() as u64);
     compaction(seed, &mut knobs);
     snapshots(seed, &mut knobs);
+
     let faults = faults(seed, &mut chance, (safety_ms, clients, nodes), families);
     let (disks, mut faults) = disks(seed, faults);
     faults.retain(|fault| fault.is_possible(nodes));
+
     Plan {
         seed,
         safety_ms,
@@ -121,7 +154,10 @@ fn pick(random: &mut Stream, of: &[u64]) -> u64 {
 /// its peer.
 fn window_bytes(seed: u64) -> u32 {
     let mut random = Stream::new(seed, Salt::Config, "window");
-    pick(&mut random, &[u64::from(WINDOW), u64::from(WINDOW), 4_096, 500]) as u32
+    pick(
+        &mut random,
+        &[u64::from(WINDOW), u64::from(WINDOW), 4_096, 500],
+    ) as u32
 }
 
 /// How long a heartbeat takes at most without faults, in milliseconds for each node.
@@ -130,67 +166,101 @@ const HEARTBEAT_TAKES_MS: u64 = 100;
 /// About half of all properties, each with an extreme value.
 fn knobs(random: &mut Stream, auto_partitions: u16, nodes: u16) -> Args {
     let heartbeat_ms = pick(random, &[20, 100, 1_000, 2_000]);
+
     // A heartbeat takes a round trip and a commit. With a shorter session a healthy node would be fenced again and
     // again. A fetch that waits longer than a session for `min_bytes` never gets a reply with records, as in Kafka.
-    let session_ms =
-        (heartbeat_ms * pick(random, &[2, 3, 9])).max(heartbeat_ms + HEARTBEAT_TAKES_MS * u64::from(nodes));
+    let session_ms = (heartbeat_ms * pick(random, &[2, 3, 9]))
+        .max(heartbeat_ms + HEARTBEAT_TAKES_MS * u64::from(nodes));
     let mut args = Args::new()
         .with("num.partitions", auto_partitions)
         .with("broker.heartbeat.interval.ms", heartbeat_ms)
         .with("broker.session.timeout.ms", session_ms);
+
     let edges: &[(&str, &[u64])] = &[
         ("log.index.interval.bytes", &[0, 1, 200, 4_096]),
         ("log.index.size.max.bytes", &[60, 120, 1_200]),
-        ("log.flush.offset.checkpoint.interval.ms", &[10, 100, 1_000, 1_000]),
+        (
+            "log.flush.offset.checkpoint.interval.ms",
+            &[10, 100, 1_000, 1_000],
+        ),
         ("log.roll.ms", &[200, 2_000, 20_000]),
         ("fetch.max.bytes", &[1_024, 10_000, 1_000_000]),
-        ("max.incremental.fetch.session.cache.slots", &[0, 1, 2, 1_000]),
+        (
+            "max.incremental.fetch.session.cache.slots",
+            &[0, 1, 2, 1_000],
+        ),
         ("queued.max.request.bytes", &[104_857_600, 120_000_000]),
         ("connections.max.idle.ms", &[500, 5_000]),
         ("max.connections", &[40, 100]),
         // frequent scrubbing can take a quarter of the time of a run
-        ("milena.log.scrub.interval.ms", &[300, 1_000, 1_000, 5_000, 5_000, 5_000, 5_000, 5_000]),
+        (
+            "milena.log.scrub.interval.ms",
+            &[300, 1_000, 1_000, 5_000, 5_000, 5_000, 5_000, 5_000],
+        ),
     ];
+
     for (key, values) in edges {
         if random.below(2) == 0 {
             args = args.with(key, pick(random, values));
         }
     }
+
     args
 }
 
 fn topic(random: &mut Stream, auto_partitions: u16, room: u64) -> Topic {
     if random.below(4) == 0 {
-        return Topic { partitions: auto_partitions, made: Made::Auto, config: Args::new() };
+        return Topic {
+            partitions: auto_partitions,
+            made: Made::Auto,
+            config: Args::new(),
+        };
     }
+
     let mut config = Args::new();
     if random.below(4) > 0 {
-        config = config.with("internal.segment.bytes", room + pick(random, &[0, 500, 2_000, 10_000]));
+        config = config.with(
+            "internal.segment.bytes",
+            room + pick(random, &[0, 500, 2_000, 10_000]),
+        );
     }
+
     let edges: &[(&str, &[u64])] = &[
         ("segment.ms", &[100, 1_000, 10_000]),
         ("segment.index.bytes", &[48, 240]),
         ("index.interval.bytes", &[0, 100, 1_000]),
     ];
+
     for (key, values) in edges {
         if random.below(3) == 0 {
             config = config.with(key, pick(random, values));
         }
     }
+
     if random.below(4) == 0 {
         config = config.with("message.timestamp.type", "LogAppendTime");
     }
+
     if random.below(5) == 0 {
         config = config.with("flush.messages", pick(random, &[2, 20, 1_000]));
     }
-    Topic { partitions: random.between(1, PARTITIONS_MAX) as u16, made: Made::Admin, config }
+
+    Topic {
+        partitions: random.between(1, PARTITIONS_MAX) as u16,
+        made: Made::Admin,
+        config,
+    }
 }
 
 /// How often the cleaner runs, with its own random stream.
 fn compaction(seed: u64, knobs: &mut [Args]) {
     let mut random = Stream::new(seed, Salt::Config, "compaction");
     for knobs in knobs {
-        *knobs = std::mem::take(knobs).with("log.cleaner.backoff.ms", pick(&mut random, &[100, 100, 700]));
+        *knobs = std::mem::take(knobs).with(
+            "log.cleaner.backoff.ms",
+            pick(&mut random, &[100, 100, 700]),
+        );
+
         // with a long interval other events happen between two runs
         if random.below(3) == 0 {
             let rate = pick(&mut random, &[2_000, 20_000]);
@@ -205,10 +275,19 @@ fn snapshots(seed: u64, knobs: &mut [Args]) {
     for knobs in knobs {
         if random.below(3) > 0 {
             *knobs = std::mem::take(knobs)
-                .with("metadata.log.max.record.bytes.between.snapshots", random.between(500, 6_000))
+                .with(
+                    "metadata.log.max.record.bytes.between.snapshots",
+                    random.between(500, 6_000),
+                )
                 .with("metadata.max.retention.bytes", random.between(1, 20_000))
-                .with("metadata.log.max.snapshot.interval.ms", random.between(0, 20_000))
-                .with("internal.metadata.log.segment.bytes", random.between(8_000, 40_000));
+                .with(
+                    "metadata.log.max.snapshot.interval.ms",
+                    random.between(0, 20_000),
+                )
+                .with(
+                    "internal.metadata.log.segment.bytes",
+                    random.between(8_000, 40_000),
+                );
         }
     }
 }
@@ -228,8 +307,10 @@ fn flush_times(seed: u64, topics: &mut [Topic]) {
 fn deletion(seed: u64, knobs: &mut [Args], topics: &mut [Topic]) {
     let mut random = Stream::new(seed, Salt::Config, "deletion");
     let delay_ms = pick(&mut random, &[0, 100, 1_000, 60_000]);
-    let (interval_ms, first_ms) = (pick(&mut random, &[20, 100, 1_000]), pick(&mut random, &[0, 50, 500]));
+    let interval_ms = pick(&mut random, &[20, 100, 1_000]);
+    let first_ms = pick(&mut random, &[0, 50, 500]);
     let retained = random.chance(RETAINED);
+
     for knobs in knobs {
         *knobs = std::mem::take(knobs).with("log.segment.delete.delay.ms", delay_ms);
         if retained {
@@ -238,9 +319,11 @@ fn deletion(seed: u64, knobs: &mut [Args], topics: &mut [Topic]) {
                 .with("log.initial.task.delay.ms", first_ms);
         }
     }
+
     if !retained {
         return;
     }
+
     for topic in topics.iter_mut().filter(|topic| topic.made == Made::Admin) {
         let (key, values): (&str, &[u64]) = match random.below(3) {
             0 => ("retention.bytes", &[0, 1_000, 10_000]),
@@ -258,8 +341,13 @@ fn disks(seed: u64, faults: Vec<Fault>) -> (u16, Vec<Fault>) {
     if !random.chance(SEVERAL_DISKS) {
         return (1, faults);
     }
+
     let disks = random.between(2, DISKS_MAX);
-    let only = if random.below(2) == 0 { Some(random.below(disks)) } else { None };
+    let only = if random.below(2) == 0 {
+        Some(random.below(disks))
+    } else {
+        None
+    };
     let mut assign = |fault: Fault| {
         let any = random.below(disks);
         fault.on_disk(only.unwrap_or(any) as u16)
@@ -280,6 +368,7 @@ struct Load {
 fn producer(random: &mut Stream, of: &Load) -> Producer {
     let mode = Mode::ALL[random.below(Mode::ALL.len() as u64) as usize];
     let records = random.between(20, 800 / of.count);
+
     // sends fill the fault phase: one pause after `burst` sends, which lasts half of the longest pause on average
     let burst = pick(random, &[1, 1, 4, 30]);
     let pause_us = of.safety_ms * 1_000 * burst * 2 / records * pick(random, &[1, 2, 3]) / 3;
@@ -310,11 +399,14 @@ fn readers(random: &mut Stream, clients: u16, topics: u64) -> Vec<Reader> {
             kind: ReaderKind::ALL[random.below(ReaderKind::ALL.len() as u64) as usize],
             max_bytes,
             // a consumer that asks for as much as it accepts always waits, since the next batch may not fit
-            min_bytes: (pick(random, &[1, 1, 1_000]) as i32).min(max_bytes / 10).max(1),
+            min_bytes: (pick(random, &[1, 1, 1_000]) as i32)
+                .min(max_bytes / 10)
+                .max(1),
             wait_ms: pick(random, &[0, 20, 500]),
             pause_us: pick(random, &[2_000, 50_000, 1_000_000]),
         });
     }
+
     readers
 }
 
@@ -326,10 +418,18 @@ fn acts(seed: u64, safety_ms: u64, clients: u16) -> Vec<Act> {
         let mut random = Stream::new(seed, Salt::Workload, operation.name);
         if random.chance(Ratio::new(1, 3)) {
             let intensity = pick(&mut random, &[1, 2, 4, 8]);
-            let (random, acts) = (&mut random, &mut acts);
-            (operation.draw)(&mut Work { random, duration_us: safety_ms * 1_000, clients, intensity, acts });
+            let random = &mut random;
+            let acts = &mut acts;
+            (operation.draw)(&mut Work {
+                random,
+                duration_us: safety_ms * 1_000,
+                clients,
+                intensity,
+                acts,
+            });
         }
     }
+
     acts.sort_by_key(|act| act.at_us);
     acts
 }
@@ -338,14 +438,16 @@ fn acts(seed: u64, safety_ms: u64, clients: u16) -> Vec<Act> {
 fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
     // several nodes only survive corruption below the recovery point. At the end of a log it looks like a torn
     // tail, and a node that begins with such a log may be elected
-    let is_possible = |name: &str| nodes == 1 || [replaced_disk::NAME, rot_vouched::NAME].contains(&name);
+    let is_possible =
+        |name: &str| nodes == 1 || [replaced_disk::NAME, rot_vouched::NAME].contains(&name);
     let weight = |family: &&crate::fault::Family| match family.chance {
         Chance::Beyond(weight) if is_possible(family.name) => weight,
         _ => 0,
     };
     let mut left = random.below(FAMILIES.iter().map(weight).sum());
     let picked = FAMILIES.iter().find(|family| {
-        let (own, before) = (weight(family), left);
+        let own = weight(family);
+        let before = left;
         left = left.saturating_sub(own);
         before < own
     });
@@ -362,8 +464,13 @@ fn faults(
     only: Option<&[String]>,
 ) -> Vec<Fault> {
     let mut faults = Vec::new();
-    let beyond = if random.chance(BEYOND) { Some(beyond(random, nodes)) } else { None };
+    let beyond = if random.chance(BEYOND) {
+        Some(beyond(random, nodes))
+    } else {
+        None
+    };
     let density = DENSITIES[random.below(DENSITIES.len() as u64) as usize];
+
     for family in FAMILIES {
         let mut random = Stream::new(seed, Salt::Faults, family.name);
         let is_there = match (only, family.chance) {
@@ -373,6 +480,7 @@ fn faults(
             (None, Chance::Usual) => random.chance(density),
             (None, Chance::Beyond(_)) => beyond == Some(family.name),
         };
+
         if is_there {
             let intensity = pick(&mut random, &[1, 2, 4, 8]);
             let duration_us = safety_ms * 1_000;
@@ -387,6 +495,7 @@ fn faults(
             });
         }
     }
+
     faults.sort_by_key(|fault| fault.at_us);
     faults
 }

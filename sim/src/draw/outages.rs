@@ -21,32 +21,52 @@ pub(super) fn with_long_outages(mut plan: Plan) -> Plan {
     if !has_long_outages(plan.seed, plan.nodes) {
         return plan;
     }
+
     let random = &mut Stream::new(plan.seed, Salt::Faults, "outages");
+
     // the first election has ended before
-    plan.faults = [4_000_000, 18_000_000].map(|from_us| outage(random, from_us, plan.nodes)).into();
+    plan.faults = [4_000_000, 18_000_000]
+        .map(|from_us| outage(random, from_us, plan.nodes))
+        .into();
     plan.buggify = false;
+
     // after these no node can be spared
-    plan.acts.retain(|act| act.kind != VOTERS && act.kind != REASSIGN);
-    let mut settings = vec![("broker.heartbeat.interval.ms", 200), ("broker.session.timeout.ms", 1_000)];
+    plan.acts
+        .retain(|act| act.kind != VOTERS && act.kind != REASSIGN);
+    let mut settings = vec![
+        ("broker.heartbeat.interval.ms", 200),
+        ("broker.session.timeout.ms", 1_000),
+    ];
     if plan.faults.iter().any(|fault| fault.kind == "node-cut") {
         settings.push(("replica.lag.time.max.ms", 2_000));
     }
+
     for knobs in &mut plan.knobs {
         let set = |knobs: Args, (key, value): &(&str, u64)| knobs.without(key).with(key, value);
         *knobs = settings.iter().fold(std::mem::take(knobs), set);
     }
+
     let steady = &mut plan.producers[0];
-    (steady.mode, steady.burst, steady.request_ms, steady.delivery_ms) = (Mode::Idempotent, 1, 500, 60_000);
+    steady.mode = Mode::Idempotent;
+    steady.burst = 1;
+    steady.request_ms = 500;
+    steady.delivery_ms = 60_000;
     steady.pause_us = OUTAGES_MS * 2_000 / steady.records;
     plan
 }
 
 fn outage(random: &mut Stream, from_us: u64, nodes: u16) -> Fault {
-    let (at_us, us) = (from_us + random.below(1_000_000), random.between(10_000_000, 11_000_000));
-    let (node, other) = (random.below(u64::from(nodes)), random.below(u64::from(nodes)));
+    let at_us = from_us + random.below(1_000_000);
+    let us = random.between(10_000_000, 11_000_000);
+    let node = random.below(u64::from(nodes));
+    let other = random.below(u64::from(nodes));
     let cut = |other: u64, way: u64| {
-        Args::new().with("us", us).with("other", other).with("way", ["both", "in", "out"][way as usize])
+        Args::new()
+            .with("us", us)
+            .with("other", other)
+            .with("way", ["both", "in", "out"][way as usize])
     };
+
     let (kind, args) = match random.below(8) {
         0..=2 => ("stop", Args::new().with("down_us", us)),
         3 => ("kill", Args::new().with("down_us", us)),

@@ -11,8 +11,10 @@ use crate::plan::{Args, DataLoss, Fault, Made, Plan};
 const TOGETHER: [&str; 3] = ["kill", "power", "stop"];
 
 /// The topic configurations for throttled replicas.
-const THROTTLED: [&str; 2] =
-    ["follower.replication.throttled.replicas", "leader.replication.throttled.replicas"];
+const THROTTLED: [&str; 2] = [
+    "follower.replication.throttled.replicas",
+    "leader.replication.throttled.replicas",
+];
 
 /// How many seeds leave `min.insync.replicas` at 1.
 const LONE_ACKS: Ratio = Ratio::new(1, 4);
@@ -29,19 +31,29 @@ const AGREED: [&str; 2] = ["broker.heartbeat.interval.ms", "broker.session.timeo
 /// Distributes `plan` over all its nodes.
 pub(super) fn spread(mut plan: Plan) -> Plan {
     let mut random = Stream::new(plan.seed, Salt::Faults, "nodes");
+
     // either all faults affect one node, or each any of them, since one fault may reveal the damage of another
     let only = (random.below(4) == 0).then(|| random.below(u64::from(plan.nodes)) as u16);
     let faults = std::mem::take(&mut plan.faults);
-    plan.faults = faults.into_iter().flat_map(|fault| assign(fault, plan.nodes, only, &mut random)).collect();
+    plan.faults = faults
+        .into_iter()
+        .flat_map(|fault| assign(fault, plan.nodes, only, &mut random))
+        .collect();
     corrupt_one_node(&mut plan);
     lone_acks(&mut plan);
-    plan.broker_listener = Stream::new(plan.seed, Salt::Config, "listeners").chance(BROKER_LISTENER);
+    plan.broker_listener =
+        Stream::new(plan.seed, Salt::Config, "listeners").chance(BROKER_LISTENER);
     if plan.misses_a_voter() {
         plan.acts.retain(|act| act.kind != VOTERS);
     }
+
     // the controller's session timeout must be longer than the heartbeat interval of every broker
     let knobs = std::mem::take(&mut plan.knobs);
-    plan.knobs = knobs.iter().map(|set| like(&knobs[0], set.clone())).collect();
+    plan.knobs = knobs
+        .iter()
+        .map(|set| like(&knobs[0], set.clone()))
+        .collect();
+
     let mut random = Stream::new(plan.seed, Salt::Config, "balance");
     for set in &mut plan.knobs {
         let seconds = [1, 5, 300][random.below(3) as usize];
@@ -50,11 +62,20 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
             .with("leader.imbalance.check.interval.seconds", seconds)
             .with("unclean.leader.election.interval.ms", look_ms);
     }
+
     let is_throttled = Stream::new(plan.seed, Salt::Config, "throttle").below(2) == 0;
-    for topic in plan.topics.iter_mut().filter(|topic| is_throttled && topic.made == Made::Admin) {
-        topic.config =
-            THROTTLED.iter().fold(std::mem::take(&mut topic.config), |config, key| config.with(key, "*"));
+    for topic in plan
+        .topics
+        .iter_mut()
+        .filter(|topic| is_throttled && topic.made == Made::Admin)
+    {
+        topic.config = THROTTLED
+            .iter()
+            .fold(std::mem::take(&mut topic.config), |config, key| {
+                config.with(key, "*")
+            });
     }
+
     plan
 }
 
@@ -63,17 +84,29 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
 fn corrupt_one_node(plan: &mut Plan) {
     let mut random = Stream::new(plan.seed, Salt::Faults, "rot at one");
     let node = random.below(u64::from(plan.nodes)) as u16;
-    if plan.faults.iter().all(|fault| fault.kind != rot_vouched::NAME) {
+
+    if plan
+        .faults
+        .iter()
+        .all(|fault| fault.kind != rot_vouched::NAME)
+    {
         return;
     }
+
     // if all replicas are needed to acknowledge, none can be spared for a rebuild
     plan.acts.retain(|act| act.kind != REASSIGN);
     if random.below(4) > 0 {
         let faults = std::mem::take(&mut plan.faults).into_iter();
-        let moved =
-            faults.map(|fault| if fault.kind == rot_vouched::NAME { fault.on_node(node) } else { fault });
+        let moved = faults.map(|fault| {
+            if fault.kind == rot_vouched::NAME {
+                fault.on_node(node)
+            } else {
+                fault
+            }
+        });
         plan.faults = moved.collect();
     }
+
     for set in &mut plan.knobs {
         let interval_ms = [300, 1_000, 5_000][random.below(3) as usize];
         *set = std::mem::take(set).without(SCRUB).with(SCRUB, interval_ms);
@@ -85,13 +118,16 @@ fn corrupt_one_node(plan: &mut Plan) {
 fn lone_acks(plan: &mut Plan) {
     plan.lone_acks = Stream::new(plan.seed, Salt::Config, "min.insync.replicas").chance(LONE_ACKS);
     if plan.lone_acks {
-        plan.faults.retain(|fault| fault.data_loss() < DataLoss::Corruption);
+        plan.faults
+            .retain(|fault| fault.data_loss() < DataLoss::Corruption);
     }
 }
 
 /// `set` with the properties of `first` that must be equal on all nodes.
 fn like(first: &Args, set: Args) -> Args {
-    let agreed = AGREED.iter().filter_map(|key| Some((*key, first.get::<u64>(key).ok()?)));
+    let agreed = AGREED
+        .iter()
+        .filter_map(|key| Some((*key, first.get::<u64>(key).ok()?)));
     agreed.fold(set, |set, (key, value)| set.without(key).with(key, value))
 }
 
@@ -115,15 +151,24 @@ mod tests {
 
     #[test]
     fn every_node_has_faults_and_plans_are_valid() {
-        let (mut struck, mut together) = ([0_u32; 3], 0);
+        let mut struck = [0_u32; 3];
+        let mut together = 0;
         for seed in 0..200 {
             let plan = draw_nodes(seed, 3);
-            assert_eq!(plan.to_string().parse::<Plan>().as_ref(), Ok(&plan), "seed {seed}");
-            plan.faults.iter().for_each(|fault| struck[usize::from(fault.node())] += 1);
+            assert_eq!(
+                plan.to_string().parse::<Plan>().as_ref(),
+                Ok(&plan),
+                "seed {seed}"
+            );
+            plan.faults
+                .iter()
+                .for_each(|fault| struck[usize::from(fault.node())] += 1);
+
             let is_at = |fault: &Fault, node| plan.faults.contains(&fault.clone().on_node(node));
             let of_all = |fault: &&Fault| fault.node() == 0 && is_at(fault, 1) && is_at(fault, 2);
             together += plan.faults.iter().filter(of_all).count();
         }
+
         assert!(together > 30, "{together}");
         assert!(struck.iter().all(|times| *times > 300), "{struck:?}");
     }
@@ -136,9 +181,18 @@ mod tests {
             let settings = parse_properties(&plan.properties(1, 0), "plan").expect("properties");
             let (config, _) = ServerConfig::new(settings).expect("a configuration");
             let between = config.inter_broker_listener_name.as_str();
-            assert_eq!(between, if plan.broker_listener { "BROKERS" } else { "PLAINTEXT" });
+            assert_eq!(
+                between,
+                if plan.broker_listener {
+                    "BROKERS"
+                } else {
+                    "PLAINTEXT"
+                }
+            );
+
             count += u32::from(plan.broker_listener);
         }
+
         assert!((10..50).contains(&count), "{count}");
     }
 }

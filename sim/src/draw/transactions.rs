@@ -18,21 +18,38 @@ pub(super) fn with_transactions(mut plan: Plan) -> Plan {
     if plan.has_groups() || !random.chance(TRANSACTIONS) {
         return plan;
     }
+
     let duration_us = plan.safety_ms * 1_000;
-    let work = &mut Work { random, duration_us, clients: plan.clients, intensity: 1, acts: &mut plan.acts };
+    let work = &mut Work {
+        random,
+        duration_us,
+        clients: plan.clients,
+        intensity: 1,
+        acts: &mut plan.acts,
+    };
+
     let args = Args::new()
         .with("segment_bytes", work.pick(&[600, 1_500, 5_000]))
         .with("retention_ms", work.pick(&[0, 500, 86_400_000]))
         .with("stuck", work.pick(&[0, 0, 1]));
-    work.acts.push(Act { at_us: 0, client: 0, kind: SETUP.to_owned(), args });
+    work.acts.push(Act {
+        at_us: 0,
+        client: 0,
+        kind: SETUP.to_owned(),
+        args,
+    });
     lives(work, 0, "write");
     for id in 1..=work.random.below(3) {
         lives(work, id, "process");
     }
+
     for kind in [REQUESTS, REQUESTS, RESEND] {
         if work.random.below(3) > 0 {
-            let args =
-                if kind == RESEND { Args::new().with("pause_us", duration_us / 15) } else { producer(work) };
+            let args = if kind == RESEND {
+                Args::new().with("pause_us", duration_us / 15)
+            } else {
+                producer(work)
+            };
             let client = work.random.below(u64::from(work.clients)) as u16;
             work.acts.push(Act {
                 at_us: work.random.below(duration_us / 4),
@@ -42,12 +59,20 @@ pub(super) fn with_transactions(mut plan: Plan) -> Plan {
             });
         }
     }
+
     for knobs in &mut plan.knobs {
         *knobs = std::mem::take(knobs)
             .without("max.connections")
-            .with("transaction.state.log.load.buffer.size", work.pick(&[1, 500, 5_242_880]))
-            .with("transactional.id.expiration.ms", work.pick(&[1_000, 604_800_000, 604_800_000]));
+            .with(
+                "transaction.state.log.load.buffer.size",
+                work.pick(&[1, 500, 5_242_880]),
+            )
+            .with(
+                "transactional.id.expiration.ms",
+                work.pick(&[1_000, 604_800_000, 604_800_000]),
+            );
     }
+
     plan.acts.sort_by_key(|act| act.at_us);
     plan
 }
@@ -65,8 +90,17 @@ fn lives(work: &mut Work<'_>, id: u64, role: &str) {
     for _ in 0..LIVES_MAX {
         let us = work.random.between(200_000, work.duration_us * 2 / 3);
         let end = work.pick(&["kill", "power", "frozen", "cut", "none"]);
-        let args = producer(work).with("id", id).with("role", role).with("us", us).with("end", end);
-        work.acts.push(Act { at_us, client: 0, kind: PRODUCER.to_owned(), args });
+        let args = producer(work)
+            .with("id", id)
+            .with("role", role)
+            .with("us", us)
+            .with("end", end);
+        work.acts.push(Act {
+            at_us,
+            client: 0,
+            kind: PRODUCER.to_owned(),
+            args,
+        });
         at_us += us + work.random.between(0, 3_000_000);
         if at_us >= work.duration_us {
             return;

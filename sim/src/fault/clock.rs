@@ -22,7 +22,10 @@ const AHEAD_MAX_MS: i64 = 1_200_000;
 /// several do not add up beyond the limit.
 fn bounded(ahead: i64, by: i64) -> i64 {
     let most = AHEAD_MAX_MS.max(by.saturating_abs());
-    ahead.saturating_add(by).clamp(-most, most).saturating_sub(ahead)
+    ahead
+        .saturating_add(by)
+        .clamp(-most, most)
+        .saturating_sub(ahead)
 }
 
 /// The family.
@@ -34,8 +37,10 @@ pub(super) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
-            let client = schedule.client() as i64 - i64::from(schedule.random.below(2) == 0) * 1_000;
+            let client =
+                schedule.client() as i64 - i64::from(schedule.random.below(2) == 0) * 1_000;
             let args = Args::new().with("client", client.max(-1));
+
             if schedule.random.below(2) == 0 {
                 let ms = schedule.random.between(0, 2 * AHEAD_MAX_MS as u64) as i64 - AHEAD_MAX_MS;
                 schedule.add(at, "clock-jump", args.with("ms", ms));
@@ -72,7 +77,8 @@ pub(super) const FAMILY: Family = Family {
                 Box::pin(async move {
                     let node = machine(&cluster, &args);
                     node.set_drift(
-                        args.number("ppm").clamp(-milena_world::DRIFT_PPM_MAX, milena_world::DRIFT_PPM_MAX),
+                        args.number("ppm")
+                            .clamp(-milena_world::DRIFT_PPM_MAX, milena_world::DRIFT_PPM_MAX),
                     );
                     cluster.world.sleep(args.span("us")).await;
                     node.set_drift(0);
@@ -92,6 +98,10 @@ mod tests {
         assert_eq!(bounded(700_000, 700_000), 500_000);
         assert_eq!(bounded(-700_000, -700_000), -500_000);
         assert_eq!(bounded(1_200_000, -1_000_000), -1_000_000);
-        assert_eq!(bounded(0, 9_000_000), 9_000_000, "a single jump is not limited");
+        assert_eq!(
+            bounded(0, 9_000_000),
+            9_000_000,
+            "a single jump is not limited"
+        );
     }
 }

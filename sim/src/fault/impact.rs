@@ -30,13 +30,25 @@ pub(crate) enum Impact {
 impl Fault {
     /// How it may delay clients.
     pub(crate) fn impact(&self) -> Impact {
-        let span = |key| self.args.get(key).map_or(Duration::ZERO, Duration::from_micros);
-        let losses = if self.args.get("loss_percent").unwrap_or(0) > 0 { LOSSES } else { Duration::ZERO };
-        let under_way = losses + span("latency_us") + span("delay_us") + span("by_us") + span("slow_us");
+        let span = |key| {
+            self.args
+                .get(key)
+                .map_or(Duration::ZERO, Duration::from_micros)
+        };
+        let losses = if self.args.get("loss_percent").unwrap_or(0) > 0 {
+            LOSSES
+        } else {
+            Duration::ZERO
+        };
+        let under_way =
+            losses + span("latency_us") + span("delay_us") + span("by_us") + span("slow_us");
         let client = || self.args.number("client");
+
         match self.kind.as_str() {
-            "kill" | "power" | "stop" | "pause" | "absent" | "quorum-timing" | "late-isr-change"
-            | "node-reset" | "short-reads" | "evict" | "clock-drift" => Impact::Brief(Duration::ZERO),
+            "kill" | "power" | "stop" | "pause" | "absent" | "quorum-timing"
+            | "late-isr-change" | "node-reset" | "short-reads" | "evict" | "clock-drift" => {
+                Impact::Brief(Duration::ZERO)
+            }
             "node-cut" | "relay" => Impact::Brief(RETRANSMISSION),
             "clock-jump" => Impact::Clock,
             "outcast" => Impact::Client(client(), None),
@@ -46,7 +58,12 @@ impl Fault {
             }
             _ if self.data_loss() >= DataLoss::Corruption => Impact::Unbounded,
             // the slow operation may come at any time
-            "file-fault" if self.args.get::<String>("harm").is_ok_and(|harm| harm == "slow") => {
+            "file-fault"
+                if self
+                    .args
+                    .get::<String>("harm")
+                    .is_ok_and(|harm| harm == "slow") =>
+            {
                 Impact::Unbounded
             }
             _ if self.needs_restart() => Impact::Disk,

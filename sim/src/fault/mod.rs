@@ -103,7 +103,10 @@ pub const FAMILIES: &[&Family] = &[
 ];
 
 fn kind(name: &str) -> Option<&'static Kind> {
-    FAMILIES.iter().flat_map(|family| family.kinds).find(|kind| kind.name == name)
+    FAMILIES
+        .iter()
+        .flat_map(|family| family.kinds)
+        .find(|kind| kind.name == name)
 }
 
 impl Fault {
@@ -112,9 +115,23 @@ impl Fault {
     /// # Panics
     /// If no family has such a kind.
     pub fn new(at_us: u64, name: &str, args: Args) -> Fault {
-        let &Kind { data_loss, needs_restart, affects_disk, .. } =
-            kind(name).unwrap_or_else(|| panic!("no fault is called `{name}`"));
-        Fault { at_us, kind: name.to_owned(), args, harm: Harm { data_loss, needs_restart, affects_disk } }
+        let &Kind {
+            data_loss,
+            needs_restart,
+            affects_disk,
+            ..
+        } = kind(name).unwrap_or_else(|| panic!("no fault is called `{name}`"));
+
+        Fault {
+            at_us,
+            kind: name.to_owned(),
+            args,
+            harm: Harm {
+                data_loss,
+                needs_restart,
+                affects_disk,
+            },
+        }
     }
 
     /// Performs the fault on `cluster` and returns when it is over.
@@ -125,7 +142,9 @@ impl Fault {
 
     /// Whether it affects links between nodes, or needs other nodes to recover from it.
     pub(crate) fn is_between_nodes(&self) -> bool {
-        let mut between = FAMILIES.iter().filter(|family| matches!(family.chance, Chance::Between));
+        let mut between = FAMILIES
+            .iter()
+            .filter(|family| matches!(family.chance, Chance::Between));
         between.any(|family| family.kinds.iter().any(|kind| kind.name == self.kind))
     }
 
@@ -133,22 +152,28 @@ impl Fault {
     /// does not start, and a single node would begin a new cluster. A voter that forgot its vote may vote twice,
     /// unless its new disk makes it another voter (KIP-853), which a static list of voters cannot express.
     pub(crate) fn is_possible(&self, nodes: u16) -> bool {
-        let needs_the_rest =
-            self.kind == disk::unmounted_disk::NAME || (nodes > 1 && self.kind == disk::replaced_disk::NAME);
+        let needs_the_rest = self.kind == disk::unmounted_disk::NAME
+            || (nodes > 1 && self.kind == disk::replaced_disk::NAME);
         !needs_the_rest || self.disk() > 0
     }
 
     pub(crate) fn from_args(mut args: Args) -> Result<Fault, PlanError> {
-        let (at_us, name): (u64, String) = (args.take("at_us")?, args.take("kind")?);
-        let names = FAMILIES.iter().flat_map(|family| family.kinds).map(|kind| kind.name);
+        let at_us: u64 = args.take("at_us")?;
+        let name: String = args.take("kind")?;
+        let names = FAMILIES
+            .iter()
+            .flat_map(|family| family.kinds)
+            .map(|kind| kind.name);
         let unknown = || PlanError::new(format!("unknown fault `{name}`")).among(&name, names);
         let kind = kind(&name).ok_or_else(unknown)?;
         args.find::<u16>(NODE)?;
+
         let mut own = args.clone().without(NODE);
         if kind.affects_disk {
             own.find::<u16>(DISK)?;
             own = own.without(DISK);
         }
+
         own.check(kind.numbers, kind.words)?;
         Ok(Fault::new(at_us, &name, args))
     }
@@ -157,7 +182,8 @@ impl Fault {
 impl Args {
     /// The numeric argument `key`.
     fn number(&self, key: &str) -> i64 {
-        self.get(key).expect("a fault has the arguments of its kind")
+        self.get(key)
+            .expect("a fault has the arguments of its kind")
     }
 
     /// The argument `key` in microseconds.
@@ -176,8 +202,11 @@ mod tests {
     #[test]
     fn names_of_families_and_kinds_are_unique() {
         let mut names: Vec<&str> = FAMILIES.iter().map(|family| family.name).collect();
-        let mut kinds: Vec<&str> =
-            FAMILIES.iter().flat_map(|family| family.kinds).map(|kind| kind.name).collect();
+        let mut kinds: Vec<&str> = FAMILIES
+            .iter()
+            .flat_map(|family| family.kinds)
+            .map(|kind| kind.name)
+            .collect();
         let counts = (names.len(), kinds.len());
         names.sort_unstable();
         names.dedup();
@@ -194,18 +223,24 @@ mod tests {
     #[test]
     fn the_removal_of_a_voter_may_leave_two_leaders() {
         let may_have_two = |line: &str| {
-            let plan: Plan =
-                format!("milena-plan form=2\nworld seed=1 nodes=3\ntopic\n{line}").parse().unwrap();
+            let plan: Plan = format!("milena-plan form=2\nworld seed=1 nodes=3\ntopic\n{line}")
+                .parse()
+                .unwrap();
             plan.may_have_two_leaders()
         };
-        assert!(may_have_two("act at_us=1 client=0 kind=voters away_us=1 which=0"));
-        assert!(!may_have_two("act at_us=1 client=0 kind=create-topic number=8 partitions=1"));
+        assert!(may_have_two(
+            "act at_us=1 client=0 kind=voters away_us=1 which=0"
+        ));
+        assert!(!may_have_two(
+            "act at_us=1 client=0 kind=create-topic number=8 partitions=1"
+        ));
     }
 
     #[test]
     fn every_family_has_a_floor() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
         let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+
         for family in FAMILIES {
             let section = match family.chance {
                 Chance::Between => "cluster-runs-per-1000",

@@ -26,7 +26,8 @@ pub struct FaultSchedule<'a> {
 impl FaultSchedule<'_> {
     /// Adds a fault.
     pub fn add(&mut self, at_us: u64, kind: &str, args: Args) {
-        self.faults.push(Fault::new(at_us.min(self.duration_us), kind, args));
+        self.faults
+            .push(Fault::new(at_us.min(self.duration_us), kind, args));
     }
 
     /// How often something happens, at least once.
@@ -67,6 +68,7 @@ impl FaultSchedule<'_> {
             };
             let mut down = self.span(1_000, 3_000_000);
             self.add(at, kind, Args::new().with("down_us", down));
+
             while self.random.below(3) == 0 {
                 at += down + self.random.below(START_US);
                 down = self.span(1_000, 500_000);

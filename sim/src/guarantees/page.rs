@@ -70,18 +70,28 @@ pub fn page(root: &Path) -> Result<String, String> {
     for bug in museum::planted_bugs(root, &[])? {
         bugs.entry(bug.check).or_default().push(bug.id);
     }
+
     let mut gaps = Vec::new();
     let mut page = HEAD.to_owned();
     guarantees(&mut page, &bugs, &mut gaps);
     checks(root, &mut page, &mut gaps)?;
     faults(&mut page);
     clients(&mut page);
-    if gaps.is_empty() { Ok(page) } else { Err(gaps.join("\n")) }
+
+    if gaps.is_empty() {
+        Ok(page)
+    } else {
+        Err(gaps.join("\n"))
+    }
 }
 
 fn list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     let names: Vec<&str> = names.into_iter().collect();
-    if names.is_empty() { "–".to_owned() } else { names.join(", ") }
+    if names.is_empty() {
+        "–".to_owned()
+    } else {
+        names.join(", ")
+    }
 }
 
 /// Whether `checked`, as a rule names it, is the guarantee `id`. `E6 duplicate` is a part of `E6`.
@@ -92,9 +102,19 @@ fn is_of(checked: &str, id: &str) -> bool {
 fn guarantees(page: &mut String, bugs: &BugsByCheck, gaps: &mut Vec<String>) {
     page.push_str("| id | guarantee | checks | planted bugs |\n| --- | --- | --- | --- |\n");
     for guarantee in GUARANTEES {
-        let is_checked =
-            |oracle: &&Registered| oracle.rule.guarantees.iter().any(|one| is_of(one, guarantee.id));
-        let ids: Vec<&str> = ORACLES.iter().filter(is_checked).map(|oracle| oracle.rule.id).collect();
+        let is_checked = |oracle: &&Registered| {
+            oracle
+                .rule
+                .guarantees
+                .iter()
+                .any(|one| is_of(one, guarantee.id))
+        };
+
+        let ids: Vec<&str> = ORACLES
+            .iter()
+            .filter(is_checked)
+            .map(|oracle| oracle.rule.id)
+            .collect();
         let checks = match guarantee.checked_by {
             CheckedBy::Oracles => list(ids.iter().copied()),
             CheckedBy::CoreTests(core) => format!("tests of `{core}`"),
@@ -103,6 +123,7 @@ fn guarantees(page: &mut String, bugs: &BugsByCheck, gaps: &mut Vec<String>) {
         if by_oracles && ids.is_empty() {
             gaps.push(format!("no oracle checks {}", guarantee.id));
         }
+
         let mut found: Vec<&str> = ids
             .iter()
             .filter(|_| by_oracles)
@@ -112,38 +133,63 @@ fn guarantees(page: &mut String, bugs: &BugsByCheck, gaps: &mut Vec<String>) {
             .collect();
         found.sort_unstable();
         let found = list(found);
+
         // writing to a string cannot fail
-        let _ = writeln!(page, "| {} | {} | {checks} | {found} |", guarantee.id, guarantee.what);
+        let _ = writeln!(
+            page,
+            "| {} | {} | {checks} | {found} |",
+            guarantee.id, guarantee.what
+        );
     }
+
     for oracle in ORACLES {
         for one in oracle.rule.guarantees {
             if !GUARANTEES.iter().any(|guarantee| is_of(one, guarantee.id)) {
-                gaps.push(format!("{} checks {one}, which is no guarantee", oracle.rule.id));
+                gaps.push(format!(
+                    "{} checks {one}, which is no guarantee",
+                    oracle.rule.id
+                ));
             }
         }
     }
+
     page.push('\n');
 }
 
 fn checks(root: &Path, page: &mut String, gaps: &mut Vec<String>) -> Result<(), String> {
     page.push_str(CHECKS);
     for Registered { rule, file, .. } in ORACLES {
-        let text = fs::read_to_string(root.join(file)).map_err(|error| format!("{file}: {error}"))?;
+        let text =
+            fs::read_to_string(root.join(file)).map_err(|error| format!("{file}: {error}"))?;
         if !has_negative_test(&text, rule.id) {
             gaps.push(format!("{file}: no test breaks the promise of {}", rule.id));
         }
+
         let beyond = [Damage::UnsyncedLost, Damage::Corrupted, Damage::DisksLost];
-        let cell = |damage: Damage| if rule.holds_in(damage) { " holds |" } else { " |" };
+        let cell = |damage: Damage| {
+            if rule.holds_in(damage) {
+                " holds |"
+            } else {
+                " |"
+            }
+        };
         let cells: String = beyond.into_iter().map(cell).collect();
-        let _ = writeln!(page, "| [{}](../{file}) | {} |{cells}", rule.id, rule.promise);
+        let _ = writeln!(
+            page,
+            "| [{}](../{file}) | {} |{cells}",
+            rule.id, rule.promise
+        );
     }
+
     page.push('\n');
     Ok(())
 }
 
 /// Whether a test in `text` names the oracle as one that reports an error.
 fn has_negative_test(text: &str, id: &str) -> bool {
-    text.split("#[test]").skip(1).any(|test| test.contains(&format!("\"{id}\"")))
+    text.split("#[test]")
+        .skip(1)
+        .any(|test| test.contains(&format!("\"{id}\"")))
 }
 
 fn faults(page: &mut String) {
@@ -156,6 +202,7 @@ fn faults(page: &mut String) {
         };
         let _ = writeln!(page, "| {} | {} | {runs} |", family.name, family.what);
     }
+
     page.push('\n');
 }
 
@@ -163,7 +210,11 @@ fn clients(page: &mut String) {
     page.push_str(CLIENTS);
     for operation in OPERATIONS {
         let guarantees = list(operation.guarantees.iter().copied());
-        let _ = writeln!(page, "| {} | {} | {guarantees} |", operation.name, operation.what);
+        let _ = writeln!(
+            page,
+            "| {} | {} | {guarantees} |",
+            operation.name, operation.what
+        );
     }
 }
 
@@ -175,17 +226,23 @@ mod tests {
     fn the_generated_pages_are_up_to_date() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let bugs = museum::planted_bugs(&root, &[]).unwrap();
-        let pages = [(PAGE, page(&root).unwrap()), (museum::PAGE, museum::page(&root, &bugs))];
+        let pages = [
+            (PAGE, page(&root).unwrap()),
+            (museum::PAGE, museum::page(&root, &bugs)),
+        ];
+
         for (file, page) in pages {
             let current = fs::read_to_string(root.join(file)).unwrap_or_default();
-            assert!(page == current, "{file} is out of date: cargo sim oracles --write");
+            assert!(
+                page == current,
+                "{file} is out of date: cargo sim oracles --write"
+            );
         }
     }
 
     #[test]
     fn a_negative_test_names_its_oracle() {
-        let text =
-            "#[test]\n    fn one() { assert_eq!(fires(&[]), [\"a\"]); }\n#[test]\nfn two() { fires(\"b\") }";
+        let text = "#[test]\n    fn one() { assert_eq!(fires(&[]), [\"a\"]); }\n#[test]\nfn two() { fires(\"b\") }";
         assert!(has_negative_test(text, "a"));
         assert!(!has_negative_test(text, "c"));
     }

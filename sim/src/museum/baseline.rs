@@ -30,14 +30,22 @@ impl Baseline {
     fn load(root: &Path, commit: &str, nodes: u16) -> Baseline {
         let text = fs::read_to_string(file(root, nodes)).unwrap_or_default();
         let known: Baseline = serde_json::from_str(&text).unwrap_or_default();
+
         // uncommitted sources may differ from one call to the next
         let same = known.commit == commit && !commit.ends_with('+');
-        if same { known } else { Baseline { commit: commit.to_owned(), ..Baseline::default() } }
+        if same {
+            known
+        } else {
+            Baseline {
+                commit: commit.to_owned(),
+                ..Baseline::default()
+            }
+        }
     }
 
     fn save(&self, root: &Path, nodes: u16) -> Result<(), String> {
-        let (file, text) =
-            (file(root, nodes), serde_json::to_string(self).map_err(|error| error.to_string())?);
+        let file = file(root, nodes);
+        let text = serde_json::to_string(self).map_err(|error| error.to_string())?;
         let written = fs::create_dir_all(folder(root)).and_then(|()| fs::write(&file, text));
         written.map_err(|error| format!("{}: {error}", file.display()))
     }
@@ -53,11 +61,18 @@ pub(super) fn passes(
     pool: &mut Pool,
     mut report: impl FnMut(u64, u64),
 ) -> Result<Result<(), String>, String> {
-    let request = |seed: &u64| Request { nodes: bug.nodes, ..Request::of_seed(*seed) };
+    let request = |seed: &u64| Request {
+        nodes: bug.nodes,
+        ..Request::of_seed(*seed)
+    };
     let mut baseline = Baseline::load(root, commit, bug.nodes);
     let wanted: Vec<u64> = seeds.collect();
-    let missing: Vec<u64> =
-        wanted.iter().copied().filter(|seed| !baseline.seeds.contains_key(seed)).collect();
+    let missing: Vec<u64> = wanted
+        .iter()
+        .copied()
+        .filter(|seed| !baseline.seeds.contains_key(seed))
+        .collect();
+
     let mut done = 0;
     for batch in missing.chunks(BATCH) {
         let work: Vec<Request> = batch.iter().map(request).collect();
@@ -68,20 +83,40 @@ pub(super) fn passes(
             report(done, missing.len() as u64);
             true
         };
-        pool.run(work.into_iter(), take).map_err(|error| error.to_string())?;
+        pool.run(work.into_iter(), take)
+            .map_err(|error| error.to_string())?;
         baseline.save(root, bug.nodes)?;
     }
-    let failed: Vec<u64> = wanted.into_iter().filter(|seed| !baseline.seeds[seed].is_empty()).collect();
+
+    let failed: Vec<u64> = wanted
+        .into_iter()
+        .filter(|seed| !baseline.seeds[seed].is_empty())
+        .collect();
+
     for seed in failed {
         let fails_check = baseline.seeds[&seed] == bug.check || {
-            let request = Request { only: Some(bug.check.clone()), ..request(&seed) };
-            let is_found =
-                |report: &Report| report.broken.as_ref().is_some_and(|broken| broken.rule == bug.check);
-            pool.first([request].into_iter(), is_found).map_err(|error| error.to_string())?.is_some()
+            let request = Request {
+                only: Some(bug.check.clone()),
+                ..request(&seed)
+            };
+            let is_found = |report: &Report| {
+                report
+                    .broken
+                    .as_ref()
+                    .is_some_and(|broken| broken.rule == bug.check)
+            };
+            pool.first([request].into_iter(), is_found)
+                .map_err(|error| error.to_string())?
+                .is_some()
         };
+
         if fails_check {
-            return Ok(Err(format!("without the bug seed {seed} fails {} too", bug.check)));
+            return Ok(Err(format!(
+                "without the bug seed {seed} fails {} too",
+                bug.check
+            )));
         }
     }
+
     Ok(Ok(()))
 }

@@ -40,17 +40,29 @@ pub fn plant(root: &Path, bug: &PlantedBug) -> Result<PatchedCopy, String> {
 /// The simulator with `bug` in it, built from the sources at `commit`, or kept from an earlier call.
 pub fn simulator(root: &Path, bug: &PlantedBug, commit: &str) -> Result<PathBuf, String> {
     let built = folder(root).join("built").join(&bug.id);
-    let kept = built.join(format!("sim-{commit}-{:016x}", digest(bug.patch_text.as_bytes())));
+    let kept = built.join(format!(
+        "sim-{commit}-{:016x}",
+        digest(bug.patch_text.as_bytes())
+    ));
+
     // uncommitted sources may differ from one call to the next
     if !commit.ends_with('+') && kept.is_file() {
         return Ok(kept);
     }
+
     let simulator = plant(root, bug).and_then(|copy| copy.build());
     remove(root)?;
     let simulator = simulator?;
+
     // one build is kept of each bug
-    let cleared = if built.is_dir() { fs::remove_dir_all(&built) } else { Ok(()) };
-    let moved = cleared.and_then(|()| fs::create_dir_all(&built)).and_then(|()| fs::copy(simulator, &kept));
+    let cleared = if built.is_dir() {
+        fs::remove_dir_all(&built)
+    } else {
+        Ok(())
+    };
+    let moved = cleared
+        .and_then(|()| fs::create_dir_all(&built))
+        .and_then(|()| fs::copy(simulator, &kept));
     moved.map_err(|error| format!("{}: {error}", kept.display()))?;
     Ok(kept)
 }
@@ -64,14 +76,21 @@ impl PatchedCopy {
     /// Cargo in the copy.
     fn cargo(&self) -> Command {
         let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        command.current_dir(&self.tree).env("CARGO_TARGET_DIR", self.folder.join("build"));
+        command
+            .current_dir(&self.tree)
+            .env("CARGO_TARGET_DIR", self.folder.join("build"));
+
         // third-party crates are built once for the sources and the copy
         if let Some(target) = self.folder.parent() {
             command.env("CARGO_BUILD_BUILD_DIR", target);
         }
+
         // cargo names what it builds of a workspace by the paths within it. With the same profile the next build of the
         // sources would use the copy's crates, with the bug in them
-        command.env("CARGO_PROFILE_DEV_DEBUG", "none").env("CARGO_PROFILE_CAMPAIGN_DEBUG", "none");
+        command
+            .env("CARGO_PROFILE_DEV_DEBUG", "none")
+            .env("CARGO_PROFILE_CAMPAIGN_DEBUG", "none");
+
         // the patch is a few lines: most of the crates above need not be generated again
         command.env("CARGO_INCREMENTAL", "1");
         command
@@ -79,15 +98,28 @@ impl PatchedCopy {
 
     /// Builds the simulator and returns its path.
     fn build(&self) -> Result<PathBuf, String> {
-        let arguments =
-            ["build", "--profile", "campaign", "--quiet", "--package", "milena-sim", "--bin", "sim"];
+        let arguments = [
+            "build",
+            "--profile",
+            "campaign",
+            "--quiet",
+            "--package",
+            "milena-sim",
+            "--bin",
+            "sim",
+        ];
         run(self.cargo().args(arguments), "building the copy")?;
         Ok(self.folder.join("build/campaign/sim"))
     }
 
     /// Runs the unit tests of the changed crates. An error has their output: they find the bug.
     pub fn passes_unit_tests(&self, bug: &PlantedBug) -> Result<(), String> {
-        let packages: BTreeSet<String> = bug.patch.folders().into_iter().filter_map(package_of).collect();
+        let packages: BTreeSet<String> = bug
+            .patch
+            .folders()
+            .into_iter()
+            .filter_map(package_of)
+            .collect();
 
         let mut command = self.cargo();
         command.args(["test", "--quiet", "--lib"]);
@@ -101,48 +133,82 @@ impl PatchedCopy {
 /// The package that has `folder`, which is under `src/LAYER/CRATE`.
 fn package_of(folder: &str) -> Option<String> {
     let name = folder.strip_prefix("src/")?.split('/').nth(1)?;
-    Some(if name == "milena" { name.to_owned() } else { format!("milena-{name}") })
+    Some(if name == "milena" {
+        name.to_owned()
+    } else {
+        format!("milena-{name}")
+    })
 }
 
 /// Makes `tree` equal to the sources, except for ignored files. Files that are equal are not written, so that cargo
 /// builds only what a patch changed.
 fn copy_sources(root: &Path, tree: &Path) -> Result<(), String> {
-    let options = ["ls-files", "--cached", "--others", "--exclude-standard", "-z"];
+    let options = [
+        "ls-files",
+        "--cached",
+        "--others",
+        "--exclude-standard",
+        "-z",
+    ];
+
     let listed = git(root, options.iter().map(OsStr::new))?;
     let files: BTreeSet<&str> = listed.split('\0').filter(|file| !file.is_empty()).collect();
     for file in &files {
-        let (from, to) = (root.join(file), tree.join(file));
+        let from = root.join(file);
+        let to = tree.join(file);
+
         // a file that was deleted without a commit is still listed
-        let Ok(content) = fs::read(&from) else { continue };
+        let Ok(content) = fs::read(&from) else {
+            continue;
+        };
         if fs::read(&to).is_ok_and(|current| current == content) {
             continue;
         }
-        let written = fs::create_dir_all(to.parent().unwrap_or(tree)).and_then(|()| fs::write(&to, content));
+
+        let written =
+            fs::create_dir_all(to.parent().unwrap_or(tree)).and_then(|()| fs::write(&to, content));
         written.map_err(|error| format!("{}: {error}", to.display()))?;
     }
+
     remove_others(root, tree, tree, &files)
 }
 
 /// Removes files from the copy that the sources do not have.
-fn remove_others(root: &Path, tree: &Path, folder: &Path, files: &BTreeSet<&str>) -> Result<(), String> {
+fn remove_others(
+    root: &Path,
+    tree: &Path,
+    folder: &Path,
+    files: &BTreeSet<&str>,
+) -> Result<(), String> {
     let entries = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     for path in entries.flatten().map(|entry| entry.path()) {
-        let name = path.strip_prefix(tree).unwrap_or(&path).to_string_lossy().into_owned();
+        let name = path
+            .strip_prefix(tree)
+            .unwrap_or(&path)
+            .to_string_lossy()
+            .into_owned();
+
         if path.is_dir() {
             remove_others(root, tree, &path, files)?;
         } else if !files.contains(name.as_str()) || !root.join(&name).is_file() {
             fs::remove_file(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         }
     }
+
     Ok(())
 }
 
 fn run(command: &mut Command, what: &str) -> Result<(), String> {
-    let output = command.stdin(Stdio::null()).output().map_err(|error| format!("{what}: {error}"))?;
+    let output = command
+        .stdin(Stdio::null())
+        .output()
+        .map_err(|error| format!("{what}: {error}"))?;
     if output.status.success() {
         return Ok(());
     }
-    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     Err(format!("{what} failed:\n{stderr}{stdout}"))
 }
 
@@ -152,8 +218,14 @@ mod tests {
 
     #[test]
     fn a_folder_belongs_to_the_package_of_its_crate() {
-        assert_eq!(package_of("src/storage/log/src").as_deref(), Some("milena-log"));
-        assert_eq!(package_of("src/server/broker/src/handler").as_deref(), Some("milena-broker"));
+        assert_eq!(
+            package_of("src/storage/log/src").as_deref(),
+            Some("milena-log")
+        );
+        assert_eq!(
+            package_of("src/server/broker/src/handler").as_deref(),
+            Some("milena-broker")
+        );
         assert_eq!(package_of("src/cli/milena/src").as_deref(), Some("milena"));
         assert_eq!(package_of("sim/src"), None);
     }

@@ -19,15 +19,21 @@ pub(super) fn sets(listed: &[String]) -> Result<Vec<Vec<String>>, String> {
     let mut sets = Vec::new();
     for text in listed {
         let set: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
-        let unknown = set.iter().find(|name| !FAMILIES.iter().any(|family| family.name == **name));
+        let unknown = set
+            .iter()
+            .find(|name| !FAMILIES.iter().any(|family| family.name == **name));
         if let Some(name) = unknown {
             return Err(format!("no fault family is called {name}"));
         }
         if set.is_empty() || sets.contains(&set) {
-            return Err(format!("`families` has `{text}`, which is empty or listed twice"));
+            return Err(format!(
+                "`families` has `{text}`, which is empty or listed twice"
+            ));
         }
+
         sets.push(set);
     }
+
     Ok(sets)
 }
 
@@ -78,21 +84,34 @@ fn measure(
         let mut found = Vec::new();
         for number in 0..TRIED {
             let from = range_from(RANGES + EXPLORED + number);
-            found.push(search_with(pool, bug, (from, within), Some(families))?.map(|(seeds, _)| seeds));
+            found.push(
+                search_with(pool, bug, (from, within), Some(families))?.map(|(seeds, _)| seeds),
+            );
             report(Progress::Done(number + 1, TRIED));
         }
+
         Ok::<_, String>(found)
     };
     let found = search(pool, families, bug.seeds)?;
     let most = found.iter().flatten().max().copied().unwrap_or(0);
     let within = most.clamp(WITHOUT_MIN, bug.seeds.max(WITHOUT_MIN));
+
     let mut without = Vec::new();
     for family in families {
-        let others: Vec<String> = families.iter().filter(|one| *one != family).cloned().collect();
+        let others: Vec<String> = families
+            .iter()
+            .filter(|one| *one != family)
+            .cloned()
+            .collect();
         let found = search(pool, &others, within)?.iter().flatten().count() as u64;
         without.push((family.clone(), found));
     }
-    Ok(FamilySet { families: families.to_vec(), found, without })
+
+    Ok(FamilySet {
+        families: families.to_vec(),
+        found,
+        without,
+    })
 }
 
 #[cfg(test)]
@@ -101,8 +120,12 @@ mod tests {
 
     #[test]
     fn a_set_lists_known_families_once() {
-        let read = |text: &[&str]| sets(&text.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
-        assert_eq!(read(&["kill", "slow-disk stop"]).unwrap(), [vec!["kill"], vec!["slow-disk", "stop"]]);
+        let read =
+            |text: &[&str]| sets(&text.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
+        assert_eq!(
+            read(&["kill", "slow-disk stop"]).unwrap(),
+            [vec!["kill"], vec!["slow-disk", "stop"]]
+        );
         assert!(read(&["kil"]).unwrap_err().contains("kil"));
         assert!(read(&["kill", "kill"]).is_err());
         assert!(read(&[""]).is_err());

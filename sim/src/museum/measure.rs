@@ -32,7 +32,8 @@ fn requests(
     (from, count): (u64, u64),
     families: Option<&[String]>,
 ) -> impl Iterator<Item = Request> + Send + use<> {
-    let (only, families) = (Some(bug.check.clone()), families.map(<[String]>::to_vec));
+    let only = Some(bug.check.clone());
+    let families = families.map(<[String]>::to_vec);
     let nodes = bug.nodes;
     (from..from + count).map(move |seed| Request {
         only: only.clone(),
@@ -43,7 +44,11 @@ fn requests(
 }
 
 /// The first seed of a range with which the bug's check fails, by its number from 1.
-fn search(pool: &mut Pool, bug: &PlantedBug, range: (u64, u64)) -> Result<Option<(u64, Report)>, String> {
+fn search(
+    pool: &mut Pool,
+    bug: &PlantedBug,
+    range: (u64, u64),
+) -> Result<Option<(u64, Report)>, String> {
     search_with(pool, bug, range, None)
 }
 
@@ -54,8 +59,15 @@ pub(super) fn search_with(
     range: (u64, u64),
     families: Option<&[String]>,
 ) -> Result<Option<(u64, Report)>, String> {
-    let is_found = |report: &Report| report.broken.as_ref().is_some_and(|broken| broken.rule == bug.check);
-    let found = pool.first(requests(bug, range, families), is_found).map_err(|error| error.to_string())?;
+    let is_found = |report: &Report| {
+        report
+            .broken
+            .as_ref()
+            .is_some_and(|broken| broken.rule == bug.check)
+    };
+    let found = pool
+        .first(requests(bug, range, families), is_found)
+        .map_err(|error| error.to_string())?;
     Ok(found.map(|(number, report)| (number as u64 + 1, report)))
 }
 
@@ -66,9 +78,20 @@ pub fn find(root: &Path, bug: &PlantedBug, commit: &str, jobs: usize) -> Result<
     let Some((seeds, report)) = search(&mut pool, bug, (from, bug.seeds))? else {
         return Err(format!("not found within {} seeds", bug.seeds));
     };
+
     let mut pool = Pool::new(jobs).map_err(|error| error.to_string())?;
-    passes((root, commit), bug, from..from + seeds, &mut pool, |_, _| {})??;
-    let message = report.broken.map(|broken| broken.message).unwrap_or_default();
+    passes(
+        (root, commit),
+        bug,
+        from..from + seeds,
+        &mut pool,
+        |_, _| {},
+    )??;
+
+    let message = report
+        .broken
+        .map(|broken| broken.message)
+        .unwrap_or_default();
     Ok(format!("found after {seeds} seeds: {message}"))
 }
 
@@ -84,6 +107,7 @@ pub fn explore(
     report(Progress::Begins("building"));
     let mut pool = Pool::of(&simulator(root, bug, commit)?, jobs);
     report(Progress::Begins("exploring"));
+
     let mut all = Vec::new();
     for number in 0..EXPLORED {
         let found = search(&mut pool, bug, (range_from(RANGES + number), count))?;
@@ -105,9 +129,18 @@ pub fn measure(
     if record.is_complete() {
         return Ok(record);
     }
+
     report(Progress::Begins("building"));
     let simulator = simulator(root, bug, commit)?;
-    ranges(root, bug, &mut Pool::of(&simulator, jobs), most, &mut record, &mut report)?;
+    ranges(
+        root,
+        bug,
+        &mut Pool::of(&simulator, jobs),
+        most,
+        &mut record,
+        &mut report,
+    )?;
+
     if record.passes_unit_tests.is_none() {
         report(Progress::Begins("unit tests"));
         let tested = plant(root, bug).map(|copy| copy.passes_unit_tests(bug).is_ok());
@@ -115,18 +148,29 @@ pub fn measure(
         record.passes_unit_tests = Some(tested?);
         record.save(root, bug)?;
     }
+
     if (record.found_after.len() as u64) < RANGES {
         return Ok(record);
     }
+
     report(Progress::Begins("the same seeds without the bug"));
     let seeds: Vec<u64> = (0..)
         .zip(&record.found_after)
-        .flat_map(|(number, found)| range_from(number)..range_from(number) + found.unwrap_or(bug.seeds))
+        .flat_map(|(number, found)| {
+            range_from(number)..range_from(number) + found.unwrap_or(bug.seeds)
+        })
         .collect();
+
     let mut pool = Pool::new(jobs).map_err(|error| error.to_string())?;
-    let clean = passes((root, commit), bug, seeds.into_iter(), &mut pool, |done, of| {
-        report(Progress::Done(done, of));
-    })?;
+    let clean = passes(
+        (root, commit),
+        bug,
+        seeds.into_iter(),
+        &mut pool,
+        |done, of| {
+            report(Progress::Done(done, of));
+        },
+    )?;
     record.clean = Some(clean.is_ok());
     record.save(root, bug)?;
     clean.map(|()| record)
@@ -143,15 +187,19 @@ fn ranges(
     let known = record.found_after.len() as u64;
     for number in known..RANGES.min(known.saturating_add(most)) {
         let found = search(pool, bug, (range_from(number), bug.seeds))?;
-        record.found_after.push(found.as_ref().map(|(seeds, _)| *seeds));
+        record
+            .found_after
+            .push(found.as_ref().map(|(seeds, _)| *seeds));
         record.save(root, bug)?;
         report(Progress::Range(record));
+
         if let Some((_, failure)) = found.filter(|_| !record.shrunk) {
             report(Progress::Begins("shrinking"));
             record.shrunk = save_shrunk(root, bug, pool, &failure, &record.commit)?;
             record.save(root, bug)?;
         }
     }
+
     Ok(())
 }
 
@@ -163,11 +211,23 @@ fn save_shrunk(
     failure: &Report,
     commit: &str,
 ) -> Result<bool, String> {
-    let Some(kept) = failure.kept(commit) else { return Ok(false) };
-    let limits = Limits { runs: SHRINK_RUNS, only: Some(bug.check.clone()), twice: false };
+    let Some(kept) = failure.kept(commit) else {
+        return Ok(false);
+    };
+
+    let limits = Limits {
+        runs: SHRINK_RUNS,
+        only: Some(bug.check.clone()),
+        twice: false,
+    };
     let shrunk = shrink(pool, &kept.plan, failure.broken.as_ref(), &limits, |_| {});
-    let Some(shrunk) = shrunk.map_err(|error| error.to_string())? else { return Ok(false) };
-    let Some(plan) = shrunk.report.kept(commit) else { return Ok(false) };
+    let Some(shrunk) = shrunk.map_err(|error| error.to_string())? else {
+        return Ok(false);
+    };
+    let Some(plan) = shrunk.report.kept(commit) else {
+        return Ok(false);
+    };
+
     let file = shrunk_file(root, bug);
     let text = format!("# cargo sim museum {} --replay\n{plan}", bug.id);
     fs::write(&file, text).map_err(|error| format!("{}: {error}", file.display()))?;

@@ -59,30 +59,45 @@ pub struct PlantedBug {
 /// The planted bugs under `root` with the names `ids`, or all of them; sorted by name.
 pub fn planted_bugs(root: &Path, ids: &[String]) -> Result<Vec<PlantedBug>, String> {
     let folder = root.join(FOLDER);
-    let entries = fs::read_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    let entries =
+        fs::read_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let mut bugs = Vec::new();
-    for entry in entries.flatten().filter(|entry| entry.path().join("bug.toml").is_file()) {
+    for entry in entries
+        .flatten()
+        .filter(|entry| entry.path().join("bug.toml").is_file())
+    {
         let id = entry.file_name().to_string_lossy().into_owned();
         if ids.is_empty() || ids.contains(&id) {
-            bugs.push(read(&entry.path(), &id).map_err(|error| format!("planted bug {id}: {error}"))?);
+            bugs.push(
+                read(&entry.path(), &id).map_err(|error| format!("planted bug {id}: {error}"))?,
+            );
         }
     }
+
     bugs.sort_by(|one, other| one.id.cmp(&other.id));
     if let Some(missing) = ids.iter().find(|id| !bugs.iter().any(|bug| bug.id == **id)) {
         return Err(format!("no planted bug is called {missing}"));
     }
+
     Ok(bugs)
 }
 
 fn read(folder: &Path, id: &str) -> Result<PlantedBug, String> {
-    let file = |name| fs::read_to_string(folder.join(name)).map_err(|error| format!("{name}: {error}"));
+    let file =
+        |name| fs::read_to_string(folder.join(name)).map_err(|error| format!("{name}: {error}"));
     let settings = Settings::read(&file("bug.toml")?)?;
-    let text = |key| settings.text("", key).map(str::to_owned).ok_or_else(|| format!("`{key}` is missing"));
+    let text = |key| {
+        settings
+            .text("", key)
+            .map(str::to_owned)
+            .ok_or_else(|| format!("`{key}` is missing"))
+    };
     let check = text("check")?;
     let is_oracle = crate::oracle::rules().iter().any(|rule| rule.id == check);
     if !is_oracle && !WORLD_CHECKS.contains(&check.as_str()) {
         return Err(format!("no check is called {check}"));
     }
+
     let patch_text = file("bug.patch")?;
     Ok(PlantedBug {
         id: id.to_owned(),
@@ -104,9 +119,9 @@ fn read(folder: &Path, id: &str) -> Result<PlantedBug, String> {
 pub fn check(root: &Path, bug: &PlantedBug) -> Result<(), String> {
     bug.patch.apply(root)?;
     match bug.patch.changed_lines() {
-        lines if lines > CHANGED_MAX => {
-            Err(format!("the patch changes {lines} lines, more than {CHANGED_MAX}"))
-        }
+        lines if lines > CHANGED_MAX => Err(format!(
+            "the patch changes {lines} lines, more than {CHANGED_MAX}"
+        )),
         _ => Ok(()),
     }
 }
@@ -114,7 +129,10 @@ pub fn check(root: &Path, bug: &PlantedBug) -> Result<(), String> {
 /// The files that changed in the last commit or since.
 pub fn changed_files(root: &Path) -> Result<BTreeSet<String>, String> {
     // the first commit has no parent
-    let parent = git(root, ["rev-parse", "--verify", "--quiet", "HEAD~1"].map(OsStr::new));
+    let parent = git(
+        root,
+        ["rev-parse", "--verify", "--quiet", "HEAD~1"].map(OsStr::new),
+    );
     let since = if parent.is_ok() { "HEAD~1" } else { "HEAD" };
     let changed = git(root, ["diff", "--name-only", since].map(OsStr::new))?;
     Ok(changed.lines().map(str::to_owned).collect())
@@ -134,10 +152,15 @@ pub fn sources(root: &Path) -> Result<String, String> {
         ":(exclude)sim/src/museum",
         ":(exclude)sim/src/command",
     ];
+
     let ask = |what: &[&str]| git(root, what.iter().chain(&SOURCES).map(OsStr::new));
     let commit = ask(&["log", "-1", "--format=%h", "--abbrev=12"])?;
     let is_changed = !ask(&["status", "--porcelain"])?.is_empty();
-    Ok(format!("{}{}", commit.trim(), if is_changed { "+" } else { "" }))
+    Ok(format!(
+        "{}{}",
+        commit.trim(),
+        if is_changed { "+" } else { "" }
+    ))
 }
 
 fn git<'a>(at: &Path, arguments: impl IntoIterator<Item = &'a OsStr>) -> Result<String, String> {

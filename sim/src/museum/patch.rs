@@ -32,9 +32,13 @@ impl Patch {
         let mut blocks: Vec<Block> = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             if let Some(folder) = line.strip_prefix("in ") {
-                blocks.push(Block { folder: folder.trim().to_owned(), lines: Vec::new() });
+                blocks.push(Block {
+                    folder: folder.trim().to_owned(),
+                    lines: Vec::new(),
+                });
                 continue;
             }
+
             let block = blocks.last_mut().ok_or("a patch starts with `in FOLDER`")?;
             let (kind, code) = line.split_at_checked(1).unwrap_or(("", line));
             block.lines.push(match kind {
@@ -44,6 +48,7 @@ impl Patch {
                 _ => return Err(format!("a line starts with a space, `-` or `+`: {line}")),
             });
         }
+
         Ok(Patch(blocks))
     }
 
@@ -65,9 +70,12 @@ impl Patch {
             let mut sources = BTreeMap::new();
             read_sources(&root.join(&block.folder), &mut sources)?;
             sources.extend(changed.clone());
-            let (file, text) = block.apply(&sources).map_err(|error| format!("{}: {error}", block.folder))?;
+            let (file, text) = block
+                .apply(&sources)
+                .map_err(|error| format!("{}: {error}", block.folder))?;
             changed.insert(file, text);
         }
+
         Ok(changed)
     }
 }
@@ -75,7 +83,10 @@ impl Patch {
 /// Reads all Rust files under `folder`.
 fn read_sources(folder: &Path, sources: &mut BTreeMap<PathBuf, String>) -> Result<(), String> {
     let failed = |path: &Path, error| format!("{}: {error}", path.display());
-    for entry in fs::read_dir(folder).map_err(|error| failed(folder, error))?.flatten() {
+    for entry in fs::read_dir(folder)
+        .map_err(|error| failed(folder, error))?
+        .flatten()
+    {
         let path = entry.path();
         if path.is_dir() {
             read_sources(&path, sources)?;
@@ -84,6 +95,7 @@ fn read_sources(folder: &Path, sources: &mut BTreeMap<PathBuf, String>) -> Resul
             sources.insert(path, text);
         }
     }
+
     Ok(())
 }
 
@@ -91,21 +103,32 @@ impl Block {
     /// The file that has the lines of the block, with its new content.
     fn apply(&self, sources: &BTreeMap<PathBuf, String>) -> Result<(PathBuf, String), String> {
         let expected: Vec<&String> = self.lines.iter().filter_map(Line::expected).collect();
-        let first = expected.first().ok_or("a block needs a line of the sources")?;
+        let first = expected
+            .first()
+            .ok_or("a block needs a line of the sources")?;
+
         let mut found = Vec::new();
         for (file, text) in sources {
             let lines: Vec<&str> = text.lines().collect();
             let is_code = |line: &str| !line.trim().is_empty() && !line.trim().starts_with("//");
             let code: Vec<usize> = (0..lines.len()).filter(|at| is_code(lines[*at])).collect();
             let is_here = |place: &&[usize]| {
-                place.iter().zip(&expected).all(|(at, line)| lines[*at].trim() == line.as_str())
+                place
+                    .iter()
+                    .zip(&expected)
+                    .all(|(at, line)| lines[*at].trim() == line.as_str())
             };
             let places = code.windows(expected.len()).filter(is_here);
             found.extend(places.map(|place| (file, place.to_vec())));
         }
+
         let [(file, place)] = &found[..] else {
-            return Err(format!("the lines from `{first}` on are there {} times, not once", found.len()));
+            return Err(format!(
+                "the lines from `{first}` on are there {} times, not once",
+                found.len()
+            ));
         };
+
         Ok(((*file).clone(), self.replace(&sources[*file], place)))
     }
 
@@ -113,12 +136,14 @@ impl Block {
     fn replace(&self, text: &str, place: &[usize]) -> String {
         let source: Vec<&str> = text.lines().collect();
         let mut lines: Vec<&str> = source[..place[0]].to_vec();
-        let (mut next, mut place) = (place[0], place.iter());
+        let mut next = place[0];
+        let mut place = place.iter();
         for line in &self.lines {
             if let Line::Add(code) = line {
                 lines.push(code);
                 continue;
             }
+
             let at = *place.next().expect("one place for each expected line");
             lines.extend(&source[next..at]);
             if let Line::Keep(_) = line {
@@ -126,6 +151,7 @@ impl Block {
             }
             next = at + 1;
         }
+
         lines.extend(&source[next..]);
         lines.join("\n") + "\n"
     }
@@ -145,11 +171,14 @@ impl Line {
 mod tests {
     use super::*;
 
-    const SOURCE: &str = "fn f() {\n    // why\n    a();\n    b();\n    // more\n    c();\n    b();\n}\n";
+    const SOURCE: &str =
+        "fn f() {\n    // why\n    a();\n    b();\n    // more\n    c();\n    b();\n}\n";
 
     fn apply(patch: &str) -> Result<String, String> {
-        let sources =
-            BTreeMap::from([("f.rs".into(), SOURCE.to_owned()), ("g.rs".into(), "c();".to_owned())]);
+        let sources = BTreeMap::from([
+            ("f.rs".into(), SOURCE.to_owned()),
+            ("g.rs".into(), "c();".to_owned()),
+        ]);
         Ok(Patch::read(patch)?.0[0].apply(&sources)?.1)
     }
 
@@ -161,14 +190,23 @@ mod tests {
 
     #[test]
     fn lines_are_added_before_and_after_a_line() {
-        assert_eq!(apply("in src\n+x();\n a();\n").unwrap(), SOURCE.replace("    a();", "x();\n    a();"));
-        assert_eq!(apply("in src\n a();\n+x();\n").unwrap(), SOURCE.replace("    a();", "    a();\nx();"));
+        assert_eq!(
+            apply("in src\n+x();\n a();\n").unwrap(),
+            SOURCE.replace("    a();", "x();\n    a();")
+        );
+        assert_eq!(
+            apply("in src\n a();\n+x();\n").unwrap(),
+            SOURCE.replace("    a();", "    a();\nx();")
+        );
     }
 
     #[test]
     fn lines_must_stand_in_exactly_one_place() {
         assert!(apply("in src\n-b();\n").unwrap_err().contains("2 times"));
-        assert!(apply("in src\n-c();\n").unwrap_err().contains("2 times"), "in two files");
+        assert!(
+            apply("in src\n-c();\n").unwrap_err().contains("2 times"),
+            "in two files"
+        );
         assert!(apply("in src\n-d();\n").unwrap_err().contains("0 times"));
     }
 

@@ -66,11 +66,15 @@ impl Record {
             ..Record::default()
         };
         let saved = Record::load(root, bug);
+
         // uncommitted sources may differ from one call to the next
         let is_committed = !commit.ends_with('+');
         match is_committed && saved.commit == fresh.commit && saved.patch == fresh.patch {
             true if saved.seeds == bug.seeds => saved,
-            true => Record { passes_unit_tests: saved.passes_unit_tests, ..fresh },
+            true => Record {
+                passes_unit_tests: saved.passes_unit_tests,
+                ..fresh
+            },
             false => fresh,
         }
     }
@@ -84,20 +88,33 @@ impl Record {
     /// The median number of seeds until the check fails. A range without a failure counts as infinite; nothing if the
     /// median is.
     pub fn median(&self) -> Option<u64> {
-        let mut seeds: Vec<u64> = self.found_after.iter().map(|seeds| seeds.unwrap_or(u64::MAX)).collect();
+        let mut seeds: Vec<u64> = self
+            .found_after
+            .iter()
+            .map(|seeds| seeds.unwrap_or(u64::MAX))
+            .collect();
         seeds.sort_unstable();
+
         // of an even number the larger of the two in the middle
-        seeds.get(seeds.len() / 2).copied().filter(|median| *median < u64::MAX)
+        seeds
+            .get(seeds.len() / 2)
+            .copied()
+            .filter(|median| *median < u64::MAX)
     }
 
     /// In how many ranges the bug was not found.
     pub fn misses(&self) -> usize {
-        self.found_after.iter().filter(|seeds| seeds.is_none()).count()
+        self.found_after
+            .iter()
+            .filter(|seeds| seeds.is_none())
+            .count()
     }
 
     /// Whether every measurement was made.
     pub fn is_complete(&self) -> bool {
-        self.found_after.len() as u64 == RANGES && self.clean.is_some() && self.passes_unit_tests.is_some()
+        self.found_after.len() as u64 == RANGES
+            && self.clean.is_some()
+            && self.passes_unit_tests.is_some()
     }
 
     /// Whether the simulator finds the bug, only with the bug in the sources, and unit tests do not find it.
@@ -114,7 +131,10 @@ mod tests {
     use super::*;
 
     fn record(seeds: &[Option<u64>]) -> Record {
-        Record { found_after: seeds.to_vec(), ..Record::default() }
+        Record {
+            found_after: seeds.to_vec(),
+            ..Record::default()
+        }
     }
 
     #[test]

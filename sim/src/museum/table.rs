@@ -31,14 +31,24 @@ Some known bugs are not planted:
 /// The page, made of `bugs` and their measurements under `root`.
 pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
     let mut page = HEAD.to_owned();
+
     // writing to a string cannot fail
     let _ = write!(
         page,
         "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of seeds, or as many as the brackets say; *nodes* is the size of the cluster.\n\n\
          | name | what it brings back | source | check | seeds | nodes |\n| --- | --- | --- | --- | ---: | ---: |\n"
     );
+
     for bug in bugs {
-        let PlantedBug { id, bug: what, source, check, nodes, .. } = bug;
+        let PlantedBug {
+            id,
+            bug: what,
+            source,
+            check,
+            nodes,
+            ..
+        } = bug;
+
         let record = Record::load(root, bug);
         let median = match (record.median(), record.found_after.len() as u64) {
             (None, _) => "–".to_owned(),
@@ -50,6 +60,7 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
             "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} | {median} | {nodes} |"
         );
     }
+
     page.push_str(TAIL);
     page
 }

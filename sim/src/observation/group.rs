@@ -122,17 +122,34 @@ fn list(partitions: &[PlanPartition]) -> String {
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum OfHeartbeats {
     /// A heartbeat that was sent at the time `asked` has succeeded. The member now has this epoch and these partitions.
-    Answered { member: String, asked: u64, epoch: i32, owned: BTreeSet<i32> },
+    Answered {
+        member: String,
+        asked: u64,
+        epoch: i32,
+        owned: BTreeSet<i32>,
+    },
     /// The member owns only these partitions from now on.
-    Revoked { member: String, owned: BTreeSet<i32> },
+    Revoked {
+        member: String,
+        owned: BTreeSet<i32>,
+    },
     /// A heartbeat got no response, and may arrive after later ones.
     Unanswered { member: String },
     /// The coordinator does not accept the member's epoch.
     Fenced { member: String },
     /// The member has committed for a revoked partition with the epoch from before the revocation.
-    LateCommit { member: String, partition: i32, is_accepted: bool },
+    LateCommit {
+        member: String,
+        partition: i32,
+        is_accepted: bool,
+    },
     /// The group according to its coordinator. It is at rest if it is stable or empty.
-    Described { is_at_rest: bool, epoch: i32, assignment_epoch: i32, members: Vec<DescribedMember> },
+    Described {
+        is_at_rest: bool,
+        epoch: i32,
+        assignment_epoch: i32,
+        members: Vec<DescribedMember>,
+    },
 }
 
 /// A member according to its coordinator.
@@ -152,10 +169,15 @@ impl fmt::Display for OfMember {
             OfMember::Assigned(all) => write!(f, "assigned{}", list(all)),
             OfMember::Revoked(all) => write!(f, "revoked{}", list(all)),
             OfMember::Lost(all) => write!(f, "lost{}", list(all)),
-            OfMember::Got { tp, generation, records } => {
+            OfMember::Got {
+                tp,
+                generation,
+                records,
+            } => {
                 let [first, last] = [records.first(), records.last()]
                     .map(|record| record.map_or(-1, |(offset, _)| offset.get()));
-                let generation = generation.map_or("none".to_owned(), |generation| generation.to_string());
+                let generation =
+                    generation.map_or("none".to_owned(), |generation| generation.to_string());
                 write!(f, "got {tp}@{first} to {last}, generation {generation}")
             }
             OfMember::Processed { tp } => write!(f, "processed {tp}"),
@@ -173,7 +195,10 @@ impl fmt::Display for OfRegister {
         match self {
             OfRegister::Sent { offset } => write!(f, "commit offset {offset}"),
             OfRegister::Acked { offset } => write!(f, "committed offset {offset}"),
-            OfRegister::Fetched { offset: Some(offset), .. } => write!(f, "fetched offset {offset}"),
+            OfRegister::Fetched {
+                offset: Some(offset),
+                ..
+            } => write!(f, "fetched offset {offset}"),
             OfRegister::Fetched { offset: None, .. } => f.write_str("fetched no offset"),
         }
     }
@@ -185,7 +210,12 @@ impl fmt::Display for OfGroup {
             OfGroup::Heartbeats(what) => write!(f, "{what:?}"),
             OfGroup::AtEnd { partitions } => write!(f, "ends committed:{},", list(partitions)),
             OfGroup::State { told, .. } => {
-                write!(f, "state: {} offsets and {} members", told.offsets.len(), told.members.len())
+                write!(
+                    f,
+                    "state: {} offsets and {} members",
+                    told.offsets.len(),
+                    told.members.len()
+                )
             }
         }
     }

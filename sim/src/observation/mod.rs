@@ -12,15 +12,17 @@ use std::time::Duration;
 
 use milena_log::epochs::EpochStart;
 use milena_types::{
-    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId, Sequence, Timestamp,
-    TopicId,
+    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, ProducerEpoch, ProducerId, Sequence,
+    Timestamp, TopicId,
 };
 use milena_world::{digest_of, mix};
 
 use crate::plan::PlanPartition;
 use crate::plan::topics::COMPACTED;
 
-pub use group::{DescribedMember, GroupState, MemberId, OfGroup, OfHeartbeats, OfMember, OfRegister};
+pub use group::{
+    DescribedMember, GroupState, MemberId, OfGroup, OfHeartbeats, OfMember, OfRegister,
+};
 pub use payload::{Payload, RecordId};
 pub use stall::{Awaited, Stall};
 pub use transaction::{CommittedRead, OfTransaction};
@@ -562,13 +564,23 @@ impl fmt::Display for Observation {
             Self::TopicMade { topic, id } => write!(f, "topic t{topic} is {id}"),
             Self::Topics { topics, .. } => write!(f, "topics are there:{}", shown(topics)),
             Self::Sent { payload } => write!(f, "send {} to {}", payload.record, payload.tp),
-            Self::Acked { record, tp, offset, durable } => {
+            Self::Acked {
+                record,
+                tp,
+                offset,
+                durable,
+            } => {
                 let offset = offset.map_or(-1, Offset::get);
                 let durable = if durable.is_ok() { "" } else { ", not durable" };
                 write!(f, "acknowledged {record} at {tp}@{offset}{durable}")
             }
             Self::Failed { record, reason } => write!(f, "failed {record}: {reason}"),
-            Self::KeyedSent { number, key, is_tombstone, .. } => {
+            Self::KeyedSent {
+                number,
+                key,
+                is_tombstone,
+                ..
+            } => {
                 let what = if *is_tombstone { "tombstone" } else { "value" };
                 write!(f, "send #{number} to {COMPACTED}, a {what} of key {key}")
             }
@@ -579,10 +591,26 @@ impl fmt::Display for Observation {
                 write!(f, "fetched {COMPACTED}@{from}: to {to}:{}", keyed(records))
             }
             Self::KeyedRead { end, records, .. } => {
-                write!(f, "read {COMPACTED} to {end}, {} records:{}", records.len(), keyed(records))
+                write!(
+                    f,
+                    "read {COMPACTED} to {end}, {} records:{}",
+                    records.len(),
+                    keyed(records)
+                )
             }
-            Self::Fetched { tp, from, records, next, high_watermark, .. } => {
-                write!(f, "fetched {tp}@{from}: {} to {next}, hw {high_watermark}", records.len())
+            Self::Fetched {
+                tp,
+                from,
+                records,
+                next,
+                high_watermark,
+                ..
+            } => {
+                write!(
+                    f,
+                    "fetched {tp}@{from}: {} to {next}, hw {high_watermark}",
+                    records.len()
+                )
             }
             Self::Member { what, .. } => write!(f, "{what}"),
             Self::Group { group, what } => write!(f, "{what} of group {group}"),
@@ -592,17 +620,36 @@ impl fmt::Display for Observation {
             Self::Damaged { tp, from, reason } => write!(f, "damaged {tp}@{from}: {reason}"),
             Self::EffectsDropped { count } => write!(f, "{count} effects under way were dropped"),
             Self::Latest { tp, offset, .. } => write!(f, "latest of {tp} is {offset}"),
-            Self::ByTime { tp, wanted, found, .. } => write!(f, "{wanted:?} of {tp}{}", sought(*found)),
+            Self::ByTime {
+                tp, wanted, found, ..
+            } => write!(f, "{wanted:?} of {tp}{}", sought(*found)),
             Self::DeleteAsked { tp, to } => write!(f, "delete {tp} below {to}"),
             Self::LogStart { tp, offset, .. } => write!(f, "{tp} starts at {offset}"),
             Self::Reborn { id, what, .. } => write!(f, "topic {id}: {what:?}"),
             Self::Config { topic, what } => write!(f, "configuration of {topic}: {what:?}"),
-            Self::Quorum { epoch, high_watermark, .. } => {
-                write!(f, "quorum epoch {epoch}, hw {}", high_watermark.map_or(-1, Offset::get))
+            Self::Quorum {
+                epoch,
+                high_watermark,
+                ..
+            } => {
+                write!(
+                    f,
+                    "quorum epoch {epoch}, hw {}",
+                    high_watermark.map_or(-1, Offset::get)
+                )
             }
             Self::Metadata { process, what } => write!(f, "{process}: {what:?}"),
-            Self::Standing { tp, high_watermark, counted, .. } => {
-                write!(f, "{tp} is committed below {high_watermark};{}", ends(counted))
+            Self::Standing {
+                tp,
+                high_watermark,
+                counted,
+                ..
+            } => {
+                write!(
+                    f,
+                    "{tp} is committed below {high_watermark};{}",
+                    ends(counted)
+                )
             }
             Self::Replicas { tp, logs } => write!(f, "batches of {tp}:{}", held(logs)),
             Self::Log { tp, batches } => write!(f, "log {tp}: {} batches", batches.len()),
@@ -610,18 +657,42 @@ impl fmt::Display for Observation {
             Self::Voter { node, what } => write!(f, "voter {node}: {what:?}"),
             Self::Waited(stall) => write!(f, "stall {stall}"),
             Self::Misdirected => f.write_str("writes go astray"),
-            Self::CleanStop { dir, claims, durable } => {
-                write!(f, "stopped clean: {dir} ends at {claims}, its batches at {durable}")
+            Self::CleanStop {
+                dir,
+                claims,
+                durable,
+            } => {
+                write!(
+                    f,
+                    "stopped clean: {dir} ends at {claims}, its batches at {durable}"
+                )
             }
-            Self::Witness { dir, claims, durable } => write!(f, "{dir}: recovery {claims}, synced {durable}"),
-            Self::Epochs { tp, known, batches, end } => {
-                write!(f, "epochs of {tp}, {} batches to {end}: {known:?}", batches.len())
+            Self::Witness {
+                dir,
+                claims,
+                durable,
+            } => write!(f, "{dir}: recovery {claims}, synced {durable}"),
+            Self::Epochs {
+                tp,
+                known,
+                batches,
+                end,
+            } => {
+                write!(
+                    f,
+                    "epochs of {tp}, {} batches to {end}: {known:?}",
+                    batches.len()
+                )
             }
             Self::EpochTold { tp, offset, epoch } => write!(f, "epoch of {tp}@{offset} is {epoch}"),
-            Self::ReadAll { tp, records, .. } => write!(f, "read all of {tp}: {} records", records.len()),
+            Self::ReadAll { tp, records, .. } => {
+                write!(f, "read all of {tp}: {} records", records.len())
+            }
             Self::Did { what } => write!(f, "did {what}"),
             Self::Replied { asked, got } => write!(f, "a reply to {got} where {asked} was due"),
-            Self::Refused { fault, due, got } => write!(f, "{got} for a batch with {fault}: {due} was due"),
+            Self::Refused { fault, due, got } => {
+                write!(f, "{got} for a batch with {fault}: {due} was due")
+            }
             Self::Stuck { what } => write!(f, "stuck: {what}"),
             Self::Unserved { what } => write!(f, "not served: {what}"),
             Self::Settled => f.write_str("all nodes know the leaders"),
@@ -636,22 +707,33 @@ fn log_of(tp: Option<PlanPartition>) -> String {
 
 /// The result of a search by time.
 fn sought(found: Option<(Timestamp, Offset)>) -> String {
-    found.map_or_else(|| " is nowhere".to_owned(), |(at, offset)| format!(" is {offset}, of {at:?}"))
+    found.map_or_else(
+        || " is nowhere".to_owned(),
+        |(at, offset)| format!(" is {offset}, of {at:?}"),
+    )
 }
 
 /// The log end of each replica.
 fn ends(counted: &[Counted]) -> String {
-    counted.iter().map(|one| format!(" {}: {}", one.node, one.log_end)).collect()
+    counted
+        .iter()
+        .map(|one| format!(" {}: {}", one.node, one.log_end))
+        .collect()
 }
 
 /// A short text for each topic.
 fn shown(topics: &[Shown]) -> String {
-    topics.iter().map(|one| format!(" t{} {} {}", one.topic, one.id, one.partitions)).collect()
+    topics
+        .iter()
+        .map(|one| format!(" t{} {} {}", one.topic, one.id, one.partitions))
+        .collect()
 }
 
 /// The number of batches of each node.
 fn held(logs: &[(String, Vec<(Offset, u64)>)]) -> String {
-    logs.iter().map(|(node, log)| format!(" {node} {}", log.len())).collect()
+    logs.iter()
+        .map(|(node, log)| format!(" {node} {}", log.len()))
+        .collect()
 }
 
 /// A short text for each record.
@@ -731,9 +813,10 @@ impl Observation {
             | Observation::Epochs { tp, .. }
             | Observation::EpochTold { tp, .. }
             | Observation::ReadAll { tp, .. }
-            | Observation::Member { what: OfMember::Got { tp, .. } | OfMember::Processed { tp }, .. } => {
-                Some(*tp)
-            }
+            | Observation::Member {
+                what: OfMember::Got { tp, .. } | OfMember::Processed { tp },
+                ..
+            } => Some(*tp),
             Observation::Rotted { tp, .. } => *tp,
             _ => None,
         }
@@ -741,15 +824,34 @@ impl Observation {
 
     /// A digest for the trace.
     pub(crate) fn digest(&self) -> u64 {
-        let digest_of_partition = |tp: &PlanPartition| u64::from(tp.topic) << 16 | u64::from(tp.partition);
+        let digest_of_partition =
+            |tp: &PlanPartition| u64::from(tp.topic) << 16 | u64::from(tp.partition);
+
         match self {
-            Observation::Sent { payload } => mix(digest_of_partition(&payload.tp), payload.record.number),
-            Observation::Acked { record, tp: at, offset, .. } => {
-                mix(mix(digest_of_partition(at), record.number), offset.map_or(-1, Offset::get) as u64)
+            Observation::Sent { payload } => {
+                mix(digest_of_partition(&payload.tp), payload.record.number)
             }
-            Observation::Fetched { tp: at, from, records, high_watermark, .. } => records
+            Observation::Acked {
+                record,
+                tp: at,
+                offset,
+                ..
+            } => mix(
+                mix(digest_of_partition(at), record.number),
+                offset.map_or(-1, Offset::get) as u64,
+            ),
+            Observation::Fetched {
+                tp: at,
+                from,
+                records,
+                high_watermark,
+                ..
+            } => records
                 .iter()
-                .fold(mix(digest_of_partition(at), from.get() as u64), |sum, record| mix(sum, record.digest))
+                .fold(
+                    mix(digest_of_partition(at), from.get() as u64),
+                    |sum, record| mix(sum, record.digest),
+                )
                 .wrapping_add(high_watermark.get() as u64),
             other => digest_of(other),
         }

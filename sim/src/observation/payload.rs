@@ -45,8 +45,11 @@ impl Payload {
         value.put_u64(self.record.number);
         value.put_u16(self.tp.topic);
         value.put_u16(self.tp.partition);
+
         // the filler can be compressed and differs between records
-        value.extend((0..filler).map(|at| b'a' + ((self.record.number as usize + at / 7) % 26) as u8));
+        value.extend(
+            (0..filler).map(|at| b'a' + ((self.record.number as usize + at / 7) % 26) as u8),
+        );
         value.put_u64(digest(&value));
         value.freeze()
     }
@@ -56,16 +59,28 @@ impl Payload {
         if value.len() < HEADER + CHECKSUM {
             return Err(format!("a value of {} bytes", value.len()));
         }
+
         let (content, mut checksum) = value.split_at(value.len() - CHECKSUM);
         if checksum.get_u64() != digest(content) {
-            return Err(format!("a value of {} bytes whose checksum does not match", value.len()));
+            return Err(format!(
+                "a value of {} bytes whose checksum does not match",
+                value.len()
+            ));
         }
+
         let mut rest = content;
         if rest.get_u32() != MAGIC {
             return Err("a value with another format".to_owned());
         }
-        let record = RecordId { producer: rest.get_u16(), number: rest.get_u64() };
-        let tp = PlanPartition { topic: rest.get_u16(), partition: rest.get_u16() };
+
+        let record = RecordId {
+            producer: rest.get_u16(),
+            number: rest.get_u64(),
+        };
+        let tp = PlanPartition {
+            topic: rest.get_u16(),
+            partition: rest.get_u16(),
+        };
         Ok(Payload { record, tp })
     }
 }
@@ -77,12 +92,20 @@ mod tests {
     #[test]
     fn only_unchanged_values_are_decoded() {
         let payload = Payload {
-            record: RecordId { producer: 3, number: 77 },
-            tp: PlanPartition { topic: 1, partition: 2 },
+            record: RecordId {
+                producer: 3,
+                number: 77,
+            },
+            tp: PlanPartition {
+                topic: 1,
+                partition: 2,
+            },
         };
+
         for filler in [0, 1, 500] {
             let value = payload.encode(filler);
             assert_eq!(Payload::decode(&value), Ok(payload));
+
             for at in 0..value.len() {
                 let mut bent = value.to_vec();
                 bent[at] ^= 4;
@@ -90,6 +113,7 @@ mod tests {
             }
             assert!(Payload::decode(&value[1..]).is_err());
         }
+
         assert!(Payload::decode(b"").is_err());
     }
 }

@@ -44,6 +44,7 @@ impl fmt::Display for Stall {
             Awaited::Transaction => f.write_str("a transaction"),
             Awaited::StableOffset(tp, _) => write!(f, "the last stable offset of {tp}"),
         }?;
+
         let [from, span, unexplained, limit] =
             [self.from, self.span, self.unexplained, self.limit].map(|time| time.as_secs_f64());
         write!(

@@ -80,7 +80,11 @@ impl OfTransaction {
             OfTransaction::End { reads, .. } => reads,
             _ => &[],
         };
-        reads.iter().flat_map(|read| read.records.iter().map(|(offset, record)| (read.tp, *offset, *record)))
+        reads.iter().flat_map(|read| {
+            read.records
+                .iter()
+                .map(|(offset, record)| (read.tp, *offset, *record))
+        })
     }
 }
 
@@ -88,22 +92,46 @@ impl fmt::Display for OfTransaction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Begun(transaction, id) => write!(f, "begin transaction {transaction} of {id}"),
-            Self::Sent { transaction, record, tp, source, .. } => {
+            Self::Sent {
+                transaction,
+                record,
+                tp,
+                source,
+                ..
+            } => {
                 write!(f, "send #{record} to {tp} in transaction {transaction}")?;
                 source.map_or(Ok(()), |source| write!(f, ", the result of #{source}"))
             }
-            Self::Appended(record, offset) => write!(f, "acknowledged #{record} at offset {offset}"),
+            Self::Appended(record, offset) => {
+                write!(f, "acknowledged #{record} at offset {offset}")
+            }
             Self::OutOfSequence(record) => write!(f, "failed #{record}: out of sequence"),
             Self::Committing(transaction) => write!(f, "commit transaction {transaction}"),
             Self::Committed(transaction) => write!(f, "committed transaction {transaction}"),
             Self::Failed(transaction, why) => write!(f, "failed transaction {transaction}: {why}"),
-            Self::Read(CommittedRead { tp, from, next, stable, high_watermark, records }) => {
-                write!(f, "fetched {tp}@{from}: to {next}, stable {stable}, hw {high_watermark}:")?;
-                records.iter().try_for_each(|(offset, record)| write!(f, " #{record}@{offset}"))
+            Self::Read(CommittedRead {
+                tp,
+                from,
+                next,
+                stable,
+                high_watermark,
+                records,
+            }) => {
+                write!(
+                    f,
+                    "fetched {tp}@{from}: to {next}, stable {stable}, hw {high_watermark}:"
+                )?;
+                records
+                    .iter()
+                    .try_for_each(|(offset, record)| write!(f, " #{record}@{offset}"))
             }
             Self::Stable { tp, offset, .. } => write!(f, "stable offset of {tp} is {offset}"),
             Self::End { .. } => {
-                write!(f, "read {} committed records of transactions", self.records().count())
+                write!(
+                    f,
+                    "read {} committed records of transactions",
+                    self.records().count()
+                )
             }
         }
     }

@@ -7,18 +7,26 @@ use crate::draw::draw;
 use crate::observation::{KeyedRecord, LogBatch, Observation, Payload, ReadRecord, RecordId};
 use crate::plan::{Mode, Plan, PlanPartition};
 
-pub(crate) const TP: PlanPartition = PlanPartition { topic: 0, partition: 0 };
+pub(crate) const TP: PlanPartition = PlanPartition {
+    topic: 0,
+    partition: 0,
+};
 
 /// Producers 0 (idempotent), 1 (acks=all) and 2 (acks=1, several in flight).
 pub(crate) fn plan() -> Plan {
     let mut plan = draw(0);
     let mut one = plan.producers[0].clone();
     plan.producers.clear();
-    plan.topics.iter_mut().for_each(|topic| topic.config = Default::default());
+    plan.topics
+        .iter_mut()
+        .for_each(|topic| topic.config = Default::default());
+
     for (mode, in_flight) in [(Mode::Idempotent, 5), (Mode::All, 1), (Mode::Leader, 5)] {
-        (one.mode, one.in_flight) = (mode, in_flight);
+        one.mode = mode;
+        one.in_flight = in_flight;
         plan.producers.push(one.clone());
     }
+
     plan
 }
 
@@ -27,21 +35,34 @@ pub(crate) fn record(producer: u16, number: u64) -> RecordId {
 }
 
 pub(crate) fn sent(record: RecordId) -> Observation {
-    Observation::Sent { payload: Payload { record, tp: TP } }
+    Observation::Sent {
+        payload: Payload { record, tp: TP },
+    }
 }
 
 pub(crate) fn acked(record: RecordId, offset: i64) -> Observation {
-    Observation::Acked { record, tp: TP, offset: Some(Offset(offset)), durable: Ok(()) }
+    Observation::Acked {
+        record,
+        tp: TP,
+        offset: Some(Offset(offset)),
+        durable: Ok(()),
+    }
 }
 
 pub(crate) fn at(offset: i64, record: RecordId) -> ReadRecord {
     let payload = Ok(Payload { record, tp: TP });
-    ReadRecord { offset: Offset(offset), timestamp: Timestamp::NONE, digest: record.number, payload }
+    ReadRecord {
+        offset: Offset(offset),
+        timestamp: Timestamp::NONE,
+        digest: record.number,
+        payload,
+    }
 }
 
 /// A fetch that starts at the first of `records`. The high watermark follows the last.
 pub(crate) fn fetched(records: Vec<ReadRecord>) -> Observation {
-    let (from, next) = (records[0].offset, records[records.len() - 1].offset.next());
+    let from = records[0].offset;
+    let next = records[records.len() - 1].offset.next();
     Observation::Fetched {
         tp: TP,
         reader: None,
@@ -60,24 +81,43 @@ pub(crate) fn read_all(records: Vec<ReadRecord>) -> Observation {
 
 /// As [`read_all`], of a log that starts at `start`.
 pub(crate) fn read_from(start: i64, records: Vec<ReadRecord>) -> Observation {
-    Observation::ReadAll { tp: TP, asked: u64::MAX, start: Offset(start), records }
+    Observation::ReadAll {
+        tp: TP,
+        asked: u64::MAX,
+        start: Offset(start),
+        records,
+    }
 }
 
 /// A request to delete the records below `to`.
 pub(crate) fn delete_asked(to: i64) -> Observation {
-    Observation::DeleteAsked { tp: TP, to: Offset(to) }
+    Observation::DeleteAsked {
+        tp: TP,
+        to: Offset(to),
+    }
 }
 
 pub(crate) fn keyed_sent(number: u64, key: u16, is_tombstone: bool) -> Observation {
-    Observation::KeyedSent { number, key, is_tombstone, at: std::time::Duration::ZERO }
+    Observation::KeyedSent {
+        number,
+        key,
+        is_tombstone,
+        at: std::time::Duration::ZERO,
+    }
 }
 
 pub(crate) fn keyed_acked(number: u64, offset: i64) -> Observation {
-    Observation::KeyedAcked { number, offset: Offset(offset) }
+    Observation::KeyedAcked {
+        number,
+        offset: Offset(offset),
+    }
 }
 
 pub(crate) fn keyed(number: u64, offset: i64, key: u16, is_tombstone: bool) -> KeyedRecord {
-    KeyedRecord { offset: Offset(offset), reported: Ok((number, key, is_tombstone)) }
+    KeyedRecord {
+        offset: Offset(offset),
+        reported: Ok((number, key, is_tombstone)),
+    }
 }
 
 pub(crate) fn batch(base: i64, producer: u16, sequence: i32, count: i32) -> LogBatch {
@@ -97,9 +137,16 @@ pub(crate) fn batch(base: i64, producer: u16, sequence: i32, count: i32) -> LogB
 /// [`plan`] with three nodes. If one of them is paused, another may become leader while it goes on.
 pub(crate) fn cluster_plan(is_paused: bool) -> Plan {
     let pause = "fault at_us=1 kind=pause us=5 node=1";
-    let text = format!("milena-plan form=2\nworld seed=0 nodes=3\n{}", if is_paused { pause } else { "" });
+    let text = format!(
+        "milena-plan form=2\nworld seed=0 nodes=3\n{}",
+        if is_paused { pause } else { "" }
+    );
     let several: Plan = text.parse().expect("it is a plan");
-    Plan { nodes: several.nodes, faults: several.faults, ..plan() }
+    Plan {
+        nodes: several.nodes,
+        faults: several.faults,
+        ..plan()
+    }
 }
 
 /// The oracles that a history breaks, each once.
@@ -112,16 +159,23 @@ pub(crate) fn fires_in(plan: &Plan, history: &[Observation]) -> Vec<&'static str
     let mut fired = Vec::new();
     for Registered { rule, watch, .. } in ORACLES {
         let mut oracle = watch(plan);
-        let shown = (1..).zip(history).filter(|(_, seen)| rule.observes.contains(&seen.kind()));
-        let broken = shown.into_iter().any(|(tick, seen)| oracle.observe(seen, tick).is_err());
+        let shown = (1..)
+            .zip(history)
+            .filter(|(_, seen)| rule.observes.contains(&seen.kind()));
+        let broken = shown
+            .into_iter()
+            .any(|(tick, seen)| oracle.observe(seen, tick).is_err());
         fired.extend(broken.then_some(rule.id));
     }
+
     fired
 }
 
 #[test]
 fn a_correct_history_breaks_no_rule() {
-    let (a, b, c) = (record(0, 0), record(1, 0), record(0, 1));
+    let a = record(0, 0);
+    let b = record(1, 0);
+    let c = record(0, 1);
     let history = [
         sent(a),
         sent(b),
@@ -131,7 +185,10 @@ fn a_correct_history_breaks_no_rule() {
         fetched(vec![at(0, a), at(1, b)]),
         fetched(vec![at(1, b), at(2, c)]),
         read_all(vec![at(0, a), at(1, b), at(2, c)]),
-        Observation::Log { tp: TP, batches: vec![batch(0, 0, 0, 1), batch(1, 1, 0, 1), batch(2, 0, 1, 1)] },
+        Observation::Log {
+            tp: TP,
+            batches: vec![batch(0, 0, 0, 1), batch(1, 1, 0, 1), batch(2, 0, 1, 1)],
+        },
     ];
     assert_eq!(fires(&history), Vec::<&str>::new());
 }

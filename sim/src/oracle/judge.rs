@@ -75,16 +75,34 @@ struct State {
 
 impl Judge {
     /// A judge for a run of `plan`; with `only`, for this rule alone. It adds to `counts`.
-    pub fn new(world: &World, plan: &Plan, only: Option<&str>, counts: &Arc<Mutex<Counts>>) -> Judge {
+    pub fn new(
+        world: &World,
+        plan: &Plan,
+        only: Option<&str>,
+        counts: &Arc<Mutex<Counts>>,
+    ) -> Judge {
         let damage = plan.damage();
         let rots = plan.repairs_corruption();
         let held = ORACLES.iter().filter(|oracle| oracle.rule.holds_in(damage));
         let held = held.filter(|oracle| !rots || !OF_ONE_REPLICA.contains(&oracle.rule.id));
-        let oracles = held.map(|oracle| (oracle.rule, (oracle.watch)(plan))).collect();
-        let forgetful =
-            (0..).zip(&plan.topics).map(|(index, _)| index).filter(|index| plan.may_lose_unsynced(*index));
-        let state = State { oracles, forgetful: forgetful.collect(), only: only.map(str::to_owned), tick: 0 };
-        Judge { world: world.clone(), state: Arc::new(Mutex::new(state)), counts: counts.clone() }
+        let oracles = held
+            .map(|oracle| (oracle.rule, (oracle.watch)(plan)))
+            .collect();
+        let forgetful = (0..)
+            .zip(&plan.topics)
+            .map(|(index, _)| index)
+            .filter(|index| plan.may_lose_unsynced(*index));
+        let state = State {
+            oracles,
+            forgetful: forgetful.collect(),
+            only: only.map(str::to_owned),
+            tick: 0,
+        };
+        Judge {
+            world: world.clone(),
+            state: Arc::new(Mutex::new(state)),
+            counts: counts.clone(),
+        }
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut State) -> T) -> T {
@@ -113,20 +131,28 @@ impl State {
     fn take_in(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
         self.tick += 1;
         let mut first = None;
-        let forgets = seen.tp().is_some_and(|tp| self.forgetful.contains(&tp.topic));
+        let forgets = seen
+            .tp()
+            .is_some_and(|tp| self.forgetful.contains(&tp.topic));
         let kind = seen.kind();
+
         for (rule, oracle) in &mut self.oracles {
             if !rule.observes.contains(&kind) || (forgets && !rule.holds_in(Damage::UnsyncedLost)) {
                 continue;
             }
+
             *counts.looks.entry(rule.id).or_default() += 1;
-            let Err(message) = oracle.observe(seen, self.tick) else { continue };
+            let Err(message) = oracle.observe(seen, self.tick) else {
+                continue;
+            };
+
             if self.only.as_ref().is_some_and(|only| only != rule.id) {
                 *counts.passed_over.entry(rule.id).or_default() += 1;
             } else if first.is_none() {
                 first = Some((*rule, message));
             }
         }
+
         first
     }
 }
@@ -142,15 +168,23 @@ impl Counts {
                 self.read += records.len() as u64;
             }
             Observation::Latest { .. } => self.latest += 1,
-            Observation::Rotted { rot: Rot::Vouched, .. } => self.vouched_rot += 1,
+            Observation::Rotted {
+                rot: Rot::Vouched, ..
+            } => self.vouched_rot += 1,
             Observation::Witness { .. } => self.witnesses += 1,
             Observation::Epochs { .. } | Observation::EpochTold { .. } => self.epochs += 1,
             Observation::Topics { .. } => self.topics_shown += 1,
             Observation::Waited(stall) => {
-                self.longest_stall =
-                    self.longest_stall.into_iter().chain([*stall]).max_by_key(|one| one.span);
-                self.least_explained =
-                    self.least_explained.into_iter().chain([*stall]).max_by_key(|one| one.unexplained);
+                self.longest_stall = self
+                    .longest_stall
+                    .into_iter()
+                    .chain([*stall])
+                    .max_by_key(|one| one.span);
+                self.least_explained = self
+                    .least_explained
+                    .into_iter()
+                    .chain([*stall])
+                    .max_by_key(|one| one.unexplained);
             }
             Observation::Did { what } => *self.did.entry(what).or_default() += 1,
             _ => {}

@@ -15,12 +15,18 @@ pub(super) struct Leaders {
 impl Leaders {
     /// For replies of partition leaders.
     pub(super) fn new(plan: &Plan) -> Leaders {
-        Leaders { may_differ: plan.may_have_two_leaders(), settled: None }
+        Leaders {
+            may_differ: plan.may_have_two_leaders(),
+            settled: None,
+        }
     }
 
     /// For replies of any broker about metadata.
     pub(super) fn of_metadata(plan: &Plan) -> Leaders {
-        Leaders { may_differ: plan.nodes > 1, settled: None }
+        Leaders {
+            may_differ: plan.nodes > 1,
+            settled: None,
+        }
     }
 
     pub(super) fn take_in(&mut self, seen: &Observation, tick: u64) {

@@ -23,10 +23,15 @@ pub const WITHIN_PROMISES: &[Damage] = &[Damage::Tolerated];
 /// Also if unsynced records were lost, but not if files are corrupted.
 pub const UNLESS_CORRUPTED: &[Damage] = &[Damage::Tolerated, Damage::UnsyncedLost];
 /// Unless disks were lost.
-pub const UNLESS_DISKS_LOST: &[Damage] = &[Damage::Tolerated, Damage::UnsyncedLost, Damage::Corrupted];
+pub const UNLESS_DISKS_LOST: &[Damage] =
+    &[Damage::Tolerated, Damage::UnsyncedLost, Damage::Corrupted];
 /// With any damage.
-pub const ALWAYS: &[Damage] =
-    &[Damage::Tolerated, Damage::UnsyncedLost, Damage::Corrupted, Damage::DisksLost];
+pub const ALWAYS: &[Damage] = &[
+    Damage::Tolerated,
+    Damage::UnsyncedLost,
+    Damage::Corrupted,
+    Damage::DisksLost,
+];
 
 impl Rule {
     /// Whether it must hold with this damage.

@@ -18,8 +18,13 @@ pub(super) struct Trimmed {
 
 impl Trimmed {
     pub(super) fn new(plan: &Plan) -> Trimmed {
-        let topics = (0..).zip(&plan.topics).filter(|(_, topic)| topic.has_retention());
-        Trimmed { asked: BTreeMap::new(), retained: topics.map(|(index, _)| index).collect() }
+        let topics = (0..)
+            .zip(&plan.topics)
+            .filter(|(_, topic)| topic.has_retention());
+        Trimmed {
+            asked: BTreeMap::new(),
+            retained: topics.map(|(index, _)| index).collect(),
+        }
     }
 
     /// Takes requests for deletion into account.
@@ -42,7 +47,11 @@ impl Trimmed {
 
     /// Records below this offset may have been deleted, whatever the log start is.
     pub(super) fn most(&self, tp: PlanPartition) -> Offset {
-        if self.is_retained(tp) { Offset(i64::MAX) } else { self.asked(tp) }
+        if self.is_retained(tp) {
+            Offset(i64::MAX)
+        } else {
+            self.asked(tp)
+        }
     }
 
     /// Whether the record at `offset` may be gone.
@@ -52,6 +61,10 @@ impl Trimmed {
 
     /// Records below this offset may have been deleted from a log that starts at `start`.
     pub(super) fn below(&self, tp: PlanPartition, start: Offset) -> Offset {
-        if self.is_retained(tp) { start } else { start.min(self.asked(tp)) }
+        if self.is_retained(tp) {
+            start
+        } else {
+            start.min(self.asked(tp))
+        }
     }
 }

@@ -35,9 +35,14 @@ impl Plan {
     /// The directories of partitions that may leave a node or disk.
     pub(crate) fn moved(&self) -> BTreeSet<String> {
         let moves = |act: &&Act| {
-            (act.kind == REASSIGN && self.nodes > 1) || (act.kind == MOVE_DIRECTORY && self.disks > 1)
+            (act.kind == REASSIGN && self.nodes > 1)
+                || (act.kind == MOVE_DIRECTORY && self.disks > 1)
         };
-        let partitions = self.acts.iter().filter(moves).filter_map(|act| self.moved_partition(&act.args));
+        let partitions = self
+            .acts
+            .iter()
+            .filter(moves)
+            .filter_map(|act| self.moved_partition(&act.args));
         partitions.map(|partition| partition.to_string()).collect()
     }
 
@@ -56,7 +61,13 @@ pub(crate) fn reborn(act: &Act) -> Option<(PlanPartition, bool)> {
     }
 
     let topic = RECREATED_TOPICS + act.args.get::<u16>("number").unwrap_or(1);
-    Some((PlanPartition { topic, partition: 0 }, act.args.get("compacted") == Ok(1)))
+    Some((
+        PlanPartition {
+            topic,
+            partition: 0,
+        },
+        act.args.get("compacted") == Ok(1),
+    ))
 }
 
 /// `delete.retention.ms` of the plan's compacted topic, if there is one.

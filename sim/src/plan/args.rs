@@ -24,7 +24,10 @@ impl Args {
     #[must_use]
     pub fn with(mut self, key: &str, value: impl fmt::Display) -> Args {
         let value = value.to_string();
-        assert!(!value.contains(char::is_whitespace), "arguments of a plan have no white space: {value:?}");
+        assert!(
+            !value.contains(char::is_whitespace),
+            "arguments of a plan have no white space: {value:?}"
+        );
         self.0.insert(key.to_owned(), value);
         self
     }
@@ -32,7 +35,11 @@ impl Args {
     /// Adds an argument unless it has the default value.
     #[must_use]
     pub(crate) fn unless<T: fmt::Display + PartialEq>(self, key: &str, value: T, usual: T) -> Args {
-        if value == usual { self } else { self.with(key, value) }
+        if value == usual {
+            self
+        } else {
+            self.with(key, value)
+        }
     }
 
     /// Removes an argument.
@@ -50,7 +57,9 @@ impl Args {
 
     /// The argument `key`, if there is one.
     pub fn find<T: FromStr>(&self, key: &str) -> Result<Option<T>, PlanError> {
-        let Some(value) = self.0.get(key) else { return Ok(None) };
+        let Some(value) = self.0.get(key) else {
+            return Ok(None);
+        };
         let bad = |_| PlanError::new(format!("`{key}={value}` is invalid")).expected(form::<T>());
         value.parse().map(Some).map_err(bad)
     }
@@ -74,7 +83,10 @@ impl Args {
     where
         T: Copy + FromStr + fmt::Display,
     {
-        let Some(value) = self.0.remove(key) else { return Ok(usual) };
+        let Some(value) = self.0.remove(key) else {
+            return Ok(usual);
+        };
+
         let known: Vec<String> = words.iter().map(T::to_string).collect();
         let bad = |_| {
             let what = format!("`{key}={value}` is invalid");
@@ -84,11 +96,16 @@ impl Args {
     }
 
     /// Checks that the arguments are exactly those in `numbers` and `words`.
-    pub(crate) fn check(&self, numbers: &[&str], words: &[(&str, &[&str])]) -> Result<(), PlanError> {
+    pub(crate) fn check(
+        &self,
+        numbers: &[&str],
+        words: &[(&str, &[&str])],
+    ) -> Result<(), PlanError> {
         let mut left = self.clone();
         for key in numbers {
             left.take::<i64>(key)?;
         }
+
         for (key, allowed) in words {
             let value: String = left.take(key)?;
             if !allowed.contains(&value.as_str()) {
@@ -96,7 +113,12 @@ impl Args {
                 return Err(PlanError::new(what).among(&value, allowed.iter().copied()));
             }
         }
-        let known: Vec<&str> = numbers.iter().copied().chain(words.iter().map(|word| word.0)).collect();
+
+        let known: Vec<&str> = numbers
+            .iter()
+            .copied()
+            .chain(words.iter().map(|word| word.0))
+            .collect();
         left.end(&known)
     }
 
@@ -113,7 +135,9 @@ impl Args {
 
     /// All arguments, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(key, value)| (key.as_str(), value.as_str()))
+        self.0
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
     /// Whether there are none.
@@ -137,7 +161,10 @@ impl<'a> FromIterator<&'a str> for Args {
     /// As [`Args::with`]. Only for constant tables.
     fn from_iter<I: IntoIterator<Item = &'a str>>(pairs: I) -> Args {
         let split = |pair: &'a str| pair.split_once('=').expect("key=value");
-        pairs.into_iter().map(split).fold(Args::new(), |args, (key, value)| args.with(key, value))
+        pairs
+            .into_iter()
+            .map(split)
+            .fold(Args::new(), |args, (key, value)| args.with(key, value))
     }
 }
 
@@ -154,6 +181,7 @@ impl fmt::Display for Args {
 pub(crate) fn read_line(line: &str) -> Result<(&str, Args), PlanError> {
     let mut words = line.split_whitespace();
     let word = words.next().unwrap_or_default();
+
     let mut args = Args::new();
     for argument in words {
         let not = || PlanError::new(format!("`{argument}` has no value")).expected("`key=value`");
@@ -162,5 +190,6 @@ pub(crate) fn read_line(line: &str) -> Result<(&str, Args), PlanError> {
             return Err(PlanError::new(format!("`{key}=` is here twice")));
         }
     }
+
     Ok((word, args))
 }

@@ -22,8 +22,12 @@ pub enum Damage {
 
 impl Damage {
     /// All of them.
-    pub const ALL: [Damage; 4] =
-        [Damage::Tolerated, Damage::UnsyncedLost, Damage::Corrupted, Damage::DisksLost];
+    pub const ALL: [Damage; 4] = [
+        Damage::Tolerated,
+        Damage::UnsyncedLost,
+        Damage::Corrupted,
+        Damage::DisksLost,
+    ];
 }
 
 impl fmt::Display for Damage {
@@ -84,21 +88,33 @@ impl DamagedNodes {
     /// The promises that are exceeded with `shape`.
     pub fn broken(&self, shape: Redundancy) -> BTreeSet<Exceeded> {
         let spare = shape.min_isr.saturating_sub(1);
-        let lost = if shape.durable { self.replaced.len() } else { self.may_have_lost() };
+        let lost = if shape.durable {
+            self.replaced.len()
+        } else {
+            self.may_have_lost()
+        };
         let kept = shape.voters.saturating_sub(self.replaced.len());
         let promises = [
             (Exceeded::P1, lost > spare),
             (Exceeded::P2, kept * 2 <= shape.voters),
             (Exceeded::P3, self.rotten.len() > spare),
         ];
-        promises.into_iter().filter(|(_, broken)| *broken).map(|(promise, _)| promise).collect()
+        promises
+            .into_iter()
+            .filter(|(_, broken)| *broken)
+            .map(|(promise, _)| promise)
+            .collect()
     }
 
     /// The number of nodes that may have lost unsynced records, as far as the others can tell. A replica that does
     /// not come back from a clean stop is no longer eligible (KIP-966).
     fn may_have_lost(&self) -> usize {
         let lost: BTreeSet<usize> = self.unsynced.union(&self.replaced).copied().collect();
-        if lost.is_empty() { 0 } else { lost.union(&self.unclean).count() }
+        if lost.is_empty() {
+            0
+        } else {
+            lost.union(&self.unclean).count()
+        }
     }
 
     /// The damage of these losses with `shape`.
@@ -124,6 +140,7 @@ impl Plan {
         self.faults
             .iter()
             .for_each(|fault| damaged_nodes.counter(usize::from(fault.node()), fault.data_loss()));
+
         let last = match self.last {
             Last::Power => DataLoss::Unsynced,
             Last::Kill => DataLoss::Unclean,
@@ -150,13 +167,20 @@ impl Plan {
     /// Whether topic `index` may lose acknowledged records: it does not sync them before, and too many nodes lost
     /// or may have lost unsynced data. Lost records may later appear at other offsets.
     pub fn may_lose_unsynced(&self, index: u16) -> bool {
-        let durable = self.topics.get(usize::from(index)).is_none_or(|topic| topic.is_durable());
+        let durable = self
+            .topics
+            .get(usize::from(index))
+            .is_none_or(|topic| topic.is_durable());
         self.damaged_nodes().damage(self.shape(durable)) >= Damage::UnsyncedLost && !durable
     }
 
     /// Whether a file of one of several nodes is corrupted, which the others repair.
     pub(crate) fn repairs_corruption(&self) -> bool {
-        self.nodes > 1 && self.faults.iter().any(|fault| fault.data_loss() == DataLoss::Corruption)
+        self.nodes > 1
+            && self
+                .faults
+                .iter()
+                .any(|fault| fault.data_loss() == DataLoss::Corruption)
     }
 
     /// Whether Milena promises to survive the faults of the plan.
@@ -171,19 +195,42 @@ mod tests {
 
     fn damaged_nodes(losses: &[(usize, DataLoss)]) -> DamagedNodes {
         let mut damaged_nodes = DamagedNodes::default();
-        losses.iter().for_each(|(node, data_loss)| damaged_nodes.counter(*node, *data_loss));
+        losses
+            .iter()
+            .for_each(|(node, data_loss)| damaged_nodes.counter(*node, *data_loss));
         damaged_nodes
     }
 
-    const ALONE: Redundancy = Redundancy { voters: 1, min_isr: 1, durable: true };
-    const THREE: Redundancy = Redundancy { voters: 3, min_isr: 2, durable: true };
+    const ALONE: Redundancy = Redundancy {
+        voters: 1,
+        min_isr: 1,
+        durable: true,
+    };
+    const THREE: Redundancy = Redundancy {
+        voters: 3,
+        min_isr: 2,
+        durable: true,
+    };
 
     #[test]
     fn one_node_survives_power_losses_only() {
-        assert_eq!(damaged_nodes(&[(0, DataLoss::Unsynced)]).damage(ALONE), Damage::Tolerated);
-        let lazy = Redundancy { durable: false, ..ALONE };
-        assert_eq!(damaged_nodes(&[(0, DataLoss::Unsynced)]).damage(lazy), Damage::UnsyncedLost);
-        assert_eq!(damaged_nodes(&[(0, DataLoss::Corruption)]).damage(ALONE), Damage::Corrupted);
+        assert_eq!(
+            damaged_nodes(&[(0, DataLoss::Unsynced)]).damage(ALONE),
+            Damage::Tolerated
+        );
+
+        let lazy = Redundancy {
+            durable: false,
+            ..ALONE
+        };
+        assert_eq!(
+            damaged_nodes(&[(0, DataLoss::Unsynced)]).damage(lazy),
+            Damage::UnsyncedLost
+        );
+        assert_eq!(
+            damaged_nodes(&[(0, DataLoss::Corruption)]).damage(ALONE),
+            Damage::Corrupted
+        );
         assert_eq!(
             damaged_nodes(&[(0, DataLoss::Corruption), (0, DataLoss::Disk)]).damage(ALONE),
             Damage::DisksLost
@@ -199,10 +246,12 @@ mod tests {
                 "{data_loss:?}"
             );
         }
+
         assert_eq!(
             damaged_nodes(&[(0, DataLoss::Corruption), (1, DataLoss::Corruption)]).broken(THREE),
             [Exceeded::P3].into()
         );
+
         let gone = damaged_nodes(&[(0, DataLoss::Disk), (2, DataLoss::Disk)]);
         assert_eq!(gone.broken(THREE), [Exceeded::P1, Exceeded::P2].into());
         assert_eq!(gone.damage(THREE), Damage::DisksLost);
@@ -210,13 +259,25 @@ mod tests {
 
     #[test]
     fn a_power_loss_of_all_nodes_loses_no_synced_record() {
-        let dark =
-            damaged_nodes(&[(0, DataLoss::Unsynced), (1, DataLoss::Unsynced), (2, DataLoss::Unsynced)]);
+        let dark = damaged_nodes(&[
+            (0, DataLoss::Unsynced),
+            (1, DataLoss::Unsynced),
+            (2, DataLoss::Unsynced),
+        ]);
         assert_eq!(dark.damage(THREE), Damage::Tolerated);
-        let lazy = Redundancy { durable: false, ..THREE };
+
+        let lazy = Redundancy {
+            durable: false,
+            ..THREE
+        };
         assert_eq!(dark.damage(lazy), Damage::UnsyncedLost);
+
         // all were killed, and one of them lost power too: the others cannot tell which
-        let killed = [(0, DataLoss::Unclean), (1, DataLoss::Unclean), (2, DataLoss::Unclean)];
+        let killed = [
+            (0, DataLoss::Unclean),
+            (1, DataLoss::Unclean),
+            (2, DataLoss::Unclean),
+        ];
         assert_eq!(damaged_nodes(&killed).damage(lazy), Damage::Tolerated);
         assert_eq!(
             damaged_nodes(&[&killed[..], &[(2, DataLoss::Unsynced)]].concat()).damage(lazy),
@@ -226,9 +287,18 @@ mod tests {
             damaged_nodes(&[(2, DataLoss::Unsynced), (2, DataLoss::Unclean)]).damage(lazy),
             Damage::Tolerated
         );
+
         // two of five voters may be lost, and data on four of them survives three losses
-        let four = Redundancy { voters: 5, min_isr: 4, durable: true };
-        let gone = damaged_nodes(&[(0, DataLoss::Disk), (1, DataLoss::Disk), (2, DataLoss::Disk)]);
+        let four = Redundancy {
+            voters: 5,
+            min_isr: 4,
+            durable: true,
+        };
+        let gone = damaged_nodes(&[
+            (0, DataLoss::Disk),
+            (1, DataLoss::Disk),
+            (2, DataLoss::Disk),
+        ]);
         assert_eq!(gone.broken(four), [Exceeded::P2].into());
     }
 }

@@ -24,13 +24,21 @@ pub struct PlanError {
 impl PlanError {
     /// An error without a line.
     pub fn new(what: impl Into<String>) -> PlanError {
-        PlanError { line: 0, what: what.into(), expected: None, meant: None }
+        PlanError {
+            line: 0,
+            what: what.into(),
+            expected: None,
+            meant: None,
+        }
     }
 
     /// Adds what is allowed.
     #[must_use]
     pub fn expected(self, expected: impl Into<String>) -> PlanError {
-        PlanError { expected: Some(expected.into()), ..self }
+        PlanError {
+            expected: Some(expected.into()),
+            ..self
+        }
     }
 
     /// Adds that one of `words` is allowed instead of `word`.
@@ -39,20 +47,31 @@ impl PlanError {
         let mut words: Vec<&str> = words.into_iter().collect();
         words.sort_unstable();
         let meant = nearest(word, &words).map(str::to_owned);
-        let more = if words.len() > LISTED_MAX { ", ..." } else { "" };
+        let more = if words.len() > LISTED_MAX {
+            ", ..."
+        } else {
+            ""
+        };
         words.truncate(LISTED_MAX);
+
         let list = match words.as_slice() {
             [] => "nothing".to_owned(),
             [only] => format!("`{only}`"),
             words => format!("one of {}{more}", words.join(", ")),
         };
-        PlanError { meant, ..self.expected(list) }
+        PlanError {
+            meant,
+            ..self.expected(list)
+        }
     }
 
     /// Sets the line, unless it is set already.
     #[must_use]
     pub fn at(self, line: usize) -> PlanError {
-        PlanError { line: if self.line == 0 { line } else { self.line }, ..self }
+        PlanError {
+            line: if self.line == 0 { line } else { self.line },
+            ..self
+        }
     }
 
     /// The message with the name of the file: `file:line: what`.
@@ -68,6 +87,7 @@ impl PlanError {
         if let Some(expected) = &self.expected {
             text.push_str(&format!("; expected {expected}"));
         }
+
         if let Some(meant) = &self.meant {
             text.push_str(&format!("; did you mean `{meant}`?"));
         }
@@ -89,7 +109,10 @@ impl std::error::Error for PlanError {}
 /// The one of `words` that is most similar to `word`, if any is similar enough.
 pub fn nearest<'a>(word: &str, words: &[&'a str]) -> Option<&'a str> {
     let alike = |other: &&'a str| (strsim::jaro_winkler(word, other), *other);
-    let best = words.iter().map(alike).max_by(|one, other| one.0.total_cmp(&other.0))?;
+    let best = words
+        .iter()
+        .map(alike)
+        .max_by(|one, other| one.0.total_cmp(&other.0))?;
     (best.0 >= ALIKE).then_some(best.1)
 }
 
@@ -99,7 +122,10 @@ mod tests {
 
     #[test]
     fn an_error_has_the_file_the_line_the_expected_words_and_a_suggestion() {
-        let error = PlanError::new("unknown fault `powr`").among("powr", ["kill", "power"]).at(7).at(9);
+        let error = PlanError::new("unknown fault `powr`")
+            .among("powr", ["kill", "power"])
+            .at(7)
+            .at(9);
         assert_eq!(
             error.in_file(Path::new("a.plan")),
             "a.plan:7: unknown fault `powr`; expected one of kill, power; did you mean `power`?"
@@ -109,6 +135,9 @@ mod tests {
 
     #[test]
     fn there_is_no_suggestion_without_a_similar_word() {
-        assert_eq!(PlanError::new("x").among("meteor", ["kill", "stop"]).meant, None);
+        assert_eq!(
+            PlanError::new("x").among("meteor", ["kill", "stop"]).meant,
+            None
+        );
     }
 }

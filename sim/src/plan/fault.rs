@@ -91,7 +91,14 @@ impl Fault {
     #[must_use]
     pub(crate) fn on_node(self, node: u16) -> Fault {
         let args = self.args.without(NODE);
-        Fault { args: if node > 0 { args.with(NODE, node) } else { args }, ..self }
+        Fault {
+            args: if node > 0 {
+                args.with(NODE, node)
+            } else {
+                args
+            },
+            ..self
+        }
     }
 
     /// Whether the node may go on without being heard, so that another node leads in its place.
@@ -108,7 +115,10 @@ impl Fault {
     #[must_use]
     pub(crate) fn on_disk(self, disk: u16) -> Fault {
         if self.affects_disk() && disk > 0 {
-            Fault { args: self.args.with(DISK, disk), ..self }
+            Fault {
+                args: self.args.with(DISK, disk),
+                ..self
+            }
         } else {
             self
         }

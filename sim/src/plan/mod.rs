@@ -264,7 +264,11 @@ impl Default for Plan {
 
 impl Default for Topic {
     fn default() -> Topic {
-        Topic { partitions: 1, made: Made::Admin, config: Args::new() }
+        Topic {
+            partitions: 1,
+            made: Made::Admin,
+            config: Args::new(),
+        }
     }
 }
 
@@ -305,7 +309,12 @@ impl Default for Reader {
 impl Topic {
     /// Whether records are synced before they are acknowledged: `flush.messages` is 1, the default.
     pub fn is_durable(&self) -> bool {
-        self.config.find("flush.messages").ok().flatten().unwrap_or(1) == 1
+        self.config
+            .find("flush.messages")
+            .ok()
+            .flatten()
+            .unwrap_or(1)
+            == 1
     }
 }
 
@@ -361,7 +370,11 @@ impl Plan {
 
     /// The path of the node's disk `index`.
     pub fn disk_path(index: u16) -> String {
-        if index == 0 { DATA.to_owned() } else { format!("{DATA}{}", index + 1) }
+        if index == 0 {
+            DATA.to_owned()
+        } else {
+            format!("{DATA}{}", index + 1)
+        }
     }
 
     /// The name of node `index`, from 0; its `node.id` is one more.
@@ -376,7 +389,11 @@ impl Plan {
 
     /// `min.insync.replicas`: an acknowledged record is on at least this many disks.
     pub fn min_insync_replicas(&self) -> u16 {
-        if self.lone_acks { 1 } else { self.replicas().div_ceil(2) }
+        if self.lone_acks {
+            1
+        } else {
+            self.replicas().div_ceil(2)
+        }
     }
 
     /// Whether the log in `dir` may have gaps between offsets, because it is compacted.
@@ -395,23 +412,30 @@ impl Plan {
     /// The properties of node `node` at its start `start`, both counted from 0.
     pub fn properties(&self, node: u16, start: u64) -> String {
         let dirs: Vec<String> = (0..self.disks).map(Plan::disk_path).collect();
-        let (dirs, host, id) = (dirs.join(","), Plan::node_name(node), node + 1);
+        let dirs = dirs.join(",");
+        let host = Plan::node_name(node);
+        let id = node + 1;
+
         // without a host, others get the machine's host name
-        let (another, named) = match self.broker_listener {
-            true => (
+        let (another, named) = if self.broker_listener {
+            (
                 format!(",BROKERS://:{BROKER_PORT}"),
                 "inter.broker.listener.name=BROKERS\n\
                  listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
-            ),
-            false => Default::default(),
+            )
+        } else {
+            Default::default()
         };
+
         let mut text = format!(
             "process.roles=broker,controller\nnode.id={id}\nlog.dirs={dirs}\n\
              listeners=PLAINTEXT://{host}:{PORT},CONTROLLER://{host}:{CONTROLLER_PORT}{another}\n\
              advertised.listeners=PLAINTEXT://{host}:{PORT}{another}\n{named}"
         );
+
         if self.nodes > 1 {
-            let voter = |index| format!("{}@{}:{CONTROLLER_PORT}", index + 1, Plan::node_name(index));
+            let voter =
+                |index| format!("{}@{}:{CONTROLLER_PORT}", index + 1, Plan::node_name(index));
             let voters: Vec<String> = (0..self.nodes).map(voter).collect();
             text.push_str(&format!(
                 "controller.quorum.voters={}\ndefault.replication.factor={}\nmin.insync.replicas={}\n\
@@ -422,11 +446,13 @@ impl Plan {
                 Plan::rack(node),
             ));
         }
+
         let set = (start + u64::from(node)).checked_rem(self.knobs.len() as u64);
         let knobs = set.map(|set| &self.knobs[set as usize]);
         for (key, value) in knobs.into_iter().flat_map(Args::iter) {
             text.push_str(&format!("{key}={value}\n"));
         }
+
         self.with_transaction_properties(text + &self.group_properties(knobs))
     }
 }

@@ -13,7 +13,10 @@ pub(crate) const GROUPS: u16 = 10_000;
 /// The number of the first unused topic.
 pub(crate) const UNUSED_TOPICS: u16 = 1_000;
 /// The compacted topic.
-pub(crate) const COMPACTED: PlanPartition = PlanPartition { topic: 2_000, partition: 0 };
+pub(crate) const COMPACTED: PlanPartition = PlanPartition {
+    topic: 2_000,
+    partition: 0,
+};
 /// The number of the first topic that is deleted and created again.
 pub(crate) const RECREATED_TOPICS: u16 = 3_000;
 /// The number of the first topic that is deleted while the cleaner works on it.
@@ -65,5 +68,8 @@ impl Plan {
 
 /// The partitions that are deleted while the cleaner works on them.
 pub(crate) fn cleaned_partitions() -> impl Iterator<Item = PlanPartition> {
-    (CLEANED_TOPICS..CLEANED_TOPICS + CLEANED_TOPICS_MAX).map(|topic| PlanPartition { topic, partition: 0 })
+    (CLEANED_TOPICS..CLEANED_TOPICS + CLEANED_TOPICS_MAX).map(|topic| PlanPartition {
+        topic,
+        partition: 0,
+    })
 }

@@ -17,10 +17,24 @@ pub(crate) const RESEND: &str = "resend";
 pub(crate) const STATE_TOPIC: &str = internal_topics::TRANSACTION_STATE;
 pub(crate) const STATE: u16 = 10_001;
 
-pub(crate) const INPUT: [PlanPartition; 2] =
-    [PlanPartition { topic: 4_000, partition: 0 }, PlanPartition { topic: 4_000, partition: 1 }];
-pub(crate) const OUTPUT: PlanPartition = PlanPartition { topic: 4_001, partition: 0 };
-pub(crate) const KEYED: PlanPartition = PlanPartition { topic: 4_002, partition: 0 };
+pub(crate) const INPUT: [PlanPartition; 2] = [
+    PlanPartition {
+        topic: 4_000,
+        partition: 0,
+    },
+    PlanPartition {
+        topic: 4_000,
+        partition: 1,
+    },
+];
+pub(crate) const OUTPUT: PlanPartition = PlanPartition {
+    topic: 4_001,
+    partition: 0,
+};
+pub(crate) const KEYED: PlanPartition = PlanPartition {
+    topic: 4_002,
+    partition: 0,
+};
 pub(crate) const PARTITIONS: [PlanPartition; 4] = [INPUT[0], INPUT[1], OUTPUT, KEYED];
 
 /// The timeout of the transactions of the final checks.
@@ -36,13 +50,19 @@ impl Plan {
 
     /// The longest timeout of a transaction, including those of the final checks.
     pub(crate) fn transaction_timeout(&self) -> Duration {
-        let timeouts = self.acts.iter().filter_map(|act| act.args.get("timeout_ms").ok());
-        timeouts.map(Duration::from_millis).fold(LAST_TIMEOUT, Duration::max)
+        let timeouts = self
+            .acts
+            .iter()
+            .filter_map(|act| act.args.get("timeout_ms").ok());
+        timeouts
+            .map(Duration::from_millis)
+            .fold(LAST_TIMEOUT, Duration::max)
     }
 
     /// The partitions that transactions need, with those of coordinators.
     pub(crate) fn transaction_partitions(&self) -> impl Iterator<Item = PlanPartition> + use<> {
-        let of = |topic| (0..STATE_PARTITIONS).map(move |partition| PlanPartition { topic, partition });
+        let of =
+            |topic| (0..STATE_PARTITIONS).map(move |partition| PlanPartition { topic, partition });
         let all = PARTITIONS.into_iter().chain(of(STATE)).chain(of(GROUPS));
         self.has_transactions().then_some(all).into_iter().flatten()
     }
@@ -58,11 +78,13 @@ impl Plan {
             ("group.min.session.timeout.ms", 100),
             ("group.initial.rebalance.delay.ms", 0),
         ];
+
         for (key, value) in needed.into_iter().filter(|_| self.has_transactions()) {
             if !text.contains(&format!("\n{key}=")) {
                 text.push_str(&format!("{key}={value}\n"));
             }
         }
+
         text
     }
 }

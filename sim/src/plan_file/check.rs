@@ -71,8 +71,13 @@ impl Plan {
                 .and_then(|()| self.check_auto(topic.made, topic.partitions));
             checked.map_err(|error| (Part::Topic(index), error))?;
         }
+
         for (index, one) in self.producers.iter().enumerate() {
-            let most = if one.mode == Mode::Idempotent { 5 } else { u16::MAX };
+            let most = if one.mode == Mode::Idempotent {
+                5
+            } else {
+                u16::MAX
+            };
             let checked = self
                 .check_place(one.client, one.topic)
                 .and_then(|()| within("burst", one.burst, 1, u64::MAX))
@@ -81,6 +86,7 @@ impl Plan {
                 .and_then(|()| within("value_bytes", one.value_bytes, 0, VALUE_BYTES_MAX));
             checked.map_err(|error| (Part::Producer(index), error))?;
         }
+
         for (index, one) in self.readers.iter().enumerate() {
             let checked = self
                 .check_place(one.client, one.topic)
@@ -88,9 +94,12 @@ impl Plan {
                 .and_then(|()| within("min_bytes", one.min_bytes, 0, i32::MAX));
             checked.map_err(|error| (Part::Reader(index), error))?;
         }
+
         for (index, knobs) in self.knobs.iter().enumerate() {
-            self.check_knobs(index, knobs).map_err(|error| (Part::Knobs(index), error))?;
+            self.check_knobs(index, knobs)
+                .map_err(|error| (Part::Knobs(index), error))?;
         }
+
         for (index, act) in self.acts.iter().enumerate() {
             let checked = within("client", act.client, 0, self.clients.saturating_sub(1))
                 .and_then(|()| within("at_us", act.at_us, 0, self.safety_ms.saturating_mul(1_000)))
@@ -98,15 +107,19 @@ impl Plan {
                 .and_then(|()| self.check_voters(act));
             checked.map_err(|error| (Part::Act(index), error))?;
         }
+
         for (index, fault) in self.faults.iter().enumerate() {
-            self.check_fault(fault).map_err(|error| (Part::Fault(index), error))?;
+            self.check_fault(fault)
+                .map_err(|error| (Part::Fault(index), error))?;
         }
+
         Ok(())
     }
 
     fn check_voters(&self, act: &Act) -> Result<(), PlanError> {
         if act.kind == VOTERS && self.misses_a_voter() {
-            let what = format!("`kind={VOTERS}` leaves too few controllers while another one is down");
+            let what =
+                format!("`kind={VOTERS}` leaves too few controllers while another one is down");
             return Err(PlanError::new(what).expected("no fault of kind absent"));
         }
         Ok(())
@@ -127,9 +140,12 @@ impl Plan {
             let what = format!("`client={client}` does not exist");
             return Err(PlanError::new(what).expected(format!("a client below {}", self.clients)));
         }
+
         if usize::from(topic) >= self.topics.len() {
             let what = format!("`topic={topic}` does not exist");
-            return Err(PlanError::new(what).expected(format!("a topic below {}", self.topics.len())));
+            return Err(
+                PlanError::new(what).expected(format!("a topic below {}", self.topics.len()))
+            );
         }
         Ok(())
     }
@@ -139,8 +155,17 @@ impl Plan {
     fn check_auto(&self, made: Made, partitions: u16) -> Result<(), PlanError> {
         let of_node = |knobs: &Args| knobs.find("num.partitions").ok().flatten().unwrap_or(1);
         let usual = [Args::new()];
-        let knobs = if self.knobs.is_empty() { &usual } else { self.knobs.as_slice() };
-        match knobs.iter().map(of_node).find(|count: &u16| made == Made::Auto && *count != partitions) {
+        let knobs = if self.knobs.is_empty() {
+            &usual
+        } else {
+            self.knobs.as_slice()
+        };
+
+        match knobs
+            .iter()
+            .map(of_node)
+            .find(|count: &u16| made == Made::Auto && *count != partitions)
+        {
             None => Ok(()),
             Some(count) => Err(PlanError::new(format!(
                 "a topic that is created automatically cannot have partitions={partitions} with num.partitions={count}"
@@ -157,15 +182,23 @@ impl Plan {
                 let what = format!("`{key}` is only allowed for a topic");
                 return Err(PlanError::new(what).expected("`flush.messages` on a topic's line"));
             }
-            if !broker_keys().chain(own_keys()).any(|known| known.name() == key) {
+
+            if !broker_keys()
+                .chain(own_keys())
+                .any(|known| known.name() == key)
+            {
                 let what = format!("`{key}` is not a broker property");
-                return Err(PlanError::new(what)
-                    .among(key, broker_keys().chain(own_keys()).map(|known| known.name())));
+                return Err(PlanError::new(what).among(
+                    key,
+                    broker_keys().chain(own_keys()).map(|known| known.name()),
+                ));
             }
         }
+
         let text = self.properties(0, index as u64);
         let made = parse_properties(&text, "knobs").and_then(ServerConfig::new);
-        made.map(drop).map_err(|error| PlanError::new(format!("invalid properties: {error}")))
+        made.map(drop)
+            .map_err(|error| PlanError::new(format!("invalid properties: {error}")))
     }
 
     fn check_fault(&self, fault: &Fault) -> Result<(), PlanError> {
@@ -176,15 +209,26 @@ impl Plan {
             );
             return Err(PlanError::new(what));
         }
+
         if self.nodes == 1 && fault.is_between_nodes() {
-            return Err(PlanError::new(format!("`{}` needs 2 nodes, and there is one", fault.kind)));
+            return Err(PlanError::new(format!(
+                "`{}` needs 2 nodes, and there is one",
+                fault.kind
+            )));
         }
+
         for (key, value) in fault.args.iter() {
-            let Ok(number) = value.parse::<i64>() else { continue };
+            let Ok(number) = value.parse::<i64>() else {
+                continue;
+            };
+
             if key == "client" && number >= i64::from(self.clients) {
                 let what = format!("`client={number}` does not exist");
-                return Err(PlanError::new(what).expected(format!("a client below {}", self.clients)));
+                return Err(
+                    PlanError::new(what).expected(format!("a client below {}", self.clients))
+                );
             }
+
             if (key == "node" || key == "other") && number >= i64::from(self.nodes) {
                 let what = format!("`{key}={number}` does not exist");
                 return Err(PlanError::new(what).expected(format!("a node below {}", self.nodes)));
@@ -193,20 +237,29 @@ impl Plan {
                 let what = format!("`disk={number}` does not exist");
                 return Err(PlanError::new(what).expected(format!("a disk below {}", self.disks)));
             }
+
             match key {
                 "client" | "ms" => within(key, number, -NUMBER_MAX, NUMBER_MAX)?,
-                "ppm" => within(key, number, -milena_world::DRIFT_PPM_MAX, milena_world::DRIFT_PPM_MAX)?,
+                "ppm" => within(
+                    key,
+                    number,
+                    -milena_world::DRIFT_PPM_MAX,
+                    milena_world::DRIFT_PPM_MAX,
+                )?,
                 key if key.ends_with("percent") => within(key, number, 0, 100)?,
                 key => within(key, number, 0, NUMBER_MAX)?,
             }
         }
+
         Ok(())
     }
 }
 
 fn check_numbers(args: &Args) -> Result<(), PlanError> {
     for (key, value) in args.iter() {
-        let Ok(number) = value.parse::<i64>() else { continue };
+        let Ok(number) = value.parse::<i64>() else {
+            continue;
+        };
         within(key, number, 0, NUMBER_MAX)?;
     }
     Ok(())
@@ -215,11 +268,15 @@ fn check_numbers(args: &Args) -> Result<(), PlanError> {
 fn check_topic_config(config: &Args) -> Result<(), PlanError> {
     for (key, value) in config.iter() {
         if !topic_keys().any(|known| known.name() == key) {
-            let names = topic_keys().map(|known| known.name()).chain(["partitions", "made"]);
+            let names = topic_keys()
+                .map(|known| known.name())
+                .chain(["partitions", "made"]);
             return Err(PlanError::new(format!("topics have no `{key}`")).among(key, names));
         }
+
         let valid = validate_topic_config(key, value);
         valid.map_err(|error| PlanError::new(format!("`{key}={value}`: {error}")))?;
     }
+
     Ok(())
 }

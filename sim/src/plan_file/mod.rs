@@ -11,8 +11,8 @@ use check::Part;
 pub use saved::{Broke, SavedPlan};
 
 use crate::plan::{
-    Act, Args, Codec, Fault, Last, Made, Mode, Plan, PlanError, Producer, Reader, ReaderKind, Topic,
-    read_line,
+    Act, Args, Codec, Fault, Last, Made, Mode, Plan, PlanError, Producer, Reader, ReaderKind,
+    Topic, read_line,
 };
 
 /// The first line, which has the version of the format.
@@ -22,7 +22,9 @@ const FORM: u32 = 2;
 /// The oldest version that is read. It has all values, including defaults.
 const FORM_OLDEST: u32 = 1;
 /// The first words of lines.
-const WORDS: [&str; 9] = [TITLE, "broke", "world", "knobs", "topic", "producer", "reader", "act", "fault"];
+const WORDS: [&str; 9] = [
+    TITLE, "broke", "world", "knobs", "topic", "producer", "reader", "act", "fault",
+];
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -53,8 +55,13 @@ impl FromStr for SavedPlan {
     type Err = PlanError;
 
     fn from_str(text: &str) -> Result<SavedPlan, PlanError> {
-        let mut kept = SavedPlan { plan: Plan::default(), broke: None };
-        let (mut titled, mut last) = (false, 0);
+        let mut kept = SavedPlan {
+            plan: Plan::default(),
+            broke: None,
+        };
+        let mut titled = false;
+        let mut last = 0;
+
         // the line of each part, for errors that show only after everything was read
         let mut places = vec![];
         for (number, line) in (1..).zip(text.lines()) {
@@ -62,23 +69,36 @@ impl FromStr for SavedPlan {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
+
             let (word, args) = read_line(line).map_err(|error| error.at(number))?;
             if titled == (word == TITLE) {
-                let what = if titled { "a second plan begins here" } else { "this is not a plan" };
+                let what = if titled {
+                    "a second plan begins here"
+                } else {
+                    "this is not a plan"
+                };
                 return Err(PlanError::new(what)
                     .expected(format!("`{TITLE} form={FORM}`, once, first"))
                     .at(number));
             }
-            (titled, last) = (true, number);
+
+            titled = true;
+            last = number;
             let part = kept.read(word, args).map_err(|error| error.at(number))?;
-            if part == Some(Part::World) && places.iter().any(|(placed, _)| *placed == Part::World) {
+            if part == Some(Part::World) && places.iter().any(|(placed, _)| *placed == Part::World)
+            {
                 return Err(PlanError::new("a plan has only one `world`").at(number));
             }
+
             places.extend(part.map(|part| (part, number)));
         }
+
         if !titled {
-            return Err(PlanError::new("the text has no plan").expected(format!("`{TITLE} form={FORM}`")));
+            return Err(
+                PlanError::new("the text has no plan").expected(format!("`{TITLE} form={FORM}`"))
+            );
         }
+
         kept.plan.check().map_err(|(part, error)| {
             let place = places.iter().find(|(placed, _)| *placed == part);
             error.at(place.map_or(last, |(_, number)| *number))
@@ -95,8 +115,11 @@ impl SavedPlan {
                 let form: u32 = args.take("form")?;
                 if !(FORM_OLDEST..=FORM).contains(&form) {
                     let what = format!("form {form} of plans is from another build");
-                    return Err(PlanError::new(what).expected(format!("form {FORM_OLDEST} to {FORM}")));
+                    return Err(
+                        PlanError::new(what).expected(format!("form {FORM_OLDEST} to {FORM}"))
+                    );
                 }
+
                 args.end(&["form"])?;
                 return Ok(None);
             }
@@ -135,7 +158,9 @@ impl SavedPlan {
                 plan.faults.push(Fault::from_args(args)?);
                 Part::Fault(plan.faults.len() - 1)
             }
-            other => return Err(PlanError::new(format!("plans have no `{other}`")).among(other, WORDS)),
+            other => {
+                return Err(PlanError::new(format!("plans have no `{other}`")).among(other, WORDS));
+            }
         }))
     }
 }
@@ -152,28 +177,46 @@ impl Plan {
             .unless("nodes", self.nodes, usual.nodes)
             .unless("disks", self.disks, usual.disks)
             .unless("lone_acks", self.lone_acks, usual.lone_acks)
-            .unless("broker_listener", self.broker_listener, usual.broker_listener)
+            .unless(
+                "broker_listener",
+                self.broker_listener,
+                usual.broker_listener,
+            )
             .unless("clients", self.clients, usual.clients)
             .unless("last", self.last, usual.last);
         writeln!(f, "world seed={}{world}", self.seed)?;
         for knobs in &self.knobs {
             writeln!(f, "knobs{knobs}")?;
         }
+
         for topic in &self.topics {
             writeln!(f, "topic{}", topic.to_args())?;
         }
+
         for producer in &self.producers {
             writeln!(f, "producer{}", producer.to_args())?;
         }
+
         for reader in &self.readers {
             writeln!(f, "reader{}", reader.to_args())?;
         }
+
         for act in &self.acts {
-            writeln!(f, "act at_us={} client={} kind={}{}", act.at_us, act.client, act.kind, act.args)?;
+            writeln!(
+                f,
+                "act at_us={} client={} kind={}{}",
+                act.at_us, act.client, act.kind, act.args
+            )?;
         }
+
         for fault in &self.faults {
-            writeln!(f, "fault at_us={} kind={}{}", fault.at_us, fault.kind, fault.args)?;
+            writeln!(
+                f,
+                "fault at_us={} kind={}{}",
+                fault.at_us, fault.kind, fault.args
+            )?;
         }
+
         Ok(())
     }
 
@@ -191,6 +234,7 @@ impl Plan {
         self.broker_listener = args.take_or("broker_listener", usual.broker_listener)?;
         self.clients = args.take_or("clients", usual.clients)?;
         self.last = args.take_word("last", usual.last, Last::ALL)?;
+
         args.end(&[
             "seed",
             "safety_ms",
@@ -211,7 +255,10 @@ impl Plan {
 impl Topic {
     fn to_args(&self) -> Args {
         let usual = Topic::default();
-        let args = self.config.clone().unless("partitions", self.partitions, usual.partitions);
+        let args = self
+            .config
+            .clone()
+            .unless("partitions", self.partitions, usual.partitions);
         args.unless("made", self.made, usual.made)
     }
 
@@ -219,7 +266,11 @@ impl Topic {
         let usual = Topic::default();
         let partitions = args.take_or("partitions", usual.partitions)?;
         let made = args.take_word("made", usual.made, Made::ALL)?;
-        Ok(Topic { partitions, made, config: args })
+        Ok(Topic {
+            partitions,
+            made,
+            config: args,
+        })
     }
 }
 
@@ -278,34 +329,87 @@ mod tests {
     }
 
     fn error_of(lines: &str) -> String {
-        format!("milena-plan form=2\nworld seed=1\n{lines}").parse::<Plan>().unwrap_err().to_string()
+        format!("milena-plan form=2\nworld seed=1\n{lines}")
+            .parse::<Plan>()
+            .unwrap_err()
+            .to_string()
     }
 
     #[test]
     fn an_error_has_its_line_the_expected_words_and_a_suggestion() {
         for (lines, reported) in [
-            ("reader clint=0", ["line 3", "clint", "did you mean `client`"]),
-            ("reader kind=tale", ["line 3", "one of offsets, reread, session, tail", "did you mean `tail`"]),
-            ("topic\nfalt kind=kill", ["line 4", "plans have no `falt`", "did you mean `fault`"]),
-            ("fault at_us=1 kind=powr down_us=1", ["line 3", "powr", "did you mean `power`"]),
-            ("fault at_us=1 kind=kill dwn_us=1", ["line 3", "down_us", "missing"]),
-            ("fault at_us=soon kind=evict", ["line 3", "at_us=soon", "a whole number, 0 or more"]),
-            ("knobs num.partitons=3", ["line 3", "num.partitons", "did you mean `num.partitions`"]),
-            ("topic segmnt.ms=3", ["line 3", "segmnt.ms", "did you mean `segment.ms`"]),
+            (
+                "reader clint=0",
+                ["line 3", "clint", "did you mean `client`"],
+            ),
+            (
+                "reader kind=tale",
+                [
+                    "line 3",
+                    "one of offsets, reread, session, tail",
+                    "did you mean `tail`",
+                ],
+            ),
+            (
+                "topic\nfalt kind=kill",
+                ["line 4", "plans have no `falt`", "did you mean `fault`"],
+            ),
+            (
+                "fault at_us=1 kind=powr down_us=1",
+                ["line 3", "powr", "did you mean `power`"],
+            ),
+            (
+                "fault at_us=1 kind=kill dwn_us=1",
+                ["line 3", "down_us", "missing"],
+            ),
+            (
+                "fault at_us=soon kind=evict",
+                ["line 3", "at_us=soon", "a whole number, 0 or more"],
+            ),
+            (
+                "knobs num.partitons=3",
+                ["line 3", "num.partitons", "did you mean `num.partitions`"],
+            ),
+            (
+                "topic segmnt.ms=3",
+                ["line 3", "segmnt.ms", "did you mean `segment.ms`"],
+            ),
             ("topic made=admin made=auto", ["line 3", "made", "twice"]),
         ] {
             let error = error_of(lines);
-            assert!(reported.iter().all(|part| error.contains(part)), "{lines}: {error}");
+            assert!(
+                reported.iter().all(|part| error.contains(part)),
+                "{lines}: {error}"
+            );
         }
-        let other = "milena-plan form=3\nworld seed=1".parse::<Plan>().unwrap_err().to_string();
-        assert!(other.contains("another build") && other.contains("form 1 to 2"), "{other}");
-        assert!("".parse::<Plan>().unwrap_err().to_string().contains("has no plan"));
+
+        let other = "milena-plan form=3\nworld seed=1"
+            .parse::<Plan>()
+            .unwrap_err()
+            .to_string();
+        assert!(
+            other.contains("another build") && other.contains("form 1 to 2"),
+            "{other}"
+        );
+        assert!(
+            "".parse::<Plan>()
+                .unwrap_err()
+                .to_string()
+                .contains("has no plan")
+        );
     }
 
     #[test]
     fn an_impossible_plan_is_rejected_with_the_reason() {
-        let many = "milena-plan form=2\nworld seed=1 nodes=10".parse::<Plan>().unwrap_err().to_string();
-        assert!(many.contains("1 to 9") && many.starts_with("line 2"), "{many}");
+        let many = "milena-plan form=2\nworld seed=1 nodes=10"
+            .parse::<Plan>()
+            .unwrap_err()
+            .to_string();
+        assert!(
+            many.contains("1 to 9") && many.starts_with("line 2"),
+            "{many}"
+        );
+
         for (lines, reason) in [
             ("producer topic=1", "topic=1"),
             ("topic\nproducer client=3", "client=3"),
@@ -314,19 +418,37 @@ mod tests {
             ("fault at_us=99000000 kind=evict", "repaired"),
             ("fault at_us=1 kind=reset client=7", "client=7"),
             ("fault at_us=1 kind=kill down_us=5 node=1", "node=1"),
-            ("fault at_us=1 kind=short-reads percent=101 us=5", "percent=101"),
-            ("fault at_us=1 kind=clock-drift client=-1 ppm=900000 us=5", "ppm=900000"),
+            (
+                "fault at_us=1 kind=short-reads percent=101 us=5",
+                "percent=101",
+            ),
+            (
+                "fault at_us=1 kind=clock-drift client=-1 ppm=900000 us=5",
+                "ppm=900000",
+            ),
             ("topic partitions=3 made=auto", "num.partitions"),
             ("knobs node.id=3", "node.id"),
-            ("knobs broker.session.timeout.ms=never", "broker.session.timeout.ms"),
+            (
+                "knobs broker.session.timeout.ms=never",
+                "broker.session.timeout.ms",
+            ),
             ("topic segment.ms=-5", "segment.ms"),
             ("world seed=2", "one `world`"),
             ("fault at_us=1 kind=absent", "needs 2 nodes"),
-            ("fault at_us=1 kind=clock-jump client=-1 ms=9223372036854775807", "ms=9223372036854775807"),
-            ("topic\nact at_us=1 client=0 kind=create-topic number=-1 partitions=2", "number=-1"),
+            (
+                "fault at_us=1 kind=clock-jump client=-1 ms=9223372036854775807",
+                "ms=9223372036854775807",
+            ),
+            (
+                "topic\nact at_us=1 client=0 kind=create-topic number=-1 partitions=2",
+                "number=-1",
+            ),
         ] {
             let error = error_of(lines);
-            assert!(error.contains(reason) && error.starts_with("line "), "{lines}: {error}");
+            assert!(
+                error.contains(reason) && error.starts_with("line "),
+                "{lines}: {error}"
+            );
         }
     }
 

@@ -26,7 +26,12 @@ pub struct Broke {
 
 impl Broke {
     pub(super) fn to_args(&self) -> Args {
-        let Broke { rule, fingerprint, commit, hash } = self;
+        let Broke {
+            rule,
+            fingerprint,
+            commit,
+            hash,
+        } = self;
         Args::new()
             .with("rule", rule)
             .with("fingerprint", fingerprint)
@@ -35,11 +40,20 @@ impl Broke {
     }
 
     pub(super) fn from_args(mut args: Args) -> Result<Broke, PlanError> {
-        let (rule, fingerprint) = (args.take("rule")?, args.take("fingerprint")?);
-        let (commit, hash): (String, String) = (args.take("commit")?, args.take("hash")?);
+        let rule = args.take("rule")?;
+        let fingerprint = args.take("fingerprint")?;
+        let commit: String = args.take("commit")?;
+        let hash: String = args.take("hash")?;
         args.end(&["rule", "fingerprint", "commit", "hash"])?;
-        let bad =
-            |_| PlanError::new(format!("`hash={hash}` is not a hash")).expected("16 hexadecimal digits");
-        Ok(Broke { rule, fingerprint, commit, hash: u64::from_str_radix(&hash, 16).map_err(bad)? })
+
+        let bad = |_| {
+            PlanError::new(format!("`hash={hash}` is not a hash")).expected("16 hexadecimal digits")
+        };
+        Ok(Broke {
+            rule,
+            fingerprint,
+            commit,
+            hash: u64::from_str_radix(&hash, 16).map_err(bad)?,
+        })
     }
 }

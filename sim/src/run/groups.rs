@@ -25,32 +25,57 @@ const EXPIRY_TIME: Duration = Duration::from_secs(1);
 type Ends = [(PlanPartition, Offset)];
 
 /// Checks all groups of the plan.
-pub(super) async fn check_groups(context: &RunContext, plan: &Plan, ends: &Ends) -> Result<(), String> {
+pub(super) async fn check_groups(
+    context: &RunContext,
+    plan: &Plan,
+    ends: &Ends,
+) -> Result<(), String> {
     if !plan.has_groups() {
         return Ok(());
     }
+
     let (runtime, client) = last_client(context);
     let groups = groups(plan);
     for member in groups.values() {
         settles(context, &client, member, &of_group(plan, member, ends)).await?;
     }
+
     if plan.offsets_expire() {
         offsets_stay(context, plan, &client, ends).await?;
     }
+
     for group in register_groups(plan) {
         let mut register = Register::new(context, &runtime, group);
         let deadline = context.cluster.world.now() + TIMEOUT;
+
         while !register.fetch().await {
             if context.cluster.world.now() >= deadline {
-                return Err(format!("the offset of group {} cannot be fetched", Register::group_id(group)));
+                return Err(format!(
+                    "the offset of group {} cannot be fetched",
+                    Register::group_id(group)
+                ));
             }
             runtime.sleep(POLL_INTERVAL).await;
         }
     }
+
     compare_states(context, plan, &client).await?;
     context.members.end();
-    let ended = || context.members.machines().iter().all(|(_, machine)| !machine.is_up());
-    until(context, "a member of a group does not close its consumer", ended).await
+
+    let ended = || {
+        context
+            .members
+            .machines()
+            .iter()
+            .all(|(_, machine)| !machine.is_up())
+    };
+
+    until(
+        context,
+        "a member of a group does not close its consumer",
+        ended,
+    )
+    .await
 }
 
 /// The settings of each group, as its first member has them.
@@ -65,7 +90,10 @@ fn groups(plan: &Plan) -> BTreeMap<u16, MemberPlan> {
 /// The partitions that a group reads, with their ends.
 fn of_group(plan: &Plan, member: &MemberPlan, ends: &Ends) -> Vec<(PlanPartition, Offset)> {
     let topics: BTreeSet<u16> = member.topics(plan).collect();
-    ends.iter().filter(|(tp, _)| topics.contains(&tp.topic)).copied().collect()
+    ends.iter()
+        .filter(|(tp, _)| topics.contains(&tp.topic))
+        .copied()
+        .collect()
 }
 
 /// Waits until the group is stable and has committed the ends of all its partitions.
@@ -75,51 +103,76 @@ async fn settles(
     member: &MemberPlan,
     ends: &Ends,
 ) -> Result<(), String> {
-    let (world, group) = (&context.cluster.world, member.key.group);
-    let (id, deadline) = (Plan::group_id(group), world.now() + TIMEOUT);
+    let world = &context.cluster.world;
+    let group = member.key.group;
+    let id = Plan::group_id(group);
+    let deadline = world.now() + TIMEOUT;
+
     loop {
         if context.members.running(group).is_empty() {
             live(context.clone(), member.another()).await;
         }
+
         let changes = context.members.changes(group);
         let lack = match lack(context, client, group, ends).await {
             Ok(None) => {
                 world.sleep(STABLE).await;
-                match context.members.changes(group) == changes {
-                    true => break,
-                    false => "its members get other partitions again and again".to_owned(),
+                if context.members.changes(group) == changes {
+                    break;
+                } else {
+                    "its members get other partitions again and again".to_owned()
                 }
             }
             Ok(Some(lack)) => lack,
             Err(error) => error.to_string(),
         };
+
         if world.now() + TIMEOUT / 2 >= deadline {
             // the delays of `buggify!` sites can be longer than the plan's commit timeout, so that no rebalance ends
             world.stop_buggify();
         }
+
         if world.now() >= deadline {
             return Err(format!(
                 "group {id} is not at rest {TIMEOUT:?} after all faults were repaired: {lack}"
             ));
         }
+
         world.sleep(DESCRIBE_INTERVAL).await;
     }
+
     let partitions = ends.iter().map(|(tp, _)| *tp).collect();
-    context.observe(&Observation::Group { group: id, what: OfGroup::AtEnd { partitions } });
+    context.observe(&Observation::Group {
+        group: id,
+        what: OfGroup::AtEnd { partitions },
+    });
     Ok(())
 }
 
 /// Requires that the offsets of groups with members do not expire: as much time passes for the brokers as offsets are kept
 /// without members.
-async fn offsets_stay(context: &RunContext, plan: &Plan, client: &Client, ends: &Ends) -> Result<(), String> {
-    context.cluster.members().for_each(|member| member.node.jump_wall(EXPIRY_JUMP_MS));
+async fn offsets_stay(
+    context: &RunContext,
+    plan: &Plan,
+    client: &Client,
+    ends: &Ends,
+) -> Result<(), String> {
+    context
+        .cluster
+        .members()
+        .for_each(|member| member.node.jump_wall(EXPIRY_JUMP_MS));
     context.cluster.world.sleep(EXPIRY_TIME).await;
+
     for member in groups(plan).values() {
         let settled = settles(context, client, member, &of_group(plan, member, ends)).await;
-        settled
-            .map_err(|what| format!("{what}, after the time for which offsets are kept without members"))?;
+        settled.map_err(|what| {
+            format!("{what}, after the time for which offsets are kept without members")
+        })?;
     }
-    context.observe(&Observation::Did { what: "kept offsets of a group with members" });
+
+    context.observe(&Observation::Did {
+        what: "kept offsets of a group with members",
+    });
     Ok(())
 }
 
@@ -131,31 +184,62 @@ async fn lack(
     ends: &Ends,
 ) -> Result<Option<String>, ClientError> {
     let id = Plan::group_id(group);
-    if let Some((tp, end)) = ends.iter().find(|(tp, end)| !context.members.has_reached(group, *tp, *end)) {
+    if let Some((tp, end)) = ends
+        .iter()
+        .find(|(tp, end)| !context.members.has_reached(group, *tp, *end))
+    {
         return Ok(Some(format!("no member has read {tp} up to {end}")));
     }
+
     let mut described = client.describe_groups(&[&id]).await?;
-    let Some(described) = described.remove(&id).transpose()? else { return Ok(Some("no answer".to_owned())) };
+    let Some(described) = described.remove(&id).transpose()? else {
+        return Ok(Some("no answer".to_owned()));
+    };
+
     let running = context.members.running(group).len();
     if described.state != Phase::Stable || described.members.len() != running {
-        let (state, members) = (described.state, described.members.len());
-        return Ok(Some(format!("it is {state:?} with {members} members, and {running} run")));
+        let state = described.state;
+        let members = described.members.len();
+        return Ok(Some(format!(
+            "it is {state:?} with {members} members, and {running} run"
+        )));
     }
-    let all = described.members.iter().flat_map(|member| member.assignment.iter().flatten());
+
+    let all = described
+        .members
+        .iter()
+        .flat_map(|member| member.assignment.iter().flatten());
     let mut owned: Vec<String> = all.map(ToString::to_string).collect();
     owned.sort_unstable();
+
     let mut all: Vec<String> = ends.iter().map(|(tp, _)| tp.to_string()).collect();
     all.sort_unstable();
     if owned != all {
-        return Ok(Some(format!("its members have the partitions {owned:?} of {all:?}")));
+        return Ok(Some(format!(
+            "its members have the partitions {owned:?} of {all:?}"
+        )));
     }
-    let committed = client.committed_offsets(&[&id]).await?.remove(&id).transpose()?.unwrap_or_default();
-    let committed: BTreeMap<String, Offset> =
-        committed.into_iter().map(|(at, committed)| (at.to_string(), committed.offset)).collect();
-    let behind =
-        ends.iter().find(|(tp, end)| committed.get(&tp.to_string()).is_none_or(|offset| offset < end));
+
+    let committed = client
+        .committed_offsets(&[&id])
+        .await?
+        .remove(&id)
+        .transpose()?
+        .unwrap_or_default();
+    let committed: BTreeMap<String, Offset> = committed
+        .into_iter()
+        .map(|(at, committed)| (at.to_string(), committed.offset))
+        .collect();
+    let behind = ends.iter().find(|(tp, end)| {
+        committed
+            .get(&tp.to_string())
+            .is_none_or(|offset| offset < end)
+    });
     Ok(behind.map(|(tp, end)| {
-        format!("it has committed {:?} of {tp}, which ends at {end}", committed.get(&tp.to_string()))
+        format!(
+            "it has committed {:?} of {tp}, which ends at {end}",
+            committed.get(&tp.to_string())
+        )
     }))
 }
 
@@ -165,27 +249,42 @@ async fn compare_states(context: &RunContext, plan: &Plan, client: &Client) -> R
     let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;
     let registers = register_groups(plan).into_iter().map(Register::group_id);
-    let names: Vec<String> = groups(plan).into_keys().map(Plan::group_id).chain(registers).collect();
+    let names: Vec<String> = groups(plan)
+        .into_keys()
+        .map(Plan::group_id)
+        .chain(registers)
+        .collect();
+
     loop {
-        let states =
-            async { Ok::<_, ClientError>((replayed(client, plan).await?, told(client, &names).await?)) };
+        let states = async {
+            Ok::<_, ClientError>((replayed(client, plan).await?, told(client, &names).await?))
+        };
         let is_last = world.now() >= deadline;
+
         match states.await {
             Ok((mut replayed, told)) => {
                 let mut replayed_of = |name: &String| replayed.remove(name).unwrap_or_default();
-                let pairs: Vec<_> =
-                    told.into_iter().map(|(name, told)| (replayed_of(&name), name, told)).collect();
+                let pairs: Vec<_> = told
+                    .into_iter()
+                    .map(|(name, told)| (replayed_of(&name), name, told))
+                    .collect();
+
                 if is_last || pairs.iter().all(|(replayed, _, told)| replayed == told) {
                     for (replayed, group, told) in pairs {
-                        context
-                            .observe(&Observation::Group { group, what: OfGroup::State { told, replayed } });
+                        context.observe(&Observation::Group {
+                            group,
+                            what: OfGroup::State { told, replayed },
+                        });
                     }
                     return Ok(());
                 }
             }
-            Err(error) if is_last => return Err(format!("the state of groups cannot be read: {error}")),
+            Err(error) if is_last => {
+                return Err(format!("the state of groups cannot be read: {error}"));
+            }
             Err(_) => {}
         }
+
         world.sleep(DESCRIBE_INTERVAL).await;
     }
 }

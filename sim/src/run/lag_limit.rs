@@ -19,7 +19,8 @@ impl LagLimit {
     /// For `reader` of a topic with so many partitions.
     pub(super) fn new(reader: &Reader, partitions: u16, patience: Duration) -> LagLimit {
         LagLimit {
-            round: (Duration::from_millis(reader.wait_ms) + PAUSE_AFTER_REPAIR) * u32::from(partitions),
+            round: (Duration::from_millis(reader.wait_ms) + PAUSE_AFTER_REPAIR)
+                * u32::from(partitions),
             patience,
         }
     }
@@ -37,13 +38,19 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(90);
 
     fn limit() -> LagLimit {
-        let reader = Reader { wait_ms: 495, ..Reader::default() };
+        let reader = Reader {
+            wait_ms: 495,
+            ..Reader::default()
+        };
         LagLimit::new(&reader, 2, TIMEOUT)
     }
 
     #[test]
     fn a_consumer_that_advances_in_each_round_is_not_late() {
-        assert!((0..1_000).all(|seconds| !limit().is_behind(Duration::from_secs(seconds), seconds as u32)));
+        assert!(
+            (0..1_000)
+                .all(|seconds| !limit().is_behind(Duration::from_secs(seconds), seconds as u32))
+        );
     }
 
     #[test]
@@ -58,8 +65,8 @@ mod tests {
 
     #[test]
     fn a_slow_consumer_is_late_eventually() {
-        let behind =
-            (0..1_000).find(|seconds| limit().is_behind(Duration::from_secs(*seconds), *seconds as u32 / 2));
+        let behind = (0..1_000)
+            .find(|seconds| limit().is_behind(Duration::from_secs(*seconds), *seconds as u32 / 2));
         assert_eq!(behind, Some(179));
     }
 }

@@ -66,15 +66,26 @@ pub fn execute(plan: Plan, how: &How) -> Outcome {
         window_bytes: plan.window_bytes,
         ..Options::new(plan.seed, plan.safety() + JUDGING)
     };
+
     let counts = Arc::new(Mutex::new(Counts::default()));
     let result = {
-        let (plan, how, counts) = (plan.clone(), how.clone(), counts.clone());
+        let plan = plan.clone();
+        let how = how.clone();
+        let counts = counts.clone();
         run_with(options, move |world| async move {
             let _kept = how.log.map(|level| keep_logs(&world, level));
             let judge = Judge::new(&world, &plan, how.only.as_deref(), &counts);
             phases::run_phases(world, plan, judge).await;
         })
     };
-    let counts = counts.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    Outcome { plan, result, counts }
+
+    let counts = counts
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone();
+    Outcome {
+        plan,
+        result,
+        counts,
+    }
 }

@@ -66,22 +66,36 @@ impl Sample {
                 .sum(),
             voters: member.voters(),
         };
-        let (world, all) = (&members[0].world, 0..members.len());
-        let links = all.clone().flat_map(|from| all.clone().map(move |to| (from, to)));
-        let cut =
-            links.filter(|(from, to)| world.is_blocked(&members[*from].node, &members[*to].node)).collect();
+
+        let world = &members[0].world;
+        let all = 0..members.len();
+        let links = all
+            .clone()
+            .flat_map(|from| all.clone().map(move |to| (from, to)));
+        let cut = links
+            .filter(|(from, to)| world.is_blocked(&members[*from].node, &members[*to].node))
+            .collect();
         let fired = |site: &str| world.times_fired(site);
-        let (lost_heartbeats, delays) = (fired(HEARTBEAT_LEFT_OUT), DELAYING.map(fired).iter().sum());
-        Sample { nodes: members.iter().map(state).collect(), cut, lost_heartbeats, delays }
+        let lost_heartbeats = fired(HEARTBEAT_LEFT_OUT);
+        let delays = DELAYING.map(fired).iter().sum();
+        Sample {
+            nodes: members.iter().map(state).collect(),
+            cut,
+            lost_heartbeats,
+            delays,
+        }
     }
 
     /// Whether a link is blocked between two nodes that both reach a third, so that the controller may fence neither.
     fn has_partial_cut(&self) -> bool {
-        let is_cut =
-            |one: usize, other: usize| self.cut.contains(&(one, other)) || self.cut.contains(&(other, one));
+        let is_cut = |one: usize, other: usize| {
+            self.cut.contains(&(one, other)) || self.cut.contains(&(other, one))
+        };
         let is_isolated =
             |node: usize| (0..self.nodes.len()).all(|other| other == node || is_cut(node, other));
-        self.cut.iter().any(|(from, to)| !is_isolated(*from) && !is_isolated(*to))
+        self.cut
+            .iter()
+            .any(|(from, to)| !is_isolated(*from) && !is_isolated(*to))
     }
 
     /// The smallest number of voters that any node knows.
@@ -94,9 +108,14 @@ impl Sample {
 
     /// Whether node `leader` leads the quorum, runs, and cannot be reached by a majority of the voters.
     fn leads_alone(&self, leader: usize) -> bool {
-        let Some((voters, true)) = &self.nodes[leader].voters else { return false };
+        let Some((voters, true)) = &self.nodes[leader].voters else {
+            return false;
+        };
+
         let runs = |node: usize| self.nodes[node].is_up && !self.nodes[node].is_silent;
-        let heard = voters.iter().filter(|voter| runs(**voter) && !self.cut.contains(&(**voter, leader)));
+        let heard = voters
+            .iter()
+            .filter(|voter| runs(**voter) && !self.cut.contains(&(**voter, leader)));
         runs(leader) && heard.count() * 2 <= voters.len()
     }
 }
@@ -111,7 +130,12 @@ struct Watch {
 /// Starts the task that watches the cluster.
 pub(super) fn watch_outages(context: &RunContext) {
     let members = context.cluster.members().collect();
-    let mut watch = Watch { context: context.clone(), members, alone: BTreeMap::new() };
+    let mut watch = Watch {
+        context: context.clone(),
+        members,
+        alone: BTreeMap::new(),
+    };
+
     context.cluster.spawn("watch-outages", async move {
         let mut before = Sample::of(&watch.members);
         loop {
@@ -127,16 +151,26 @@ pub(super) fn watch_outages(context: &RunContext) {
 
 impl Watch {
     fn note_changes(&self, before: &Sample, now: &Sample) {
-        let (context, failover) = (&self.context, self.context.failover());
-        let changed = before.nodes.iter().zip(&now.nodes).enumerate().filter(|(_, (old, new))| old != new);
+        let context = &self.context;
+        let failover = self.context.failover();
+        let changed = before
+            .nodes
+            .iter()
+            .zip(&now.nodes)
+            .enumerate()
+            .filter(|(_, (old, new))| old != new);
+
         for (index, (old, new)) in changed {
             let has_lost_power = new.power_cycles != old.power_cycles;
             if has_lost_power {
                 context.disrupt(Scope::Silence, INTERVAL);
             }
+
             // a process that is back before the controller has noticed its end waits until its session expires
-            let is_unnoticed = new.incarnation != old.incarnation && !new.serves && self.is_unfenced(index);
-            let has_failed = (new.is_silent && !old.is_silent) || new.disk_errors != old.disk_errors;
+            let is_unnoticed =
+                new.incarnation != old.incarnation && !new.serves && self.is_unfenced(index);
+            let has_failed =
+                (new.is_silent && !old.is_silent) || new.disk_errors != old.disk_errors;
             if has_lost_power || is_unnoticed || has_failed {
                 context.disrupt(Scope::All, failover);
             } else if (old.serves, old.is_up, old.is_silent, old.incarnation)
@@ -145,17 +179,39 @@ impl Watch {
                 context.disrupt(Scope::All, HANDOVER);
             }
         }
-        if now.lost_heartbeats != before.lost_heartbeats || now.fewest_voters() != before.fewest_voters() {
+
+        if now.lost_heartbeats != before.lost_heartbeats
+            || now.fewest_voters() != before.fewest_voters()
+        {
             context.disrupt(Scope::All, failover);
         }
+
         if now.delays != before.delays {
             context.disrupt(Scope::All, INTERVAL);
         }
+
         if now.cut != before.cut {
             // a leader looks for lagging followers twice in this time
-            let shrink = context.cluster.plan().longest("replica.lag.time.max.ms", LAG_MAX) * 3 / 2;
-            let span = if now.has_partial_cut() { shrink.max(failover) } else { failover };
-            context.disrupt(Scope::All, if now.cut.is_empty() { RETRANSMISSION } else { span });
+            let shrink = context
+                .cluster
+                .plan()
+                .longest("replica.lag.time.max.ms", LAG_MAX)
+                * 3
+                / 2;
+            let span = if now.has_partial_cut() {
+                shrink.max(failover)
+            } else {
+                failover
+            };
+
+            context.disrupt(
+                Scope::All,
+                if now.cut.is_empty() {
+                    RETRANSMISSION
+                } else {
+                    span
+                },
+            );
         }
     }
 
@@ -166,30 +222,51 @@ impl Watch {
     }
 
     fn note_state(&self, now: &Sample) {
-        let (context, plan) = (&self.context, self.context.cluster.plan());
+        let context = &self.context;
+        let plan = self.context.cluster.plan();
         let is_out = |node: &NodeState| !node.serves || node.is_silent;
-        let out = now.nodes.iter().enumerate().filter(|(_, node)| is_out(node)).map(|(index, _)| index);
-        let broken =
-            Broken { dead: out.chain(context.stalls.failing_nodes()).collect(), cut: now.cut.clone() };
+        let out = now
+            .nodes
+            .iter()
+            .enumerate()
+            .filter(|(_, node)| is_out(node))
+            .map(|(index, _)| index);
+        let broken = Broken {
+            dead: out.chain(context.stalls.failing_nodes()).collect(),
+            cut: now.cut.clone(),
+        };
         let is_whole = broken == Broken::default();
         context.stalls.set_outage(!is_whole);
         if !now.cut.is_empty() || now.nodes.iter().any(|node| node.is_silent) {
             context.disrupt(Scope::Silence, INTERVAL * 2);
         }
-        let (has_topics, has_coordinators, unserved) = context.cluster.metadata().with_image(|image| {
-            let exists = |tp: PlanPartition| image.topic(&tp.topic_name()).is_some();
-            // the topics of coordinators are created at their first use, which needs all nodes
-            let is_ready =
-                |tp: PlanPartition| exists(tp) || (is_whole && !transactions::PARTITIONS.contains(&tp));
-            let has_coordinators = plan.group_partitions().chain(plan.transaction_partitions()).all(is_ready);
-            (plan.partitions().all(exists), has_coordinators, self.unserved(now, &broken, image))
-        });
+
+        let (has_topics, has_coordinators, unserved) =
+            context.cluster.metadata().with_image(|image| {
+                let exists = |tp: PlanPartition| image.topic(&tp.topic_name()).is_some();
+
+                // the topics of coordinators are created at their first use, which needs all nodes
+                let is_ready = |tp: PlanPartition| {
+                    exists(tp) || (is_whole && !transactions::PARTITIONS.contains(&tp))
+                };
+                let has_coordinators = plan
+                    .group_partitions()
+                    .chain(plan.transaction_partitions())
+                    .all(is_ready);
+                (
+                    plan.partitions().all(exists),
+                    has_coordinators,
+                    self.unserved(now, &broken, image),
+                )
+            });
         if let Some(scope) = unserved {
             context.disrupt(scope, context.failover());
         }
+
         if has_topics {
             context.stalls.begin(context.cluster.world.now());
         }
+
         // a coordinator cannot write markers to a leader that it does not reach
         if !has_coordinators || now.has_partial_cut() {
             context.disrupt(Scope::Coordinators, HANDOVER);
@@ -200,25 +277,38 @@ impl Watch {
     fn unserved(&self, now: &Sample, broken: &Broken, image: &Image) -> Option<Scope> {
         let plan = self.context.cluster.plan();
         let is_whole = *broken == Broken::default();
+
         // a small ISR without a fault explains nothing, unless only an operator can elect a leader
         if is_whole && plan.topics.iter().all(Topic::is_durable) {
             return None;
         }
+
         let all: Vec<usize> = (0..now.nodes.len()).collect();
-        let Some(core) = core(&all, broken).filter(|_| is_whole || now.fewest_voters() == all.len()) else {
+        let Some(core) =
+            core(&all, broken).filter(|_| is_whole || now.fewest_voters() == all.len())
+        else {
             return Some(Scope::All);
         };
+
         let takes_records = |partition: &Partition| {
-            let in_sync: Vec<usize> = partition.isr.iter().map(|id| id.get() as usize - 1).collect();
+            let in_sync: Vec<usize> = partition
+                .isr
+                .iter()
+                .map(|id| id.get() as usize - 1)
+                .collect();
             must_take_records(
                 &core,
                 &in_sync,
                 usize::from(plan.min_insync_replicas()).min(partition.replicas.len()),
             )
         };
-        let mut short =
-            image.topics().filter(|topic| !topic.partitions.values().all(takes_records)).peekable();
+
+        let mut short = image
+            .topics()
+            .filter(|topic| !topic.partitions.values().all(takes_records))
+            .peekable();
         short.peek()?;
+
         // the topic of groups may have a single replica
         Some(if short.all(|topic| topic.name.as_str() == GROUPS_TOPIC) {
             Scope::Coordinators
@@ -229,19 +319,31 @@ impl Watch {
 
     fn report_lone_leaders(&mut self, before: &Sample, now: &Sample) {
         let time = self.context.cluster.world.now();
-        let has_started =
-            before.nodes.iter().zip(&now.nodes).any(|(old, new)| old.incarnation != new.incarnation);
+        let has_started = before
+            .nodes
+            .iter()
+            .zip(&now.nodes)
+            .any(|(old, new)| old.incarnation != new.incarnation);
+
         for (index, member) in self.members.iter().enumerate() {
             // fetches that were under way may still arrive, and a node that waits for its disk resigns later
             if !now.leads_alone(index) || has_started || self.context.stalls.is_slow(time) {
                 self.alone.remove(&index);
                 continue;
             }
-            let (since, reported) = self.alone.entry(index).or_insert((time + RETRANSMISSION, time));
+
+            let (since, reported) = self
+                .alone
+                .entry(index)
+                .or_insert((time + RETRANSMISSION, time));
+
             if time > *since && time >= *reported + CUT_OFF_INTERVAL {
                 *reported = time;
                 let node = NodeId(index as i32 + 1);
-                member.observe(&Observation::Voter { node, what: OfVoter::CutOff(time - *since) });
+                member.observe(&Observation::Voter {
+                    node,
+                    what: OfVoter::CutOff(time - *since),
+                });
             }
         }
     }

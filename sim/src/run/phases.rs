@@ -23,8 +23,8 @@ use crate::plan::topics::COMPACTED;
 use crate::plan::{Damage, DataLoss, Fault, Last, Plan, PlanPartition, ReaderKind};
 use crate::probes::HEARTBEAT_LEFT_OUT;
 use crate::workload::{
-    RunContext, create_topics, epoch_of_first, probe, produce, read, read_all, read_back, read_lives,
-    replicas, report_epochs, report_files, show_configs, show_topics,
+    RunContext, create_topics, epoch_of_first, probe, produce, read, read_all, read_back,
+    read_lives, replicas, report_epochs, report_files, show_configs, show_topics,
 };
 
 /// How often the state of partitions is reported.
@@ -45,20 +45,29 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     let context = RunContext::new(cluster.clone(), judge);
     cluster.set_judge(&context.judge);
     cluster.supervise();
-    cluster.members().for_each(|member| watch_quorum(&context, member));
+    cluster
+        .members()
+        .for_each(|member| watch_quorum(&context, member));
     watch_replicas(&context, &plan);
     watch_outages(&context);
+
     for fault in &plan.faults {
-        let (context, world, fault) = (context.clone(), world.clone(), fault.clone());
+        let context = context.clone();
+        let world = world.clone();
+        let fault = fault.clone();
         cluster.spawn("fault", async move {
             world.sleep_until(Duration::from_micros(fault.at_us)).await;
             world.note("fault", format_args!("{}{}", fault.kind, fault.args));
             context.inject(&fault).await;
         });
     }
+
     start_clients(&context, &plan);
+
     // now the faults of the last moment have begun
-    world.sleep_until(plan.safety() + Duration::from_millis(1)).await;
+    world
+        .sleep_until(plan.safety() + Duration::from_millis(1))
+        .await;
     world.note("heal", "");
     cluster.heal();
     world.stop_site(HEARTBEAT_LEFT_OUT);
@@ -66,12 +75,18 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     if plan.nodes > 1 {
         tell_when_settled(&context, &plan);
     }
+
     if plan.is_within_promises() {
         if let Err(what) = check_all(&context, &plan).await {
             // the reason tells different failures of this kind apart
-            let why = cluster.last_failure().map(|why| format!(", {why}")).unwrap_or_default();
+            let why = cluster
+                .last_failure()
+                .map(|why| format!(", {why}"))
+                .unwrap_or_default();
             let what = format!("{what}{why}; the node: {}", cluster.recent_failures());
-            context.judge.observe(&cluster.node, &Observation::Stuck { what });
+            context
+                .judge
+                .observe(&cluster.node, &Observation::Stuck { what });
         }
     } else {
         cluster.power_on_all();
@@ -89,7 +104,11 @@ fn start<Fut>(
     Fut: Future<Output = ()> + Send + 'static,
 {
     let context = context.on(index);
-    let runtime = context.cluster.client(context.client).runtime().expect("client machines never go down");
+    let runtime = context
+        .cluster
+        .client(context.client)
+        .runtime()
+        .expect("client machines never go down");
     let task = work(context, runtime.clone());
     drop(runtime.spawn(Lane::Data, name, task));
 }
@@ -97,8 +116,11 @@ fn start<Fut>(
 fn start_clients(context: &RunContext, plan: &Plan) {
     start(context, 0, "make-topics", create_topics);
     for (index, producer) in (0..).zip(&plan.producers) {
-        start(context, producer.client, "produce", |context, runtime| produce(context, runtime, index));
+        start(context, producer.client, "produce", |context, runtime| {
+            produce(context, runtime, index)
+        });
     }
+
     for act in &plan.acts {
         let act = act.clone();
         start(context, act.client, "act", |context, runtime| async move {
@@ -108,19 +130,28 @@ fn start_clients(context: &RunContext, plan: &Plan) {
             act.act(&context, &runtime).await;
         });
     }
+
     for (index, reader) in (0..).zip(&plan.readers) {
-        start(context, reader.client, "read", |context, runtime| read(context, runtime, index));
+        start(context, reader.client, "read", |context, runtime| {
+            read(context, runtime, index)
+        });
     }
 }
 
 /// Tells the judge when every former leader knows that it was replaced.
 fn tell_when_settled(context: &RunContext, plan: &Plan) {
-    let (context, session) = (context.clone(), plan.session());
+    let context = context.clone();
+    let session = plan.session();
     context.cluster.clone().spawn("settled", async move {
         let world = &context.cluster.world;
+
         // until then a silent node may still be fenced
         world.sleep(session).await;
-        let may_lose_leader = || context.progress.has_removal_after(world.now().saturating_sub(RESIGNED));
+        let may_lose_leader = || {
+            context
+                .progress
+                .has_removal_after(world.now().saturating_sub(RESIGNED))
+        };
         while may_lose_leader() || !context.cluster.has_applied_all_metadata().await {
             world.sleep(POLL_INTERVAL).await;
         }
@@ -137,9 +168,18 @@ fn watch_quorum(context: &RunContext, member: Cluster) {
             let now = member.quorum();
             if let Some((epoch, high_watermark)) = now.filter(|_| now != last) {
                 let node = member.node.name();
-                judge.observe(&member.node, &Observation::Quorum { node, epoch, high_watermark });
+                judge.observe(
+                    &member.node,
+                    &Observation::Quorum {
+                        node,
+                        epoch,
+                        high_watermark,
+                    },
+                );
+
                 last = now;
             }
+
             member.world.sleep(POLL_INTERVAL).await;
         }
     });
@@ -150,17 +190,23 @@ fn watch_replicas(context: &RunContext, plan: &Plan) {
     if plan.nodes == 1 {
         return;
     }
-    let (context, partitions) = (context.clone(), plan.partitions().collect::<Vec<PlanPartition>>());
+
+    let context = context.clone();
+    let partitions = plan.partitions().collect::<Vec<PlanPartition>>();
     context.cluster.clone().spawn("watch-replicas", async move {
         let mut last = BTreeMap::new();
         loop {
             for tp in &partitions {
-                let Some(now) = context.cluster.standing(*tp) else { continue };
+                let Some(now) = context.cluster.standing(*tp) else {
+                    continue;
+                };
+
                 if last.get(tp) != Some(&now) {
                     context.observe(&now);
                     last.insert(*tp, now);
                 }
             }
+
             context.cluster.world.sleep(STATE_INTERVAL).await;
         }
     });
@@ -173,9 +219,14 @@ async fn demand_records(
     round: u16,
     partitions: Vec<PlanPartition>,
 ) -> Result<(), String> {
-    start(context, 0, "probe", move |context, runtime| probe(context, runtime, round, partitions));
+    start(context, 0, "probe", move |context, runtime| {
+        probe(context, runtime, round, partitions)
+    });
     let fresh = [plan.probe(round)];
-    until(context, "a new record is not answered", || context.progress.all_answered(&fresh)).await
+    until(context, "a new record is not answered", || {
+        context.progress.all_answered(&fresh)
+    })
+    .await
 }
 
 /// While a node stays down, the other nodes must accept records wherever enough of them are left. Then the node
@@ -183,16 +234,23 @@ async fn demand_records(
 async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let cluster = &context.cluster;
     let away = cluster.away();
+
     // if a disk of another node failed too, records may be on the missing node only
     let is_spared = |fault: &Fault| {
-        away.contains(&fault.node()) || (fault.data_loss() < DataLoss::Corruption && !fault.needs_restart())
+        away.contains(&fault.node())
+            || (fault.data_loss() < DataLoss::Corruption && !fault.needs_restart())
     };
-    let broken = Broken { dead: away.iter().copied().map(usize::from).collect(), ..Broken::default() };
+    let broken = Broken {
+        dead: away.iter().copied().map(usize::from).collect(),
+        ..Broken::default()
+    };
+
     let voters: Vec<usize> = (0..usize::from(plan.nodes)).collect();
     if let Some(core) =
         core(&voters, &broken).filter(|_| !away.is_empty() && plan.faults.iter().all(is_spared))
     {
         let mut partitions = Vec::new();
+
         // a partition may be about to move to nodes of which too few are left
         let moved = plan.moved();
         let is_asked = |tp: &PlanPartition| {
@@ -201,50 +259,82 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
         for tp in plan.partitions().filter(is_asked) {
             // partitions that are not created yet or are moving may need the missing node. Usually any two of three
             // nodes have all committed records; if a lone leader may acknowledge, it may be the missing one
-            let known =
-                if plan.lone_acks { cluster.eligible(tp).await } else { cluster.replica_nodes(tp).await };
+            let known = if plan.lone_acks {
+                cluster.eligible(tp).await
+            } else {
+                cluster.replica_nodes(tp).await
+            };
             let Some(replica_nodes) = known else { continue };
             let min_isr = usize::from(plan.min_insync_replicas()).min(replica_nodes.len());
             if must_take_records(&core, &replica_nodes, min_isr) {
                 partitions.push(tp);
             }
         }
+
         if !partitions.is_empty() {
             cluster.did("went on without a node");
         }
+
         demand_records(context, plan, 2, partitions)
             .await
             .map_err(|what| format!("{what} while a node stays away"))?;
     }
+
     cluster.power_on_all();
-    until(context, "a node that was away does not serve", || cluster.serves()).await
+    until(context, "a node that was away does not serve", || {
+        cluster.serves()
+    })
+    .await
 }
 
 /// Requires progress, then reads everything back.
 async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    let (cluster, progress) = (&context.cluster, &context.progress);
+    let cluster = &context.cluster;
+    let progress = &context.progress;
     until(context, "not all nodes serve", || cluster.serves()).await?;
+
     for (node, member) in (0..).zip(cluster.members()) {
-        let is_repaired = plan.faults.iter().any(|fault| fault.node() == node && fault.needs_restart());
+        let is_repaired = plan
+            .faults
+            .iter()
+            .any(|fault| fault.node() == node && fault.needs_restart());
+
         if is_repaired && !cluster.away().contains(&node) {
             // the operator has repaired the disk
             member.stop(LAST_DOWN);
             until(context, "a node does not stop", || !cluster.serves()).await?;
-            until(context, "a node does not serve after its disk was repaired", || cluster.serves()).await?;
+            until(
+                context,
+                "a node does not serve after its disk was repaired",
+                || cluster.serves(),
+            )
+            .await?;
         }
     }
+
     require_progress_without(context, plan).await?;
-    until(context, "topics are not made", || progress.topics_made() == plan.topics.len()).await?;
+    until(context, "topics are not made", || {
+        progress.topics_made() == plan.topics.len()
+    })
+    .await?;
     elect_uncleanly(context, plan).await?;
+
     // clients that are broken forever need not make progress
-    let working = (0..).zip(&plan.producers).filter(|(_, one)| !cluster.is_broken_forever(one.client));
+    let working = (0..)
+        .zip(&plan.producers)
+        .filter(|(_, one)| !cluster.is_broken_forever(one.client));
     let producers: Vec<u16> = working.map(|(index, _)| index).collect();
-    until(context, "producers have unanswered records", || progress.all_answered(&producers)).await?;
+    until(context, "producers have unanswered records", || {
+        progress.all_answered(&producers)
+    })
+    .await?;
     replace_corrupted_leaders(context, plan).await?;
+
     // the processes go on, unless an operator must repair a disk and restart one
     if !plan.faults.iter().any(Fault::needs_restart) {
         demand_records(context, plan, 0, plan.partitions().collect()).await?;
     }
+
     transactions_end(context, plan).await?;
     match plan.last {
         Last::Nothing => {}
@@ -255,13 +345,23 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
             until(context, "a node does not stop", || !cluster.serves()).await?;
         }
         Last::Kill => cluster.members().for_each(|member| member.kill(LAST_DOWN)),
-        Last::Power => cluster.members().for_each(|member| member.power_loss(LAST_DOWN)),
+        Last::Power => cluster
+            .members()
+            .for_each(|member| member.power_loss(LAST_DOWN)),
     }
-    until(context, "not all nodes serve after the last restart", || cluster.serves()).await?;
+
+    until(
+        context,
+        "not all nodes serve after the last restart",
+        || cluster.serves(),
+    )
+    .await?;
+
     if plan.last == Last::Power && plan.repairs_corruption() {
         // if all replicas may have lost unsynced records, only the last leader may lead, and it may be corrupted
         elect_uncleanly(context, plan).await?;
     }
+
     demand_records(context, plan, 1, plan.partitions().collect()).await?;
     let ends = read_everything(context, plan).await?;
     consumers_reach_end(context, plan, &ends).await?;
@@ -271,8 +371,12 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     read_reborn(context).await?;
     progress.end_readers();
     topics_and_epochs(context, plan).await?;
-    until(context, "replicas are on their way to other log directories", || cluster.no_replica_moves())
-        .await?;
+    until(
+        context,
+        "replicas are on their way to other log directories",
+        || cluster.no_replica_moves(),
+    )
+    .await?;
     report_epochs(context, plan).await;
     replicas_agree(context, plan).await?;
     directories_are_known(context).await?;
@@ -285,22 +389,40 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
 /// if the last leader's log was there, no replica is known to have everything.
 async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String> {
     if plan.nodes == 1
-        || !(plan.disks > 1 || plan.faults.iter().any(|fault| fault.data_loss() >= DataLoss::Corruption))
+        || !(plan.disks > 1
+            || plan
+                .faults
+                .iter()
+                .any(|fault| fault.data_loss() >= DataLoss::Corruption))
     {
         return Ok(());
     }
+
     let (runtime, client) = last_client(context);
     let deadline = runtime.now().monotonic.after(TIMEOUT);
-    let forgetful = plan.partitions().filter(|tp| plan.may_lose_unsynced(tp.topic));
+
+    let forgetful = plan
+        .partitions()
+        .filter(|tp| plan.may_lose_unsynced(tp.topic));
     for tp in forgetful.chain(context.cluster.new_leaderless_partitions().await) {
-        let named = TopicPartition { topic: tp.topic(), partition: tp.index() };
-        while let Err(error) = client.elect_leaders(Some(std::slice::from_ref(&named)), true).await {
+        let named = TopicPartition {
+            topic: tp.topic(),
+            partition: tp.index(),
+        };
+
+        while let Err(error) = client
+            .elect_leaders(Some(std::slice::from_ref(&named)), true)
+            .await
+        {
             if runtime.now().monotonic >= deadline {
-                return Err(format!("an operator cannot elect a leader of {tp}: {error}"));
+                return Err(format!(
+                    "an operator cannot elect a leader of {tp}: {error}"
+                ));
             }
             runtime.sleep(POLL_INTERVAL).await;
         }
     }
+
     Ok(())
 }
 
@@ -325,6 +447,7 @@ async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<
             }
         }
     }
+
     Ok(())
 }
 
@@ -333,15 +456,31 @@ async fn replace_leader(
     (node, member): (usize, &Cluster),
     tp: PlanPartition,
 ) -> Result<(), String> {
-    let (cluster, (runtime, client)) = (&context.cluster, last_client(context));
+    let cluster = &context.cluster;
+    let (runtime, client) = last_client(context);
+
     cluster.world.note(
         "operator",
-        format_args!("{tp}: {} keeps all others out of sync", Plan::node_name(node as u16)),
+        format_args!(
+            "{tp}: {} keeps all others out of sync",
+            Plan::node_name(node as u16)
+        ),
     );
+
     member.stop(TIMEOUT);
-    until(context, "a node that is to be replaced as leader does not stop", || !member.is_up()).await?;
-    let named = [TopicPartition { topic: tp.topic(), partition: tp.index() }];
+    until(
+        context,
+        "a node that is to be replaced as leader does not stop",
+        || !member.is_up(),
+    )
+    .await?;
+
+    let named = [TopicPartition {
+        topic: tp.topic(),
+        partition: tp.index(),
+    }];
     let deadline = runtime.now().monotonic.after(TIMEOUT);
+
     // no election is needed until the metadata knows that the old leader is gone
     while cluster.leader(tp).await.is_none_or(|leader| leader == node) {
         if runtime.now().monotonic >= deadline {
@@ -350,20 +489,30 @@ async fn replace_leader(
         let _ = client.elect_leaders(Some(&named), true).await;
         runtime.sleep(POLL_INTERVAL).await;
     }
+
     member.end_downtime();
-    until(context, "a node does not serve after it was replaced as leader", || cluster.serves()).await
+    until(
+        context,
+        "a node does not serve after it was replaced as leader",
+        || cluster.serves(),
+    )
+    .await
 }
 
 /// Requires that all replicas become equal, byte for byte, and that no other node keeps a copy.
 async fn replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    let (cluster, world) = (&context.cluster, &context.cluster.world);
+    let cluster = &context.cluster;
+    let world = &context.cluster.world;
+
     for tp in plan.partitions().filter(|_| plan.nodes > 1) {
         let deadline = world.now() + TIMEOUT;
         loop {
             let replica_nodes = cluster.replica_nodes(tp).await;
             let logs = replicas(context, tp);
             let names = |replica_nodes: Vec<usize>| {
-                replica_nodes.into_iter().map(|node| Plan::node_name(node as u16))
+                replica_nodes
+                    .into_iter()
+                    .map(|node| Plan::node_name(node as u16))
             };
             let is_held = replica_nodes.is_some_and(|replica_nodes| {
                 names(replica_nodes).eq(logs.iter().map(|(node, _)| node.clone()))
@@ -372,6 +521,7 @@ async fn replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String>
             if is_held && is_same && have_equal_ends(cluster, tp) {
                 break;
             }
+
             if world.now() >= deadline {
                 // a permanent difference is reported by its own oracle, before this timeout
                 context.observe(&Observation::Replicas { tp, logs });
@@ -379,30 +529,41 @@ async fn replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String>
                     "the replicas of {tp} do not become equal within {TIMEOUT:?} after all faults were repaired"
                 ));
             }
+
             world.sleep(POLL_INTERVAL).await;
         }
     }
+
     Ok(())
 }
 
 /// Requires that the metadata names the right log directory of each replica (KIP-858).
 async fn directories_are_known(context: &RunContext) -> Result<(), String> {
-    let (cluster, world) = (&context.cluster, &context.cluster.world);
+    let cluster = &context.cluster;
+    let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;
+
     for member in cluster.members() {
         while let Some(what) = member.misplaced().await {
             if world.now() >= deadline {
-                return Err(format!("{what} within {TIMEOUT:?} after all faults were repaired"));
+                return Err(format!(
+                    "{what} within {TIMEOUT:?} after all faults were repaired"
+                ));
             }
             world.sleep(POLL_INTERVAL).await;
         }
     }
+
     Ok(())
 }
 
 /// Reads all partitions and returns the end of each.
-async fn read_everything(context: &RunContext, plan: &Plan) -> Result<Vec<(PlanPartition, Offset)>, String> {
+async fn read_everything(
+    context: &RunContext,
+    plan: &Plan,
+) -> Result<Vec<(PlanPartition, Offset)>, String> {
     let (runtime, client) = last_client(context);
+
     // a former leader that does not know its successor answers with old offsets
     let know = async {
         while plan.nodes > 1 && !context.cluster.has_applied_all_metadata().await {
@@ -411,21 +572,32 @@ async fn read_everything(context: &RunContext, plan: &Plan) -> Result<Vec<(PlanP
     };
     let known = runtime.timeout(TIMEOUT, know).await;
     known.map_err(|_| format!("not all nodes apply the committed metadata within {TIMEOUT:?}"))?;
+
     let mut ends = Vec::new();
     for tp in plan.partitions() {
         let read = async || read_all(context, &runtime, &client, tp).await;
         // a leader may serve corrupted records until its disks were checked; then another node leads
-        ends.push((tp, in_time(plan.repairs_corruption(), &runtime, &tp.to_string(), read).await?));
+        ends.push((
+            tp,
+            in_time(plan.repairs_corruption(), &runtime, &tp.to_string(), read).await?,
+        ));
     }
+
     Ok(ends)
 }
 
 /// Reads topics that were deleted and created again.
 async fn read_reborn(context: &RunContext) -> Result<(), String> {
     let (runtime, client) = last_client(context);
+
     // a log that could not be created on a full disk is tried again later
-    in_time(true, &runtime, "a topic that was created again", async || read_lives(context, &client).await)
-        .await
+    in_time(
+        true,
+        &runtime,
+        "a topic that was created again",
+        async || read_lives(context, &client).await,
+    )
+    .await
 }
 
 /// Reads the compacted topic, if there is one, before and after the cleaner had time.
@@ -434,19 +606,26 @@ async fn read_compacted(context: &RunContext, plan: &Plan) -> Result<(), String>
     if retention_ms(plan).is_none() {
         return Ok(());
     }
+
     match client.describe_topics(&[COMPACTED.topic()]).await {
         Ok(_) => {}
         // the client that was to create it was cut off. That it was created and lost is checked by another oracle
         Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => return Ok(()),
         Err(error) => return Err(format!("the compacted topic cannot be described: {error}")),
     }
+
     for _ in 0..2 {
-        in_time(plan.repairs_corruption(), &runtime, "the compacted topic", async || {
-            read_back(context, &client).await
-        })
+        in_time(
+            plan.repairs_corruption(),
+            &runtime,
+            "the compacted topic",
+            async || read_back(context, &client).await,
+        )
         .await?;
+
         runtime.sleep(COMPACTION_TIME).await;
     }
+
     Ok(())
 }
 
@@ -461,11 +640,17 @@ async fn consumers_reach_end(
         if !follows || context.cluster.is_broken_forever(reader.client) {
             continue;
         }
-        let pace = LagLimit::new(reader, plan.topics[usize::from(reader.topic)].partitions, TIMEOUT);
+
+        let pace = LagLimit::new(
+            reader,
+            plan.topics[usize::from(reader.topic)].partitions,
+            TIMEOUT,
+        );
         for (tp, end) in ends.iter().filter(|(tp, _)| tp.topic == reader.topic) {
             keeps_up(context, index, (*tp, *end), pace).await?;
         }
     }
+
     Ok(())
 }
 
@@ -476,8 +661,11 @@ async fn keeps_up(
     (tp, end): (PlanPartition, Offset),
     pace: LagLimit,
 ) -> Result<(), String> {
-    let (world, progress) = (&context.cluster.world, &context.progress);
-    let (began, before) = (world.now(), progress.steps(reader, tp));
+    let world = &context.cluster.world;
+    let progress = &context.progress;
+    let began = world.now();
+    let before = progress.steps(reader, tp);
+
     while !progress.has_reached(reader, tp, end) {
         let steps = progress.steps(reader, tp) - before;
         if pace.is_behind(world.now() - began, steps) {
@@ -487,6 +675,7 @@ async fn keeps_up(
         }
         world.sleep(POLL_INTERVAL).await;
     }
+
     Ok(())
 }
 
@@ -497,6 +686,7 @@ async fn topics_and_epochs(context: &RunContext, plan: &Plan) -> Result<(), Stri
     reported.map_err(|error| format!("topics cannot be listed: {error}"))?;
     let reported = show_configs(context, &client).await;
     reported.map_err(|error| format!("topics' configurations cannot be described: {error}"))?;
+
     for tp in plan.partitions() {
         let reported = epoch_of_first(context, &client, tp).await;
         reported.map_err(|error| format!("the earliest offset of {tp} cannot be read: {error}"))?;
@@ -510,20 +700,27 @@ async fn check_beyond_promises(context: &RunContext, plan: &Plan) {
     let (runtime, client) = last_client(context);
     let cluster = &context.cluster;
     let serves = until(context, "the node does not serve", || cluster.serves());
+
     if plan.damage() == Damage::Corrupted && cluster.has_only_lost_records() {
         if let Err(what) = serves.await {
-            context
-                .observe(&Observation::Unserved { what: format!("{what}: {}", cluster.recent_failures()) });
+            context.observe(&Observation::Unserved {
+                what: format!("{what}: {}", cluster.recent_failures()),
+            });
         }
     } else {
         drop(runtime.timeout(Duration::from_secs(5), serves).await);
     }
+
     for tp in plan.partitions() {
         let read = read_all(context, &runtime, &client, tp);
         drop(runtime.timeout(Duration::from_secs(3), read).await);
     }
+
     drop(
-        until(context, "replicas are on their way", || cluster.no_replica_moves() || !cluster.serves()).await,
+        until(context, "replicas are on their way", || {
+            cluster.no_replica_moves() || !cluster.serves()
+        })
+        .await,
     );
     report_files(context, plan);
 }

@@ -23,7 +23,10 @@ use crate::workload::transaction::{AGAIN, Actor, named};
 /// which brokers give up a request.
 const GRACE: Duration = Duration::from_secs(10);
 /// A partition that needs all its replicas.
-const STUCK: PlanPartition = PlanPartition { topic: 4_003, partition: 0 };
+const STUCK: PlanPartition = PlanPartition {
+    topic: 4_003,
+    partition: 0,
+};
 /// Two transactional ids with the same hash, and so with the same coordinator.
 const NEIGHBORS: [&str; 2] = ["Aa", "BB"];
 
@@ -36,6 +39,7 @@ pub(super) async fn transactions_end(context: &RunContext, plan: &Plan) -> Resul
     if !plan.has_transactions() {
         return Ok(());
     }
+
     let actor = &Actor::new(context, &last_client(context).0);
     machines(context).for_each(|machine| machine.kill());
     wait(actor, TIMEOUT, || out_of_sync(actor)).await?;
@@ -44,22 +48,40 @@ pub(super) async fn transactions_end(context: &RunContext, plan: &Plan) -> Resul
 
 /// Processes the rest of the input, and reads everything.
 pub(super) async fn check_transactions(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    let Some(setup) = plan.acts.iter().find(|act| act.kind == SETUP) else { return Ok(()) };
+    let Some(setup) = plan.acts.iter().find(|act| act.kind == SETUP) else {
+        return Ok(());
+    };
+
     let actor = &Actor::new(context, &last_client(context).0);
     transactions_end(context, plan).await?;
-    let can_spare_a_node =
-        plan.nodes == 3 && plan.acts.iter().all(|act| act.kind != VOTERS) && !plan.repairs_corruption();
+
+    let can_spare_a_node = plan.nodes == 3
+        && plan.acts.iter().all(|act| act.kind != VOTERS)
+        && !plan.repairs_corruption();
     if can_spare_a_node && setup.args.get("stuck").unwrap_or(0) > 0 {
         stuck_partition(actor).await?;
         transactions_end(context, plan).await?;
     }
+
     let what = "the records of transactions";
-    let input = in_time(true, &actor.runtime, what, async || read_all(actor, &INPUT).await).await?;
-    Application { config: config("last", LAST_TIMEOUT), processes: true, pause_us: 0 }.boot(context);
+    let input = in_time(true, &actor.runtime, what, async || {
+        read_all(actor, &INPUT).await
+    })
+    .await?;
+    Application {
+        config: config("last", LAST_TIMEOUT),
+        processes: true,
+        pause_us: 0,
+    }
+    .boot(context);
     wait(actor, TIMEOUT, || unprocessed(actor, &input)).await?;
     transactions_end(context, plan).await?;
+
     let asked = context.judge.tick();
-    let reads = in_time(true, &actor.runtime, what, async || read_all(actor, &PARTITIONS).await).await?;
+    let reads = in_time(true, &actor.runtime, what, async || {
+        read_all(actor, &PARTITIONS).await
+    })
+    .await?;
     actor.report(OfTransaction::End { asked, reads });
     actor.did("transactions: read everything");
     Ok(())
@@ -86,61 +108,122 @@ async fn wait<F: Future<Output = Lack>>(
 async fn existing(actor: &Actor) -> Result<Vec<(PlanPartition, bool)>, ClientError> {
     let cluster = actor.client.list_topics().await?;
     let find = |tp: PlanPartition| {
-        let found = cluster.topics.get(&tp.topic())?.partitions.get(&tp.index())?;
-        Some((tp, found.leader.get() >= 0 && found.isr.len() == found.replicas.len()))
+        let found = cluster
+            .topics
+            .get(&tp.topic())?
+            .partitions
+            .get(&tp.index())?;
+        Some((
+            tp,
+            found.leader.get() >= 0 && found.isr.len() == found.replicas.len(),
+        ))
     };
-    Ok(actor.context.cluster.plan().transaction_partitions().chain([STUCK]).filter_map(find).collect())
+
+    Ok(actor
+        .context
+        .cluster
+        .plan()
+        .transaction_partitions()
+        .chain([STUCK])
+        .filter_map(find)
+        .collect())
 }
 
 async fn out_of_sync(actor: &Actor) -> Lack {
-    let behind = existing(actor).await?.into_iter().find(|(_, is_in_sync)| !is_in_sync);
+    let behind = existing(actor)
+        .await?
+        .into_iter()
+        .find(|(_, is_in_sync)| !is_in_sync);
     Ok(behind.map(|(tp, _)| format!("not all replicas of {tp} are in sync")))
 }
 
 /// A transaction that is open, according to its coordinator or a partition.
 async fn open(actor: &Actor) -> Lack {
     let mut filter = TransactionFilter::default();
-    filter.states =
-        vec![TransactionState::Ongoing, TransactionState::PrepareCommit, TransactionState::PrepareAbort];
+    filter.states = vec![
+        TransactionState::Ongoing,
+        TransactionState::PrepareCommit,
+        TransactionState::PrepareAbort,
+    ];
     if let Some(open) = actor.client.list_transactions(&filter).await?.first() {
-        return Ok(Some(format!("the transaction of {} is in state {}", open.id, open.state)));
+        return Ok(Some(format!(
+            "the transaction of {} is in state {}",
+            open.id, open.state
+        )));
     }
-    unstable(actor, existing(actor).await?.into_iter().map(|(tp, _)| named(tp)).collect()).await
+
+    unstable(
+        actor,
+        existing(actor)
+            .await?
+            .into_iter()
+            .map(|(tp, _)| named(tp))
+            .collect(),
+    )
+    .await
 }
 
 /// A partition whose last stable offset is below its high watermark.
 async fn unstable(actor: &Actor, partitions: BTreeSet<TopicPartition>) -> Lack {
-    let ends =
-        actor.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
-    let stable =
-        actor.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted).await?;
+    let ends = actor
+        .client
+        .partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted)
+        .await?;
+    let stable = actor
+        .client
+        .partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted)
+        .await?;
+
     for ((at, end), stable) in ends.into_iter().zip(stable.into_values()) {
-        let (end, stable) = (end?.offset, stable?.offset);
+        let end = end?.offset;
+        let stable = stable?.offset;
         if stable < end {
             return Ok(Some(format!(
                 "the last stable offset of {at} is {stable}, below its high watermark {end}"
             )));
         }
     }
+
     Ok(None)
 }
 
 /// A record of `input` whose offset the group has not committed.
 async fn unprocessed(actor: &Actor, input: &[CommittedRead]) -> Lack {
-    let committed =
-        actor.client.committed_offsets(&[GROUP]).await?.remove(GROUP).transpose()?.unwrap_or_default();
-    let mut last = input.iter().filter_map(|read| Some((read.tp, read.records.last()?.0)));
-    let left = last.find(|(tp, offset)| committed.get(&named(*tp)).is_none_or(|next| next.offset <= *offset));
+    let committed = actor
+        .client
+        .committed_offsets(&[GROUP])
+        .await?
+        .remove(GROUP)
+        .transpose()?
+        .unwrap_or_default();
+
+    let mut last = input
+        .iter()
+        .filter_map(|read| Some((read.tp, read.records.last()?.0)));
+    let left = last.find(|(tp, offset)| {
+        committed
+            .get(&named(*tp))
+            .is_none_or(|next| next.offset <= *offset)
+    });
     Ok(left.map(|(tp, offset)| format!("the record at {tp}@{offset} is not processed")))
 }
 
-async fn read_all(actor: &Actor, partitions: &[PlanPartition]) -> Result<Vec<CommittedRead>, ClientError> {
+async fn read_all(
+    actor: &Actor,
+    partitions: &[PlanPartition],
+) -> Result<Vec<CommittedRead>, ClientError> {
     let mut reads = Vec::new();
     for tp in partitions {
         let end = actor
             .client
-            .list_offsets(&tp.topic(), tp.index(), OffsetSpec::Latest, Isolation::ReadCommitted)
+            .list_offsets(
+                &tp.topic(),
+                tp.index(),
+                OffsetSpec::Latest,
+                Isolation::ReadCommitted,
+            )
             .await?;
+
         let mut position = Offset::ZERO;
         while position < end.offset {
             let read = actor.read(*tp, position, 100_000).await?;
@@ -148,47 +231,82 @@ async fn read_all(actor: &Actor, partitions: &[PlanPartition]) -> Result<Vec<Com
                 // a follower learns the high watermark later
                 actor.runtime.sleep(AGAIN).await;
             }
+
             position = read.next;
             reads.push(read);
         }
     }
+
     Ok(reads)
 }
 
 /// Two transactions of one coordinator time out while a node is down. The marker of the first cannot be written, and the
 /// second must end all the same.
 async fn stuck_partition(actor: &Actor) -> Result<(), String> {
-    let (context, cluster) = (&actor.context, &actor.context.cluster);
+    let context = &actor.context;
+    let cluster = &actor.context.cluster;
     let configs = [("min.insync.replicas", "3".to_owned())];
-    let created = actor.runtime.timeout(TIMEOUT, actor.create(STUCK, &configs)).await;
+    let created = actor
+        .runtime
+        .timeout(TIMEOUT, actor.create(STUCK, &configs))
+        .await;
     created.map_err(|_| format!("the topic of {STUCK} cannot be created"))?;
+
     for (id, tp) in NEIGHBORS.into_iter().zip([STUCK, OUTPUT]) {
-        let left = || async move { Ok(leave_open(actor, id, tp).await.err().map(|error| error.to_string())) };
+        let left = || async move {
+            Ok(leave_open(actor, id, tp)
+                .await
+                .err()
+                .map(|error| error.to_string()))
+        };
         wait(actor, TIMEOUT, left).await?;
     }
-    let node = cluster.members().nth(actor.runtime.random_below(3) as usize).expect("there are three nodes");
+
+    let node = cluster
+        .members()
+        .nth(actor.runtime.random_below(3) as usize)
+        .expect("there are three nodes");
     node.kill(TIMEOUT * 2);
+
     let ended = wait(actor, TIMEOUT, || unstable(actor, [named(OUTPUT)].into())).await;
     ended.map_err(|what| format!("while another transaction waits for a partition, {what}"))?;
     let first = actor.client.describe_transaction(NEIGHBORS[0]).await;
     if first.is_ok_and(|first| first.state == TransactionState::PrepareAbort) {
         actor.did("transactions: ended beside a stuck one");
     }
+
     node.end_downtime();
-    until(context, "a node that was killed does not serve", || cluster.serves()).await
+    until(context, "a node that was killed does not serve", || {
+        cluster.serves()
+    })
+    .await
 }
 
 /// Writes a record in a transaction, on a machine that then crashes.
-async fn leave_open(actor: &Actor, id: &'static str, tp: PlanPartition) -> Result<(), TransactionError> {
+async fn leave_open(
+    actor: &Actor,
+    id: &'static str,
+    tp: PlanPartition,
+) -> Result<(), TransactionError> {
     let machine = actor.context.cluster.world.node("crashing");
     machine.boot_idle();
-    let own = Actor::on(&actor.context, &machine.runtime().expect("it was booted"), machine.clone());
+    let own = Actor::on(
+        &actor.context,
+        &machine.runtime().expect("it was booted"),
+        machine.clone(),
+    );
+
     let written = async {
-        let mut producer = TransactionalProducer::init(&own.client, config(id, LAST_TIMEOUT)).await?;
+        let mut producer =
+            TransactionalProducer::init(&own.client, config(id, LAST_TIMEOUT)).await?;
         let mut transaction = producer.begin().await?;
-        transaction.send(ProducerRecord::new(tp.topic(), "aborted").partition(tp.index())).await?.await?;
+        transaction
+            .send(ProducerRecord::new(tp.topic(), "aborted").partition(tp.index()))
+            .await?
+            .await?;
         Ok(())
     };
+
     // the task that would abort the dropped transaction has not run yet
     let written = written.await;
     machine.kill();

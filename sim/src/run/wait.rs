@@ -13,15 +13,23 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Waits until `done`, for at most [`TIMEOUT`]. `what` describes the state that must end.
-pub(super) async fn until(context: &RunContext, what: &str, done: impl Fn() -> bool) -> Result<(), String> {
+pub(super) async fn until(
+    context: &RunContext,
+    what: &str,
+    done: impl Fn() -> bool,
+) -> Result<(), String> {
     let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;
+
     while !done() {
         if world.now() >= deadline {
-            return Err(format!("{what} within {TIMEOUT:?} after all faults were repaired"));
+            return Err(format!(
+                "{what} within {TIMEOUT:?} after all faults were repaired"
+            ));
         }
         world.sleep(POLL_INTERVAL).await;
     }
+
     Ok(())
 }
 
@@ -40,6 +48,7 @@ pub(super) async fn in_time<T>(
             }
         }
     };
+
     match runtime.timeout(TIMEOUT, read).await {
         Ok(Ok(read)) => Ok(read),
         Ok(Err(error)) => Err(format!("{what} cannot be read: {error}")),
@@ -48,7 +57,11 @@ pub(super) async fn in_time<T>(
 }
 
 pub(super) fn last_client(context: &RunContext) -> (Runtime, Client) {
-    let runtime = context.cluster.client(context.client).runtime().expect("client machines never go down");
+    let runtime = context
+        .cluster
+        .client(context.client)
+        .runtime()
+        .expect("client machines never go down");
     let client = client(context, &runtime, "last", Duration::from_secs(5));
     (runtime, client)
 }

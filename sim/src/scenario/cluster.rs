@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use milena_broker::Broker;
-use milena_client::{Client, ClientConfig, Delivered, HostPort, ProduceError, Producer, ProducerConfig};
+use milena_client::{
+    Client, ClientConfig, Delivered, HostPort, ProduceError, Producer, ProducerConfig,
+};
 use milena_config::{ServerConfig, parse_properties};
 use milena_runtime::select;
 use milena_runtime::sync::Notify;
@@ -71,9 +73,11 @@ impl ScenarioCluster {
 
     /// The node called `name`.
     pub fn server(&self, name: &str) -> Result<&Server, Failed> {
-        self.servers
-            .get(name)
-            .ok_or_else(|| Failed(format!("no node is called `{name}`; `start {name}` creates it")))
+        self.servers.get(name).ok_or_else(|| {
+            Failed(format!(
+                "no node is called `{name}`; `start {name}` creates it"
+            ))
+        })
     }
 
     /// The first disk of node `name`.
@@ -83,10 +87,14 @@ impl ScenarioCluster {
 
     /// The disk with the number `disk=` of `command`; the first by default.
     pub fn disk_of_command(&self, command: &Command) -> Result<DiskControl, Failed> {
-        let (server, index) = (self.server(command.word(0))?, command.get("disk", 0));
+        let server = self.server(command.word(0))?;
+        let index = command.get("disk", 0);
         let disks = server.disks();
         disks.into_iter().nth(index).ok_or_else(|| {
-            Failed(format!("there is no disk={index}: log.dirs of {} has fewer", command.word(0)))
+            Failed(format!(
+                "there is no disk={index}: log.dirs of {} has fewer",
+                command.word(0)
+            ))
         })
     }
 
@@ -110,7 +118,15 @@ impl ScenarioCluster {
     /// The client `name`.
     pub fn client(&mut self, name: &str) -> Client {
         let node = self.client_node(name);
-        let bootstrap = self.servers.keys().map(|host| HostPort { host: host.clone(), port: PORT }).collect();
+        let bootstrap = self
+            .servers
+            .keys()
+            .map(|host| HostPort {
+                host: host.clone(),
+                port: PORT,
+            })
+            .collect();
+
         let make = || {
             let config = ClientConfig {
                 client_id: name.to_owned(),
@@ -120,16 +136,28 @@ impl ScenarioCluster {
                 allow_auto_create_topics: false,
                 ..ClientConfig::default()
             };
-            Client::new(&node.runtime().expect("clients never go down"), bootstrap, config)
+
+            Client::new(
+                &node.runtime().expect("clients never go down"),
+                bootstrap,
+                config,
+            )
         };
-        self.clients.entry(name.to_owned()).or_insert_with(make).clone()
+
+        self.clients
+            .entry(name.to_owned())
+            .or_insert_with(make)
+            .clone()
     }
 
     /// The producer `name` of client `client`. It keeps the settings of its first use.
     pub fn producer(&mut self, client: &str, name: &str, config: ProducerConfig) -> Producer {
         let made = self.client(client);
         let key = (client.to_owned(), name.to_owned());
-        self.producers.entry(key).or_insert_with(|| Producer::new(&made, config)).clone()
+        self.producers
+            .entry(key)
+            .or_insert_with(|| Producer::new(&made, config))
+            .clone()
     }
 
     /// A name for the next record.
@@ -162,15 +190,24 @@ impl ScenarioCluster {
 
     /// Starts the node `name`. An error says what is wrong with its properties.
     pub fn boot(&mut self, name: &str, properties: String) -> Result<(), Failed> {
-        let settings =
-            parse_properties(&properties, "the scenario").map_err(|error| Failed(error.to_string()))?;
+        let settings = parse_properties(&properties, "the scenario")
+            .map_err(|error| Failed(error.to_string()))?;
         let (config, _) = ServerConfig::new(settings).map_err(|error| Failed(error.to_string()))?;
         let node = self.world.node(name);
-        let server = Server { node: node.clone(), properties, inside: Arc::default() };
+        let server = Server {
+            node: node.clone(),
+            properties,
+            inside: Arc::default(),
+        };
         self.servers.insert(name.to_owned(), server.clone());
-        let (world, name) = (self.world.clone(), name.to_owned());
+
+        let world = self.world.clone();
+        let name = name.to_owned();
         node.boot(start(move |runtime| {
-            let (server, config, world, name) = (server.clone(), config.clone(), world.clone(), name.clone());
+            let server = server.clone();
+            let config = config.clone();
+            let world = world.clone();
+            let name = name.clone();
             async move {
                 let node = match milena_node::Node::start(&runtime, config).await {
                     Ok(node) => node,
@@ -180,19 +217,26 @@ impl ScenarioCluster {
                 server.lock().broker = node.broker().map(Arc::downgrade);
                 server.lock().stop = Some(stop.clone());
                 world.note("serves", &name);
+
                 let reason = select! {
                     reason = node.failed() => Some(reason),
                     () = stop.notified() => None,
                 };
                 server.lock().broker = None;
+
                 let ended = match reason {
                     Some(reason) => reason,
-                    None => node.stop().await.err().unwrap_or_else(|| "stopped".to_owned()),
+                    None => node
+                        .stop()
+                        .await
+                        .err()
+                        .unwrap_or_else(|| "stopped".to_owned()),
                 };
                 world.note("ended", &ended);
                 server.lock().ended = Some(ended);
             }
         }));
+
         Ok(())
     }
 }
@@ -211,8 +255,15 @@ impl EventLog {
 impl Server {
     /// The disk of each of its log directories, in order.
     pub fn disks(&self) -> Vec<DiskControl> {
-        let said = self.properties.lines().rev().find_map(|line| line.strip_prefix("log.dirs="));
-        said.unwrap_or(DATA).split(',').map(|path| self.node.disk(path)).collect()
+        let said = self
+            .properties
+            .lines()
+            .rev()
+            .find_map(|line| line.strip_prefix("log.dirs="));
+        said.unwrap_or(DATA)
+            .split(',')
+            .map(|path| self.node.disk(path))
+            .collect()
     }
 
     pub fn lock(&self) -> std::sync::MutexGuard<'_, ServerState> {
@@ -220,7 +271,12 @@ impl Server {
     }
 
     pub fn serves(&self) -> bool {
-        self.node.is_up() && self.lock().broker.as_ref().is_some_and(|broker| broker.strong_count() > 0)
+        self.node.is_up()
+            && self
+                .lock()
+                .broker
+                .as_ref()
+                .is_some_and(|broker| broker.strong_count() > 0)
     }
 
     pub fn broker(&self) -> Option<Arc<Broker>> {

@@ -35,36 +35,61 @@ pub struct Scenario {
 impl Scenario {
     /// Parses a scenario.
     pub fn read(text: &str) -> Result<Scenario, SyntaxError> {
-        let (mut blocks, mut between, mut seed) = (Vec::new(), vec![Vec::new()], None);
+        let mut blocks = Vec::new();
+        let mut between = vec![Vec::new()];
+        let mut seed = None;
         let mut lines = (1..).zip(text.lines()).peekable();
         while let Some((number, line)) = lines.next() {
             if line.trim().is_empty() || line.starts_with('#') {
-                between.last_mut().expect("never empty").push(line.to_owned());
+                between
+                    .last_mut()
+                    .expect("never empty")
+                    .push(line.to_owned());
                 continue;
             }
+
             if line.trim() == RULE {
                 let what = format!("`{RULE}` must follow a command");
-                return Err(SyntaxError { line: number, what, hint: None });
+                return Err(SyntaxError {
+                    line: number,
+                    what,
+                    hint: None,
+                });
             }
+
             let command = Command::read(number, line)?;
             verbs::check(&command)?;
             if command.verb == "world" {
                 seed = command.keys.get("seed").and_then(|seed| seed.parse().ok());
             }
+
             let mut expected = Vec::new();
             if lines.next_if(|(_, line)| line.trim() == RULE).is_some() {
                 while let Some((_, said)) = lines.next_if(|(_, line)| !line.trim().is_empty()) {
                     expected.push(said);
                 }
             }
-            blocks.push(Block { line: number, command, expected: expected.join("\n") });
+
+            blocks.push(Block {
+                line: number,
+                command,
+                expected: expected.join("\n"),
+            });
             between.push(Vec::new());
         }
-        Ok(Scenario { seed, blocks, between })
+
+        Ok(Scenario {
+            seed,
+            blocks,
+            between,
+        })
     }
 
     pub(super) fn commands(&self) -> Vec<Command> {
-        self.blocks.iter().map(|block| block.command.clone()).collect()
+        self.blocks
+            .iter()
+            .map(|block| block.command.clone())
+            .collect()
     }
 
     /// The text with new output of the commands.
@@ -75,43 +100,73 @@ impl Scenario {
                 text.push_str(line);
                 text.push('\n');
             }
-            let Some(block) = self.blocks.get(number) else { continue };
+
+            let Some(block) = self.blocks.get(number) else {
+                continue;
+            };
+
             let reported = said.get(number).unwrap_or(&block.expected);
+
             // the output of a command ends at an empty line
             let is_apart = match self.between[number + 1].first() {
                 Some(line) => line.trim().is_empty(),
                 None => number + 1 == self.blocks.len(),
             };
-            let gap = if is_apart || reported.is_empty() { "" } else { "\n" };
+            let gap = if is_apart || reported.is_empty() {
+                ""
+            } else {
+                "\n"
+            };
+
             // a string takes whatever is written
-            let _ = match reported.is_empty() {
-                true => writeln!(text, "{}", block.command),
-                false => writeln!(text, "{}\n{RULE}\n{reported}{gap}", block.command),
+            let _ = if reported.is_empty() {
+                writeln!(text, "{}", block.command)
+            } else {
+                writeln!(text, "{}\n{RULE}\n{reported}{gap}", block.command)
             };
         }
+
         text
     }
 }
 
 /// The difference between expected and actual output, line by line.
 pub(super) fn difference(expected: &str, said: &str) -> String {
-    let (before, after): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), said.lines().collect());
-    let same = before.iter().zip(&after).take_while(|(left, right)| left == right).count();
+    let before: Vec<&str> = expected.lines().collect();
+    let after: Vec<&str> = said.lines().collect();
+    let same = before
+        .iter()
+        .zip(&after)
+        .take_while(|(left, right)| left == right)
+        .count();
     let rest = |lines: &[&str], mark: char| {
-        lines[same..].iter().map(|line| format!("  {mark} {line}\n")).collect::<String>()
+        lines[same..]
+            .iter()
+            .map(|line| format!("  {mark} {line}\n"))
+            .collect::<String>()
     };
-    let context: String = before[..same].iter().map(|line| format!("    {line}\n")).collect();
-    format!("{context}{}{}", rest(&before, '-'), rest(&after, '+')).trim_end().to_owned()
+    let context: String = before[..same]
+        .iter()
+        .map(|line| format!("    {line}\n"))
+        .collect();
+    format!("{context}{}{}", rest(&before, '-'), rest(&after, '+'))
+        .trim_end()
+        .to_owned()
 }
 
 /// A scenario as a chapter of a document, with prose as text and commands with their output as blocks.
 pub fn docs(path: &Path, scenario: &Scenario) -> String {
-    let (mut text, mut code) = (String::new(), String::new());
+    let mut text = String::new();
+    let mut code = String::new();
     for (number, lines) in scenario.between.iter().enumerate() {
         let prose: Vec<&str> = lines
             .iter()
-            .map(|line| line.strip_prefix('#').map_or("", |line| line.strip_prefix(' ').unwrap_or(line)))
+            .map(|line| {
+                line.strip_prefix('#')
+                    .map_or("", |line| line.strip_prefix(' ').unwrap_or(line))
+            })
             .collect();
+
         if prose.iter().any(|line| !line.is_empty()) {
             close(&mut text, &mut code);
             text.push_str(prose.join("\n").trim());
@@ -119,13 +174,18 @@ pub fn docs(path: &Path, scenario: &Scenario) -> String {
         } else if !code.is_empty() {
             code.push('\n');
         }
-        let Some(block) = scenario.blocks.get(number) else { continue };
+
+        let Some(block) = scenario.blocks.get(number) else {
+            continue;
+        };
+
         // as above
         let _ = writeln!(code, "> {}", block.command);
         for line in block.expected.lines() {
             let _ = writeln!(code, "{line}");
         }
     }
+
     close(&mut text, &mut code);
     let _ = writeln!(text, "*Run it: `cargo sim scenario {}`*", path.display());
     text
@@ -143,12 +203,17 @@ fn close(text: &mut String, code: &mut String) {
 mod tests {
     use super::*;
 
-    const TEXT: &str = "# Prose.\nstart n1\n----\nn1 serves\n\n# More.\ntick 5ms\n\ntick 1s\n----\nlate\n";
+    const TEXT: &str =
+        "# Prose.\nstart n1\n----\nn1 serves\n\n# More.\ntick 5ms\n\ntick 1s\n----\nlate\n";
 
     #[test]
     fn rewriting_changes_only_the_output() {
         let scenario = Scenario::read(TEXT).unwrap();
-        let said: Vec<String> = scenario.blocks.iter().map(|block| block.expected.clone()).collect();
+        let said: Vec<String> = scenario
+            .blocks
+            .iter()
+            .map(|block| block.expected.clone())
+            .collect();
         assert_eq!(said, ["n1 serves", "", "late"]);
         assert_eq!(scenario.rewritten(&said), TEXT);
         assert!(
@@ -172,7 +237,10 @@ mod tests {
     fn an_error_has_its_line_and_a_suggestion() {
         let error = Scenario::read("start n1\n\nprodce quotes-0 x\n").unwrap_err();
         assert_eq!(error.line, 3);
-        assert!(error.to_string().contains("did you mean `produce`"), "{error}");
+        assert!(
+            error.to_string().contains("did you mean `produce`"),
+            "{error}"
+        );
         let error = Scenario::read("----\n").unwrap_err();
         assert_eq!(error.line, 1);
     }

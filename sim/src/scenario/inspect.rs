@@ -18,7 +18,10 @@ pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Ou
         "high-watermark" => high_watermark(cluster, &at()).await,
         "producers" => producers(cluster, &at()),
         "metadata" => {
-            let describe = Command { words: Vec::new(), ..command.clone() };
+            let describe = Command {
+                words: Vec::new(),
+                ..command.clone()
+            };
             super::clients::describe(cluster, &describe).await
         }
         _ => trail::trail(cluster, command.word(1)),
@@ -27,9 +30,14 @@ pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Ou
 
 /// The first node's disk with the log of `at`, or its first disk if there is none.
 fn disk_of(cluster: &ScenarioCluster, at: &TopicPartition) -> Result<DiskControl, Failed> {
-    let (server, prefix) = (cluster.first()?, format!("{at}/"));
+    let server = cluster.first()?;
+    let prefix = format!("{at}/");
     let holds = |disk: &DiskControl| disk.files().iter().any(|path| path.starts_with(&prefix));
-    server.disks().into_iter().find(holds).map_or_else(|| cluster.disk(&server.node.name()), Ok)
+    server
+        .disks()
+        .into_iter()
+        .find(holds)
+        .map_or_else(|| cluster.disk(&server.node.name()), Ok)
 }
 
 /// A batch of a log, and whether it is durable.
@@ -41,39 +49,67 @@ struct StoredBatch {
 
 fn batches(cluster: &ScenarioCluster, at: &TopicPartition) -> Result<Vec<StoredBatch>, Failed> {
     let disk = disk_of(cluster, at)?;
-    let (mut seen, prefix) = (Vec::new(), format!("{at}/"));
+    let mut seen = Vec::new();
+    let prefix = format!("{at}/");
+
     for path in disk.files() {
-        let Some(name) = path.strip_prefix(&prefix) else { continue };
+        let Some(name) = path.strip_prefix(&prefix) else {
+            continue;
+        };
         if base_of(name, SegmentFile::Log).is_none() {
             continue;
         }
+
         let durable = disk.durable(&path).unwrap_or_default();
         let bytes = Bytes::from(disk.contents(&path).unwrap_or_default());
         let mut position = 0;
         while let Ok(header) = BatchHeader::parse(&bytes[position..]) {
             let end = position + header.total_len();
-            let Some(complete) = bytes.get(position..end) else { break };
+            let Some(complete) = bytes.get(position..end) else {
+                break;
+            };
+
             let values = values(bytes.slice(position..end));
             let is_durable = durable.get(position..end) == Some(complete);
-            seen.push(StoredBatch { header, values, durable: is_durable });
+            seen.push(StoredBatch {
+                header,
+                values,
+                durable: is_durable,
+            });
             position = end;
         }
     }
+
     Ok(seen)
 }
 
 fn values(bytes: Bytes) -> Vec<String> {
-    let Ok(batch) = Batch::parse(bytes) else { return Vec::new() };
-    let Ok(records) = batch.records(&Limits::default()) else { return Vec::new() };
-    let value = |value: Option<Bytes>| {
-        value.map_or("(null)".to_owned(), |value| String::from_utf8_lossy(&value).into_owned())
+    let Ok(batch) = Batch::parse(bytes) else {
+        return Vec::new();
     };
-    records.flatten().map(|record| value(record.value)).collect()
+    let Ok(records) = batch.records(&Limits::default()) else {
+        return Vec::new();
+    };
+
+    let value = |value: Option<Bytes>| {
+        value.map_or("(null)".to_owned(), |value| {
+            String::from_utf8_lossy(&value).into_owned()
+        })
+    };
+    records
+        .flatten()
+        .map(|record| value(record.value))
+        .collect()
 }
 
 fn span(header: &BatchHeader) -> String {
-    let (first, last) = (header.base_offset, header.next_offset().get() - 1);
-    if first.get() == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
+    let first = header.base_offset;
+    let last = header.next_offset().get() - 1;
+    if first.get() == last {
+        format!("offset {first}")
+    } else {
+        format!("offsets {first} to {last}")
+    }
 }
 
 fn log(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
@@ -82,19 +118,37 @@ fn log(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
         let producer = match header.producer_id.get() {
             id if id < 0 => String::new(),
             id => {
-                format!(", producer {id} epoch {} sequence {}", header.producer_epoch, header.base_sequence)
+                format!(
+                    ", producer {id} epoch {} sequence {}",
+                    header.producer_epoch, header.base_sequence
+                )
             }
         };
-        let durable = if seen.durable { "durable" } else { "not synced yet" };
-        let (epoch, bytes) = (header.partition_leader_epoch, header.total_len());
+
+        let durable = if seen.durable {
+            "durable"
+        } else {
+            "not synced yet"
+        };
+
+        let epoch = header.partition_leader_epoch;
+        let bytes = header.total_len();
         format!(
             "{}, epoch {epoch}{producer}, {bytes} bytes, {durable}: {}",
             span(header),
-            seen.values.iter().map(|value| short(value)).collect::<Vec<_>>().join(" | ")
+            seen.values
+                .iter()
+                .map(|value| short(value))
+                .collect::<Vec<_>>()
+                .join(" | ")
         )
     };
     let lines: Vec<String> = batches(cluster, at)?.iter().map(line).collect();
-    Ok(if lines.is_empty() { "empty".to_owned() } else { lines.join("\n") })
+    Ok(if lines.is_empty() {
+        "empty".to_owned()
+    } else {
+        lines.join("\n")
+    })
 }
 
 fn files(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
@@ -111,9 +165,17 @@ fn files(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
         } else {
             ", its name is not durable"
         };
-        Some(format!("{name:<32} {len:>8} bytes, {durable} on the platter{named}"))
+        Some(format!(
+            "{name:<32} {len:>8} bytes, {durable} on the platter{named}"
+        ))
     };
-    Ok(disk.files().iter().filter_map(line).collect::<Vec<_>>().join("\n"))
+
+    Ok(disk
+        .files()
+        .iter()
+        .filter_map(line)
+        .collect::<Vec<_>>()
+        .join("\n"))
 }
 
 /// Log start, log end, high watermark and leader epoch according to the broker.
@@ -126,7 +188,10 @@ async fn inside(
     let snapshot = broker.snapshot().await;
     let found = snapshot.by_name(at.topic.as_str(), at.partition.get());
     let (partition, _) = found.map_err(|code| code.name().to_owned())?;
-    let readable = partition.readable(LeaderEpoch(-1)).await.map_err(|code| code.name().to_owned())?;
+    let readable = partition
+        .readable(LeaderEpoch(-1))
+        .await
+        .map_err(|code| code.name().to_owned())?;
     let view = &readable.view;
     Ok((
         view.log_start_offset.offset(),
@@ -142,8 +207,11 @@ async fn high_watermark(cluster: &ScenarioCluster, at: &TopicPartition) -> Outpu
         Err(why) => return Ok(why),
     };
     let seen = batches(cluster, at)?;
-    let durable =
-        seen.iter().take_while(|seen| seen.durable).last().map_or(start, |last| last.header.next_offset());
+    let durable = seen
+        .iter()
+        .take_while(|seen| seen.durable)
+        .last()
+        .map_or(start, |last| last.header.next_offset());
     Ok(format!(
         "log start {start}, high watermark {mark}, durable below {durable}, log end {end}, epoch {epoch}"
     ))
@@ -153,21 +221,33 @@ fn producers(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
     let mut lines: Vec<String> = Vec::new();
     let mut known: std::collections::BTreeMap<(i64, i16), (i32, i32, Offset, i64)> =
         std::collections::BTreeMap::new();
-    for seen in batches(cluster, at)?.iter().filter(|seen| seen.header.producer_id.get() >= 0) {
+    for seen in batches(cluster, at)?
+        .iter()
+        .filter(|seen| seen.header.producer_id.get() >= 0)
+    {
         let header = &seen.header;
-        let (first, last) =
-            (header.base_sequence.get(), header.base_sequence.get() + header.last_offset_delta);
+        let first = header.base_sequence.get();
+        let last = header.base_sequence.get() + header.last_offset_delta;
         let key = (header.producer_id.get(), header.producer_epoch.get());
         let end = header.next_offset().get() - 1;
-        let entry = known.entry(key).or_insert((first, last, header.base_offset, end));
-        (entry.1, entry.3) = (last, end);
+        let entry = known
+            .entry(key)
+            .or_insert((first, last, header.base_offset, end));
+        entry.1 = last;
+        entry.3 = end;
     }
+
     for ((id, epoch), (first, last, from, to)) in known {
         lines.push(format!(
             "producer {id} epoch {epoch}: sequences {first} to {last}, offsets {from} to {to}"
         ));
     }
-    Ok(if lines.is_empty() { "none".to_owned() } else { lines.join("\n") })
+
+    Ok(if lines.is_empty() {
+        "none".to_owned()
+    } else {
+        lines.join("\n")
+    })
 }
 
 pub(super) async fn expect(cluster: &mut ScenarioCluster, command: &Command) -> Output {
@@ -179,13 +259,19 @@ pub(super) async fn expect(cluster: &mut ScenarioCluster, command: &Command) -> 
             if good {
                 Ok(String::new())
             } else {
-                Err(Failed(format!("{name} {}", if serves { "serves" } else { "does not serve" })))
+                Err(Failed(format!(
+                    "{name} {}",
+                    if serves { "serves" } else { "does not serve" }
+                )))
             }
         }
         "records" => {
             let at = partition(name).expect("checked when it was read");
-            let found: Vec<String> =
-                batches(cluster, &at)?.into_iter().flat_map(|seen| seen.values).collect();
+            let found: Vec<String> = batches(cluster, &at)?
+                .into_iter()
+                .flat_map(|seen| seen.values)
+                .collect();
+
             if found == command.words[2..] {
                 Ok(String::new())
             } else {

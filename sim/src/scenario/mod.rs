@@ -43,7 +43,12 @@ pub struct Played {
 /// Runs a scenario.
 pub fn play(scenario: &Scenario) -> Played {
     let seed = scenario.seed.unwrap_or(SEED);
-    let options = Options { buggify: false, interleave: Ratio::ZERO, ..Options::new(seed, LIMIT).recorded() };
+    let options = Options {
+        buggify: false,
+        interleave: Ratio::ZERO,
+        ..Options::new(seed, LIMIT).recorded()
+    };
+
     let commands = scenario.commands();
     let reported = std::sync::Arc::new(std::sync::Mutex::new((Vec::new(), Vec::new())));
     let report = reported.clone();
@@ -63,8 +68,17 @@ pub fn play(scenario: &Scenario) -> Played {
             }
         }
     });
-    let (said, broken) = reported.lock().expect("no holder of this lock panics").clone();
-    Played { said, broken, failure: result.failure.as_ref().map(ToString::to_string), result }
+
+    let (said, broken) = reported
+        .lock()
+        .expect("no holder of this lock panics")
+        .clone();
+    Played {
+        said,
+        broken,
+        failure: result.failure.as_ref().map(ToString::to_string),
+        result,
+    }
 }
 
 /// The differences between the output and the expected output in the file.
@@ -76,10 +90,15 @@ pub fn differences(path: &Path, scenario: &Scenario, played: &Played) -> Vec<Str
             found.push(format!("{}: `{}`: {what}", at(block.line), block.command));
             continue;
         }
+
         match played.said.get(number) {
             None => {
                 let why = played.failure.as_deref().unwrap_or("the run ended");
-                found.push(format!("{}: `{}` was not run: {why}", at(block.line), block.command));
+                found.push(format!(
+                    "{}: `{}` was not run: {why}",
+                    at(block.line),
+                    block.command
+                ));
                 break;
             }
             Some(said) if *said != block.expected => {
@@ -93,8 +112,10 @@ pub fn differences(path: &Path, scenario: &Scenario, played: &Played) -> Vec<Str
             Some(_) => {}
         }
     }
+
     if let (Some(failure), true) = (&played.failure, found.is_empty()) {
         found.push(format!("{}: the run failed: {failure}", path.display()));
     }
+
     found
 }

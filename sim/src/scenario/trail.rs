@@ -30,16 +30,33 @@ pub(super) fn trail(cluster: &ScenarioCluster, record: &str) -> Output {
     let offset: i64 = offset.parse().expect("checked when it was read");
     let is_it = |index: &usize| {
         let moment = &view.moments[*index];
-        moment.kind == "acknowledged" && moment.subject == at && moment.offsets == Some((offset, offset))
+        moment.kind == "acknowledged"
+            && moment.subject == at
+            && moment.offsets == Some((offset, offset))
     };
     let found = (0..view.moments.len()).rfind(is_it);
-    let Some(found) = found else { return Err(Failed(format!("{record} was not acknowledged"))) };
+    let Some(found) = found else {
+        return Err(Failed(format!("{record} was not acknowledged")));
+    };
+
     let chain = view.why(found);
-    let reported =
-        chain.iter().rev().map(|index| &view.moments[*index]).filter(|moment| moment.layer != Layer::Log);
+    let reported = chain
+        .iter()
+        .rev()
+        .map(|index| &view.moments[*index])
+        .filter(|moment| moment.layer != Layer::Log);
+
     let line = |moment: &crate::view::Moment| {
-        let file = FILES.iter().find(|(kind, _)| *kind == moment.kind).map_or("", |(_, file)| file);
-        format!("{:<3} {:<13} {file:<34} {}", moment.node, moment.kind, moment.detail).trim_end().to_owned()
+        let file = FILES
+            .iter()
+            .find(|(kind, _)| *kind == moment.kind)
+            .map_or("", |(_, file)| file);
+        format!(
+            "{:<3} {:<13} {file:<34} {}",
+            moment.node, moment.kind, moment.detail
+        )
+        .trim_end()
+        .to_owned()
     };
     Ok(reported.map(line).collect::<Vec<_>>().join("\n"))
 }

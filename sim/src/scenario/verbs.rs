@@ -51,8 +51,17 @@ const BASE: Verb = Verb {
     properties: false,
     act: |_, _| Box::pin(async { Ok(String::new()) }),
 };
-const OPS: &[&str] = &["mount", "open", "read", "write", "set-len", "sync", "name", "list", "sync-dir"];
-const SHOWN: &[&str] = &["log", "files", "high-watermark", "producers", "metadata", "trail"];
+const OPS: &[&str] = &[
+    "mount", "open", "read", "write", "set-len", "sync", "name", "list", "sync-dir",
+];
+const SHOWN: &[&str] = &[
+    "log",
+    "files",
+    "high-watermark",
+    "producers",
+    "metadata",
+    "trail",
+];
 const EXPECTED: &[&str] = &["high-watermark", "log-start", "records", "serves", "down"];
 
 const VERBS: &[Verb] = &[
@@ -136,7 +145,10 @@ const VERBS: &[Verb] = &[
         what: "DeleteRecords",
         words: &[Form::Partition],
         least: 1,
-        keys: &[("before", Form::UpTo(i64::MAX as u64)), ("client", Form::Any)],
+        keys: &[
+            ("before", Form::UpTo(i64::MAX as u64)),
+            ("client", Form::Any),
+        ],
         act: |s, c| Box::pin(clients::delete_records(s, c)),
         ..BASE
     },
@@ -186,7 +198,11 @@ const VERBS: &[Verb] = &[
         what: "send one Fetch and show its records",
         words: &[Form::Partition],
         least: 1,
-        keys: &[("from", Form::UpTo(i64::MAX as u64)), ("wait", Form::Span), ("client", Form::Any)],
+        keys: &[
+            ("from", Form::UpTo(i64::MAX as u64)),
+            ("wait", Form::Span),
+            ("client", Form::Any),
+        ],
         act: |s, c| Box::pin(clients::fetch(s, c)),
         ..BASE
     },
@@ -350,7 +366,9 @@ fn find(name: &str) -> Option<&'static Verb> {
 
 /// Runs a command that was checked.
 pub(super) fn act<'a>(cluster: &'a mut ScenarioCluster, command: &'a Command) -> Acting<'a> {
-    (find(&command.verb).expect("commands are checked when they are read").act)(cluster, command)
+    (find(&command.verb)
+        .expect("commands are checked when they are read")
+        .act)(cluster, command)
 }
 
 /// The help text of all commands.
@@ -368,47 +386,78 @@ pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
     let Some(verb) = find(&command.verb) else {
         let hint = nearest(&command.verb, VERBS.iter().map(|verb| verb.name));
         let hint = hint.map_or_else(
-            || format!("there are {}", VERBS.iter().map(|verb| verb.name).collect::<Vec<_>>().join(", ")),
+            || {
+                format!(
+                    "there are {}",
+                    VERBS
+                        .iter()
+                        .map(|verb| verb.name)
+                        .collect::<Vec<_>>()
+                        .join(", ")
+                )
+            },
             |name| format!("did you mean `{name}`?"),
         );
         return Err(command.wrong("unknown command", Some(hint)));
     };
+
     let written = || Some(format!("it is written `{} {}`", verb.name, verb.takes));
     if command.words.len() < verb.least {
-        let what =
-            format!("expected {} words after `{}` and found {}", verb.least, verb.name, command.words.len());
+        let what = format!(
+            "expected {} words after `{}` and found {}",
+            verb.least,
+            verb.name,
+            command.words.len()
+        );
         return Err(command.wrong(what, written()));
     }
+
     if command.words.len() > verb.words.len() && !verb.repeats {
         let extra = &command.words[verb.words.len()];
         return Err(command.wrong(format!("unexpected argument `{extra}`"), written()));
     }
+
     for (index, word) in command.words.iter().enumerate() {
         let form = verb.words[index.min(verb.words.len() - 1)];
-        fits(form, word)
-            .map_err(|expected| command.wrong(format!("expected {expected}, found `{word}`"), written()))?;
+        fits(form, word).map_err(|expected| {
+            command.wrong(format!("expected {expected}, found `{word}`"), written())
+        })?;
     }
+
     // arguments in brackets are optional
-    for demanded in verb.takes.split(' ').filter(|taken| !taken.starts_with('[')) {
+    for demanded in verb
+        .takes
+        .split(' ')
+        .filter(|taken| !taken.starts_with('['))
+    {
         if let Some((key, _)) = demanded.split_once('=')
             && !command.keys.contains_key(key)
         {
             return Err(command.wrong(format!("`{key}=` is missing"), written()));
         }
     }
+
     for (key, value) in &command.keys {
         if verb.properties && key.contains('.') {
             continue;
         }
+
         let Some((_, form)) = verb.keys.iter().find(|(known, _)| known == key) else {
             let near = nearest(key, verb.keys.iter().map(|(key, _)| *key));
-            let hint = near.map(|key| format!("did you mean `{key}=`?")).or_else(written);
+            let hint = near
+                .map(|key| format!("did you mean `{key}=`?"))
+                .or_else(written);
             return Err(command.wrong(format!("`{}` takes no `{key}=`", verb.name), hint));
         };
+
         fits(*form, value).map_err(|expected| {
-            command.wrong(format!("expected {expected} after `{key}=`, found `{value}`"), written())
+            command.wrong(
+                format!("expected {expected} after `{key}=`, found `{value}`"),
+                written(),
+            )
         })?;
     }
+
     second(command)
 }
 
@@ -421,7 +470,8 @@ fn second(command: &Command) -> Result<(), SyntaxError> {
         _ => return Ok(()),
     };
     let word = command.word(1);
-    fits(form, word).map_err(|expected| command.wrong(format!("expected {expected}, found `{word}`"), None))
+    fits(form, word)
+        .map_err(|expected| command.wrong(format!("expected {expected}, found `{word}`"), None))
 }
 
 fn fits(form: Form, word: &str) -> Result<(), String> {
@@ -439,6 +489,7 @@ fn fits(form: Form, word: &str) -> Result<(), String> {
     if good {
         return Ok(());
     }
+
     Err(match form {
         Form::Any => "anything".to_owned(),
         Form::Partition => "a partition, such as `quotes-0`".to_owned(),
@@ -459,17 +510,24 @@ mod tests {
     use super::*;
 
     fn wrong(text: &str) -> String {
-        check(&Command::read(1, text).unwrap()).map_or_else(|error| error.to_string(), |()| String::new())
+        check(&Command::read(1, text).unwrap())
+            .map_or_else(|error| error.to_string(), |()| String::new())
     }
 
     #[test]
     fn an_error_says_what_was_expected() {
         assert_eq!(wrong("produce quotes-0 a b key=k acks=1"), "");
-        assert_eq!(wrong("create-topic quotes partitions=2 cleanup.policy=compact"), "");
-        assert!(
-            wrong("produce quotes a").contains("expected a partition, such as `quotes-0`, found `quotes`")
+        assert_eq!(
+            wrong("create-topic quotes partitions=2 cleanup.policy=compact"),
+            ""
         );
-        assert!(wrong("create-topic quotes partitions=99999999999").contains("a number up to 1000"));
+        assert!(
+            wrong("produce quotes a")
+                .contains("expected a partition, such as `quotes-0`, found `quotes`")
+        );
+        assert!(
+            wrong("create-topic quotes partitions=99999999999").contains("a number up to 1000")
+        );
         assert!(wrong("produce quotes-0").contains("expected 2 words"));
         assert!(wrong("produce quotes-0 a ack=1").contains("did you mean `acks=`?"));
         assert!(wrong("produce quotes-0 a acks=2").contains("expected one of all, 1, 0"));
@@ -485,12 +543,20 @@ mod tests {
         for verb in VERBS {
             assert!(verb.least <= verb.words.len(), "{}", verb.name);
             assert!(
-                verb.keys.iter().all(|(key, _)| verb.takes.contains(&format!("{key}="))),
+                verb.keys
+                    .iter()
+                    .all(|(key, _)| verb.takes.contains(&format!("{key}="))),
                 "{}",
                 verb.name
             );
-            assert!(!verb.properties || verb.takes.contains("some."), "{}", verb.name);
+
+            assert!(
+                !verb.properties || verb.takes.contains("some."),
+                "{}",
+                verb.name
+            );
         }
+
         assert!(VERBS.len() >= 25, "{}", VERBS.len());
     }
 }

@@ -20,7 +20,9 @@ pub struct SyntaxError {
 impl fmt::Display for SyntaxError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.line, self.what)?;
-        self.hint.as_ref().map_or(Ok(()), |hint| write!(f, "; {hint}"))
+        self.hint
+            .as_ref()
+            .map_or(Ok(()), |hint| write!(f, "; {hint}"))
     }
 }
 
@@ -48,21 +50,43 @@ impl fmt::Display for Command {
 impl Command {
     /// Parses a line.
     pub fn read(line: usize, text: &str) -> Result<Command, SyntaxError> {
-        let mut parts = split(text).map_err(|what| SyntaxError { line, what, hint: None })?.into_iter();
+        let mut parts = split(text)
+            .map_err(|what| SyntaxError {
+                line,
+                what,
+                hint: None,
+            })?
+            .into_iter();
         let (verb, _) = parts.next().unwrap_or_default();
-        let (mut words, mut keys) = (Vec::new(), BTreeMap::new());
+
+        let mut words = Vec::new();
+        let mut keys = BTreeMap::new();
         for (part, quoted_from) in parts {
-            match part.split_once('=').filter(|(key, _)| is_key(key) && quoted_from > key.len()) {
+            match part
+                .split_once('=')
+                .filter(|(key, _)| is_key(key) && quoted_from > key.len())
+            {
                 Some((key, value)) => drop(keys.insert(key.to_owned(), value.to_owned())),
                 None => words.push(part),
             }
         }
-        Ok(Command { line, verb, words, keys, text: text.trim().to_owned() })
+
+        Ok(Command {
+            line,
+            verb,
+            words,
+            keys,
+            text: text.trim().to_owned(),
+        })
     }
 
     /// An error in this command.
     pub fn wrong(&self, what: impl fmt::Display, hint: Option<String>) -> SyntaxError {
-        SyntaxError { line: self.line, what: format!("`{}`: {what}", self.text), hint }
+        SyntaxError {
+            line: self.line,
+            what: format!("`{}`: {what}", self.text),
+            hint,
+        }
     }
 
     /// The word at `index`.
@@ -72,32 +96,48 @@ impl Command {
 
     /// The value of `key=`, or `default`. Values were checked when the file was read.
     pub fn get<T: FromStr>(&self, key: &str, default: T) -> T {
-        self.keys.get(key).and_then(|value| value.parse().ok()).unwrap_or(default)
+        self.keys
+            .get(key)
+            .and_then(|value| value.parse().ok())
+            .unwrap_or(default)
     }
 
     /// The time in `key=`, or `default`.
     pub fn span(&self, key: &str, default: Duration) -> Duration {
-        self.keys.get(key).and_then(|value| span(value)).unwrap_or(default)
+        self.keys
+            .get(key)
+            .and_then(|value| span(value))
+            .unwrap_or(default)
     }
 }
 
 fn is_key(key: &str) -> bool {
-    !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
+    !key.is_empty()
+        && key
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
 }
 
 /// The parts of a line, each with the position of its first quote.
 fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
-    let (mut parts, mut part, mut begun, mut quoted, mut quoted_from) =
-        (Vec::new(), String::new(), false, false, usize::MAX);
+    let mut parts = Vec::new();
+    let mut part = String::new();
+    let mut begun = false;
+    let mut quoted = false;
+    let mut quoted_from = usize::MAX;
     for c in text.chars() {
         match c {
             '"' => {
                 quoted_from = quoted_from.min(part.len());
-                (quoted, begun) = (!quoted, true);
+                quoted = !quoted;
+                begun = true;
             }
             c if c.is_whitespace() && !quoted => {
                 if std::mem::take(&mut begun) {
-                    parts.push((std::mem::take(&mut part), std::mem::replace(&mut quoted_from, usize::MAX)));
+                    parts.push((
+                        std::mem::take(&mut part),
+                        std::mem::replace(&mut quoted_from, usize::MAX),
+                    ));
                 }
             }
             c => {
@@ -106,9 +146,11 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
             }
         }
     }
+
     if quoted {
         return Err("a quote is not closed".to_owned());
     }
+
     parts.extend(begun.then_some((part, quoted_from)));
     Ok(parts)
 }
@@ -116,8 +158,12 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
 /// `5s`, `20ms`, `3m`, `1h`.
 pub fn span(text: &str) -> Option<Duration> {
     let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-    let (number, ms) = units.iter().find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, *ms)))?;
-    Some(Duration::from_millis(number.parse::<u64>().ok()?.checked_mul(ms)?))
+    let (number, ms) = units
+        .iter()
+        .find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, *ms)))?;
+    Some(Duration::from_millis(
+        number.parse::<u64>().ok()?.checked_mul(ms)?,
+    ))
 }
 
 /// The one of `known` that is similar to `word`.
@@ -133,7 +179,8 @@ mod tests {
 
     #[test]
     fn a_command_has_words_and_keys() {
-        let command = Command::read(3, r#"produce quotes-0 "to be" key="or not" "a=b" acks=all"#).unwrap();
+        let command =
+            Command::read(3, r#"produce quotes-0 "to be" key="or not" "a=b" acks=all"#).unwrap();
         assert_eq!(command.verb, "produce");
         assert_eq!(command.words, ["quotes-0", "to be", "a=b"]);
         assert_eq!(command.get("key", String::new()), "or not");

@@ -51,7 +51,11 @@ pub struct Limits {
 impl Limits {
     /// The request for `plan`.
     fn request(&self, plan: &Plan) -> Request {
-        Request { only: self.only.clone(), twice: self.twice, ..Request::of_plan(plan) }
+        Request {
+            only: self.only.clone(),
+            twice: self.twice,
+            ..Request::of_plan(plan)
+        }
     }
 }
 
@@ -95,25 +99,44 @@ pub fn shrink(
     let Some((_, report)) = runner.first(vec![request], &|report| report.broken.is_some())? else {
         return Ok(None);
     };
-    let broken = like.cloned().or_else(|| report.broken.clone()).expect("just found");
+
+    let broken = like
+        .cloned()
+        .or_else(|| report.broken.clone())
+        .expect("just found");
     if !report.is_like(&broken) {
         return Ok(None);
     }
+
     let mut search = Search::new(runner, plan.clone(), report, broken, limits.clone());
     let mut finished = false;
     for _ in 0..ROUNDS_MAX {
         let before = search.best.clone();
         for (name, step) in steps::STEPS {
-            reported(&Step { name, plan: &search.best, runs: search.runs });
+            reported(&Step {
+                name,
+                plan: &search.best,
+                runs: search.runs,
+            });
             step(&mut search)?;
         }
+
         if search.best == before {
             finished = !search.is_exhausted();
             break;
         }
     }
-    let Search { best, report, runs, .. } = search;
-    Ok(Some(Shrunk { plan: best, report, runs, elapsed: begun.elapsed(), finished }))
+
+    let Search {
+        best, report, runs, ..
+    } = search;
+    Ok(Some(Shrunk {
+        plan: best,
+        report,
+        runs,
+        elapsed: begun.elapsed(),
+        finished,
+    }))
 }
 
 #[cfg(test)]
@@ -129,7 +152,10 @@ mod tests {
     fn fails(plan: &Plan) -> bool {
         let power = plan.faults.iter().any(|fault| fault.kind == "power");
         power
-            && plan.producers.iter().any(|one| one.records > 1 && one.mode != Mode::NoAcks)
+            && plan
+                .producers
+                .iter()
+                .any(|one| one.records > 1 && one.mode != Mode::NoAcks)
             && plan.seed != 9
     }
 
@@ -142,19 +168,30 @@ mod tests {
             for (number, request) in work.into_iter().enumerate() {
                 let plan = request.to_plan().expect("shrinking asks for plans");
                 self.0.push(plan.to_string());
+
                 let broken = Broken {
                     rule: "toy".into(),
-                    fingerprint: if plan.last == crate::plan::Last::Kill { "b" } else { "a" }.into(),
+                    fingerprint: if plan.last == crate::plan::Last::Kill {
+                        "b"
+                    } else {
+                        "a"
+                    }
+                    .into(),
                     message: String::new(),
                     at_ns: 900_000_000,
                     plan: plan.to_string(),
                 };
                 let broken = fails(&plan).then_some(broken);
-                let report = Report { seed: plan.seed, broken, ..Report::default() };
+                let report = Report {
+                    seed: plan.seed,
+                    broken,
+                    ..Report::default()
+                };
                 if wanted(&report) {
                     return Ok(Some((number, report)));
                 }
             }
+
             Ok(None)
         }
     }
@@ -166,16 +203,29 @@ mod tests {
     #[test]
     fn only_what_the_failure_needs_is_left() {
         for plan in failing() {
-            let limits = Limits { runs: 5_000, only: None, twice: false };
+            let limits = Limits {
+                runs: 5_000,
+                only: None,
+                twice: false,
+            };
             let shrunk = shrink(&mut FakeRunner(Vec::new()), &plan, None, &limits, |_| {})
                 .expect("the fake runner has no errors")
                 .expect("fails");
             let text = shrunk.plan.to_string();
             assert!(shrunk.finished, "{text}");
             assert_eq!(text.lines().count(), 5, "{text}");
-            assert_eq!((shrunk.plan.producers[0].records, shrunk.plan.faults.len()), (2, 1), "{text}");
+            assert_eq!(
+                (shrunk.plan.producers[0].records, shrunk.plan.faults.len()),
+                (2, 1),
+                "{text}"
+            );
+
             let kill = |plan: &Plan| plan.last == crate::plan::Last::Kill;
-            assert_eq!(kill(&shrunk.plan), kill(&plan), "another fingerprint is another failure: {text}");
+            assert_eq!(
+                kill(&shrunk.plan),
+                kill(&plan),
+                "another fingerprint is another failure: {text}"
+            );
         }
     }
 
@@ -183,7 +233,11 @@ mod tests {
     fn it_stops_at_the_limit_of_runs() {
         let plan = failing().next().expect("some seed fails");
         let mut toy = FakeRunner(Vec::new());
-        let limits = Limits { runs: 7, only: None, twice: false };
+        let limits = Limits {
+            runs: 7,
+            only: None,
+            twice: false,
+        };
         let shrunk = shrink(&mut toy, &plan, None, &limits, |_| {})
             .expect("the fake runner has no errors")
             .expect("fails");
@@ -199,7 +253,11 @@ mod tests {
             work: Vec<Request>,
             wanted: &dyn Fn(&Report) -> bool,
         ) -> io::Result<Option<(usize, Report)>> {
-            if work.iter().all(|request| request.twice) { self.0.first(work, wanted) } else { Ok(None) }
+            if work.iter().all(|request| request.twice) {
+                self.0.first(work, wanted)
+            } else {
+                Ok(None)
+            }
         }
     }
 
@@ -207,9 +265,20 @@ mod tests {
     fn a_difference_between_two_runs_is_shrunk_with_two_runs_each() {
         let plan = failing().next().expect("some seed fails");
         let shrunk = |twice| {
-            let limits = Limits { runs: 5_000, only: None, twice };
-            shrink(&mut Apart(FakeRunner(Vec::new())), &plan, None, &limits, |_| {})
-                .expect("the fake runner has no errors")
+            let limits = Limits {
+                runs: 5_000,
+                only: None,
+                twice,
+            };
+
+            shrink(
+                &mut Apart(FakeRunner(Vec::new())),
+                &plan,
+                None,
+                &limits,
+                |_| {},
+            )
+            .expect("the fake runner has no errors")
         };
         assert!(shrunk(true).is_some_and(|shrunk| shrunk.finished));
         assert!(shrunk(false).is_none());
@@ -217,8 +286,15 @@ mod tests {
 
     #[test]
     fn a_plan_that_does_not_fail_is_not_shrunk() {
-        let plan = Plan { faults: Vec::new(), ..draw(1) };
-        let limits = Limits { runs: 10, only: None, twice: false };
+        let plan = Plan {
+            faults: Vec::new(),
+            ..draw(1)
+        };
+        let limits = Limits {
+            runs: 10,
+            only: None,
+            twice: false,
+        };
         assert!(
             shrink(&mut FakeRunner(Vec::new()), &plan, None, &limits, |_| {})
                 .expect("the fake runner has no errors")

@@ -29,7 +29,15 @@ impl<'a> Search<'a> {
         broken: Broken,
         limits: Limits,
     ) -> Search<'a> {
-        Search { runner, limits, broken, rejected: BTreeSet::new(), best, report, runs: 1 }
+        Search {
+            runner,
+            limits,
+            broken,
+            rejected: BTreeSet::new(),
+            best,
+            report,
+            runs: 1,
+        }
     }
 
     /// Whether the limit of runs is reached.
@@ -43,33 +51,56 @@ impl<'a> Search<'a> {
 
     /// When the smallest plan fails, in microseconds of virtual time.
     pub(super) fn fails_at_us(&self) -> u64 {
-        self.report.broken.as_ref().map_or(0, |broken| broken.at_ns / 1_000)
+        self.report
+            .broken
+            .as_ref()
+            .map_or(0, |broken| broken.at_ns / 1_000)
     }
 
     /// Takes the first of `candidates` that fails in the same way as the smallest plan, and returns its index.
     /// Since a failure may depend on chance, each is tried with its own seed and a few small ones, `seeds` in all.
-    pub(super) fn attempt(&mut self, candidates: &[Sheet], seeds: u64) -> io::Result<Option<usize>> {
+    pub(super) fn attempt(
+        &mut self,
+        candidates: &[Sheet],
+        seeds: u64,
+    ) -> io::Result<Option<usize>> {
         let mut tries: Vec<(usize, Plan)> = Vec::new();
         let mut new = BTreeSet::new();
         for (index, candidate) in candidates.iter().enumerate() {
             for seed in std::iter::once(self.best.seed).chain(1..seeds) {
-                let Some(plan) = candidate.plan(seed).filter(|plan| *plan != self.best) else { break };
+                let Some(plan) = candidate.plan(seed).filter(|plan| *plan != self.best) else {
+                    break;
+                };
+
                 let text = plan.to_string();
                 if !self.rejected.contains(&text) && new.insert(text) {
                     tries.push((index, plan));
                 }
             }
         }
-        let left = usize::try_from(self.limits.runs.saturating_sub(self.runs)).unwrap_or(usize::MAX);
+
+        let left =
+            usize::try_from(self.limits.runs.saturating_sub(self.runs)).unwrap_or(usize::MAX);
         tries.truncate(left);
-        let requests: Vec<Request> = tries.iter().map(|(_, plan)| self.limits.request(plan)).collect();
-        let found = self.runner.first(requests, &|report| report.is_like(&self.broken))?;
+        let requests: Vec<Request> = tries
+            .iter()
+            .map(|(_, plan)| self.limits.request(plan))
+            .collect();
+        let found = self
+            .runner
+            .first(requests, &|report| report.is_like(&self.broken))?;
         let rejected = found.as_ref().map_or(tries.len(), |(number, _)| *number);
         self.runs += (rejected + usize::from(found.is_some())) as u64;
-        self.rejected.extend(tries[..rejected].iter().map(|(_, plan)| plan.to_string()));
-        let Some((number, report)) = found else { return Ok(None) };
+        self.rejected
+            .extend(tries[..rejected].iter().map(|(_, plan)| plan.to_string()));
+
+        let Some((number, report)) = found else {
+            return Ok(None);
+        };
+
         let (index, plan) = tries.swap_remove(number);
-        (self.best, self.report) = (plan, report);
+        self.best = plan;
+        self.report = report;
         Ok(Some(index))
     }
 
@@ -81,7 +112,8 @@ impl<'a> Search<'a> {
         without: impl Fn(&Sheet, &[I]) -> Sheet,
     ) -> io::Result<()> {
         let base = self.sheet();
-        let (mut left, mut dropped) = (items, Vec::new());
+        let mut left = items;
+        let mut dropped = Vec::new();
         let mut size = left.len();
         while size > 0 {
             let mut from = 0;
@@ -92,13 +124,22 @@ impl<'a> Search<'a> {
                     without(&base, &[&dropped[..], &left[*start..end]].concat())
                 };
                 let candidates: Vec<Sheet> = starts.iter().map(candidate).collect();
-                let Some(found) = self.attempt(&candidates, seeds)? else { break };
+                let Some(found) = self.attempt(&candidates, seeds)? else {
+                    break;
+                };
+
                 from = starts[found];
                 let end = (from + size).min(left.len());
                 dropped.extend(left.drain(from..end));
             }
-            size = if size > left.len() { left.len() } else { size / 2 };
+
+            size = if size > left.len() {
+                left.len()
+            } else {
+                size / 2
+            };
         }
+
         Ok(())
     }
 }

@@ -26,7 +26,10 @@ impl Sheet {
     pub(super) fn of(plan: &Plan) -> Sheet {
         let line = |line: &str| {
             let (word, args) = read_line(line).expect("a printed plan can be read");
-            Line { word: word.to_owned(), args }
+            Line {
+                word: word.to_owned(),
+                args,
+            }
         };
         Sheet(plan.to_string().lines().map(line).collect())
     }
@@ -48,7 +51,11 @@ impl Sheet {
     }
 
     pub(super) fn without_lines(&self, dropped: &[usize]) -> Sheet {
-        let left = self.0.iter().enumerate().filter(|(index, _)| !dropped.contains(index));
+        let left = self
+            .0
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| !dropped.contains(index));
         Sheet(left.map(|(_, line)| line.clone()).collect())
     }
 
@@ -71,7 +78,8 @@ impl Sheet {
 
     /// Removes topic `topic` with its producers and consumers.
     pub(super) fn without_topic(&self, topic: u64) -> Sheet {
-        let (mut seen, mut lines) = (0, Vec::new());
+        let mut seen = 0;
+        let mut lines = Vec::new();
         for line in &self.0 {
             let mut line = line.clone();
             match line.word.as_str() {
@@ -88,8 +96,10 @@ impl Sheet {
                 },
                 _ => {}
             }
+
             lines.push(line);
         }
+
         Sheet(lines)
     }
 
@@ -99,14 +109,20 @@ impl Sheet {
         for line in &mut sheet.0 {
             let mut args = std::mem::take(&mut line.args).without("clients");
             match line.word.as_str() {
-                "fault" | "act" if args.find::<u64>("client").is_ok_and(|client| client.is_some()) => {
+                "fault" | "act"
+                    if args
+                        .find::<u64>("client")
+                        .is_ok_and(|client| client.is_some()) =>
+                {
                     args = args.with("client", 0);
                 }
                 "producer" | "reader" => args = args.without("client"),
                 _ => {}
             }
+
             line.args = args;
         }
+
         sheet
     }
 }
@@ -122,12 +138,26 @@ mod tests {
             let plan = draw(seed);
             let sheet = Sheet::of(&plan);
             assert_eq!(sheet.plan(seed), Some(plan.clone()));
-            let one = sheet.on_one_client().plan(seed).expect("clients can be put together");
+            let one = sheet
+                .on_one_client()
+                .plan(seed)
+                .expect("clients can be put together");
             assert_eq!((one.clients, one.faults.len()), (1, plan.faults.len()));
+
             let less = sheet.without_topic(0).plan(seed).expect("a topic can go");
             assert_eq!(less.topics.len() + 1, plan.topics.len());
-            let none = sheet.without_lines(&sheet.lines_of(&["fault"])).plan(seed).expect("faults can go");
-            assert_eq!(none, Plan { faults: Vec::new(), ..plan });
+            let none = sheet
+                .without_lines(&sheet.lines_of(&["fault"]))
+                .plan(seed)
+                .expect("faults can go");
+
+            assert_eq!(
+                none,
+                Plan {
+                    faults: Vec::new(),
+                    ..plan
+                }
+            );
         }
     }
 }

@@ -27,20 +27,39 @@ pub fn dump(browser: &Path, file: &Path, fragment: &str) -> io::Result<String> {
 /// Writes a picture of the page as PNG.
 pub fn picture(browser: &Path, file: &Path, fragment: &str, out: &Path) -> io::Result<()> {
     let screenshot = format!("--screenshot={}", out.display());
-    let output =
-        run(browser, file, fragment, &[&screenshot, "--hide-scrollbars", "--force-device-scale-factor=1"])?;
+    let output = run(
+        browser,
+        file,
+        fragment,
+        &[
+            &screenshot,
+            "--hide-scrollbars",
+            "--force-device-scale-factor=1",
+        ],
+    )?;
+
     if out.is_file() {
         return Ok(());
     }
+
     let reported = String::from_utf8_lossy(&output.stderr).into_owned();
-    Err(io::Error::other(format!("{} wrote no picture: {reported}", browser.display())))
+    Err(io::Error::other(format!(
+        "{} wrote no picture: {reported}",
+        browser.display()
+    )))
 }
 
 fn run(browser: &Path, file: &Path, fragment: &str, what: &[&str]) -> io::Result<Output> {
     let file = std::path::absolute(file)?;
     Command::new(browser)
         // containers seldom allow a sandbox, and the page is our own
-        .args(["--headless=new", "--no-sandbox", "--disable-gpu", "--virtual-time-budget=8000", SIZE])
+        .args([
+            "--headless=new",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--virtual-time-budget=8000",
+            SIZE,
+        ])
         .args(what)
         .arg(format!("file://{}#{fragment}", file.display()))
         .output()

@@ -28,7 +28,8 @@ impl<'v> Focus<'v> {
 impl View {
     /// The moments that led to moment `index`, newest first, including itself. Tasks and timers are left out.
     pub fn why(&self, index: usize) -> Vec<usize> {
-        let (mut chain, mut focus) = (Vec::new(), Focus::default());
+        let mut chain = Vec::new();
+        let mut focus = Focus::default();
         let mut at = Some(index);
         while let Some(index) = at
             && chain.len() < CHAIN_MAX
@@ -36,20 +37,30 @@ impl View {
         {
             let moment = &self.moments[index];
             let is_first = chain.is_empty();
-            if !is_first && is_outcome(moment) && chain.iter().any(|reported| !self.is_story(*reported)) {
+            if !is_first
+                && is_outcome(moment)
+                && chain.iter().any(|reported| !self.is_story(*reported))
+            {
                 // earlier replies to the client are no cause, since it sends its next request in any case
                 break;
             }
+
             if is_first || is_told(moment) {
                 focus.learn(moment);
                 chain.push(index);
             }
+
             if !is_first && begins_a_chain(moment) {
                 break;
             }
+
             at = self.before(index, &focus);
-            assert!(at.is_none_or(|before| before < index), "a cause comes before its effect");
+            assert!(
+                at.is_none_or(|before| before < index),
+                "a cause comes before its effect"
+            );
         }
+
         chain.extend(focus.origin.filter(|origin| chain.last() != Some(origin)));
         chain
     }
@@ -61,13 +72,24 @@ impl View {
     /// The cause of `index` that matters for `focus`.
     fn before(&self, index: usize, focus: &Focus<'_>) -> Option<usize> {
         let (first, rest) = self.moments[index].causes.split_first()?;
-        let about =
-            |cause: &&usize| !focus.partition.is_empty() && self.moments[**cause].subject == focus.partition;
+        let about = |cause: &&usize| {
+            !focus.partition.is_empty() && self.moments[**cause].subject == focus.partition
+        };
         let holds = |cause: &&usize| {
             let offsets = self.moments[**cause].offsets;
-            about(cause) && focus.offset.zip(offsets).is_some_and(|(at, (low, high))| low <= at && at <= high)
+            about(cause)
+                && focus
+                    .offset
+                    .zip(offsets)
+                    .is_some_and(|(at, (low, high))| low <= at && at <= high)
         };
-        let cause = *rest.iter().find(holds).or(rest.iter().rfind(about)).or(rest.last()).unwrap_or(first);
+
+        let cause = *rest
+            .iter()
+            .find(holds)
+            .or(rest.iter().rfind(about))
+            .or(rest.last())
+            .unwrap_or(first);
         Some(self.last_review(cause, index))
     }
 
@@ -78,8 +100,12 @@ impl View {
         let later = |moment: &Moment| {
             moment.kind == "review" && moment.node == woke.node && moment.subject == woke.subject
         };
+
         match woke.kind.as_str() {
-            "review" => self.moments[cause..effect].iter().rposition(later).map_or(cause, |at| cause + at),
+            "review" => self.moments[cause..effect]
+                .iter()
+                .rposition(later)
+                .map_or(cause, |at| cause + at),
             _ => cause,
         }
     }
@@ -87,14 +113,25 @@ impl View {
 
 /// Whether a client got a result.
 fn is_outcome(moment: &Moment) -> bool {
-    let reported =
-        ["acknowledged", "failed", "fetched", "latest", "topics", "epoch", "topic", "out", "damaged", "read"];
+    let reported = [
+        "acknowledged",
+        "failed",
+        "fetched",
+        "latest",
+        "topics",
+        "epoch",
+        "topic",
+        "out",
+        "damaged",
+        "read",
+    ];
     moment.layer == Layer::Story && reported.contains(&moment.kind.as_str())
 }
 
 /// Whether it is the start of a chain: a client operation or a fault.
 fn begins_a_chain(moment: &Moment) -> bool {
-    moment.layer == Layer::Story && ["send", "fault", "heal", "scenario"].contains(&moment.kind.as_str())
+    moment.layer == Layer::Story
+        && ["send", "fault", "heal", "scenario"].contains(&moment.kind.as_str())
 }
 
 pub(super) fn is_told(moment: &Moment) -> bool {

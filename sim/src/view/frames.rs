@@ -56,6 +56,7 @@ impl Frames {
         let streams = streams(events);
         let mut asked: BTreeMap<(u64, i32), (ApiKey, i16)> = BTreeMap::new();
         let mut names = Names::default();
+
         for ((conn, side), stream) in &streams {
             for (_, _, mut frame) in cut(stream) {
                 if *side == 0
@@ -66,13 +67,17 @@ impl Frames {
                 }
             }
         }
+
         for ((conn, side), stream) in &streams {
             for (_, _, frame) in cut(stream).into_iter().filter(|_| *side == 1) {
-                if let Some((key, version)) = correlation(&frame).and_then(|id| asked.get(&(*conn, id))) {
+                if let Some((key, version)) =
+                    correlation(&frame).and_then(|id| asked.get(&(*conn, id)))
+                {
                     names.learn(*key, *version, frame);
                 }
             }
         }
+
         let mut frames = Frames::default();
         for ((conn, side), stream) in &streams {
             for (start, end, frame) in cut(stream) {
@@ -80,15 +85,29 @@ impl Frames {
                     0 => names.request(frame),
                     _ => names.reply(frame, |id| asked.get(&(*conn, id)).copied()),
                 };
-                frames.add(stream, &Frame { start, end, text, subject }, *side == 1);
+
+                frames.add(
+                    stream,
+                    &Frame {
+                        start,
+                        end,
+                        text,
+                        subject,
+                    },
+                    *side == 1,
+                );
             }
         }
+
         frames
     }
 
     fn add(&mut self, stream: &Stream, frame: &Frame, is_reply: bool) {
         let after = stream.sent.partition_point(|(at, _)| *at <= frame.start);
-        let Some((_, sender)) = after.checked_sub(1).map(|index| stream.sent[index]) else { return };
+        let Some((_, sender)) = after.checked_sub(1).map(|index| stream.sent[index]) else {
+            return;
+        };
+
         self.tell_of(sender, frame, None, is_reply);
         let index = stream.received.partition_point(|(end, _)| *end < frame.end);
         if let Some((_, receiver)) = stream.received.get(index) {
@@ -108,7 +127,10 @@ impl Frames {
 
     /// Describes event `index`, a send or a receive.
     pub(super) fn report(&self, index: usize, moment: &mut Moment) {
-        let Some(reported) = self.reported.get(&index) else { return };
+        let Some(reported) = self.reported.get(&index) else {
+            return;
+        };
+
         moment.layer = Layer::Wire;
         moment.kind = match (reported.from, reported.is_reply) {
             (None, false) => "request",
@@ -117,8 +139,10 @@ impl Frames {
             (Some(_), true) => "reply-in",
         }
         .to_owned();
+
         moment.subject.clone_from(&reported.subject);
         moment.detail = reported.texts.join("; ");
+
         if let Some(from) = reported.from {
             moment.causes.insert(0, from);
             moment.causes.truncate(1);
@@ -130,7 +154,10 @@ impl Frames {
 fn pipe_of(event: &Event) -> Option<(Pipe, usize)> {
     let mut words = event.detail.split(' ');
     let (conn, side) = words.next()?.split_once('.')?;
-    Some(((conn.parse().ok()?, side.parse().ok()?), words.next()?.parse().ok()?))
+    Some((
+        (conn.parse().ok()?, side.parse().ok()?),
+        words.next()?.parse().ok()?,
+    ))
 }
 
 fn streams(events: &[Event]) -> BTreeMap<Pipe, Stream> {
@@ -138,13 +165,17 @@ fn streams(events: &[Event]) -> BTreeMap<Pipe, Stream> {
     for (index, event) in events.iter().enumerate() {
         match (event.kind, &event.data) {
             ("send", Data::Bytes(bytes)) => {
-                let Some((pipe, _)) = pipe_of(event) else { continue };
+                let Some((pipe, _)) = pipe_of(event) else {
+                    continue;
+                };
                 let stream = streams.entry(pipe).or_default();
                 stream.sent.push((stream.bytes.len(), index));
                 stream.bytes.extend_from_slice(bytes);
             }
             ("recv", _) => {
-                let Some(((conn, side), len)) = pipe_of(event) else { continue };
+                let Some(((conn, side), len)) = pipe_of(event) else {
+                    continue;
+                };
                 let stream = streams.entry((conn, 1 - side.min(1))).or_default();
                 let before = stream.received.last().map_or(0, |(end, _)| *end);
                 stream.received.push((before + len, index));
@@ -152,13 +183,15 @@ fn streams(events: &[Event]) -> BTreeMap<Pipe, Stream> {
             _ => {}
         }
     }
+
     streams
 }
 
 /// The frames of a stream with their positions. The last one may be incomplete.
 fn cut(stream: &Stream) -> Vec<(usize, usize, Bytes)> {
     let bytes = Bytes::copy_from_slice(&stream.bytes);
-    let (mut at, mut frames) = (0, Vec::new());
+    let mut at = 0;
+    let mut frames = Vec::new();
     while let Some(length) = bytes.get(at..at + frame::LENGTH_BYTES) {
         let length = u32::from_be_bytes(length.try_into().expect("four bytes")) as usize;
         let begin = at + frame::LENGTH_BYTES;
@@ -169,6 +202,7 @@ fn cut(stream: &Stream) -> Vec<(usize, usize, Bytes)> {
         }
         at = end;
     }
+
     frames
 }
 

@@ -22,8 +22,14 @@ pub enum Layer {
 
 impl Layer {
     /// All layers.
-    pub const ALL: [Layer; 6] =
-        [Layer::Story, Layer::Wire, Layer::Disk, Layer::Replica, Layer::Log, Layer::Engine];
+    pub const ALL: [Layer; 6] = [
+        Layer::Story,
+        Layer::Wire,
+        Layer::Disk,
+        Layer::Replica,
+        Layer::Log,
+        Layer::Engine,
+    ];
 
     fn word(self) -> &'static str {
         match self {
@@ -46,19 +52,23 @@ impl fmt::Display for Layer {
 impl FromStr for Layer {
     type Err = ();
     fn from_str(word: &str) -> Result<Layer, ()> {
-        Layer::ALL.into_iter().find(|layer| layer.word() == word).ok_or(())
+        Layer::ALL
+            .into_iter()
+            .find(|layer| layer.word() == word)
+            .ok_or(())
     }
 }
 
 /// The layer of a kind of event, before its data is decoded.
 pub(super) fn layer_of(kind: &str) -> Layer {
     match kind {
-        "op" | "fault" | "heal" | "serves" | "ended" | "boot" | "kill" | "power-loss" | "died" | "crash"
-        | "exit" | "pause" | "resume" | "drift" | "wall-jump" | "link" | "disk-fault" | "disk-heal"
-        | "disk-stall" | "disk-go" | "disk-size" | "disk-speed" | "disk-rot" | "disk-evict" | "disk-new"
-        | "disk-plant" | "abandoned" | "failure" | "reset-both" | "scenario" => Layer::Story,
-        "connect" | "syn" | "accept" | "refused" | "unanswered" | "fin" | "reset" | "recv-error"
-        | "recv-end" | "listen" | "unlisten" => Layer::Wire,
+        "op" | "fault" | "heal" | "serves" | "ended" | "boot" | "kill" | "power-loss" | "died"
+        | "crash" | "exit" | "pause" | "resume" | "drift" | "wall-jump" | "link" | "disk-fault"
+        | "disk-heal" | "disk-stall" | "disk-go" | "disk-size" | "disk-speed" | "disk-rot"
+        | "disk-evict" | "disk-new" | "disk-plant" | "abandoned" | "failure" | "reset-both"
+        | "scenario" => Layer::Story,
+        "connect" | "syn" | "accept" | "refused" | "unanswered" | "fin" | "reset"
+        | "recv-error" | "recv-end" | "listen" | "unlisten" => Layer::Wire,
         "error" | "warn" | "info" | "debug" | "trace" => Layer::Log,
         _ => Layer::Engine,
     }

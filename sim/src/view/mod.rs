@@ -58,7 +58,9 @@ pub struct View {
 impl View {
     /// Decodes the recorded events.
     pub fn of(events: &[Event]) -> View {
-        View { moments: read::read(events) }
+        View {
+            moments: read::read(events),
+        }
     }
 
     /// The first moment of step `step`.

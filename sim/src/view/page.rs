@@ -53,6 +53,7 @@ impl About {
 /// The page.
 pub fn page(view: &View, about: &About) -> String {
     let data = data(view, about).to_string();
+
     // `</` would end the script that contains the data
     let data = data.replace("</", "<\\/");
     let title = about.title.replace('&', "&amp;").replace('<', "&lt;");
@@ -62,11 +63,13 @@ pub fn page(view: &View, about: &About) -> String {
         ("{{js}}", include_str!("page/page.js")),
         ("{{data}}", data.as_str()),
     ];
+
     let mut page = include_str!("page/page.html").to_owned();
     for (name, text) in parts {
         assert_eq!(page.matches(name).count(), 1, "{name} is in the page once");
         page = page.replacen(name, text, 1);
     }
+
     page
 }
 
@@ -81,26 +84,34 @@ impl Words {
     }
 
     fn in_order(&self) -> Vec<&str> {
-        let mut words: Vec<(&str, usize)> =
-            self.0.iter().map(|(word, number)| (word.as_str(), *number)).collect();
+        let mut words: Vec<(&str, usize)> = self
+            .0
+            .iter()
+            .map(|(word, number)| (word.as_str(), *number))
+            .collect();
         words.sort_by_key(|(_, number)| *number);
         words.into_iter().map(|(word, _)| word).collect()
     }
 }
 
 fn data(view: &View, about: &About) -> Value {
-    let reported: Vec<usize> = (0..view.moments.len()).filter(|at| is_told(&view.moments[*at])).collect();
+    let reported: Vec<usize> = (0..view.moments.len())
+        .filter(|at| is_told(&view.moments[*at]))
+        .collect();
     let kept = reported[reported.len().saturating_sub(MOMENTS_MAX)..].to_vec();
     let nearest = nearest_told(view, &kept);
     let mut columns = Columns::default();
     for index in &kept {
         columns.push(view, *index, &nearest);
     }
+
     let simulated_us = about.simulated_ns / 1_000;
     let stall = about.stall.map(|stall| {
-        let (from, to) = (stall.from.as_micros() as u64, (stall.from + stall.span).as_micros() as u64);
+        let from = stall.from.as_micros() as u64;
+        let to = (stall.from + stall.span).as_micros() as u64;
         json!({ "from": from, "to": to, "text": stall.to_string() })
     });
+
     json!({
         "about": {
             "title": about.title, "plan": about.plan, "commit": about.commit, "broken": about.broken,
@@ -119,7 +130,9 @@ fn nearest_told(view: &View, kept: &[usize]) -> Vec<Option<usize>> {
     let mut nearest: Vec<Option<usize>> = Vec::with_capacity(view.moments.len());
     let mut numbers = (0..).zip(kept).peekable();
     for (index, moment) in view.moments.iter().enumerate() {
-        let own = numbers.next_if(|(_, kept)| **kept == index).map(|(number, _)| number);
+        let own = numbers
+            .next_if(|(_, kept)| **kept == index)
+            .map(|(number, _)| number);
         nearest.push(own.or_else(|| moment.causes.first().and_then(|cause| nearest[*cause])));
     }
     nearest
@@ -152,9 +165,25 @@ impl Columns {
         self.layer.push(moment.layer as usize);
         self.subject.push(self.subjects.number(&moment.subject));
         self.details.push(moment.detail.clone());
-        self.causes.push(moment.causes.iter().filter_map(|cause| nearest[*cause]).collect());
-        self.offsets.push(moment.offsets.map_or(json!(0), |(low, high)| json!([low, high])));
-        self.origins
-            .push(moment.origin.and_then(|origin| nearest[origin]).map_or(-1, |origin| origin as i64));
+
+        self.causes.push(
+            moment
+                .causes
+                .iter()
+                .filter_map(|cause| nearest[*cause])
+                .collect(),
+        );
+
+        self.offsets.push(
+            moment
+                .offsets
+                .map_or(json!(0), |(low, high)| json!([low, high])),
+        );
+        self.origins.push(
+            moment
+                .origin
+                .and_then(|origin| nearest[origin])
+                .map_or(-1, |origin| origin as i64),
+        );
     }
 }

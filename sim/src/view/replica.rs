@@ -13,9 +13,13 @@ pub(super) fn reported(moment: &mut Moment, event: &Event, before: &[Moment]) {
     if event.data != Data::Logged(MODULE.to_owned()) {
         return;
     }
-    let Some(partition) = field(&event.detail, " partition=") else { return };
+    let Some(partition) = field(&event.detail, " partition=") else {
+        return;
+    };
+
     let number = |name: &str| number_in(&event.detail, name);
-    let of_epoch = || number("leader_epoch:").map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
+    let of_epoch =
+        || number("leader_epoch:").map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
     let found = if event.detail.contains("event=Appended") {
         number("log_end:").map(|end| ("appended", Layer::Replica, format!("log end {end}")))
     } else if event.detail.contains("event=Durable") {
@@ -23,17 +27,32 @@ pub(super) fn reported(moment: &mut Moment, event: &Event, before: &[Moment]) {
     } else if event.detail.contains("event=BecomeLeader") {
         number("leader_epoch:").map(|epoch| ("leads", Layer::Story, format!("epoch {epoch}")))
     } else if event.detail.contains("event=Follow") {
-        Some(("stops-leading", Layer::Story, of_epoch().trim_start_matches(", ").to_owned()))
+        Some((
+            "stops-leading",
+            Layer::Story,
+            of_epoch().trim_start_matches(", ").to_owned(),
+        ))
     } else if event.detail.contains("action=AdvanceHighWatermark") {
-        number("high_watermark:").map(|mark| ("watermark", Layer::Story, format!("{mark}{}", of_epoch())))
+        number("high_watermark:")
+            .map(|mark| ("watermark", Layer::Story, format!("{mark}{}", of_epoch())))
     } else if event.detail.contains("action=ReviewWaiters") {
-        Some(("review", Layer::Replica, "waiting requests are checked again".to_owned()))
+        Some((
+            "review",
+            Layer::Replica,
+            "waiting requests are checked again".to_owned(),
+        ))
     } else {
         None
     };
-    let Some((kind, layer, detail)) = found else { return };
-    (moment.kind, moment.layer, moment.detail) = (kind.to_owned(), layer, detail);
+    let Some((kind, layer, detail)) = found else {
+        return;
+    };
+
+    moment.kind = kind.to_owned();
+    moment.layer = layer;
+    moment.detail = detail;
     moment.subject = partition.to_owned();
+
     // one sync reports to several partitions in turn, and what another one was told is no cause
     while let Some(cause) = moment.causes.first().and_then(|cause| before.get(*cause))
         && is_of_core(cause)
@@ -61,7 +80,9 @@ fn number_in(text: &str, name: &str) -> Option<i64> {
     let (_, rest) = text.split_once(name)?;
     let from = rest.find(|c: char| c.is_ascii_digit() || c == '-')?;
     let digits = &rest[from..];
-    let to = digits[1..].find(|c: char| !c.is_ascii_digit()).map_or(digits.len(), |at| at + 1);
+    let to = digits[1..]
+        .find(|c: char| !c.is_ascii_digit())
+        .map_or(digits.len(), |at| at + 1);
     digits[..to].parse().ok()
 }
 

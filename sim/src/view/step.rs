@@ -8,20 +8,36 @@ const HELP: &str = "n next, p previous (Enter repeats), NUMBER go to that step, 
                     /TEXT search on, a all around, q quit";
 
 /// Reads commands from `input` and shows the moments of `view` that match `filter`, until `q` or the end of input.
-pub fn step(view: &View, filter: &Filter, input: impl BufRead, out: &mut impl Write) -> io::Result<()> {
-    let shown: Vec<usize> = (0..view.moments.len()).filter(|at| filter.takes(&view.moments[*at])).collect();
+pub fn step(
+    view: &View,
+    filter: &Filter,
+    input: impl BufRead,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let shown: Vec<usize> = (0..view.moments.len())
+        .filter(|at| filter.takes(&view.moments[*at]))
+        .collect();
     if shown.is_empty() {
         return writeln!(out, "no event matches");
     }
+
     writeln!(out, "{HELP}\n{}", super::LINE_HEADER)?;
-    let (mut at, mut forward) = (0_usize, true);
+    let mut at = 0_usize;
+    let mut forward = true;
     writeln!(out, "{}", line(&view.moments[shown[at]]))?;
+
     for command in input.lines() {
         let command = command?;
         match command.trim() {
             "q" => break,
-            "n" => (forward, at) = (true, go(at, true, shown.len())),
-            "p" => (forward, at) = (false, go(at, false, shown.len())),
+            "n" => {
+                forward = true;
+                at = go(at, true, shown.len());
+            }
+            "p" => {
+                forward = false;
+                at = go(at, false, shown.len());
+            }
             "" => at = go(at, forward, shown.len()),
             "w" => {
                 why(view, shown[at], out)?;
@@ -32,8 +48,9 @@ pub fn step(view: &View, filter: &Filter, input: impl BufRead, out: &mut impl Wr
                 continue;
             }
             text if text.starts_with('/') => {
-                let found =
-                    shown[at + 1..].iter().position(|index| line(&view.moments[*index]).contains(&text[1..]));
+                let found = shown[at + 1..]
+                    .iter()
+                    .position(|index| line(&view.moments[*index]).contains(&text[1..]));
                 match found {
                     Some(further) => at += further + 1,
                     None => writeln!(out, "no further `{}`", &text[1..])?,
@@ -41,7 +58,9 @@ pub fn step(view: &View, filter: &Filter, input: impl BufRead, out: &mut impl Wr
             }
             number => match number.parse::<u64>() {
                 Ok(step) => {
-                    at = shown.partition_point(|index| view.moments[*index].step < step).min(shown.len() - 1);
+                    at = shown
+                        .partition_point(|index| view.moments[*index].step < step)
+                        .min(shown.len() - 1);
                 }
                 Err(_) => {
                     writeln!(out, "{HELP}")?;
@@ -49,13 +68,19 @@ pub fn step(view: &View, filter: &Filter, input: impl BufRead, out: &mut impl Wr
                 }
             },
         }
+
         writeln!(out, "{}", line(&view.moments[shown[at]]))?;
     }
+
     Ok(())
 }
 
 fn go(at: usize, forward: bool, count: usize) -> usize {
-    if forward { (at + 1).min(count - 1) } else { at.saturating_sub(1) }
+    if forward {
+        (at + 1).min(count - 1)
+    } else {
+        at.saturating_sub(1)
+    }
 }
 
 fn why(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {

@@ -10,9 +10,19 @@ pub const LINE_HEADER: &str = "    seconds     step node  kind          subject 
 
 /// A moment as a line.
 pub fn line(moment: &Moment) -> String {
-    let Moment { step, at_ns, node, kind, subject, detail, .. } = moment;
-    let (seconds, micros) = (at_ns / 1_000_000_000, at_ns % 1_000_000_000 / 1_000);
-    let line = format!("{seconds:>4}.{micros:06} {step:>8} {node:<5} {kind:<13} {subject:<13} {detail}");
+    let Moment {
+        step,
+        at_ns,
+        node,
+        kind,
+        subject,
+        detail,
+        ..
+    } = moment;
+    let seconds = at_ns / 1_000_000_000;
+    let micros = at_ns % 1_000_000_000 / 1_000;
+    let line =
+        format!("{seconds:>4}.{micros:06} {step:>8} {node:<5} {kind:<13} {subject:<13} {detail}");
     line.trim_end().to_owned()
 }
 
@@ -51,22 +61,33 @@ impl Filter {
             && on_node
             && self.takes_kind(moment)
             && self.topic.as_ref().is_none_or(about)
-            && self.grep.as_ref().is_none_or(|text| line(moment).contains(text.as_str()))
+            && self
+                .grep
+                .as_ref()
+                .is_none_or(|text| line(moment).contains(text.as_str()))
     }
 
     /// The nodes and kinds that `view` does not have, and what it has instead.
     pub fn misses(&self, view: &View) -> Vec<(String, String)> {
-        let there = |of: fn(&Moment) -> &str| -> BTreeSet<&str> { view.moments.iter().map(of).collect() };
-        let (nodes, kinds) = (there(|moment| &moment.node), there(|moment| &moment.kind));
+        let there =
+            |of: fn(&Moment) -> &str| -> BTreeSet<&str> { view.moments.iter().map(of).collect() };
+        let nodes = there(|moment| &moment.node);
+        let kinds = there(|moment| &moment.kind);
         let listed = |all: &BTreeSet<&str>| all.iter().copied().collect::<Vec<_>>().join(", ");
         let node = |name: &&String| !nodes.contains(name.as_str());
         let kind = |name: &&String| {
             *name != "all" && Layer::from_str(name).is_err() && !kinds.contains(name.as_str())
         };
-        let nodes_missed =
-            self.nodes.iter().filter(node).map(|name| (format!("node `{name}`"), listed(&nodes)));
-        let kinds_missed =
-            self.kinds.iter().filter(kind).map(|name| (format!("kind `{name}`"), listed(&kinds)));
+        let nodes_missed = self
+            .nodes
+            .iter()
+            .filter(node)
+            .map(|name| (format!("node `{name}`"), listed(&nodes)));
+        let kinds_missed = self
+            .kinds
+            .iter()
+            .filter(kind)
+            .map(|name| (format!("kind `{name}`"), listed(&kinds)));
         nodes_missed.chain(kinds_missed).collect()
     }
 
@@ -75,6 +96,7 @@ impl Filter {
             Ok(layer) => layer == moment.layer,
             Err(()) => kind == "all" || *kind == moment.kind,
         };
+
         match moment.layer {
             Layer::Log => self.logs.takes(moment) || self.kinds.iter().any(named),
             layer if self.kinds.is_empty() => layer == Layer::Story,
@@ -94,8 +116,16 @@ const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 
 impl LogLevels {
     fn takes(&self, moment: &Moment) -> bool {
-        let level = LEVELS.iter().position(|level| *level == moment.kind).unwrap_or(0);
-        let shown = self.by_node.get(&*moment.node).or(self.everywhere.as_ref()).copied().unwrap_or(2);
+        let level = LEVELS
+            .iter()
+            .position(|level| *level == moment.kind)
+            .unwrap_or(0);
+        let shown = self
+            .by_node
+            .get(&*moment.node)
+            .or(self.everywhere.as_ref())
+            .copied()
+            .unwrap_or(2);
         level > 0 && level <= shown
     }
 }
@@ -107,14 +137,18 @@ impl FromStr for LogLevels {
     fn from_str(text: &str) -> Result<LogLevels, String> {
         let mut levels = LogLevels::default();
         for part in text.split(',') {
-            let (node, word) = part.split_once('=').map_or((None, part), |(node, word)| (Some(node), word));
+            let (node, word) = part
+                .split_once('=')
+                .map_or((None, part), |(node, word)| (Some(node), word));
             let level = LEVELS.iter().position(|level| *level == word);
-            let level = level.ok_or_else(|| format!("`{word}` is not a level; use {}", LEVELS.join(", ")))?;
+            let level = level
+                .ok_or_else(|| format!("`{word}` is not a level; use {}", LEVELS.join(", ")))?;
             match node {
                 Some(node) => drop(levels.by_node.insert(node.to_owned(), level)),
                 None => levels.everywhere = Some(level),
             }
         }
+
         Ok(levels)
     }
 }
@@ -141,28 +175,61 @@ mod tests {
     #[test]
     fn columns_are_aligned() {
         let written = line(&moment("n1", "watermark", Layer::Story, "t0-1"));
-        assert_eq!(written, "   1.002003        7 n1    watermark     t0-1          told");
-        for (column, name) in [(written.find("n1"), "node"), (written.find("watermark"), "kind")] {
+        assert_eq!(
+            written,
+            "   1.002003        7 n1    watermark     t0-1          told"
+        );
+
+        for (column, name) in [
+            (written.find("n1"), "node"),
+            (written.find("watermark"), "kind"),
+        ] {
             assert_eq!(column, LINE_HEADER.find(name), "{name}");
         }
+
         assert_eq!(written.find("told"), LINE_HEADER.find("detail"));
     }
 
     #[test]
     fn filters_select_moments() {
-        let (story, wire) =
-            (moment("n1", "watermark", Layer::Story, "t0-1"), moment("c0", "request", Layer::Wire, "t0-1"));
+        let story = moment("n1", "watermark", Layer::Story, "t0-1");
+        let wire = moment("c0", "request", Layer::Wire, "t0-1");
         let filter = Filter::default();
         assert!(filter.takes(&story) && !filter.takes(&wire));
-        let filter = Filter { kinds: vec!["wire".into()], ..Filter::default() };
+
+        let filter = Filter {
+            kinds: vec!["wire".into()],
+            ..Filter::default()
+        };
         assert!(!filter.takes(&story) && filter.takes(&wire));
-        let filter = Filter { kinds: vec!["all".into()], nodes: vec!["c0".into()], ..Filter::default() };
+
+        let filter = Filter {
+            kinds: vec!["all".into()],
+            nodes: vec!["c0".into()],
+            ..Filter::default()
+        };
         assert!(!filter.takes(&story) && filter.takes(&wire));
-        let filter = Filter { topic: Some("t1".into()), ..Filter::default() };
+
+        let filter = Filter {
+            topic: Some("t1".into()),
+            ..Filter::default()
+        };
         assert!(!filter.takes(&story));
-        let filter = Filter { grep: Some("told".into()), until_step: Some(7), ..Filter::default() };
+
+        let filter = Filter {
+            grep: Some("told".into()),
+            until_step: Some(7),
+            ..Filter::default()
+        };
         assert!(filter.takes(&story));
-        assert!(!Filter { until_step: Some(6), ..Filter::default() }.takes(&story));
+
+        assert!(
+            !Filter {
+                until_step: Some(6),
+                ..Filter::default()
+            }
+            .takes(&story)
+        );
     }
 
     #[test]
@@ -170,7 +237,10 @@ mod tests {
         let levels: LogLevels = "error,n1=debug".parse().unwrap();
         let takes = |node, level| levels.takes(&moment(node, level, Layer::Log, ""));
         assert!(
-            takes("n1", "debug") && !takes("n1", "trace") && takes("c0", "error") && !takes("c0", "warn")
+            takes("n1", "debug")
+                && !takes("n1", "trace")
+                && takes("c0", "error")
+                && !takes("c0", "warn")
         );
         assert!("n1=loud".parse::<LogLevels>().is_err());
     }

@@ -17,18 +17,38 @@ pub(crate) async fn told(client: &Client, groups: &[String]) -> Result<States, C
     let mut states = States::new();
     for (group, offsets) in client.committed_offsets(groups).await? {
         let offsets = offsets?.into_iter().map(|(at, committed)| {
-            (at.to_string(), (committed.offset, committed.leader_epoch.get(), committed.metadata))
+            (
+                at.to_string(),
+                (
+                    committed.offset,
+                    committed.leader_epoch.get(),
+                    committed.metadata,
+                ),
+            )
         });
-        states.insert(group, GroupState { offsets: offsets.collect(), ..GroupState::default() });
+
+        states.insert(
+            group,
+            GroupState {
+                offsets: offsets.collect(),
+                ..GroupState::default()
+            },
+        );
     }
+
     for (group, described) in client.describe_groups(groups).await? {
         let members = match described {
-            Ok(described) => described.members.into_iter().map(|member| member.id).collect(),
+            Ok(described) => described
+                .members
+                .into_iter()
+                .map(|member| member.id)
+                .collect(),
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Default::default(),
             Err(error) => return Err(error),
         };
         states.entry(group).or_default().members = members;
     }
+
     Ok(states)
 }
 
@@ -36,15 +56,27 @@ pub(crate) async fn told(client: &Client, groups: &[String]) -> Result<States, C
 pub(crate) async fn replayed(client: &Client, plan: &Plan) -> Result<States, ClientError> {
     let mut states = States::new();
     for tp in plan.group_partitions() {
-        let (topic, partition, latest) = (tp.topic(), tp.index(), OffsetSpec::Latest);
-        let end = client.list_offsets(&topic, partition, latest, Isolation::ReadUncommitted).await?.offset;
+        let topic = tp.topic();
+        let partition = tp.index();
+        let latest = OffsetSpec::Latest;
+        let end = client
+            .list_offsets(&topic, partition, latest, Isolation::ReadUncommitted)
+            .await?
+            .offset;
+
         let mut position = Offset::ZERO;
         while position < end {
-            let fetched = client.fetch(&topic, partition, position, &FetchOptions::default()).await?;
-            fetched.records.iter().for_each(|record| apply(&mut states, record));
+            let fetched = client
+                .fetch(&topic, partition, position, &FetchOptions::default())
+                .await?;
+            fetched
+                .records
+                .iter()
+                .for_each(|record| apply(&mut states, record));
             position = fetched.next_offset;
         }
     }
+
     Ok(states)
 }
 
@@ -54,9 +86,14 @@ fn apply(states: &mut States, record: &Record) {
         Ok(GroupRecord::OffsetCommit(key, value)) => {
             let offsets = &mut states.entry(key.group.to_string()).or_default().offsets;
             let place = format!("{}-{}", key.topic, key.partition);
+
             match value {
                 Some(value) => {
-                    let stored = (Offset(value.offset), value.leader_epoch, value.metadata.to_string());
+                    let stored = (
+                        Offset(value.offset),
+                        value.leader_epoch,
+                        value.metadata.to_string(),
+                    );
                     offsets.insert(place, stored);
                 }
                 None => drop(offsets.remove(&place)),

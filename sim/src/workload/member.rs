@@ -65,13 +65,19 @@ impl MemberPlan {
             Some(one) => vec![one],
             None => ConsumerConfig::default().assignors,
         };
+
         MemberPlan {
-            key: MemberKey { group: number("group") as u16, member: number("member") as u16 },
+            key: MemberKey {
+                group: number("group") as u16,
+                member: number("member") as u16,
+            },
             topics: (number("topic") as u16, number("topics") as u16),
             session: Duration::from_millis(number("session_ms").max(1)),
             assignors,
             protocol: match word("assignor").strip_prefix(SERVER_ASSIGNOR) {
-                Some(name) => GroupProtocol::Consumer { assignor: Some(name.to_owned()) },
+                Some(name) => GroupProtocol::Consumer {
+                    assignor: Some(name.to_owned()),
+                },
                 None => GroupProtocol::Classic,
             },
             instance: number("instance") as u16,
@@ -94,8 +100,18 @@ impl MemberPlan {
 
     /// A further member of the same group that lives to the end of the run.
     pub(crate) fn another(&self) -> MemberPlan {
-        let key = MemberKey { member: u16::MAX, ..self.key };
-        MemberPlan { key, instance: 0, work_us: 0, life: None, ..self.clone() }
+        let key = MemberKey {
+            member: u16::MAX,
+            ..self.key
+        };
+
+        MemberPlan {
+            key,
+            instance: 0,
+            work_us: 0,
+            life: None,
+            ..self.clone()
+        }
     }
 
     /// The topics that the group reads.
@@ -137,23 +153,38 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
     while machine.is_up() {
         world.sleep(MACHINE_INTERVAL).await;
     }
+
     if context.cluster.is_healed() && plan.life.is_some() {
         return;
     }
+
     let number = context.members.begin(plan.key, &machine);
     context.disrupt(Scope::Groups, Duration::ZERO);
+
     let until = plan.life.map(|life| world.now() + life);
-    let (shared, own) = (context.clone(), plan.clone());
+    let shared = context.clone();
+    let own = plan.clone();
     machine.boot(start(move |runtime| {
-        let (context, plan) = (shared.clone(), own.clone());
-        async move { Member::new(context, runtime, plan, number, until).run().await }
+        let context = shared.clone();
+        let plan = own.clone();
+        async move {
+            Member::new(context, runtime, plan, number, until)
+                .run()
+                .await
+        }
     }));
-    let (Some(until), incarnation) = (until, machine.incarnation()) else { return };
+
+    let (Some(until), incarnation) = (until, machine.incarnation()) else {
+        return;
+    };
+
     world.sleep_until(until).await;
+
     // the machine may run the next process already
     if context.cluster.is_healed() || machine.incarnation() != incarnation || !machine.is_up() {
         return;
     }
+
     // the group waits for a member that is gone until its session ends
     context.disrupt(Scope::Groups, plan.session);
     match plan.end.as_str() {
@@ -161,7 +192,10 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
         "power" => machine.power_loss(),
         _ => return,
     }
-    context.observe(&Observation::Did { what: "group-member: crashed" });
+
+    context.observe(&Observation::Did {
+        what: "group-member: crashed",
+    });
 }
 
 /// The application.
@@ -198,8 +232,17 @@ impl Member {
     ) -> Member {
         let node = context.cluster.world.node(&plan.machine());
         let seed = context.cluster.plan().seed;
-        let random = Stream::new(seed, Salt::Workload, &format!("{} {number}", plan.machine()));
-        let id = MemberId { group: plan.key.group, process: number, instance: plan.instance };
+        let random = Stream::new(
+            seed,
+            Salt::Workload,
+            &format!("{} {number}", plan.machine()),
+        );
+        let id = MemberId {
+            group: plan.key.group,
+            process: number,
+            instance: plan.instance,
+        };
+
         let leaves = ["close", "drop"].contains(&plan.end.as_str());
         let rebalances_since = Some(context.cluster.world.now());
         Member {
@@ -224,23 +267,36 @@ impl Member {
     }
 
     fn report(&self, what: OfMember) {
-        self.context.judge.observe(&self.node, &Observation::Member { id: self.id, what });
+        self.context
+            .judge
+            .observe(&self.node, &Observation::Member { id: self.id, what });
     }
 
     /// Whether the application stops by itself.
     fn must_end(&self) -> bool {
         let is_over = self.context.cluster.is_healed();
         let now = self.context.cluster.world.now();
-        self.context.members.must_end() || (!is_over && self.until.is_some_and(|until| until <= now))
+        self.context.members.must_end()
+            || (!is_over && self.until.is_some_and(|until| until <= now))
     }
 
     async fn run(mut self) {
         let client = client(&self.context, &self.runtime, &self.node.name(), REQUEST);
-        let mut consumer = Consumer::with_protocol(&client, self.plan.config(), self.plan.protocol.clone());
-        let topics = self.plan.topics(self.context.cluster.plan()).map(Plan::topic_name);
-        consumer.subscribe(topics).expect("the settings of a plan are valid");
+        let mut consumer =
+            Consumer::with_protocol(&client, self.plan.config(), self.plan.protocol.clone());
+        let topics = self
+            .plan
+            .topics(self.context.cluster.plan())
+            .map(Plan::topic_name);
+        consumer
+            .subscribe(topics)
+            .expect("the settings of a plan are valid");
+
         while !self.must_end() {
-            let next = self.runtime.timeout(LOOK_INTERVAL, consumer.next_event()).await;
+            let next = self
+                .runtime
+                .timeout(LOOK_INTERVAL, consumer.next_event())
+                .await;
             let goes_on = match next {
                 Err(_) => self.idle(&mut consumer).await,
                 Ok(Ok(event)) => self.take(&consumer, event).await,
@@ -250,15 +306,21 @@ impl Member {
                 break;
             }
         }
+
         self.rebalanced();
         if self.plan.end == "drop" && !self.context.members.must_end() {
             drop(consumer);
             self.runtime.sleep(AFTER_DROP).await;
         } else {
             let closed = consumer.close().await;
-            self.report(OfMember::Closed { error: closed.err().map(|error| error.to_string()) });
+            self.report(OfMember::Closed {
+                error: closed.err().map(|error| error.to_string()),
+            });
         }
-        self.context.observe(&Observation::Did { what: "group-member" });
+
+        self.context.observe(&Observation::Did {
+            what: "group-member",
+        });
     }
 
     async fn take(&mut self, consumer: &Consumer, event: ConsumerEvent) -> Next {
@@ -272,23 +334,32 @@ impl Member {
             ConsumerEvent::Revoked(all) => return self.changed(&all, OfMember::Revoked),
             ConsumerEvent::Lost(all) => return self.changed(&all, OfMember::Lost),
         };
+
         let generation = match self.plan.protocol {
             GroupProtocol::Classic => current.and(self.assigned_in),
             // an epoch is stored before its member hears of it, and may show a moment after its assignment
             _ => current,
         };
-        let Some(tp) = plan_partition(&batch.partition) else { return Next::GoesOn };
+        let Some(tp) = plan_partition(&batch.partition) else {
+            return Next::GoesOn;
+        };
+
         let RecordBatch { records, .. } = batch;
         let all = records.iter().map(|record| {
             let payload = Payload::decode(record.value.as_deref().unwrap_or_default());
             (record.offset, payload.ok().map(|payload| payload.record))
         });
-        self.report(OfMember::Got { tp, generation, records: all.collect() });
+        self.report(OfMember::Got {
+            tp,
+            generation,
+            records: all.collect(),
+        });
         self.work().await;
         self.report(OfMember::Processed { tp });
         if self.plan.auto_commit.is_none() {
             return self.commit(consumer).await;
         }
+
         Next::GoesOn
     }
 
@@ -300,21 +371,35 @@ impl Member {
         if us > 0 && !is_healed {
             self.runtime.sleep(Duration::from_micros(us)).await;
         }
-        let busy = self.context.members.busy_until(self.plan.key).saturating_sub(world.now());
+
+        let busy = self
+            .context
+            .members
+            .busy_until(self.plan.key)
+            .saturating_sub(world.now());
+
         if !busy.is_zero() {
             self.context.disrupt(Scope::Groups, busy);
             self.runtime.sleep(busy).await;
         }
     }
 
-    fn changed(&mut self, all: &[TopicPartition], what: fn(Vec<PlanPartition>) -> OfMember) -> Next {
+    fn changed(
+        &mut self,
+        all: &[TopicPartition],
+        what: fn(Vec<PlanPartition>) -> OfMember,
+    ) -> Next {
         let what = what(all.iter().filter_map(plan_partition).collect());
         match what {
             OfMember::Assigned(_) => self.rebalanced(),
             // with KIP-848 no assignment needs to follow
             OfMember::Revoked(_) if !self.plan.is_classic() => {}
-            _ => drop(self.rebalances_since.get_or_insert(self.context.cluster.world.now())),
+            _ => drop(
+                self.rebalances_since
+                    .get_or_insert(self.context.cluster.world.now()),
+            ),
         }
+
         self.report(what);
         self.context.members.changed(self.id.group);
         Next::GoesOn
@@ -323,11 +408,18 @@ impl Member {
     async fn commit(&self, consumer: &Consumer) -> Next {
         let sent = self.context.cluster.world.now();
         let result = consumer.commit().await;
+
         // a refused commit waits for the consumer's JoinGroup, which a silent coordinator may have lost
         let is_removed = matches!(result, Err(ConsumerError::MembershipLost { .. }));
         let join = self.plan.session * SESSIONS_BUSY + JOIN_GRACE;
-        let timeout = if is_removed && self.plan.is_classic() { join } else { REQUEST };
-        self.context.waited(&self.node, Awaited::Commit, sent, timeout);
+        let timeout = if is_removed && self.plan.is_classic() {
+            join
+        } else {
+            REQUEST
+        };
+        self.context
+            .waited(&self.node, Awaited::Commit, sent, timeout);
+
         match result {
             Ok(()) => Next::GoesOn,
             Err(error) => self.failed(&error).await,
@@ -335,10 +427,13 @@ impl Member {
     }
 
     async fn failed(&self, error: &ConsumerError) -> Next {
-        self.report(OfMember::Failed { reason: error.to_string() });
+        self.report(OfMember::Failed {
+            reason: error.to_string(),
+        });
         if matches!(error, ConsumerError::Fenced { .. } | ConsumerError::Closed) {
             return Next::Ends;
         }
+
         self.runtime.sleep(AFTER_ERROR).await;
         Next::GoesOn
     }
@@ -348,12 +443,17 @@ impl Member {
         if !self.context.cluster.is_healed() {
             return Next::GoesOn;
         }
+
         for at in consumer.assignment() {
-            let position = self.runtime.timeout(LOOK_INTERVAL, consumer.position(&at)).await;
+            let position = self
+                .runtime
+                .timeout(LOOK_INTERVAL, consumer.position(&at))
+                .await;
             if let (Ok(Ok(position)), Some(tp)) = (position, plan_partition(&at)) {
                 self.context.members.reached(self.id.group, tp, position);
             }
         }
+
         match self.plan.auto_commit {
             Some(_) => Next::GoesOn,
             None => self.commit(consumer).await,
@@ -364,5 +464,8 @@ impl Member {
 /// The partition in the plan.
 fn plan_partition(at: &TopicPartition) -> Option<PlanPartition> {
     let topic = at.topic.as_str().strip_prefix('t')?.parse().ok()?;
-    Some(PlanPartition { topic, partition: u16::try_from(at.partition.get()).ok()? })
+    Some(PlanPartition {
+        topic,
+        partition: u16::try_from(at.partition.get()).ok()?,
+    })
 }

@@ -22,7 +22,9 @@ pub(crate) use context::{MemberKey, RunContext};
 pub(crate) use group_state::{replayed, told};
 pub(crate) use member::{MemberPlan, live};
 pub use operation::{OPERATIONS, Operation, Work};
-pub(crate) use operation::{Register, VoterOperator, read_back, read_lives, register_groups, show_configs};
+pub(crate) use operation::{
+    Register, VoterOperator, read_back, read_lives, register_groups, show_configs,
+};
 pub(crate) use partitions::{probe, read_all, replicas, report_epochs, report_files};
 pub(crate) use produce::produce;
 pub(crate) use read::{PAUSE_AFTER_REPAIR, epoch_of_first, read};
@@ -34,23 +36,39 @@ use crate::plan::{PORT, Plan, PlanPartition};
 pub(crate) const BROKERS_CHOICE: i16 = -1;
 
 /// A connection to the leader of `tp` according to a broker, or to any broker if it is unknown.
-pub(crate) async fn leader(context: &RunContext, client: &Client, tp: PlanPartition) -> Option<RpcClient> {
+pub(crate) async fn leader(
+    context: &RunContext,
+    client: &Client,
+    tp: PlanPartition,
+) -> Option<RpcClient> {
     let topic = tp.topic();
     let shown = match context.cluster.plan().nodes {
         1 => None,
-        _ => client.describe_topics(std::slice::from_ref(&topic)).await.ok(),
+        _ => client
+            .describe_topics(std::slice::from_ref(&topic))
+            .await
+            .ok(),
     };
-    let partition = shown.and_then(|mut shown| shown.topics.remove(&topic)?.partitions.remove(&tp.index()));
-    let connection =
-        match partition.map(|partition| partition.leader).filter(|leader| *leader != NodeId::NONE) {
-            Some(leader) => client.connection(leader).await,
-            None => client.any_connection().await,
-        };
+
+    let partition =
+        shown.and_then(|mut shown| shown.topics.remove(&topic)?.partitions.remove(&tp.index()));
+    let connection = match partition
+        .map(|partition| partition.leader)
+        .filter(|leader| *leader != NodeId::NONE)
+    {
+        Some(leader) => client.connection(leader).await,
+        None => client.any_connection().await,
+    };
     connection.ok()
 }
 
 /// A client on the machine of `runtime` that knows all nodes.
-pub(crate) fn client(context: &RunContext, runtime: &Runtime, id: &str, request: Duration) -> Client {
+pub(crate) fn client(
+    context: &RunContext,
+    runtime: &Runtime,
+    id: &str,
+    request: Duration,
+) -> Client {
     let config = ClientConfig {
         client_id: id.to_owned(),
         request_timeout: request,
@@ -66,7 +84,11 @@ pub(crate) fn client(context: &RunContext, runtime: &Runtime, id: &str, request:
         rack: (context.cluster.plan().nodes > 1).then(|| Plan::rack(context.client as u16)),
         ..ClientConfig::default()
     };
+
     let nodes = 0..context.cluster.plan().nodes;
-    let known = nodes.map(|index| HostPort { host: Plan::node_name(index), port: PORT });
+    let known = nodes.map(|index| HostPort {
+        host: Plan::node_name(index),
+        port: PORT,
+    });
     Client::new(runtime, known.collect(), config)
 }

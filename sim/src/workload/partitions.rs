@@ -16,17 +16,30 @@ const FETCH_BYTES: i32 = 100_000;
 
 /// Sends a new record to each of `partitions`. They have the numbers of producers after the plan's last, a new one for
 /// each `round`.
-pub(crate) async fn probe(context: RunContext, runtime: Runtime, round: u16, partitions: Vec<PlanPartition>) {
+pub(crate) async fn probe(
+    context: RunContext,
+    runtime: Runtime,
+    round: u16,
+    partitions: Vec<PlanPartition>,
+) {
     let plan = context.cluster.plan();
     let mut own = plan.producers.first().cloned().unwrap_or_default();
-    (own.mode, own.codec, own.in_flight, own.delivery_ms, own.request_ms) =
-        (Mode::Idempotent, Codec::None, 5, 30_000, produce::PROBE_REQUEST.as_millis() as u64);
+    own.mode = Mode::Idempotent;
+    own.codec = Codec::None;
+    own.in_flight = 5;
+    own.delivery_ms = 30_000;
+    own.request_ms = produce::PROBE_REQUEST.as_millis() as u64;
     let client = client(&context, &runtime, "probe", produce::PROBE_REQUEST);
     let producer = Producer::new(&client, produce::config(&own));
+
     for (number, tp) in (0..).zip(partitions) {
-        let record = RecordId { producer: plan.probe(round), number };
+        let record = RecordId {
+            producer: plan.probe(round),
+            number,
+        };
         produce::send(&context, &runtime, &producer, Payload { record, tp }, 10).await;
     }
+
     producer.close().await;
     context.progress.producer_ends(plan.probe(round));
 }
@@ -43,7 +56,11 @@ pub(crate) async fn read_all(
     let end = latest(context, &node, client, tp, OffsetSpec::Latest).await?;
     let mut start = latest(context, &node, client, tp, OffsetSpec::Earliest).await?;
     let mut position = start;
-    let options = FetchOptions { max_bytes: FETCH_BYTES, ..FetchOptions::default() };
+    let options = FetchOptions {
+        max_bytes: FETCH_BYTES,
+        ..FetchOptions::default()
+    };
+
     let mut records: Vec<ReadRecord> = Vec::new();
     while position < end {
         let fetched = match fetch(context, &node, client, tp, (position, None), &options).await {
@@ -53,7 +70,9 @@ pub(crate) async fn read_all(
                 if begins <= position {
                     return Err(error);
                 }
-                (start, position) = (begins, begins);
+
+                start = begins;
+                position = begins;
                 continue;
             }
             other => other?,
@@ -61,7 +80,17 @@ pub(crate) async fn read_all(
         records.extend(fetched.records.iter().map(seen_record));
         position = fetched.next_offset;
     }
-    context.judge.observe(&node, &Observation::ReadAll { tp, asked, start, records });
+
+    context.judge.observe(
+        &node,
+        &Observation::ReadAll {
+            tp,
+            asked,
+            start,
+            records,
+        },
+    );
+
     Ok(end)
 }
 
@@ -69,33 +98,52 @@ pub(crate) async fn read_all(
 pub(crate) fn report_files(context: &RunContext, plan: &Plan) {
     for tp in plan.partitions() {
         if plan.nodes > 1 {
-            context.observe(&Observation::Replicas { tp, logs: replicas(context, tp) });
+            context.observe(&Observation::Replicas {
+                tp,
+                logs: replicas(context, tp),
+            });
         }
+
         for member in context.cluster.members().filter(|member| member.hosts(tp)) {
             let disk = member.disk_of(tp);
             let batches = batches(&disk, &disk.files(), tp);
-            context.judge.observe(&member.node, &Observation::Log { tp, batches });
+            context
+                .judge
+                .observe(&member.node, &Observation::Log { tp, batches });
         }
     }
+
     for member in context.cluster.members() {
         let count = member.disks().map(|disk| disk.stats().abandoned).sum();
-        context.judge.observe(&member.node, &Observation::EffectsDropped { count });
+        context
+            .judge
+            .observe(&member.node, &Observation::EffectsDropped { count });
     }
 }
 
 /// The nodes that have a log of `tp`, with the first offset and digest of each batch in its files.
-pub(crate) fn replicas(context: &RunContext, tp: PlanPartition) -> Vec<(String, Vec<(Offset, u64)>)> {
+pub(crate) fn replicas(
+    context: &RunContext,
+    tp: PlanPartition,
+) -> Vec<(String, Vec<(Offset, u64)>)> {
     let cluster = &context.cluster;
     let here = || cluster.members().filter(|member| member.hosts(tp));
-    let mut logs: Vec<(String, Vec<(Offset, u64)>)> =
-        here().map(|member| (member.node.name(), digests(&member.disk_of(tp), tp))).collect();
-    let most = match cluster.plan().topics[usize::from(tp.topic)].has_retention() {
-        true => Some(Offset(i64::MAX)),
-        false => context.progress.deleted(tp),
+    let mut logs: Vec<(String, Vec<(Offset, u64)>)> = here()
+        .map(|member| (member.node.name(), digests(&member.disk_of(tp), tp)))
+        .collect();
+    let most = if cluster.plan().topics[usize::from(tp.topic)].has_retention() {
+        Some(Offset(i64::MAX))
+    } else {
+        context.progress.deleted(tp)
     };
+
     // each replica deletes its old segments at its own time, and corrupted records in them are not repaired
-    let begins = here().filter_map(|member| begins(&member.disk_of(tp), tp)).max().min(most);
-    logs.iter_mut().for_each(|(_, log)| log.retain(|(base, _)| Some(*base) >= begins));
+    let begins = here()
+        .filter_map(|member| begins(&member.disk_of(tp), tp))
+        .max()
+        .min(most);
+    logs.iter_mut()
+        .for_each(|(_, log)| log.retain(|(base, _)| Some(*base) >= begins));
     logs
 }
 
@@ -115,10 +163,27 @@ async fn epochs_of_one(context: &RunContext, member: &Cluster, tp: PlanPartition
     if let Some(cache) = member.epochs_at(tp, &offsets).await {
         let known = EpochsKnown::Cache(offsets.into_iter().zip(cache).collect());
         let batches = batches.clone();
-        context.judge.observe(&member.node, &Observation::Epochs { tp, known, batches, end });
+        context.judge.observe(
+            &member.node,
+            &Observation::Epochs {
+                tp,
+                known,
+                batches,
+                end,
+            },
+        );
     }
+
     if let Some(entries) = checkpoint(&disk, tp) {
         let known = EpochsKnown::Checkpoint(entries);
-        context.judge.observe(&member.node, &Observation::Epochs { tp, known, batches, end });
+        context.judge.observe(
+            &member.node,
+            &Observation::Epochs {
+                tp,
+                known,
+                batches,
+                end,
+            },
+        );
     }
 }

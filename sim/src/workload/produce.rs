@@ -20,21 +20,43 @@ pub(crate) async fn produce(context: RunContext, runtime: Runtime, index: u16) {
     let plan = context.cluster.plan();
     let own = &plan.producers[usize::from(index)];
     let mut random = Stream::new(plan.seed, Salt::Workload, &format!("p{index}"));
-    let client = client(&context, &runtime, &format!("p{index}"), Duration::from_millis(own.request_ms));
+    let client = client(
+        &context,
+        &runtime,
+        &format!("p{index}"),
+        Duration::from_millis(own.request_ms),
+    );
     let producer = Producer::new(&client, config(own));
     let partitions = u64::from(plan.topics[usize::from(own.topic)].partitions);
+
     for number in 0..own.records {
         if context.progress.is_over() {
             break;
         }
-        let tp = PlanPartition { topic: own.topic, partition: random.below(partitions) as u16 };
-        let payload = Payload { record: RecordId { producer: index, number }, tp };
+
+        let tp = PlanPartition {
+            topic: own.topic,
+            partition: random.below(partitions) as u16,
+        };
+
+        let payload = Payload {
+            record: RecordId {
+                producer: index,
+                number,
+            },
+            tp,
+        };
+
         let filler = random.between(0, own.value_bytes) as usize;
         send(&context, &runtime, &producer, payload, filler).await;
+
         if random.below(own.burst) == 0 {
-            runtime.sleep(Duration::from_micros(random.between(0, own.pause_us))).await;
+            runtime
+                .sleep(Duration::from_micros(random.between(0, own.pause_us)))
+                .await;
         }
     }
+
     producer.close().await;
     context.progress.producer_ends(index);
 }
@@ -51,11 +73,18 @@ pub(super) async fn send(
     let Payload { record, tp } = payload;
     let sent = context.cluster.world.now();
     context.judge.observe(&node, &Observation::Sent { payload });
+
     let value = ProducerRecord::new(tp.topic(), payload.encode(filler)).partition(tp.index());
     match producer.send(value).await {
         Err(error) => {
             waited(context, payload, sent, false);
-            context.judge.observe(&node, &Observation::Failed { record, reason: error.to_string() })
+            context.judge.observe(
+                &node,
+                &Observation::Failed {
+                    record,
+                    reason: error.to_string(),
+                },
+            )
         }
         Ok(delivery) => {
             context.progress.sent(record.producer);
@@ -75,8 +104,12 @@ async fn outcome(
     let Payload { record, tp } = payload;
     let result = delivery.await;
     waited(&context, payload, sent, result.is_ok());
+
     let seen = match result {
-        Err(error) => Observation::Failed { record, reason: error.to_string() },
+        Err(error) => Observation::Failed {
+            record,
+            reason: error.to_string(),
+        },
         // the result does not matter without a promise
         Ok(_) if has_no_promise(&context, record.producer) => {
             return context.progress.answered(record.producer);
@@ -84,7 +117,12 @@ async fn outcome(
         Ok(delivered) => {
             let is_there = |offset| context.cluster.is_on_enough_disks(payload, offset, sent);
             let durable = delivered.offset.map_or(Ok(()), is_there);
-            Observation::Acked { record, tp, offset: delivered.offset, durable }
+            Observation::Acked {
+                record,
+                tp,
+                offset: delivered.offset,
+                durable,
+            }
         }
     };
     context.judge.observe(&node, &seen);
@@ -92,8 +130,18 @@ async fn outcome(
 }
 
 /// Reports how long a record with acks=all has waited for its result.
-fn waited(context: &RunContext, Payload { record, tp }: Payload, sent: Duration, is_acknowledged: bool) {
-    let timeout = match context.cluster.plan().producers.get(usize::from(record.producer)) {
+fn waited(
+    context: &RunContext,
+    Payload { record, tp }: Payload,
+    sent: Duration,
+    is_acknowledged: bool,
+) {
+    let timeout = match context
+        .cluster
+        .plan()
+        .producers
+        .get(usize::from(record.producer))
+    {
         Some(own) if matches!(own.mode, Mode::Leader | Mode::NoAcks) => return,
         Some(own) => Duration::from_millis(own.request_ms),
         None => PROBE_REQUEST,

@@ -23,20 +23,30 @@ pub(crate) async fn read(context: RunContext, runtime: Runtime, index: u16) {
     let own = &plan.readers[usize::from(index)];
     let mut task = Reading {
         node: context.client_of(&runtime),
-        client: client(&context, &runtime, &format!("r{index}"), Duration::from_secs(3)),
+        client: client(
+            &context,
+            &runtime,
+            &format!("r{index}"),
+            Duration::from_secs(3),
+        ),
         options: options(own),
         random: Stream::new(plan.seed, Salt::Workload, &format!("r{index}")),
         context: context.clone(),
         runtime,
     };
+
     let partitions = plan.topics[usize::from(own.topic)].partitions;
     if own.kind == ReaderKind::Session {
         return task.follow_all(own, partitions, index).await;
     }
+
     let mut positions = vec![Offset::ZERO; usize::from(partitions)];
     while !context.progress.readers_end() {
         for partition in 0..partitions {
-            let tp = PlanPartition { topic: own.topic, partition };
+            let tp = PlanPartition {
+                topic: own.topic,
+                partition,
+            };
             let position = &mut positions[usize::from(partition)];
             let worked = match own.kind {
                 ReaderKind::Tail => task.follow(tp, position, index).await,
@@ -74,41 +84,80 @@ impl Reading {
         if self.context.progress.is_over() {
             pause = pause.min(PAUSE_AFTER_REPAIR);
         }
-        self.runtime.sleep(if worked { pause } else { pause.max(AFTER_ERROR) }).await;
+
+        self.runtime
+            .sleep(if worked {
+                pause
+            } else {
+                pause.max(AFTER_ERROR)
+            })
+            .await;
     }
 
     /// Follows all partitions, with one request for each broker.
     async fn follow_all(&mut self, own: &Reader, partitions: u16, index: u16) {
-        let partitions: Vec<PlanPartition> =
-            (0..partitions).map(|partition| PlanPartition { topic: own.topic, partition }).collect();
-        let at = |tp: &PlanPartition| TopicPartition { topic: tp.topic(), partition: tp.index() };
-        let mut reader =
-            self.client.session_reader(partitions.iter().map(|it| (at(it), Offset::ZERO)).collect());
+        let partitions: Vec<PlanPartition> = (0..partitions)
+            .map(|partition| PlanPartition {
+                topic: own.topic,
+                partition,
+            })
+            .collect();
+        let at = |tp: &PlanPartition| TopicPartition {
+            topic: tp.topic(),
+            partition: tp.index(),
+        };
+
+        let mut reader = self
+            .client
+            .session_reader(partitions.iter().map(|it| (at(it), Offset::ZERO)).collect());
         while !self.context.progress.readers_end() {
             let asked = self.context.judge.tick();
             let parts = reader.next(&self.options).await;
             let mut worked = parts.is_ok();
             for part in parts.unwrap_or_default() {
-                let tp = PlanPartition { topic: own.topic, partition: part.partition.partition.get() as u16 };
-                let (from, mut position) = (part.from, part.from);
-                let reported =
-                    report(&self.context, &self.node, tp, (from, Some(index), asked), part.fetched).await;
+                let tp = PlanPartition {
+                    topic: own.topic,
+                    partition: part.partition.partition.get() as u16,
+                };
+                let from = part.from;
+                let mut position = part.from;
+
+                let reported = report(
+                    &self.context,
+                    &self.node,
+                    tp,
+                    (from, Some(index), asked),
+                    part.fetched,
+                )
+                .await;
+
                 match reported {
-                    Ok(fetched) => self.context.progress.reached(index, tp, fetched.next_offset),
+                    Ok(fetched) => self
+                        .context
+                        .progress
+                        .reached(index, tp, fetched.next_offset),
                     Err(error) => {
                         worked = self.begin_anew(tp, &mut position, &error).await;
                         reader.seek(&part.partition, position);
                     }
                 }
             }
+
             self.rest(own, worked).await;
         }
     }
 
     /// Fetches once at the position; false after an error.
     async fn follow(&mut self, tp: PlanPartition, position: &mut Offset, reader: u16) -> bool {
-        let fetched =
-            fetch(&self.context, &self.node, &self.client, tp, (*position, Some(reader)), &self.options);
+        let fetched = fetch(
+            &self.context,
+            &self.node,
+            &self.client,
+            tp,
+            (*position, Some(reader)),
+            &self.options,
+        );
+
         match fetched.await {
             Ok(fetched) => {
                 *position = fetched.next_offset;
@@ -120,7 +169,12 @@ impl Reading {
     }
 
     /// If the next records were deleted, continues at the first remaining one (`auto.offset.reset`).
-    async fn begin_anew(&self, tp: PlanPartition, position: &mut Offset, error: &ClientError) -> bool {
+    async fn begin_anew(
+        &self,
+        tp: PlanPartition,
+        position: &mut Offset,
+        error: &ClientError,
+    ) -> bool {
         if error.code() == Some(ErrorCode::OffsetOutOfRange) {
             let spec = OffsetSpec::Earliest;
             if let Ok(start) = latest(&self.context, &self.node, &self.client, tp, spec).await {
@@ -136,26 +190,45 @@ impl Reading {
             let end = u64::try_from(position.get()).unwrap_or(0);
             *position = Offset(self.random.below(2) as i64 * self.random.between(0, end) as i64);
         }
-        match fetch(&self.context, &self.node, &self.client, tp, (*position, None), &self.options).await {
+
+        match fetch(
+            &self.context,
+            &self.node,
+            &self.client,
+            tp,
+            (*position, None),
+            &self.options,
+        )
+        .await
+        {
             Ok(fetched) => *position = fetched.next_offset,
             Err(error) => return self.begin_anew(tp, position, &error).await,
         }
+
         true
     }
 
     async fn ask_offsets(&mut self, tp: PlanPartition) -> bool {
         let now = self.context.cluster.world.now().as_millis() as u64;
+
         // with several nodes another one may not know the last offset yet
         if self.random.below(12) == 0 && self.context.cluster.plan().nodes == 1 {
-            return show_topics(&self.context, &self.node, &self.client).await.is_ok();
+            return show_topics(&self.context, &self.node, &self.client)
+                .await
+                .is_ok();
         }
+
         let spec = match self.random.below(6) {
             0 => OffsetSpec::Earliest,
             1 => OffsetSpec::MaxTimestamp,
-            2 => OffsetSpec::At(Timestamp(milena_world::EPOCH_MS + self.random.between(0, now) as i64)),
+            2 => OffsetSpec::At(Timestamp(
+                milena_world::EPOCH_MS + self.random.between(0, now) as i64,
+            )),
             _ => OffsetSpec::Latest,
         };
-        latest(&self.context, &self.node, &self.client, tp, spec).await.is_ok()
+        latest(&self.context, &self.node, &self.client, tp, spec)
+            .await
+            .is_ok()
     }
 }
 
@@ -168,17 +241,35 @@ pub(super) async fn latest(
     spec: OffsetSpec,
 ) -> Result<Offset, ClientError> {
     let asked = context.judge.tick();
-    let (topic, partition) = (tp.topic(), tp.index());
-    let found = client.list_offsets(&topic, partition, spec, Isolation::ReadUncommitted).await?;
+    let topic = tp.topic();
+    let partition = tp.index();
+    let found = client
+        .list_offsets(&topic, partition, spec, Isolation::ReadUncommitted)
+        .await?;
+
     if spec == OffsetSpec::Latest {
-        context.judge.observe(node, &Observation::Latest { tp, asked, offset: found.offset });
+        context.judge.observe(
+            node,
+            &Observation::Latest {
+                tp,
+                asked,
+                offset: found.offset,
+            },
+        );
     }
+
     if spec == OffsetSpec::Earliest {
         context.judge.observe(
             node,
-            &Observation::LogStart { tp, asked, offset: found.offset, at: context.cluster.world.now() },
+            &Observation::LogStart {
+                tp,
+                asked,
+                offset: found.offset,
+                at: context.cluster.world.now(),
+            },
         );
     }
+
     // the earliest offset of an empty log has no record
     let wanted = match spec {
         OffsetSpec::At(time) => Some(Wanted::At(time)),
@@ -186,14 +277,28 @@ pub(super) async fn latest(
         OffsetSpec::Earliest | OffsetSpec::Latest => None,
     };
     let is_record = found.offset >= Offset::ZERO;
+
     if let Some(wanted) = wanted {
         let record = is_record.then_some((found.timestamp, found.offset));
-        context.judge.observe(node, &Observation::ByTime { tp, asked, wanted, found: record });
+        context.judge.observe(
+            node,
+            &Observation::ByTime {
+                tp,
+                asked,
+                wanted,
+                found: record,
+            },
+        );
     }
+
     if wanted.is_some() && is_record {
-        let (offset, epoch) = (found.offset, found.leader_epoch);
-        context.judge.observe(node, &Observation::EpochTold { tp, offset, epoch });
+        let offset = found.offset;
+        let epoch = found.leader_epoch;
+        context
+            .judge
+            .observe(node, &Observation::EpochTold { tp, offset, epoch });
     }
+
     Ok(found.offset)
 }
 
@@ -203,13 +308,22 @@ pub(crate) async fn epoch_of_first(
     client: &Client,
     tp: PlanPartition,
 ) -> Result<(), ClientError> {
-    let (topic, partition) = (tp.topic(), tp.index());
-    let found =
-        client.list_offsets(&topic, partition, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
-    let (offset, epoch) = (found.offset, found.leader_epoch);
-    context
-        .judge
-        .observe(&context.cluster.client(context.client), &Observation::EpochTold { tp, offset, epoch });
+    let topic = tp.topic();
+    let partition = tp.index();
+    let found = client
+        .list_offsets(
+            &topic,
+            partition,
+            OffsetSpec::Earliest,
+            Isolation::ReadUncommitted,
+        )
+        .await?;
+    let offset = found.offset;
+    let epoch = found.leader_epoch;
+    context.judge.observe(
+        &context.cluster.client(context.client),
+        &Observation::EpochTold { tp, offset, epoch },
+    );
     Ok(())
 }
 
@@ -250,18 +364,36 @@ async fn report(
                 broker,
             };
             context.judge.observe(node, &seen);
+
             let offset = fetched.log_start_offset.offset();
-            context
-                .judge
-                .observe(node, &Observation::LogStart { tp, asked, offset, at: context.cluster.world.now() });
+            context.judge.observe(
+                node,
+                &Observation::LogStart {
+                    tp,
+                    asked,
+                    offset,
+                    at: context.cluster.world.now(),
+                },
+            );
+
             Ok(fetched)
         }
         Err(error) => {
             if error.code() == Some(ErrorCode::OffsetOutOfRange) {
-                context.judge.observe(node, &Observation::OutOfRange { tp, from });
+                context
+                    .judge
+                    .observe(node, &Observation::OutOfRange { tp, from });
             } else if let ClientError::Batch(reason) = &error {
-                context.judge.observe(node, &Observation::Damaged { tp, from, reason: reason.clone() });
+                context.judge.observe(
+                    node,
+                    &Observation::Damaged {
+                        tp,
+                        from,
+                        reason: reason.clone(),
+                    },
+                );
             }
+
             Err(error)
         }
     }
@@ -270,11 +402,23 @@ async fn report(
 /// What oracles get of a record.
 pub(super) fn seen_record(record: &Record) -> ReadRecord {
     let part = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(1, |bytes| digest(bytes));
-    let headers =
-        record.headers.iter().fold(0, |sum, header| mix(mix(sum, digest(&header.key)), part(&header.value)));
-    let complete =
-        mix(mix(mix(record.timestamp.get() as u64, part(&record.key)), part(&record.value)), headers);
+    let headers = record.headers.iter().fold(0, |sum, header| {
+        mix(mix(sum, digest(&header.key)), part(&header.value))
+    });
+    let complete = mix(
+        mix(
+            mix(record.timestamp.get() as u64, part(&record.key)),
+            part(&record.value),
+        ),
+        headers,
+    );
+
     let value = record.value.as_deref().unwrap_or_default();
     let payload = Payload::decode(value);
-    ReadRecord { offset: record.offset, timestamp: record.timestamp, digest: complete, payload }
+    ReadRecord {
+        offset: record.offset,
+        timestamp: record.timestamp,
+        digest: complete,
+        payload,
+    }
 }

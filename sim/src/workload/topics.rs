@@ -21,6 +21,7 @@ const AGAIN: Duration = Duration::from_millis(50);
 pub(crate) async fn create_topics(context: RunContext, runtime: Runtime) {
     let client = client(&context, &runtime, "admin", Duration::from_secs(3));
     let node = context.client_of(&runtime);
+
     for (index, topic) in (0..).zip(&context.cluster.plan().topics) {
         let name = Plan::topic_name(index);
         loop {
@@ -28,9 +29,12 @@ pub(crate) async fn create_topics(context: RunContext, runtime: Runtime) {
                 Made::Admin => create(&client, &name, topic).await,
                 Made::Auto => request_by_name(&client, &name).await,
             };
+
             match made {
                 Ok(Some(id)) if !id.is_zero() => {
-                    context.judge.observe(&node, &Observation::TopicMade { topic: index, id });
+                    context
+                        .judge
+                        .observe(&node, &Observation::TopicMade { topic: index, id });
                     break;
                 }
                 // an earlier attempt without a reply created it; its id is known at the end
@@ -38,6 +42,7 @@ pub(crate) async fn create_topics(context: RunContext, runtime: Runtime) {
                 Ok(None) | Err(_) => runtime.sleep(AGAIN).await,
             }
         }
+
         context.progress.topic_made();
     }
 }
@@ -54,19 +59,42 @@ pub(crate) async fn show_topics(
     let number = |name: &str| name.strip_prefix('t')?.parse().ok();
     let index = |name: &str| number(name).filter(|index| *index < count || *index >= UNUSED_TOPICS);
     let shown = cluster.topics.iter().filter_map(|(name, info)| {
-        Some(Shown { topic: index(name.as_str())?, id: info.id, partitions: info.partitions.len() })
+        Some(Shown {
+            topic: index(name.as_str())?,
+            id: info.id,
+            partitions: info.partitions.len(),
+        })
     });
-    context.judge.observe(node, &Observation::Topics { asked, topics: shown.collect() });
+
+    context.judge.observe(
+        node,
+        &Observation::Topics {
+            asked,
+            topics: shown.collect(),
+        },
+    );
+
     Ok(())
 }
 
-async fn create(client: &Client, name: &str, topic: &Topic) -> Result<Option<TopicId>, ClientError> {
+async fn create(
+    client: &Client,
+    name: &str,
+    topic: &Topic,
+) -> Result<Option<TopicId>, ClientError> {
     let mut new = NewTopic::new(name, i32::from(topic.partitions), BROKERS_CHOICE);
-    new.configs = topic.config.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    new.configs = topic
+        .config
+        .iter()
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .collect();
+
     let made = client.create_topics(&[new]).await?;
     match made.into_iter().next().map(|made| made.result) {
         Some(Ok(id)) => Ok(Some(id)),
-        Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(Some(TopicId::ZERO)),
+        Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {
+            Ok(Some(TopicId::ZERO))
+        }
         Some(Err(error)) => Err(error),
         None => Ok(None),
     }
@@ -74,7 +102,10 @@ async fn create(client: &Client, name: &str, topic: &Topic) -> Result<Option<Top
 
 /// Asks for the topic like a consumer that allows its creation.
 async fn request_by_name(client: &Client, name: &str) -> Result<Option<TopicId>, ClientError> {
-    let topic = MetadataRequestTopic { name: Some(Str::copy_from(name)), ..Default::default() };
+    let topic = MetadataRequestTopic {
+        name: Some(Str::copy_from(name)),
+        ..Default::default()
+    };
     let request = MetadataRequest {
         topics: Some(vec![topic]),
         allow_auto_topic_creation: true,
@@ -82,5 +113,7 @@ async fn request_by_name(client: &Client, name: &str) -> Result<Option<TopicId>,
     };
     let reply = client.any_connection().await?.call(&request).await?;
     let topic = reply.topics.into_iter().next();
-    Ok(topic.filter(|topic| topic.error_code == 0).map(|topic| topic.topic_id))
+    Ok(topic
+        .filter(|topic| topic.error_code == 0)
+        .map(|topic| topic.topic_id))
 }

@@ -10,13 +10,24 @@ use milena_sim::run::{How, execute};
 fn plans_that_once_failed_pass() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/found");
     let mut found = 0;
-    for entry in fs::read_dir(&folder).expect("the folder of plans").flatten() {
+    for entry in fs::read_dir(&folder)
+        .expect("the folder of plans")
+        .flatten()
+    {
         let text = fs::read_to_string(entry.path()).expect("a plan is a text");
-        let plan: Plan = text.parse().unwrap_or_else(|error| panic!("{}: {error}", entry.path().display()));
+        let plan: Plan = text
+            .parse()
+            .unwrap_or_else(|error| panic!("{}: {error}", entry.path().display()));
         let failure = execute(plan, &How::default()).result.failure;
-        assert!(failure.is_none(), "{}: {}", entry.path().display(), failure.expect("just looked"));
+        assert!(
+            failure.is_none(),
+            "{}: {}",
+            entry.path().display(),
+            failure.expect("just looked")
+        );
         found += 1;
     }
+
     assert!(found > 0, "{} is empty", folder.display());
 }
 
@@ -29,8 +40,21 @@ fn a_clean_stop_stalls_records_briefly_and_a_pause_until_the_failover() {
         );
         let outcome = execute(text.parse().expect("a plan"), &How::default());
         assert_eq!(outcome.result.failure, None);
-        assert!(outcome.counts.did.contains_key("bounded during an outage: a record"), "{fault}");
-        outcome.counts.longest_stall.expect("records waited").span.as_millis()
+
+        assert!(
+            outcome
+                .counts
+                .did
+                .contains_key("bounded during an outage: a record"),
+            "{fault}"
+        );
+
+        outcome
+            .counts
+            .longest_stall
+            .expect("records waited")
+            .span
+            .as_millis()
     };
     assert!(longest_ms("kind=stop down_us=8000000") < 1_000);
     assert!((2_000..8_000).contains(&longest_ms("kind=pause us=8000000")));

@@ -10,7 +10,9 @@ use milena_sim::draw::draw;
 /// The scripts are files of the repository: a file that this process writes may still be open for writing in a
 /// child process of another test.
 fn worker(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/workers").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/workers")
+        .join(name)
 }
 
 fn run(program: &Path, patience: Duration) -> Vec<Report> {
@@ -27,24 +29,39 @@ fn run(program: &Path, patience: Duration) -> Vec<Report> {
 }
 
 fn rules(reports: &[Report]) -> Vec<&str> {
-    reports.iter().map(|report| report.broken.as_ref().map_or("", |broken| broken.rule.as_str())).collect()
+    reports
+        .iter()
+        .map(|report| {
+            report
+                .broken
+                .as_ref()
+                .map_or("", |broken| broken.rule.as_str())
+        })
+        .collect()
 }
 
 #[test]
 fn a_worker_that_dies_is_reported_with_its_seed_and_its_plan() {
     let reports = run(&worker("dies"), Duration::from_secs(60));
     assert_eq!(rules(&reports), ["died", "died", "died"]);
+
     for (seed, report) in (0..).zip(&reports) {
         let kept = report.kept("abc").expect("a failure is kept");
         assert_eq!((report.seed, kept.plan), (seed, draw(seed)));
         let message = &report.broken.as_ref().expect("it died").message;
-        assert!(message.contains("it hurts") && message.contains("signal"), "{message}");
+        assert!(
+            message.contains("it hurts") && message.contains("signal"),
+            "{message}"
+        );
     }
 }
 
 #[test]
 fn a_worker_without_memory_has_its_own_rule() {
-    assert_eq!(rules(&run(&worker("starves"), Duration::from_secs(60))), ["out-of-memory"; 3]);
+    assert_eq!(
+        rules(&run(&worker("starves"), Duration::from_secs(60))),
+        ["out-of-memory"; 3]
+    );
 }
 
 #[test]

@@ -12,8 +12,11 @@ fn root() -> PathBuf {
 }
 
 fn scenarios() -> Vec<PathBuf> {
-    let folders = fs::read_dir(root().join("scenarios")).expect("the folder of scenarios").flatten();
-    let files = folders.flat_map(|folder| fs::read_dir(folder.path()).into_iter().flatten().flatten());
+    let folders = fs::read_dir(root().join("scenarios"))
+        .expect("the folder of scenarios")
+        .flatten();
+    let files =
+        folders.flat_map(|folder| fs::read_dir(folder.path()).into_iter().flatten().flatten());
     let mut found: Vec<PathBuf> = files
         .map(|file| file.path())
         .filter(|path| path.extension().is_some_and(|end| end == "txt"))
@@ -31,20 +34,30 @@ fn read(path: &Path) -> Scenario {
 fn every_scenario_has_the_expected_output() {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 6, "{scenarios:?}");
+
     let mut wrong = Vec::new();
     for path in &scenarios {
         let scenario = read(path);
-        assert!(!scenario.blocks.is_empty(), "{} does nothing", path.display());
+        assert!(
+            !scenario.blocks.is_empty(),
+            "{} does nothing",
+            path.display()
+        );
         wrong.extend(differences(path, &scenario, &play(&scenario)));
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]
 fn two_runs_of_a_scenario_are_equal() {
     let scenario = read(&scenarios()[0]);
-    let (first, second) = (play(&scenario), play(&scenario));
-    assert_eq!((first.result.hash, first.said), (second.result.hash, second.said));
+    let first = play(&scenario);
+    let second = play(&scenario);
+    assert_eq!(
+        (first.result.hash, first.said),
+        (second.result.hash, second.said)
+    );
 }
 
 #[test]
@@ -64,14 +77,21 @@ fn a_difference_is_reported_with_its_line() {
 
     // the output is updated; failed expectations stay
     let again = Scenario::read(&scenario.rewritten(&played.said)).unwrap();
-    assert_eq!(differences(Path::new("some.txt"), &again, &play(&again)).len(), 2);
+    assert_eq!(
+        differences(Path::new("some.txt"), &again, &play(&again)).len(),
+        2
+    );
 }
 
 #[test]
 fn an_invalid_scenario_is_rejected_before_it_runs() {
     let file = std::env::temp_dir().join(format!("milena-scenario-{}.txt", std::process::id()));
     fs::write(&file, "start n1\n\nfetc quotes-0\n").unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_sim")).arg("scenario").arg(&file).output().unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
+        .arg("scenario")
+        .arg(&file)
+        .output()
+        .unwrap();
     let reported = String::from_utf8(output.stderr).unwrap();
     assert!(
         !output.status.success()
@@ -90,5 +110,8 @@ fn the_tour_in_the_docs_is_up_to_date() {
         .unwrap();
     let made = String::from_utf8(output.stdout).unwrap();
     let kept = fs::read_to_string(root().join("docs/tour.md")).expect("docs/tour.md");
-    assert!(made == kept, "cargo sim scenario --docs scenarios/tour > docs/tour.md");
+    assert!(
+        made == kept,
+        "cargo sim scenario --docs scenarios/tour > docs/tour.md"
+    );
 }

@@ -25,20 +25,32 @@ fn plan(which: u64, interval_ms: i64) -> Plan {
 
 /// How long after the corruption the scrubber reported it, during the plan.
 fn found_after(which: u64, interval_ms: i64) -> Option<u64> {
-    let how = How { record: true, log: Some(tracing::Level::ERROR), ..How::default() };
+    let how = How {
+        record: true,
+        log: Some(tracing::Level::ERROR),
+        ..How::default()
+    };
     let outcome = execute(plan(which, interval_ms), &how);
     assert_eq!(outcome.result.failure, None);
     assert!(outcome.counts.acknowledged > 40, "the log has records");
+
     let reported = outcome.result.trace.iter().find(|event| {
         matches!(event.data, Data::Logged(_)) && event.detail.contains("the scrubber found damage")
     });
-    reported.map(|event| event.at_ns.checked_sub(ROT_NS).expect("nothing was corrupted before"))
+    reported.map(|event| {
+        event
+            .at_ns
+            .checked_sub(ROT_NS)
+            .expect("nothing was corrupted before")
+    })
 }
 
 #[test]
 fn a_corrupted_batch_is_found_within_one_interval() {
     // active segments and the metadata log are among the files, and are not scrubbed
-    let found: Vec<u64> = (0..12).filter_map(|which| found_after(which, 1_000)).collect();
+    let found: Vec<u64> = (0..12)
+        .filter_map(|which| found_after(which, 1_000))
+        .collect();
     assert!(found.len() >= 8, "of twelve files: {found:?}");
     assert!(found.iter().all(|after| *after <= BOUND_NS), "{found:?}");
 }

@@ -9,14 +9,24 @@ use milena_sim::run::{How, Outcome, execute};
 use milena_sim::view::{Filter, Layer, View, step};
 
 fn watched(plan: Plan) -> (Outcome, View) {
-    let outcome = execute(plan, &How { record: true, log: Some(tracing::Level::TRACE), only: None });
+    let outcome = execute(
+        plan,
+        &How {
+            record: true,
+            log: Some(tracing::Level::TRACE),
+            only: None,
+        },
+    );
     let view = View::of(&outcome.result.trace);
     (outcome, view)
 }
 
 /// The plan of `seed` with these faults only, since new families change what is drawn.
 fn with_faults(seed: u64, faults: Vec<Fault>) -> Plan {
-    Plan { faults, ..draw(seed) }
+    Plan {
+        faults,
+        ..draw(seed)
+    }
 }
 
 #[test]
@@ -26,9 +36,18 @@ fn recording_does_not_change_a_run() {
         let (watched, view) = watched(draw(seed));
         assert_eq!(
             (plain.hash, plain.events, plain.polls),
-            (watched.result.hash, watched.result.events, watched.result.polls)
+            (
+                watched.result.hash,
+                watched.result.events,
+                watched.result.polls
+            )
         );
-        assert_eq!(view.moments.len(), watched.result.trace.len(), "a moment an event");
+
+        assert_eq!(
+            view.moments.len(),
+            watched.result.trace.len(),
+            "a moment an event"
+        );
         assert!(
             view.moments
                 .windows(2)
@@ -41,19 +60,31 @@ fn recording_does_not_change_a_run() {
 fn causes_come_before_their_effects() {
     let (_, view) = watched(draw(3));
     for (index, moment) in view.moments.iter().enumerate() {
-        assert!(moment.causes.iter().all(|cause| *cause < index), "{index}: {moment:?}");
+        assert!(
+            moment.causes.iter().all(|cause| *cause < index),
+            "{index}: {moment:?}"
+        );
     }
 }
 
 #[test]
 fn an_acknowledgement_leads_back_to_the_send() {
     // without further operations, since new ones change what is drawn
-    let (_, view) = watched(Plan { acts: Vec::new(), ..with_faults(42, Vec::new()) });
-    let acknowledged = (0..view.moments.len()).filter(|at| view.moments[*at].kind == "acknowledged");
-    let (mut all, mut complete) = (0, 0);
+    let (_, view) = watched(Plan {
+        acts: Vec::new(),
+        ..with_faults(42, Vec::new())
+    });
+
+    let acknowledged =
+        (0..view.moments.len()).filter(|at| view.moments[*at].kind == "acknowledged");
+    let mut all = 0;
+    let mut complete = 0;
     for index in acknowledged {
         let chain = view.why(index);
-        let kinds: Vec<&str> = chain.iter().map(|at| view.moments[*at].kind.as_str()).collect();
+        let kinds: Vec<&str> = chain
+            .iter()
+            .map(|at| view.moments[*at].kind.as_str())
+            .collect();
         let record = view.moments[index].detail.split(' ').next().unwrap();
         let last = &view.moments[*chain.last().unwrap()];
         assert_eq!(
@@ -61,6 +92,7 @@ fn an_acknowledgement_leads_back_to_the_send() {
             ("send", record),
             "{kinds:?}"
         );
+
         let trail = [
             "reply-in",
             "reply",
@@ -73,11 +105,13 @@ fn an_acknowledgement_leads_back_to_the_send() {
             "request-in",
             "request",
         ];
+
         // in this order, with any others between them
         let mut left = kinds.iter();
         complete += usize::from(trail.iter().all(|kind| left.any(|found| found == kind)));
         all += 1;
     }
+
     assert!(all > 100, "{all} records were acknowledged");
     assert!(
         complete * 10 > all * 9,
@@ -90,19 +124,37 @@ fn a_failed_sync_is_shown_between_its_fault_and_the_nodes_log() {
     let args = Args::new().with("op", "sync").with("times", 1);
     let fault = Fault::new(1_000_000, "failed-sync", args);
     let (_, view) = watched(with_faults(42, vec![fault]));
-    let failed = view.moments.iter().position(|moment| moment.kind == "sync-fails").expect("a sync fails");
-    let faults = view.moments[..failed].iter().filter(|moment| moment.kind == "disk-fault");
+    let failed = view
+        .moments
+        .iter()
+        .position(|moment| moment.kind == "sync-fails")
+        .expect("a sync fails");
+    let faults = view.moments[..failed]
+        .iter()
+        .filter(|moment| moment.kind == "disk-fault");
     assert!(faults.count() > 0);
-    let fenced =
-        view.moments[failed..].iter().position(|moment| moment.layer == Layer::Log && moment.kind == "error");
-    assert!(fenced.is_some(), "the node logs that its directory is fenced");
+
+    let fenced = view.moments[failed..]
+        .iter()
+        .position(|moment| moment.layer == Layer::Log && moment.kind == "error");
+    assert!(
+        fenced.is_some(),
+        "the node logs that its directory is fenced"
+    );
 }
 
 #[test]
 fn steps_go_in_both_directions() {
     let (_, view) = watched(draw(3));
     let mut out = Vec::new();
-    step(&view, &Filter::default(), "n\nn\np\n100\nw\na\nloud\nq\n".as_bytes(), &mut out).unwrap();
+    step(
+        &view,
+        &Filter::default(),
+        "n\nn\np\n100\nw\na\nloud\nq\n".as_bytes(),
+        &mut out,
+    )
+    .unwrap();
+
     let out = String::from_utf8(out).unwrap();
     let lines: Vec<&str> = out.lines().filter(|line| line.starts_with("   ")).collect();
     assert_eq!(lines[2], lines[4], "next, next, previous: {out}");
@@ -112,16 +164,31 @@ fn steps_go_in_both_directions() {
 #[test]
 fn the_command_filters_and_rejects_invalid_options() {
     let run = |args: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_sim")).arg("replay").args(args).output().unwrap();
+        let output = Command::new(env!("CARGO_BIN_EXE_sim"))
+            .arg("replay")
+            .args(args)
+            .output()
+            .unwrap();
         (
             output.status.success(),
             String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap(),
         )
     };
-    let (good, text) = run(&["--seed", "3", "--until", "200ms", "--node", "n1", "--kind", "disk"]);
+    let (good, text) = run(&[
+        "--seed", "3", "--until", "200ms", "--node", "n1", "--kind", "disk",
+    ]);
     assert!(good, "{text}");
-    let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).skip(1).collect();
-    assert!(!lines.is_empty() && lines.iter().all(|line| line.contains(" n1 ")), "{text}");
+
+    let lines: Vec<&str> = text
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .skip(1)
+        .collect();
+    assert!(
+        !lines.is_empty() && lines.iter().all(|line| line.contains(" n1 ")),
+        "{text}"
+    );
+
     for (args, problem) in [
         (["--until", "soon"], "is not a step (104233) or a time"),
         (["--since", "3"], "write 3.5s, 20ms or 700us"),
@@ -141,7 +208,12 @@ fn stepping_reads_its_commands_from_the_terminal() {
         .spawn()
         .unwrap();
     child.stdin.take().unwrap().write_all(b"n\np\nq\n").unwrap();
+
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success());
-    assert!(String::from_utf8(output.stdout).unwrap().contains("incarnation 1"));
+    assert!(
+        String::from_utf8(output.stdout)
+            .unwrap()
+            .contains("incarnation 1")
+    );
 }

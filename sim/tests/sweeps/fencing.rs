@@ -14,8 +14,17 @@ fn run(seed: u64, faults: &str) -> Outcome {
     let text = format!(
         "milena-plan form=2\nworld seed={seed} nodes=3 safety_ms=20000\ntopic\nproducer pause_us=50000 records=300\nreader\n{faults}"
     );
-    let plan: Plan = text.parse().unwrap_or_else(|problem| panic!("{problem}\n{text}"));
-    let outcome = execute(plan, &How { only: None, record: false, log: None });
+    let plan: Plan = text
+        .parse()
+        .unwrap_or_else(|problem| panic!("{problem}\n{text}"));
+    let outcome = execute(
+        plan,
+        &How {
+            only: None,
+            record: false,
+            log: None,
+        },
+    );
     assert_eq!(outcome.result.failure, None, "seed {seed}");
     outcome
 }
@@ -29,16 +38,26 @@ fn a_running_broker_is_not_fenced_for_broken_connections() {
     for seed in 0..20 {
         let mut faults = String::new();
         for node in 0..3 {
-            let refused =
-                "kind=accept us=5000000 delay_us=1000 error_percent=10 refuse_percent=50".to_owned();
+            let refused = "kind=accept us=5000000 delay_us=1000 error_percent=10 refuse_percent=50"
+                .to_owned();
             writeln!(faults, "fault at_us=4000000 node={node} {refused}").expect("a text grows");
+
             for at in 0..8 {
-                writeln!(faults, "fault at_us={} node={node} kind=node-reset", 4_500_000 + at * 500_000)
-                    .expect("a text grows");
+                writeln!(
+                    faults,
+                    "fault at_us={} node={node} kind=node-reset",
+                    4_500_000 + at * 500_000
+                )
+                .expect("a text grows");
             }
         }
+
         let outcome = run(seed, &faults);
-        assert_eq!((passed(&outcome, ENDED), passed(&outcome, FENCED)), (0, 0), "seed {seed}");
+        assert_eq!(
+            (passed(&outcome, ENDED), passed(&outcome, FENCED)),
+            (0, 0),
+            "seed {seed}"
+        );
     }
 }
 
@@ -53,6 +72,7 @@ fn a_broker_that_refuses_connections_but_sends_heartbeats_is_not_fenced() {
             let outcome = run(seed, &refuses);
             passed(&outcome, ENDED) + passed(&outcome, FENCED) > 0
         };
+
         // one of the three is the controller: it receives no heartbeats any more, and another one replaces it
         let fenced: Vec<u64> = (0..3).filter(is_fenced).collect();
         assert!(fenced.len() <= 1, "seed {seed}: {fenced:?}");
@@ -63,8 +83,14 @@ fn a_broker_that_refuses_connections_but_sends_heartbeats_is_not_fenced() {
 fn a_killed_broker_is_replaced_before_its_session_expires() {
     for seed in 0..10 {
         let node = seed % 3;
-        let outcome = run(seed, &format!("fault at_us=6000000 node={node} kind=kill down_us=5000000\n"));
-        assert!(passed(&outcome, ENDED) > 0, "seed {seed}: it was down for 5 s with a session of 3 s");
+        let outcome = run(
+            seed,
+            &format!("fault at_us=6000000 node={node} kind=kill down_us=5000000\n"),
+        );
+        assert!(
+            passed(&outcome, ENDED) > 0,
+            "seed {seed}: it was down for 5 s with a session of 3 s"
+        );
     }
 }
 
@@ -83,9 +109,13 @@ fn a_frozen_controller_is_fenced_like_any_broker() {
             let pause = format!("fault at_us=6000000 node={node} kind=pause us={us}\n");
             run(seed, &((0..60).map(topic).collect::<String>() + &pause))
         };
+
         // one of the three is the controller: the next one becomes active after two seconds, and sessions do not
         // start again
-        assert!(passed(&freeze(3_500_000), FENCED) > 0, "seed {seed}: its session is 3 s long");
+        assert!(
+            passed(&freeze(3_500_000), FENCED) > 0,
+            "seed {seed}: its session is 3 s long"
+        );
         assert_eq!(
             passed(&freeze(2_200_000), FENCED),
             0,

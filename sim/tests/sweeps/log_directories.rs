@@ -25,6 +25,7 @@ fn run(disks: u16, knobs: &str, faults: &[&str]) -> Ran {
          world seed=11 safety_ms=6000 disks={disks} last=kill\n\
          knobs broker.heartbeat.interval.ms=100 {knobs}\n"
     );
+
     // a client waits for a partition that is out of service, so each topic has its own clients
     text.push_str(&"topic internal.segment.bytes=1500\n".repeat(TOPICS));
     for topic in 0..TOPICS {
@@ -35,37 +36,62 @@ fn run(disks: u16, knobs: &str, faults: &[&str]) -> Ran {
              reader topic={topic} kind=offsets pause_us=20000\n"
         ));
     }
-    faults.iter().for_each(|fault| text.push_str(&format!("fault at_us={FAULT_US} {fault}\n")));
+
+    faults
+        .iter()
+        .for_each(|fault| text.push_str(&format!("fault at_us={FAULT_US} {fault}\n")));
     let plan: Plan = text.parse().unwrap_or_else(|error| panic!("{text}{error}"));
-    let how = How { record: true, log: Some(tracing::Level::WARN), ..How::default() };
+    let how = How {
+        record: true,
+        log: Some(tracing::Level::WARN),
+        ..How::default()
+    };
     let result = execute(plan, &how).result;
-    Ran { failure: result.failure.map(|failure| failure.to_string()), trace: result.trace }
+    Ran {
+        failure: result.failure.map(|failure| failure.to_string()),
+        trace: result.trace,
+    }
 }
 
 impl Ran {
     fn heal_ns(&self) -> u64 {
-        self.trace.iter().find(|event| event.kind == "heal").expect("all is healed").at_ns
+        self.trace
+            .iter()
+            .find(|event| event.kind == "heal")
+            .expect("all is healed")
+            .at_ns
     }
 
     /// When a log directory failed, and the node's message.
     fn failures(&self) -> Vec<(u64, &str)> {
-        let logged = self.trace.iter().filter(|event| matches!(event.data, Data::Logged(_)));
+        let logged = self
+            .trace
+            .iter()
+            .filter(|event| matches!(event.data, Data::Logged(_)));
         let failed = logged.filter(|event| event.detail.starts_with("log directory failed"));
-        failed.map(|event| (event.at_ns, event.detail.as_str())).collect()
+        failed
+            .map(|event| (event.at_ns, event.detail.as_str()))
+            .collect()
     }
 
     /// Why the node ended before the repair.
     fn ends(&self) -> Vec<&str> {
         let heal_ns = self.heal_ns();
         let during = self.trace.iter().filter(|event| event.at_ns < heal_ns);
-        during.filter(|event| event.kind == "ended").map(|event| event.detail.as_str()).collect()
+        during
+            .filter(|event| event.kind == "ended")
+            .map(|event| event.detail.as_str())
+            .collect()
     }
 
     /// The partitions about which clients got results that begin with `word`, from `from_ns` until the repair, and
     /// the number of these results.
     fn reported(&self, word: &str, at: &str, from_ns: u64) -> (BTreeSet<String>, usize) {
         let during_ns = from_ns..self.heal_ns();
-        let during = self.trace.iter().filter(|event| during_ns.contains(&event.at_ns));
+        let during = self
+            .trace
+            .iter()
+            .filter(|event| during_ns.contains(&event.at_ns));
         let reported = during.filter(|event| event.kind == "op" && event.detail.starts_with(word));
         let place = |event: &Event| {
             let behind = event.detail.split_once(at)?.1;
@@ -81,14 +107,25 @@ const ON_ITS_WAY_NS: u64 = 50_000_000;
 
 #[test]
 fn other_directories_are_served_and_no_acknowledged_record_is_lost() {
-    for (disks, op, left) in [(2, "write", 3), (2, "sync", 3), (2, "sync-dir", 3), (3, "write", 4)] {
-        let ran = run(disks, "", &[&format!("kind=disk-error disk=1 op={op} times=1")]);
+    for (disks, op, left) in [
+        (2, "write", 3),
+        (2, "sync", 3),
+        (2, "sync-dir", 3),
+        (3, "write", 4),
+    ] {
+        let ran = run(
+            disks,
+            "",
+            &[&format!("kind=disk-error disk=1 op={op} times=1")],
+        );
         assert_eq!(ran.failure, None, "{op}");
         assert_eq!(ran.ends(), [""; 0], "{op}: the node goes on");
+
         let failures = ran.failures();
         assert_eq!(failures.len(), 1, "{op}: {failures:?}");
         let (failed_ns, said) = failures[0];
         assert!(said.contains("data2"), "{op}: {said}");
+
         let before = ran.reported("acknowledged", " at ", 0).0;
         assert_eq!(before.len(), TOPICS, "{op}: all were written to before");
         let from_ns = failed_ns + ON_ITS_WAY_NS;
@@ -96,28 +133,61 @@ fn other_directories_are_served_and_no_acknowledged_record_is_lost() {
         let (read, reads) = ran.reported("fetched", "fetched ", from_ns);
         let (asked, _) = ran.reported("latest", "latest of ", from_ns);
         assert_eq!(written.len(), left, "{op}: {written:?}");
-        assert_eq!((&read, &asked), (&written, &written), "{op}: the same partitions are read");
-        assert!(writes > 100 && reads > 100, "{op}: {writes} writes, {reads} reads");
+        assert_eq!(
+            (&read, &asked),
+            (&written, &written),
+            "{op}: the same partitions are read"
+        );
+        assert!(
+            writes > 100 && reads > 100,
+            "{op}: {writes} writes, {reads} reads"
+        );
+
         // after a restart all partitions are back and can be read
-        let healed = ran.trace.iter().filter(|event| event.detail.starts_with("read all of t"));
+        let healed = ran
+            .trace
+            .iter()
+            .filter(|event| event.detail.starts_with("read all of t"));
         assert_eq!(healed.count(), TOPICS, "{op}");
     }
 }
 
 #[test]
 fn several_directories_may_fail_as_long_as_one_is_left() {
-    let (first, second) =
-        ("kind=disk-error disk=1 op=write times=1", "kind=disk-error disk=2 op=sync times=1");
+    let first = "kind=disk-error disk=1 op=write times=1";
+    let second = "kind=disk-error disk=2 op=sync times=1";
     let ran = run(3, "", &[first, second]);
-    assert_eq!((ran.failure.as_deref(), ran.ends().len(), ran.failures().len()), (None, 0, 2));
+    assert_eq!(
+        (
+            ran.failure.as_deref(),
+            ran.ends().len(),
+            ran.failures().len()
+        ),
+        (None, 0, 2)
+    );
     let last_ns = ran.failures()[1].0 + ON_ITS_WAY_NS;
-    assert_eq!(ran.reported("acknowledged", " at ", last_ns).0.len(), TOPICS / 3);
+    assert_eq!(
+        ran.reported("acknowledged", " at ", last_ns).0.len(),
+        TOPICS / 3
+    );
 
     // if the metadata log has its own directory, nothing is left to serve
-    let ran = run(2, "metadata.log.dir=meta", &["kind=disk-error disk=0 op=write times=1", first]);
-    assert_eq!((ran.failure.as_deref(), ran.ends().len()), (None, 1), "{:?}", ran.ends());
+    let ran = run(
+        2,
+        "metadata.log.dir=meta",
+        &["kind=disk-error disk=0 op=write times=1", first],
+    );
+    assert_eq!(
+        (ran.failure.as_deref(), ran.ends().len()),
+        (None, 1),
+        "{:?}",
+        ran.ends()
+    );
     let said = ran.ends()[0];
-    assert!(said.starts_with("failed: no log directory works any more; of data this is why: "), "{said}");
+    assert!(
+        said.starts_with("failed: no log directory works any more; of data this is why: "),
+        "{said}"
+    );
 }
 
 #[test]
@@ -131,7 +201,10 @@ fn a_failed_metadata_log_directory_ends_the_node_with_a_message() {
         assert_eq!(ran.failure, None, "{fault}");
         let ends = ran.ends();
         assert_eq!(ends.len(), 1, "{fault}: {ends:?}");
-        let said = ends[0].strip_prefix("failed: ").expect("it ended by itself");
+
+        let said = ends[0]
+            .strip_prefix("failed: ")
+            .expect("it ended by itself");
         let directory =
             said.starts_with("the log directory data, which holds the metadata log too, failed: ");
         let log = said.contains("the metadata log");
@@ -146,8 +219,14 @@ fn partitions_of_a_missing_directory_are_not_created_again() {
     let ran = run(2, "", &["kind=disk-error disk=1 op=mount times=1", kill]);
     assert_eq!(ran.failure, None);
     let logged = |what: &str| ran.trace.iter().find(|event| event.detail.contains(what));
-    let left_out = logged("log directory left out").expect("the missing directory is logged").at_ns;
-    assert!(logged("one is offline and may have it").is_some(), "the log says where the partitions may be");
+    let left_out = logged("log directory left out")
+        .expect("the missing directory is logged")
+        .at_ns;
+    assert!(
+        logged("one is offline and may have it").is_some(),
+        "the log says where the partitions may be"
+    );
+
     let (written, writes) = ran.reported("acknowledged", " at ", left_out);
     assert_eq!(written.len(), TOPICS / 2, "{written:?}");
     assert!(writes > 100, "{writes}");
@@ -163,12 +242,14 @@ fn a_replica_move_survives_a_power_loss_at_any_stage() {
              knobs broker.heartbeat.interval.ms=100\n"
             .to_owned();
         text.push_str(&"topic internal.segment.bytes=1500\n".repeat(2));
+
         for topic in 0..2 {
             text.push_str(&format!(
                 "producer topic={topic} mode=idempotent records=400 pause_us=5000 delivery_ms=3000\n\
                  reader topic={topic} kind=reread pause_us=20000\n"
             ));
         }
+
         // each step takes long enough for a fault during it
         for disk in 0..2 {
             text.push_str(&format!(
@@ -176,6 +257,7 @@ fn a_replica_move_survives_a_power_loss_at_any_stage() {
                 FAULT_US - 1_000
             ));
         }
+
         for (number, disk) in [1, 0, 1].into_iter().enumerate() {
             let at_us = FAULT_US + 800_000 * number;
             for which in 0..2 {
@@ -183,13 +265,30 @@ fn a_replica_move_survives_a_power_loss_at_any_stage() {
                     "act at_us={at_us} client=0 kind=move-directory disk={disk} node=0 which={which}\n"
                 ));
             }
-            text.push_str(&format!("fault at_us={} kind=power down_us=1000\n", at_us + after_us));
+
+            text.push_str(&format!(
+                "fault at_us={} kind=power down_us=1000\n",
+                at_us + after_us
+            ));
         }
+
         let plan: Plan = text.parse().unwrap_or_else(|error| panic!("{text}{error}"));
         let result = execute(plan, &How::default()).result;
-        assert_eq!(result.failure.map(|failure| failure.to_string()), None, "{after_us} µs after it began");
-        seen.extend(result.marks.into_iter().filter(|(_, hits)| *hits > 0).map(|(mark, _)| mark));
+        assert_eq!(
+            result.failure.map(|failure| failure.to_string()),
+            None,
+            "{after_us} µs after it began"
+        );
+
+        seen.extend(
+            result
+                .marks
+                .into_iter()
+                .filter(|(_, hits)| *hits > 0)
+                .map(|(mark, _)| mark),
+        );
     }
+
     for mark in [
         "a replica went to another log directory",
         "a start removed the partial copy of a log that was not moved",

@@ -27,18 +27,28 @@ impl Clocks {
     pub(crate) fn start(world_ns: u64, local_ns: u64, offset_ms: i64) -> Clocks {
         let wall_ms = EPOCH_MS + offset_ms + (world_ns / 1_000_000) as i64;
         let wall_ahead_ms = wall_ms - (local_ns / 1_000_000) as i64;
-        Clocks { world_ns, local_ns, drift_ppm: 0, wall_ahead_ms, jumped_ms: 0 }
+        Clocks {
+            world_ns,
+            local_ns,
+            drift_ppm: 0,
+            wall_ahead_ms,
+            jumped_ms: 0,
+        }
     }
 
     /// The clocks after a restart of the machine: the wall clock continues.
     pub(crate) fn restarted(&self, world_ns: u64, local_ns: u64) -> Clocks {
         let ahead_ms = self.wall_ms(world_ns) - Clocks::start(world_ns, 0, 0).wall_ms(world_ns);
-        Clocks { jumped_ms: self.jumped_ms, ..Clocks::start(world_ns, local_ns, ahead_ms) }
+        Clocks {
+            jumped_ms: self.jumped_ms,
+            ..Clocks::start(world_ns, local_ns, ahead_ms)
+        }
     }
 
     pub(crate) fn monotonic_ns(&self, world_ns: u64) -> u64 {
         let elapsed = i128::from(world_ns.saturating_sub(self.world_ns));
-        let local = i128::from(self.local_ns) + elapsed * (MILLION + i128::from(self.drift_ppm)) / MILLION;
+        let local =
+            i128::from(self.local_ns) + elapsed * (MILLION + i128::from(self.drift_ppm)) / MILLION;
         u64::try_from(local).unwrap_or(u64::MAX)
     }
 
@@ -55,7 +65,10 @@ impl Clocks {
     }
 
     pub(crate) fn set_drift(&mut self, world_ns: u64, drift_ppm: i64) {
-        assert!(drift_ppm.abs() <= DRIFT_PPM_MAX, "a drift of {drift_ppm} ppm is beyond {DRIFT_PPM_MAX}");
+        assert!(
+            drift_ppm.abs() <= DRIFT_PPM_MAX,
+            "a drift of {drift_ppm} ppm is beyond {DRIFT_PPM_MAX}"
+        );
         self.local_ns = self.monotonic_ns(world_ns);
         self.world_ns = world_ns;
         self.drift_ppm = drift_ppm;
@@ -98,8 +111,15 @@ mod tests {
         let mut clocks = Clocks::start(0, 3, 0);
         for drift in [-500_000, -333_333, -1, 0, 1, 499_999] {
             clocks.set_drift(clocks.world_ns + 17, drift);
-            for local in [clocks.local_ns, clocks.local_ns + 1, clocks.local_ns + 1_000_003] {
-                assert!(clocks.monotonic_ns(clocks.world_at(local)) >= local, "drift {drift}");
+            for local in [
+                clocks.local_ns,
+                clocks.local_ns + 1,
+                clocks.local_ns + 1_000_003,
+            ] {
+                assert!(
+                    clocks.monotonic_ns(clocks.world_at(local)) >= local,
+                    "drift {drift}"
+                );
             }
         }
     }
@@ -111,6 +131,7 @@ mod tests {
         clocks.jump_wall(-5_000);
         assert_eq!(clocks.wall_ms(SECOND), EPOCH_MS + 250 + 1000 - 5_000);
         assert_eq!(clocks.monotonic_ns(SECOND), SECOND);
+
         let again = clocks.restarted(2 * SECOND, 77);
         assert_eq!(
             (again.wall_ms(2 * SECOND), again.monotonic_ns(2 * SECOND)),

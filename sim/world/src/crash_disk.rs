@@ -37,6 +37,7 @@ impl CrashDisk {
             name_ns: (0, 0),
             sync_bytes_per_second: None,
         });
+
         disk
     }
 
@@ -44,7 +45,11 @@ impl CrashDisk {
     pub fn of(world: &World, name: &str) -> CrashDisk {
         let node = world.node(name);
         let control = node.disk(PATH);
-        let disk = CrashDisk { world: world.clone(), node, control };
+        let disk = CrashDisk {
+            world: world.clone(),
+            node,
+            control,
+        };
         disk.volume(|volume| volume.script = Some(Script::default()));
         disk
     }
@@ -56,7 +61,11 @@ impl CrashDisk {
 
     /// The disk as the current process sees it. It takes no lock, so a test may mount it any number of times.
     pub fn mount(&self) -> Arc<dyn Disk> {
-        let port = Port { world: self.world.clone(), node: self.node.index(), incarnation: self.process() };
+        let port = Port {
+            world: self.world.clone(),
+            node: self.node.index(),
+            incarnation: self.process(),
+        };
         without_lock(port, PATH, self.volume(|volume| volume.generation))
     }
 
@@ -88,7 +97,8 @@ impl CrashDisk {
 
     /// From now on, reads return fewer bytes than requested.
     pub fn short_reads(&self) {
-        self.control.inject(DiskFault::rate(DiskOp::Read, DiskEffect::Short, Ratio::ONE));
+        self.control
+            .inject(DiskFault::rate(DiskOp::Read, DiskEffect::Short, Ratio::ONE));
     }
 
     /// After `count` more operations, one fails with EIO. A write is partly done. A sync, which counts once for
@@ -123,20 +133,29 @@ impl CrashDisk {
 
     /// Changes the content of a file, durably. Its name stays as durable as it was.
     pub fn tamper(&self, path: &str, change: impl FnOnce(&mut Vec<u8>)) {
-        let Some(mut content) = self.contents(path) else { panic!("no file {path}") };
+        let Some(mut content) = self.contents(path) else {
+            panic!("no file {path}")
+        };
+
         change(&mut content);
         self.volume(|volume| {
             let ino = volume.resolve(path).expect("read above");
             let file = volume.file_mut(ino).expect("read above");
-            *file =
-                FileData { cache: content.clone(), durable: content, dirty: Vec::new(), opens: file.opens };
+            *file = FileData {
+                cache: content.clone(),
+                durable: content,
+                dirty: Vec::new(),
+                opens: file.opens,
+            };
         });
     }
 
     /// Creates or overwrites a file, durably. Unlike [`DiskControl::write_durable`], it syncs no other name.
     pub fn plant(&self, path: &str, content: &[u8]) {
         self.change_names_durably(|volume| {
-            let ino = volume.open(path, Open::Write).expect("a planted file has a directory");
+            let ino = volume
+                .open(path, Open::Write)
+                .expect("a planted file has a directory");
             volume.close(ino);
         });
         self.tamper(path, |bytes| *bytes = content.to_vec());
@@ -160,7 +179,10 @@ impl CrashDisk {
         let mut paths = Vec::new();
         let mut prefixes = vec![String::new()];
         while let Some(prefix) = prefixes.pop() {
-            for entry in self.volume(|volume| volume.list(&prefix)).expect("a directory that was listed") {
+            for entry in self
+                .volume(|volume| volume.list(&prefix))
+                .expect("a directory that was listed")
+            {
                 let path = format!("{prefix}{}", entry.name);
                 if entry.kind == EntryKind::Directory {
                     prefixes.push(format!("{path}/"));
@@ -168,6 +190,7 @@ impl CrashDisk {
                 paths.push(path);
             }
         }
+
         paths.sort();
         paths
     }
@@ -194,7 +217,11 @@ impl CrashDisk {
 
     /// The number of the current process, which is started if none runs.
     fn process(&self) -> u64 {
-        if self.node.is_up() { self.node.incarnation() } else { self.node.start_process() }
+        if self.node.is_up() {
+            self.node.incarnation()
+        } else {
+            self.node.start_process()
+        }
     }
 
     fn cut_power(&self, loss: Loss, name_order: NameOrder) {

@@ -33,6 +33,7 @@ impl fmt::Display for Divergence {
         };
         writeln!(f, "seed {} ran differently the second time:", self.seed)?;
         writeln!(f, "  {}\n  {}", line(self.first), line(self.second))?;
+
         match &self.difference {
             Some(difference) => difference.fmt(f),
             None => f.write_str("recorded runs did not differ: the cause is rare"),
@@ -43,7 +44,11 @@ impl fmt::Display for Divergence {
 impl std::error::Error for Divergence {}
 
 /// Runs `driver` twice with `seed`. Both runs must be equal in hash, counts, marks, statistics and result.
-pub fn double_run<T, F, Fut>(seed: u64, limit: Duration, driver: F) -> Result<RunResult<T>, Box<Divergence>>
+pub fn double_run<T, F, Fut>(
+    seed: u64,
+    limit: Duration,
+    driver: F,
+) -> Result<RunResult<T>, Box<Divergence>>
 where
     T: PartialEq + Send + 'static,
     F: Fn(World) -> Fut + Clone + Send + 'static,
@@ -53,17 +58,22 @@ where
 }
 
 /// As [`double_run`], with all options.
-pub fn double_run_with<T, F, Fut>(options: Options, driver: F) -> Result<RunResult<T>, Box<Divergence>>
+pub fn double_run_with<T, F, Fut>(
+    options: Options,
+    driver: F,
+) -> Result<RunResult<T>, Box<Divergence>>
 where
     T: PartialEq + Send + 'static,
     F: Fn(World) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = T> + 'static,
 {
     let once = |options: &Options| run_with(options.clone(), driver.clone());
-    let (first, second) = (once(&options), once(&options));
+    let first = once(&options);
+    let second = once(&options);
     if first == second {
         return Ok(first);
     }
+
     let recorded = options.clone().recorded();
     let search = |_| first_difference(&once(&recorded).trace, &once(&recorded).trace);
     let counts = |result: &RunResult<T>| (result.hash, result.events, result.polls);

@@ -69,17 +69,29 @@ pub struct Ratio {
 
 impl Ratio {
     /// Never.
-    pub const ZERO: Ratio = Ratio { numerator: 0, denominator: 1 };
+    pub const ZERO: Ratio = Ratio {
+        numerator: 0,
+        denominator: 1,
+    };
     /// Always.
-    pub const ONE: Ratio = Ratio { numerator: 1, denominator: 1 };
+    pub const ONE: Ratio = Ratio {
+        numerator: 1,
+        denominator: 1,
+    };
 
     /// `numerator` out of `denominator` times.
     ///
     /// # Panics
     /// When the denominator is zero or less than the numerator.
     pub const fn new(numerator: u32, denominator: u32) -> Ratio {
-        assert!(denominator > 0 && numerator <= denominator, "a probability lies between 0 and 1");
-        Ratio { numerator, denominator }
+        assert!(
+            denominator > 0 && numerator <= denominator,
+            "a probability lies between 0 and 1"
+        );
+        Ratio {
+            numerator,
+            denominator,
+        }
     }
 
     /// `percent` out of 100 times.
@@ -107,7 +119,11 @@ pub struct Stream(Xoshiro256PlusPlus);
 impl Stream {
     /// The stream `salt` of the run `root`; `of` names one of several of a kind.
     pub fn new(root: u64, salt: Salt, of: &str) -> Stream {
-        Stream(Xoshiro256PlusPlus::seed_from_u64(derive(root, salt.name(), of)))
+        Stream(Xoshiro256PlusPlus::seed_from_u64(derive(
+            root,
+            salt.name(),
+            of,
+        )))
     }
 
     /// 64 random bits.
@@ -153,21 +169,30 @@ mod tests {
         assert_eq!(first(Salt::Disk, "a"), first(Salt::Disk, "a"));
         assert_ne!(first(Salt::Disk, "a"), first(Salt::Disk, "b"));
         assert_ne!(first(Salt::Disk, "a"), first(Salt::Network, "a"));
-        assert_ne!(Stream::new(8, Salt::Disk, "a").next_u64(), first(Salt::Disk, "a"));
+        assert_ne!(
+            Stream::new(8, Salt::Disk, "a").next_u64(),
+            first(Salt::Disk, "a")
+        );
     }
 
     #[test]
     fn an_update_of_rand_does_not_change_saved_seeds() {
         let mut stream = Stream::new(7, Salt::Disk, "a");
         let drawn = [stream.next_u64(), stream.next_u64(), stream.next_u64()];
-        assert_eq!(drawn, [637535916747783823, 8923856099783916816, 4552521369964074926]);
+        assert_eq!(
+            drawn,
+            [637535916747783823, 8923856099783916816, 4552521369964074926]
+        );
     }
 
     #[test]
     fn chances_follow_their_ratio() {
         let mut stream = Stream::new(1, Salt::Faults, "");
-        let hits = (0..10_000).filter(|_| stream.chance(Ratio::new(1, 4))).count();
+        let hits = (0..10_000)
+            .filter(|_| stream.chance(Ratio::new(1, 4)))
+            .count();
         assert!((2_300..2_700).contains(&hits), "{hits}");
+
         let before = stream.clone();
         assert!(!stream.chance(Ratio::ZERO) && stream.chance(Ratio::ONE));
         assert_eq!(stream, before, "certain results draw nothing");

@@ -49,13 +49,26 @@ pub enum Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Failure::Panic { node, task, message, at } => {
+            Failure::Panic {
+                node,
+                task,
+                message,
+                at,
+            } => {
                 write!(f, "task {task} on {node} panicked at {at:?}: {message}")
             }
-            Failure::Deadlock { since } => write!(f, "deadlock: nothing can happen since {since:?}"),
-            Failure::TimeLimit { limit } => write!(f, "the run did not end within {limit:?} of virtual time"),
+            Failure::Deadlock { since } => {
+                write!(f, "deadlock: nothing can happen since {since:?}")
+            }
+            Failure::TimeLimit { limit } => {
+                write!(f, "the run did not end within {limit:?} of virtual time")
+            }
             Failure::PollLimit { at } => write!(f, "too many polls by {at:?}: a task is in a loop"),
-            Failure::Oracle { oracle, message, at } => write!(f, "{oracle} broken at {at:?}: {message}"),
+            Failure::Oracle {
+                oracle,
+                message,
+                at,
+            } => write!(f, "{oracle} broken at {at:?}: {message}"),
         }
     }
 }
@@ -67,7 +80,9 @@ thread_local! {
 
 /// The message and place of the last panic on this thread.
 pub(crate) fn last_panic() -> String {
-    PANIC.with(|last| last.borrow_mut().as_mut().map(std::mem::take)).unwrap_or_default()
+    PANIC
+        .with(|last| last.borrow_mut().as_mut().map(std::mem::take))
+        .unwrap_or_default()
 }
 
 /// Hides the panics of this thread from the terminal, since they are results of its run. Panics of other threads
@@ -94,7 +109,9 @@ pub(crate) fn capture_panics() {
 }
 
 fn describe(info: &PanicHookInfo<'_>) -> String {
-    let message = info.payload_as_str().unwrap_or("(a panic without a message)");
+    let message = info
+        .payload_as_str()
+        .unwrap_or("(a panic without a message)");
     match info.location() {
         Some(place) => format!("{message} ({}:{})", place.file(), place.line()),
         None => message.to_owned(),

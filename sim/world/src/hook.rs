@@ -19,7 +19,12 @@ impl World {
     pub async fn next_mark(&self, name: &'static str) -> Node {
         let (waiter, reached) = oneshot::channel();
         self.lock().marks.waiting.push((name, waiter));
-        Node::new(self.clone(), reached.await.expect("the world keeps the sender until it is used"))
+        Node::new(
+            self.clone(),
+            reached
+                .await
+                .expect("the world keeps the sender until it is used"),
+        )
     }
 
     /// Tells those that wait for the mark `name` that `node` has reached it. For events that are seen from outside
@@ -52,20 +57,27 @@ impl Hook for Probe {
         *state.marks.passed.entry(name).or_default() += 1;
         let node = state.turn_of;
         state.marks.reached(name, node);
-        state.note(DRIVER, "mark", &[digest(name.as_bytes())], || name.to_owned());
+        state.note(DRIVER, "mark", &[digest(name.as_bytes())], || {
+            name.to_owned()
+        });
     }
 
     fn buggify(&self, name: &'static str) -> bool {
         let mut state = self.0.lock();
         let fires = state.marks.fires(name);
-        state.note(DRIVER, "buggify", &[digest(name.as_bytes()), u64::from(fires)], || {
-            format!("{name} {fires}")
-        });
+        state.note(
+            DRIVER,
+            "buggify",
+            &[digest(name.as_bytes()), u64::from(fires)],
+            || format!("{name} {fires}"),
+        );
         fires
     }
 
     fn expensive(&self) -> bool {
-        self.0.lock().draw_chance(Salt::Expensive, DRIVER, EXPENSIVE)
+        self.0
+            .lock()
+            .draw_chance(Salt::Expensive, DRIVER, EXPENSIVE)
     }
 }
 

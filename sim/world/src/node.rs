@@ -45,6 +45,7 @@ impl World {
                 state.nodes.len() - 1
             }
         };
+
         drop(state);
         Node::new(self.clone(), index)
     }
@@ -52,13 +53,16 @@ impl World {
     /// All nodes in the order of their creation.
     pub fn nodes(&self) -> Vec<Node> {
         let count = self.lock().nodes.len();
-        (DRIVER + 1..count).map(|index| Node::new(self.clone(), index)).collect()
+        (DRIVER + 1..count)
+            .map(|index| Node::new(self.clone(), index))
+            .collect()
     }
 
     /// Ends all processes without any further effect.
     pub(crate) fn end(&self) {
         let mut state = self.lock();
         state.over = true;
+
         let mut tasks = Vec::new();
         for node in &mut state.nodes {
             node.up = false;
@@ -66,6 +70,7 @@ impl World {
             node.start = None;
             tasks.extend(std::mem::take(&mut node.tasks).into_values());
         }
+
         let waiting = state.net.end();
         drop(state);
         destroy(tasks);
@@ -149,7 +154,12 @@ impl Node {
     pub(crate) fn start_process(&self) -> u64 {
         let mut state = self.world.lock();
         let now = now_ns();
-        assert!(!state.nodes[self.index].up, "{} runs already", state.nodes[self.index].name);
+        assert!(
+            !state.nodes[self.index].up,
+            "{} runs already",
+            state.nodes[self.index].name
+        );
+
         if !state.nodes[self.index].powered {
             let local_ns = state.draw_between(Salt::Clock, self.index, (1, 1 << 50));
             let node = &mut state.nodes[self.index];
@@ -158,12 +168,16 @@ impl Node {
             node.clocks = node.clocks.restarted(now, local_ns);
             state.network_powers_on(self.index);
         }
+
         let node = &mut state.nodes[self.index];
         node.incarnation += 1;
         node.up = true;
         node.stats.boots += 1;
+
         let incarnation = node.incarnation;
-        state.note(self.index, "boot", &[incarnation], || format!("incarnation {incarnation}"));
+        state.note(self.index, "boot", &[incarnation], || {
+            format!("incarnation {incarnation}")
+        });
         incarnation
     }
 
@@ -189,6 +203,7 @@ impl Node {
         if !state.nodes[self.index].up {
             return;
         }
+
         state.note(self.index, "kill", &[], String::new);
         state.nodes[self.index].stats.kills += 1;
         let tasks = state.process_dies(self.index);
@@ -205,11 +220,13 @@ impl Node {
         if !state.nodes[self.index].powered {
             return;
         }
+
         state.note(self.index, "power-loss", &[], String::new);
         state.nodes[self.index].stats.power_losses += 1;
         let tasks = state.process_dies(self.index);
         state.nodes[self.index].powered = false;
         state.crash_disks(self.index);
+
         let woken = state.network_powers_off(self.index);
         drop(state);
         destroy(tasks);
@@ -246,6 +263,7 @@ impl Node {
         if !state.alive(self.index, incarnation) {
             return;
         }
+
         state.note(self.index, "exit", &[], String::new);
         state.nodes[self.index].stats.exits += 1;
         let tasks = state.process_dies(self.index);
@@ -259,7 +277,8 @@ impl Node {
     pub fn runtime(&self) -> Option<Runtime> {
         let state = self.world.lock();
         let node = &state.nodes[self.index];
-        let (up, incarnation) = (node.up, node.incarnation);
+        let up = node.up;
+        let incarnation = node.incarnation;
         drop(state);
         up.then(|| Port::runtime(&self.world, self.index, incarnation))
     }
@@ -268,8 +287,14 @@ impl Node {
     ///
     /// # Panics
     /// If no process runs.
-    pub fn spawn(&self, name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
-        let runtime = self.runtime().expect("tasks are started on a node that is up");
+    pub fn spawn(
+        &self,
+        name: &'static str,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) -> Task {
+        let runtime = self
+            .runtime()
+            .expect("tasks are started on a node that is up");
         runtime.spawn(Lane::Data, name, future)
     }
 
@@ -310,7 +335,9 @@ impl Node {
         let mut state = self.world.lock();
         state.nodes[self.index].clocks.jump_wall(by_ms);
         state.nodes[self.index].stats.clock_faults += 1;
-        state.note(self.index, "wall-jump", &[by_ms as u64], || format!("{by_ms} ms"));
+        state.note(self.index, "wall-jump", &[by_ms as u64], || {
+            format!("{by_ms} ms")
+        });
     }
 
     /// The sum of all jumps of the wall clock in milliseconds.
@@ -325,7 +352,11 @@ impl Node {
 
     /// The paths of all its disks.
     pub fn disks(&self) -> Vec<String> {
-        self.world.lock().nodes[self.index].volumes.keys().cloned().collect()
+        self.world.lock().nodes[self.index]
+            .volumes
+            .keys()
+            .cloned()
+            .collect()
     }
 
     /// Changes how the kernel handles incoming connections.
@@ -333,6 +364,8 @@ impl Node {
         let mut state = self.world.lock();
         change(&mut state.nodes[self.index].faults);
         let text = format!("{:?}", state.nodes[self.index].faults);
-        state.note(self.index, "accept-set", &[digest(text.as_bytes())], || text);
+        state.note(self.index, "accept-set", &[digest(text.as_bytes())], || {
+            text
+        });
     }
 }

@@ -46,6 +46,9 @@ impl Options {
 
     /// The same with a list of events.
     pub fn recorded(self) -> Options {
-        Options { record: true, ..self }
+        Options {
+            record: true,
+            ..self
+        }
     }
 }

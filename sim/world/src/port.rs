@@ -30,7 +30,12 @@ pub(crate) struct Port {
 impl Port {
     /// The runtime for production code.
     pub(crate) fn runtime(world: &World, node: usize, incarnation: u64) -> Runtime {
-        let port = Arc::new(Port { world: world.clone(), node, incarnation });
+        let port = Arc::new(Port {
+            world: world.clone(),
+            node,
+            incarnation,
+        });
+
         Runtime {
             clock: port.clone(),
             network: port.clone(),
@@ -46,7 +51,9 @@ impl Clock for Port {
     fn now(&self) -> Instant {
         let mut state = self.world.lock();
         let local = state.nodes[self.node].clocks.monotonic_ns(now_ns());
-        state.note(self.node, "clock", &[local], || format!("{:?}", Instant(local)));
+        state.note(self.node, "clock", &[local], || {
+            format!("{:?}", Instant(local))
+        });
         Instant(local)
     }
 
@@ -58,8 +65,12 @@ impl Clock for Port {
     }
 
     fn sleep_until(&self, at: Instant) -> BoxFuture<'static, ()> {
-        let (world, node) = (self.world.clone(), self.node);
-        world.lock().note(node, "sleep", &[at.0], || format!("until {at:?}"));
+        let world = self.world.clone();
+        let node = self.node;
+        world
+            .lock()
+            .note(node, "sleep", &[at.0], || format!("until {at:?}"));
+
         Box::pin(async move {
             // the drift may change during the sleep, so check again after each wake-up
             loop {
@@ -79,7 +90,10 @@ impl Tasks for Port {
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
-        let wait_ns = self.world.lock().draw_delay_ns(Salt::Interleave, DRIVER, BLOCKING_NS);
+        let wait_ns = self
+            .world
+            .lock()
+            .draw_delay_ns(Salt::Interleave, DRIVER, BLOCKING_NS);
         Box::pin(async move {
             Delay::after(wait_ns).await;
             job();
@@ -89,7 +103,9 @@ impl Tasks for Port {
 
 impl Entropy for Port {
     fn next_u64(&self) -> u64 {
-        self.world.lock().draw(Salt::Node, self.node, Stream::next_u64)
+        self.world
+            .lock()
+            .draw(Salt::Node, self.node, Stream::next_u64)
     }
 }
 
@@ -100,11 +116,13 @@ impl Interleave for Port {
         if !state.draw_chance(Salt::Interleave, DRIVER, often) {
             return None;
         }
+
         let preempt_ns = nanos(state.options.preempt);
         if preempt_ns > 0 && state.draw_chance(Salt::Interleave, DRIVER, PREEMPTED) {
             let span_ns = state.draw_between(Salt::Interleave, DRIVER, (1, preempt_ns));
             return Some(Box::pin(Delay::after(span_ns)));
         }
+
         let yields = state.draw_between(Salt::Interleave, DRIVER, (1, YIELDS_MAX));
         Some(Box::pin(yield_now(yields)))
     }

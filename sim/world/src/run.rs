@@ -84,20 +84,24 @@ where
     Fut: Future<Output = T> + 'static,
 {
     let schedule = derive(options.seed, Salt::Schedule.name(), "");
-    executor::run(format!("sim-{}", options.seed), schedule, move || async move {
-        capture_panics();
-        let world = World::new(options.clone());
-        hook::install(&world);
-        let driver = Driver {
-            world: world.clone(),
-            future: Some(Box::pin(driver(world.clone()))),
-            watchdog: Delay::until(nanos(options.limit)),
-        };
-        let value = driver.await;
-        let result = finish(&world, value);
-        hook::remove();
-        result
-    })
+    executor::run(
+        format!("sim-{}", options.seed),
+        schedule,
+        move || async move {
+            capture_panics();
+            let world = World::new(options.clone());
+            hook::install(&world);
+            let driver = Driver {
+                world: world.clone(),
+                future: Some(Box::pin(driver(world.clone()))),
+                watchdog: Delay::until(nanos(options.limit)),
+            };
+            let value = driver.await;
+            let result = finish(&world, value);
+            hook::remove();
+            result
+        },
+    )
 }
 
 /// Collects the result, then drops the world while time stands still.
@@ -122,6 +126,7 @@ fn finish<T>(world: &World, value: Option<T>) -> RunResult<T> {
             trace: state.trace.take_list(),
         }
     };
+
     world.end();
     result
 }
@@ -143,12 +148,17 @@ impl<T> Future for Driver<T> {
             if state.failure.is_some() {
                 return Poll::Ready(None);
             }
+
             state.driver = Some(cx.waker().clone());
             let name = state.nodes[DRIVER].name.clone();
             state.trace.poll(now_ns(), &name, 0, "director", None);
         }
+
         let _turn = TurnGuard;
-        let Some(future) = this.future.as_mut() else { return Poll::Ready(None) };
+        let Some(future) = this.future.as_mut() else {
+            return Poll::Ready(None);
+        };
+
         match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
             Ok(Poll::Ready(value)) => return Poll::Ready(Some(value)),
             Ok(Poll::Pending) => {}
@@ -157,12 +167,18 @@ impl<T> Future for Driver<T> {
                 return Poll::Ready(None);
             }
         }
+
         if Pin::new(&mut this.watchdog).poll(cx).is_ready() {
             let failure = this.overdue();
             this.world.lock().fail(failure);
             return Poll::Ready(None);
         }
-        if this.world.lock().failure.is_some() { Poll::Ready(None) } else { Poll::Pending }
+
+        if this.world.lock().failure.is_some() {
+            Poll::Ready(None)
+        } else {
+            Poll::Pending
+        }
     }
 }
 
@@ -170,9 +186,13 @@ impl<T> Driver<T> {
     fn overdue(&self) -> Failure {
         let state = self.world.lock();
         if live_timers() == 0 {
-            Failure::Deadlock { since: Duration::from_nanos(state.last_turn_ns) }
+            Failure::Deadlock {
+                since: Duration::from_nanos(state.last_turn_ns),
+            }
         } else {
-            Failure::TimeLimit { limit: state.options.limit }
+            Failure::TimeLimit {
+                limit: state.options.limit,
+            }
         }
     }
 }

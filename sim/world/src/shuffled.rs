@@ -33,8 +33,13 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     let mut failure = None;
     WORLDS.with_borrow_mut(|worlds| {
         worlds.retain(|world| {
-            let Some(state) = world.upgrade() else { return false };
-            let Some(found) = World(state).lock().failure.clone() else { return true };
+            let Some(state) = world.upgrade() else {
+                return false;
+            };
+            let Some(found) = World(state).lock().failure.clone() else {
+                return true;
+            };
+
             failure = Some(found);
             false
         });
@@ -75,7 +80,9 @@ impl World {
             }
             let mut state = self.lock();
             state.options.polls_max = polls_max;
-            state.failure.take_if(|failure| matches!(failure, Failure::PollLimit { .. }));
+            state
+                .failure
+                .take_if(|failure| matches!(failure, Failure::PollLimit { .. }));
             Poll::Ready(value)
         }))
     }
@@ -84,7 +91,9 @@ impl World {
     fn takes_turn(&self, cx: &Context<'_>) -> bool {
         let state = &mut *self.lock();
         state.driver = Some(cx.waker().clone());
-        state.trace.poll(now_ns(), &state.nodes[DRIVER].name, 0, "test", None);
+        state
+            .trace
+            .poll(now_ns(), &state.nodes[DRIVER].name, 0, "test", None);
         state.failure.is_none() && state.trace.polls() <= state.options.polls_max
     }
 }

@@ -63,14 +63,20 @@ impl SteppedWorld {
     pub fn new() -> SteppedWorld {
         stepped::enter();
 
-        let options =
-            Options { interleave: Ratio::ZERO, window_bytes: WINDOW_BYTES, ..Options::new(0, Duration::MAX) };
+        let options = Options {
+            interleave: Ratio::ZERO,
+            window_bytes: WINDOW_BYTES,
+            ..Options::new(0, Duration::MAX)
+        };
         let world = World::new(options);
         world.lock().is_exact = true;
 
         let node = world.node("node");
         node.boot_idle();
-        SteppedWorld { owner: Arc::new(Owner(world)), node }
+        SteppedWorld {
+            owner: Arc::new(Owner(world)),
+            node,
+        }
     }
 
     /// The controls for further nodes, names and links.
@@ -129,7 +135,8 @@ impl SteppedWorld {
 
     /// While this is set, the node refuses connections.
     pub fn refuse(&self, refuse: bool) {
-        self.node.set_accept(|faults| faults.refuse = if refuse { Ratio::ONE } else { Ratio::ZERO });
+        self.node
+            .set_accept(|faults| faults.refuse = if refuse { Ratio::ONE } else { Ratio::ZERO });
     }
 
     /// The server's side of each connection that was ever made to `port`, oldest first.

@@ -51,13 +51,24 @@ impl Polled {
             state.nodes[self.node].parked.push(cx.waker().clone());
             return Turn::Wait;
         }
+
         let name = state.nodes[self.node].name.clone();
         let woken_by = self.caller.as_ref().and_then(|caller| caller.take());
-        state.trace.poll(now_ns(), &name, self.number, self.name, woken_by.or(self.last));
+        state.trace.poll(
+            now_ns(),
+            &name,
+            self.number,
+            self.name,
+            woken_by.or(self.last),
+        );
+
         if state.trace.polls() > state.options.polls_max {
-            state.fail(Failure::PollLimit { at: Duration::from_nanos(now_ns()) });
+            state.fail(Failure::PollLimit {
+                at: Duration::from_nanos(now_ns()),
+            });
             return Turn::Wait;
         }
+
         state.last_turn_ns = now_ns();
         state.turn_of = self.node;
         Turn::Run
@@ -74,7 +85,9 @@ impl Polled {
     }
 
     fn forget(&self) {
-        self.world.lock().nodes[self.node].tasks.remove(&self.number);
+        self.world.lock().nodes[self.node]
+            .tasks
+            .remove(&self.number);
     }
 
     fn end(&self, completed: bool) -> Poll<()> {
@@ -112,22 +125,31 @@ impl Future for Polled {
                 return this.end(false);
             }
         }
+
         let mut slot = this.slot.lock();
         let aborted = slot.aborted;
         let Some(mut future) = slot.future.take() else {
             drop(slot);
             return this.end(false);
         };
-        if !slot.turn.as_ref().is_some_and(|turn| turn.will_wake(cx.waker())) {
+
+        if !slot
+            .turn
+            .as_ref()
+            .is_some_and(|turn| turn.will_wake(cx.waker()))
+        {
             slot.turn = Some(cx.waker().clone());
         }
+
         drop(slot);
         if aborted {
             return this.drop_future(future, false);
         }
+
         let _turn = TurnGuard;
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
         this.last = last_event();
+
         match polled {
             Ok(Poll::Ready(())) => this.drop_future(future, true),
             Ok(Poll::Pending) => {
@@ -136,6 +158,7 @@ impl Future for Polled {
                     drop(slot);
                     return this.drop_future(future, false);
                 }
+
                 slot.future = Some(future);
                 Poll::Pending
             }
@@ -153,7 +176,12 @@ pub(crate) fn fail_panicked(world: &World, node: usize, task: &'static str) {
     let message = last_panic();
     let mut state = world.lock();
     let node = state.nodes[node].name.to_string();
-    state.fail(Failure::Panic { node, task, message, at: Duration::from_nanos(now_ns()) });
+    state.fail(Failure::Panic {
+        node,
+        task,
+        message,
+        at: Duration::from_nanos(now_ns()),
+    });
 }
 
 /// Starts `future` as a task of process `incarnation` of `node`. It never runs if that process is dead.
@@ -171,12 +199,14 @@ pub(crate) fn spawn(
         slot.destroy();
         return Task(Box::new(Handle(slot)));
     }
+
     state.next_task += 1;
     let number = state.next_task;
     state.note(node, "spawn", &[number], || format!("task {number} {name}"));
     state.nodes[node].tasks.insert(number, slot.clone());
     let recorded = state.trace.records();
     drop(state);
+
     executor::spawn(Box::pin(Polled {
         world: world.clone(),
         node,
@@ -188,6 +218,7 @@ pub(crate) fn spawn(
         caller: None,
         last: last_event(),
     }));
+
     Task(Box::new(Handle(slot)))
 }
 

@@ -55,8 +55,13 @@ pub enum Data {
 
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seconds, nanos) = (self.at_ns / 1_000_000_000, self.at_ns % 1_000_000_000);
-        write!(f, "{seconds:>6}.{nanos:09} {:<12} {:<10} {}", self.node, self.kind, self.detail)
+        let seconds = self.at_ns / 1_000_000_000;
+        let nanos = self.at_ns % 1_000_000_000;
+        write!(
+            f,
+            "{seconds:>6}.{nanos:09} {:<12} {:<10} {}",
+            self.node, self.kind, self.detail
+        )
     }
 }
 
@@ -73,19 +78,37 @@ pub struct Difference {
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let line = |event: &Option<Event>| event.as_ref().map_or("(ended)".to_owned(), Event::to_string);
-        let (left, right) = (line(&self.left), line(&self.right));
-        write!(f, "first difference, at event {}:\n  {left}\n  {right}", self.index)
+        let line = |event: &Option<Event>| {
+            event
+                .as_ref()
+                .map_or("(ended)".to_owned(), Event::to_string)
+        };
+        let left = line(&self.left);
+        let right = line(&self.right);
+        write!(
+            f,
+            "first difference, at event {}:\n  {left}\n  {right}",
+            self.index
+        )
     }
 }
 
 /// The first event in which `left` and `right` differ; `None` if they are equal.
 pub fn first_difference(left: &[Event], right: &[Event]) -> Option<Difference> {
-    let index = left.iter().zip(right).take_while(|(left, right)| left == right).count();
+    let index = left
+        .iter()
+        .zip(right)
+        .take_while(|(left, right)| left == right)
+        .count();
     if index == left.len() && index == right.len() {
         return None;
     }
-    Some(Difference { index, left: left.get(index).cloned(), right: right.get(index).cloned() })
+
+    Some(Difference {
+        index,
+        left: left.get(index).cloned(),
+        right: right.get(index).cloned(),
+    })
 }
 
 thread_local! {
@@ -107,7 +130,10 @@ pub(crate) struct WakeSource {
 impl WakeSource {
     /// Wraps `inner`.
     pub(crate) fn before(inner: &Waker) -> Arc<WakeSource> {
-        Arc::new(WakeSource { woken_by: AtomicU64::new(NO_EVENT), inner: inner.clone() })
+        Arc::new(WakeSource {
+            woken_by: AtomicU64::new(NO_EVENT),
+            inner: inner.clone(),
+        })
     }
 
     /// Whether it wraps `inner`.
@@ -130,7 +156,9 @@ impl Wake for WakeSource {
     fn wake_by_ref(self: &Arc<Self>) {
         let last = LAST.with(Cell::get).min(TIMER);
         // the first one counts, since it causes the turn
-        let _ = self.woken_by.compare_exchange(NO_EVENT, last, Ordering::Relaxed, Ordering::Relaxed);
+        let _ =
+            self.woken_by
+                .compare_exchange(NO_EVENT, last, Ordering::Relaxed, Ordering::Relaxed);
         self.inner.wake_by_ref();
     }
 }
@@ -162,7 +190,13 @@ pub(crate) struct Trace {
 impl Trace {
     pub(crate) fn new(record: bool) -> Trace {
         LAST.with(|last| last.set(NO_EVENT));
-        Trace { hash: 0xcbf2_9ce4_8422_2325, events: 0, polls: 0, task: 0, list: record.then(Vec::new) }
+        Trace {
+            hash: 0xcbf2_9ce4_8422_2325,
+            events: 0,
+            polls: 0,
+            task: 0,
+            list: record.then(Vec::new),
+        }
     }
 
     pub(crate) fn hash(&self) -> u64 {
@@ -206,9 +240,12 @@ impl Trace {
         for number in numbers {
             hash = mix(hash, *number);
         }
+
         self.hash = hash;
         self.events += 1;
-        self.keep(at_ns, node, kind, last_event(), || (detail(), Data::Nothing));
+        self.keep(at_ns, node, kind, last_event(), || {
+            (detail(), Data::Nothing)
+        });
     }
 
     /// Adds an annotation for readers, which is not part of the hash.
@@ -231,7 +268,8 @@ impl Trace {
 
     /// Sets the cause of the last event of the list.
     pub(crate) fn caused_by(&mut self, cause: Option<u64>) {
-        if let (Some(last), Some(_)) = (self.list.as_mut().and_then(|list| list.last_mut()), cause) {
+        if let (Some(last), Some(_)) = (self.list.as_mut().and_then(|list| list.last_mut()), cause)
+        {
             last.cause = cause;
         }
     }
@@ -244,11 +282,27 @@ impl Trace {
         cause: Option<u64>,
         reported: impl FnOnce() -> (String, Data),
     ) {
-        let Some(list) = self.list.as_mut().filter(|list| list.len() < EVENTS_MAX) else { return };
+        let Some(list) = self.list.as_mut().filter(|list| list.len() < EVENTS_MAX) else {
+            return;
+        };
+
         let (detail, data) = reported();
         LAST.with(|last| last.set(list.len() as u64));
-        let (step, hash, task) = (self.events.saturating_sub(1), self.hash, self.task);
-        list.push(Event { step, at_ns, node: node.clone(), kind, detail, hash, task, cause, data });
+
+        let step = self.events.saturating_sub(1);
+        let hash = self.hash;
+        let task = self.task;
+        list.push(Event {
+            step,
+            at_ns,
+            node: node.clone(),
+            kind,
+            detail,
+            hash,
+            task,
+            cause,
+            data,
+        });
     }
 
     /// Notes a poll of task `task`, whose turn begins because of `cause`.
@@ -263,13 +317,17 @@ impl Trace {
         self.polls += 1;
         self.task = task;
         LAST.with(|last| last.set(cause.unwrap_or(NO_EVENT)));
-        self.note(at_ns, node, "poll", &[task], || format!("task {task} {name}"));
+        self.note(at_ns, node, "poll", &[task], || {
+            format!("task {task} {name}")
+        });
     }
 }
 
 /// Adds `word` to `hash`.
 pub fn mix(hash: u64, word: u64) -> u64 {
-    (hash ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
+    (hash ^ word)
+        .wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        .rotate_left(29)
 }
 
 /// A digest of `bytes`.
@@ -277,8 +335,12 @@ pub fn digest(bytes: &[u8]) -> u64 {
     let mut hash = bytes.len() as u64;
     let mut words = bytes.chunks_exact(8);
     for word in &mut words {
-        hash = mix(hash, u64::from_le_bytes(word.try_into().expect("chunks of eight bytes")));
+        hash = mix(
+            hash,
+            u64::from_le_bytes(word.try_into().expect("chunks of eight bytes")),
+        );
     }
+
     let mut last = [0; 8];
     last[..words.remainder().len()].copy_from_slice(words.remainder());
     mix(hash, u64::from_le_bytes(last))
@@ -293,6 +355,7 @@ pub fn digest_of(reported: impl Display) -> u64 {
             Ok(())
         }
     }
+
     let mut sum = Sum(0);
     fmt::write(&mut sum, format_args!("{reported}")).expect("a sum takes every text");
     sum.0
@@ -305,7 +368,9 @@ mod tests {
     fn noted(numbers: &[u64]) -> Trace {
         let mut trace = Trace::new(true);
         for number in numbers {
-            trace.note(*number, &"n".into(), "test", &[*number], || number.to_string());
+            trace.note(*number, &"n".into(), "test", &[*number], || {
+                number.to_string()
+            });
         }
         trace
     }
@@ -314,12 +379,21 @@ mod tests {
     fn the_first_different_event_is_found() {
         let list = |numbers: &[u64]| noted(numbers).take_list();
         assert_eq!(first_difference(&list(&[1, 2]), &list(&[1, 2])), None);
+
         let found = first_difference(&list(&[1, 2, 3]), &list(&[1, 4, 3])).unwrap();
         assert_eq!(
-            (found.index, found.left.unwrap().detail, found.right.unwrap().detail),
+            (
+                found.index,
+                found.left.unwrap().detail,
+                found.right.unwrap().detail
+            ),
             (1, "2".into(), "4".into())
         );
-        assert_eq!(first_difference(&list(&[1]), &list(&[1, 2])).unwrap().left, None);
+
+        assert_eq!(
+            first_difference(&list(&[1]), &list(&[1, 2])).unwrap().left,
+            None
+        );
     }
 
     #[test]
@@ -328,12 +402,21 @@ mod tests {
         let mut trace = Trace::new(true);
         trace.poll(1, &node, 7, "some task", None);
         let before = (trace.hash(), trace.events());
-        trace.annotate(1, &node, "info", || ("said".to_owned(), Data::Logged("a".to_owned())));
+        trace.annotate(1, &node, "info", || {
+            ("said".to_owned(), Data::Logged("a".to_owned()))
+        });
         assert_eq!((trace.hash(), trace.events()), before);
         trace.note(2, &node, "test", &[2], String::new);
+
         let list = trace.take_list();
-        assert_eq!(list.iter().map(|event| event.step).collect::<Vec<_>>(), [0, 0, 1]);
-        assert_eq!(list.iter().map(|event| event.cause).collect::<Vec<_>>(), [None, Some(0), Some(1)]);
+        assert_eq!(
+            list.iter().map(|event| event.step).collect::<Vec<_>>(),
+            [0, 0, 1]
+        );
+        assert_eq!(
+            list.iter().map(|event| event.cause).collect::<Vec<_>>(),
+            [None, Some(0), Some(1)]
+        );
         assert!(list.iter().all(|event| event.task == 7));
         drop(TurnGuard);
         assert_eq!(last_event(), None);

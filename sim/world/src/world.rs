@@ -48,25 +48,35 @@ impl World {
 
     /// Draws from one of the world's streams. Each draw is part of the trace.
     pub fn random(&self, salt: Salt) -> Random {
-        Random { world: self.clone(), salt }
+        Random {
+            world: self.clone(),
+            salt,
+        }
     }
 
     /// Ends the run as failed: `oracle` names the broken rule. Only the first failure counts.
     pub fn fail(&self, oracle: &'static str, message: impl Display) {
         let at = self.now();
-        self.lock().fail(Failure::Oracle { oracle, message: message.to_string(), at });
+        self.lock().fail(Failure::Oracle {
+            oracle,
+            message: message.to_string(),
+            at,
+        });
     }
 
     /// Notes an event of the driver in the trace.
     pub fn note(&self, kind: &'static str, detail: impl Display) {
-        self.lock().note(DRIVER, kind, &[digest_of(&detail)], || detail.to_string());
+        self.lock()
+            .note(DRIVER, kind, &[digest_of(&detail)], || detail.to_string());
     }
 
     /// Adds an annotation to the list of events, on the node whose task runs. It is not part of the hash.
     pub fn annotate(&self, kind: &'static str, reported: impl FnOnce() -> (String, Data)) {
         let state = &mut *self.lock();
         if !state.over {
-            state.trace.annotate(now_ns(), &state.nodes[state.turn_of].name, kind, reported);
+            state
+                .trace
+                .annotate(now_ns(), &state.nodes[state.turn_of].name, kind, reported);
         }
     }
 

@@ -6,16 +6,37 @@ use crate::support::session::Session;
 fn an_escaped_tab_separates_keys_and_a_line_without_one_is_reported() {
     let session = Session::new("tab");
 
-    let output = session.run(&["produce", "letters", "-k", r"\t"], "\u{feff}a\t1\nb 2\nc\t3\t4\n".as_bytes());
+    let output = session.run(
+        &["produce", "letters", "-k", r"\t"],
+        "\u{feff}a\t1\nb 2\nc\t3\t4\n".as_bytes(),
+    );
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{said}");
     assert!(said.contains("line 2 has no key separator"), "{said}");
-    assert!(said.contains("3 records acknowledged, 1 without a key"), "{said}");
+    assert!(
+        said.contains("3 records acknowledged, 1 without a key"),
+        "{said}"
+    );
 
-    let read = session.succeed(&["consume", "letters", "--from", "beginning", "--exit", "-k", r"\x3d"], b"");
+    let read = session.succeed(
+        &[
+            "consume",
+            "letters",
+            "--from",
+            "beginning",
+            "--exit",
+            "-k",
+            r"\x3d",
+        ],
+        b"",
+    );
     assert_eq!(read, "a=1\n=b 2\nc=3\t4\n");
 
-    assert!(session.fail(&["produce", "letters", "-k", r"\n"]).contains("line end"));
+    assert!(
+        session
+            .fail(&["produce", "letters", "-k", r"\n"])
+            .contains("line end")
+    );
 }
 
 #[test]
@@ -23,10 +44,16 @@ fn a_named_partition_creates_its_topic_and_one_that_does_not_exist_is_refused() 
     let session = Session::new("named-partition");
 
     session.succeed(&["produce", "fresh", "-p", "0"], b"hello\n");
-    assert_eq!(session.succeed(&["consume", "fresh", "--from", "beginning", "--exit"], b""), "hello\n");
+    assert_eq!(
+        session.succeed(&["consume", "fresh", "--from", "beginning", "--exit"], b""),
+        "hello\n"
+    );
 
     let output = session.run(&["produce", "fresh", "-p", "7"], b"hello\n");
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(!output.status.success());
-    assert!(said.contains("topic fresh has no partition 7; its last is 0"), "{said}");
+    assert!(
+        said.contains("topic fresh has no partition 7; its last is 0"),
+        "{said}"
+    );
 }

@@ -11,7 +11,8 @@ use std::process::{Command, Stdio};
 use crate::support::{Scratch, Starting, free_port, milena};
 
 /// A single broker on a port that the system chooses.
-const ALONE: &str = "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\n";
+const ALONE: &str =
+    "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\n";
 const ENV: &str = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n";
 
 /// A directory in which nodes run with the same `server.properties`.
@@ -31,7 +32,10 @@ impl Place {
     /// `milena serve` in this directory, with only `variables` in the environment.
     fn serve(&self, variables: &[(&str, &str)]) -> Command {
         let mut command = milena(&["serve", "--config", "server.properties"]);
-        command.env_clear().envs(variables.iter().copied()).current_dir(self.0.path());
+        command
+            .env_clear()
+            .envs(variables.iter().copied())
+            .current_dir(self.0.path());
         command
     }
 
@@ -66,6 +70,7 @@ fn keys_that_kafka_ignores_cause_a_warning_and_typing_errors_are_rejected() {
         1,1           Top\n";
     let place = Place::new("unknown-keys", format!("{ALONE}log.dirs=data\n{strange}"));
     let (_, errors) = place.starts(&[]);
+
     for (line, key) in [
         (5, "`jmx.port`"),
         (6, "`confluent."),
@@ -76,10 +81,16 @@ fn keys_that_kafka_ignores_cause_a_warning_and_typing_errors_are_rejected() {
         let told = format!("server.properties line {line}: {key}");
         assert_eq!(errors.matches(&told).count(), 1, "{told}: {errors}");
     }
-    let place = Place::new("typing-error", format!("{ALONE}log.dirs=data\nlog.retention.hour=1\n"));
+
+    let place = Place::new(
+        "typing-error",
+        format!("{ALONE}log.dirs=data\nlog.retention.hour=1\n"),
+    );
     let said = place.refuses(&[]);
     assert!(
-        said.ends_with("line 5: unknown key `log.retention.hour`; did you mean `log.retention.hours`?"),
+        said.ends_with(
+            "line 5: unknown key `log.retention.hour`; did you mean `log.retention.hours`?"
+        ),
         "{said}"
     );
     assert!(!place.path("data").exists());
@@ -96,23 +107,39 @@ fn the_data_directory_can_come_from_a_config_provider() {
     let (said, errors) = place.starts(&[("DATA", data), ("KEY", "hunter2")]);
     assert!(place.properties("where-it-belongs").contains("node.id=1"));
     assert!(!(said.concat() + &errors).contains("hunter2"));
+
     let said = place.refuses(&[]);
     assert!(
-        said.contains("`log.dirs` contains ${env:DATA}, but the environment variable DATA is not set"),
+        said.contains(
+            "`log.dirs` contains ${env:DATA}, but the environment variable DATA is not set"
+        ),
         "{said}"
     );
 }
 
 #[test]
 fn common_file_encodings_are_supported() {
-    let text = format!("# Größe\r\n{}log.dirs=größe\r\n", ALONE.replace('\n', "\r\n"));
-    let latin1 = text.chars().map(|c| u8::try_from(c).expect("it is Latin-1")).collect();
-    let utf16 = std::iter::once(0xfeff).chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
+    let text = format!(
+        "# Größe\r\n{}log.dirs=größe\r\n",
+        ALONE.replace('\n', "\r\n")
+    );
+    let latin1 = text
+        .chars()
+        .map(|c| u8::try_from(c).expect("it is Latin-1"))
+        .collect();
+    let utf16 = std::iter::once(0xfeff)
+        .chain(text.encode_utf16())
+        .flat_map(u16::to_le_bytes)
+        .collect();
     let marked = [b"\xef\xbb\xbf", text.as_bytes()].concat();
     let place = Place::new("encodings", "");
-    for (name, bytes) in
-        [("Latin-1", latin1), ("UTF-16", utf16), ("marked UTF-8", marked), ("UTF-8", text.into_bytes())]
-    {
+
+    for (name, bytes) in [
+        ("Latin-1", latin1),
+        ("UTF-16", utf16),
+        ("marked UTF-8", marked),
+        ("UTF-8", text.into_bytes()),
+    ] {
         fs::write(place.path("server.properties"), bytes).expect("it can be written");
         place.starts(&[]);
         assert!(place.properties("größe").contains("node.id=1"), "{name}");
@@ -122,7 +149,10 @@ fn common_file_encodings_are_supported() {
 
 #[test]
 fn environment_variables_override_the_file_but_not_flags() {
-    let place = Place::new("environment", format!("{ALONE}log.dirs=data\nnum.partitions=2\n"));
+    let place = Place::new(
+        "environment",
+        format!("{ALONE}log.dirs=data\nnum.partitions=2\n"),
+    );
     let id = "5L6g3nShT-eMCtK--X86sw";
     let variables = [
         ("CLUSTER_ID", id),
@@ -134,13 +164,31 @@ fn environment_variables_override_the_file_but_not_flags() {
     ];
     let mut command = place.serve(&variables);
     let mut server = Starting::of(command.args(["--set", "broker.rack=b"])).serves();
-    let settings = ["cluster", "settings", "--broker", "1", "--all", "--json", "-b", &server.address];
-    let settings =
-        String::from_utf8(milena(&settings).output().expect("it runs").stdout).expect("it is UTF-8");
-    let value = |key: &str| settings.split_once(&format!("{key:?}:{{"))?.1.split('}').next();
+    let settings = [
+        "cluster",
+        "settings",
+        "--broker",
+        "1",
+        "--all",
+        "--json",
+        "-b",
+        &server.address,
+    ];
+    let settings = String::from_utf8(milena(&settings).output().expect("it runs").stdout)
+        .expect("it is UTF-8");
+    let value = |key: &str| {
+        settings
+            .split_once(&format!("{key:?}:{{"))?
+            .1
+            .split('}')
+            .next()
+    };
     for (key, expected) in [("num.partitions", "3"), ("broker.rack", "b")] {
         let value = value(key).expect("the broker shows it");
-        assert!(value.contains(&format!("\"value\":{expected:?}")), "{key}: {value}");
+        assert!(
+            value.contains(&format!("\"value\":{expected:?}")),
+            "{key}: {value}"
+        );
     }
     let said = std::mem::take(&mut server.said);
     server.terminate();
@@ -153,15 +201,26 @@ fn environment_variables_override_the_file_but_not_flags() {
         ]
     );
     assert!(
-        errors.contains("ignored environment variables whose names look like broker settings: KAFKA_HOME"),
+        errors.contains(
+            "ignored environment variables whose names look like broker settings: KAFKA_HOME"
+        ),
         "{errors}"
     );
-    assert!(!errors.contains("HEAP") && !errors.contains("hunter2"), "{errors}");
-    assert!(place.properties("data").contains(&format!("cluster.id={id}")));
+    assert!(
+        !errors.contains("HEAP") && !errors.contains("hunter2"),
+        "{errors}"
+    );
+    assert!(
+        place
+            .properties("data")
+            .contains(&format!("cluster.id={id}"))
+    );
 
     let (_, errors) = place.starts(&[("CLUSTER_ID", "another")]);
     assert!(
-        errors.contains(&format!("CLUSTER_ID=another is ignored: this node already belongs to cluster {id}")),
+        errors.contains(&format!(
+            "CLUSTER_ID=another is ignored: this node already belongs to cluster {id}"
+        )),
         "{errors}"
     );
 }
@@ -170,16 +229,27 @@ fn environment_variables_override_the_file_but_not_flags() {
 fn no_environment_variable_changes_the_directories_of_existing_data() {
     let place = Place::new("moved", format!("{ALONE}log.dirs=data\n"));
     place.starts(&[("KAFKA_LOG_DIRS", "first")]);
-    assert!(!place.path("data").exists(), "a new node uses the directory in the variable");
+    assert!(
+        !place.path("data").exists(),
+        "a new node uses the directory in the variable"
+    );
     place.starts(&[]);
     let before = crate::support::contents(&place.path("data"));
-    for variable in ["KAFKA_LOG_DIRS", "KAFKA_METADATA_LOG_DIR", "KAFKA_CFG_LOG_DIRS"] {
+
+    for variable in [
+        "KAFKA_LOG_DIRS",
+        "KAFKA_METADATA_LOG_DIR",
+        "KAFKA_CFG_LOG_DIRS",
+    ] {
         let said = place.refuses(&[(variable, "second")]);
         assert!(
-            said.contains(&format!("{variable} would make this node use another directory than data")),
+            said.contains(&format!(
+                "{variable} would make this node use another directory than data"
+            )),
             "{said}"
         );
     }
+
     let said = place.refuses(&[("KAFKA_NODE_ID", "7")]);
     assert!(
         said.contains("belongs to node 1, but this is node 7") && said.contains("KAFKA_NODE_ID"),
@@ -196,10 +266,28 @@ fn a_directory_of_an_older_kafka_gets_an_id_and_keeps_its_data() {
     let voters = format!(
         "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:{port}\ncontroller.quorum.voters=1@127.0.0.1:{port}\n"
     );
-    let place = Place::new("no-directory-id", format!("node.id=1\n{voters}log.dirs=data\n"));
+    let place = Place::new(
+        "no-directory-id",
+        format!("node.id=1\n{voters}log.dirs=data\n"),
+    );
+
     let id = "5L6g3nShT-eMCtK--X86sw";
-    let format = ["format", "--config", "server.properties", "--cluster-id", id];
-    assert!(milena(&format).current_dir(place.0.path()).status().expect("it runs").success());
+    let format = [
+        "format",
+        "--config",
+        "server.properties",
+        "--cluster-id",
+        id,
+    ];
+
+    assert!(
+        milena(&format)
+            .current_dir(place.0.path())
+            .status()
+            .expect("it runs")
+            .success()
+    );
+
     let run = |arguments: &[&str], input: &str| {
         let server = Starting::of(&mut place.serve(&[])).serves();
         let mut child = milena(arguments)
@@ -208,17 +296,34 @@ fn a_directory_of_an_older_kafka_gets_an_id_and_keeps_its_data() {
             .stdout(Stdio::piped())
             .spawn()
             .expect("it runs");
-        child.stdin.take().expect("it is piped").write_all(input.as_bytes()).expect("it reads");
+        child
+            .stdin
+            .take()
+            .expect("it is piped")
+            .write_all(input.as_bytes())
+            .expect("it reads");
+
         let output = child.wait_with_output().expect("it ends");
         assert!(output.status.success() && server.stop().success());
         String::from_utf8(output.stdout).expect("it prints UTF-8")
     };
     run(&["produce", "letters"], "a\nb\n");
+
     let properties = place.properties("data");
     let is_kept = |line: &&str| !line.starts_with("directory.id=");
-    let without: String = properties.lines().filter(is_kept).map(|line| format!("{line}\n")).collect();
+    let without: String = properties
+        .lines()
+        .filter(is_kept)
+        .map(|line| format!("{line}\n"))
+        .collect();
     assert_ne!(without, properties);
     fs::write(place.path("data/meta.properties"), without).expect("it can be written");
-    assert_eq!(run(&["consume", "letters", "--from", "beginning", "--exit"], ""), "a\nb\n");
-    assert!(place.properties("data").contains("directory.id=") && place.properties("data") != properties);
+    assert_eq!(
+        run(&["consume", "letters", "--from", "beginning", "--exit"], ""),
+        "a\nb\n"
+    );
+    assert!(
+        place.properties("data").contains("directory.id=")
+            && place.properties("data") != properties
+    );
 }

@@ -22,34 +22,53 @@ const SEED: u64 = 40;
 
 /// A node with TLS, each kind of SASL, ACLs and https. `FOLDER` stands for its directory.
 const NODE: [(&str, &str); 17] = [
-    ("listeners", "OUTER_TLS://127.0.0.1:0,CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"),
-    ("listener.security.protocol.map", "OUTER_TLS:SSL,CLIENT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT"),
+    (
+        "listeners",
+        "OUTER_TLS://127.0.0.1:0,CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+    ),
+    (
+        "listener.security.protocol.map",
+        "OUTER_TLS:SSL,CLIENT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT",
+    ),
     ("inter.broker.listener.name", "CLIENT"),
     ("ssl.keystore.location", "node.pem"),
     ("ssl.truststore.location", "ca.crt"),
     ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER"),
     ("java.security.auth.login.config", "jaas.conf"),
-    ("sasl.oauthbearer.jwks.endpoint.url", "file://FOLDER/keys.json"),
+    (
+        "sasl.oauthbearer.jwks.endpoint.url",
+        "file://FOLDER/keys.json",
+    ),
     ("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "10"),
     ("sasl.oauthbearer.allow.unverified.audience", "true"),
     ("sasl.oauthbearer.allow.unverified.issuer", "true"),
-    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    (
+        "authorizer.class.name",
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ),
     ("super.users", "User:admin"),
     ("allow.everyone.if.no.acl.found", "true"),
     ("milena.http.ssl.keystore.location", "node.pem"),
     ("offsets.topic.num.partitions", "1"),
     ("log.dirs", "data"),
 ];
-const JAAS: &str = r#"KafkaServer { PlainLoginModule required username=admin password=pw user_admin=pw; };"#;
+const JAAS: &str =
+    r#"KafkaServer { PlainLoginModule required username=admin password=pw user_admin=pw; };"#;
 /// The public key of RFC 7517, appendix A.1.
 const KEY_SET: &str = r#"{"keys":[{"kty":"EC","crv":"P-256","kid":"1","use":"sig",
     "x":"MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4","y":"4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM"}]}"#;
 
 /// The right values of texts with a syntax or a file behind them. No spoilt form of these may start.
 const CHECKED_TEXTS: [(&str, &str); 23] = [
-    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    (
+        "authorizer.class.name",
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ),
     ("java.security.auth.login.config", "jaas.conf"),
-    ("listener.security.protocol.map", "OUTER_TLS:SSL,CLIENT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT"),
+    (
+        "listener.security.protocol.map",
+        "OUTER_TLS:SSL,CLIENT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT",
+    ),
     (
         "principal.builder.class",
         "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
@@ -59,16 +78,28 @@ const CHECKED_TEXTS: [(&str, &str); 23] = [
         "org.apache.kafka.common.security.authenticator.SaslClientCallbackHandler",
     ),
     ("sasl.enabled.mechanisms", "PLAIN"),
-    ("sasl.jaas.config", "PlainLoginModule required username=admin password=pw user_admin=pw user_ann=pw;"),
+    (
+        "sasl.jaas.config",
+        "PlainLoginModule required username=admin password=pw user_admin=pw user_ann=pw;",
+    ),
     (
         "sasl.login.callback.handler.class",
         "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler",
     ),
-    ("sasl.login.class", "org.apache.kafka.common.security.authenticator.DefaultLogin"),
+    (
+        "sasl.login.class",
+        "org.apache.kafka.common.security.authenticator.DefaultLogin",
+    ),
     ("sasl.mechanism.controller.protocol", "PLAIN"),
     ("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-256"),
-    ("sasl.oauthbearer.jwks.endpoint.url", "file://FOLDER/other-keys.json"),
-    ("sasl.oauthbearer.jwt.retriever.class", "org.apache.kafka.common.security.oauthbearer.FileJwtRetriever"),
+    (
+        "sasl.oauthbearer.jwks.endpoint.url",
+        "file://FOLDER/other-keys.json",
+    ),
+    (
+        "sasl.oauthbearer.jwt.retriever.class",
+        "org.apache.kafka.common.security.oauthbearer.FileJwtRetriever",
+    ),
     (
         "sasl.oauthbearer.jwt.validator.class",
         "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
@@ -81,7 +112,10 @@ const CHECKED_TEXTS: [(&str, &str); 23] = [
     ("ssl.cipher.suites", "TLS_AES_256_GCM_SHA384"),
     ("ssl.enabled.protocols", "TLSv1.3"),
     ("ssl.endpoint.identification.algorithm", "https"),
-    ("ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
+    (
+        "ssl.engine.factory.class",
+        "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
+    ),
     ("ssl.keystore.location", "other-node.pem"),
     ("ssl.principal.mapping.rules", "RULE:^CN=(.*)$/$1/,DEFAULT"),
     ("ssl.truststore.location", "other-ca.crt"),
@@ -115,11 +149,22 @@ impl Written {
         let name = match source {
             Source::File | Source::Flag => key.to_owned(),
             Source::ApacheVariable => {
-                format!("KAFKA_{}", upper.replace('_', "__").replace('-', "___").replace('.', "_"))
+                format!(
+                    "KAFKA_{}",
+                    upper
+                        .replace('_', "__")
+                        .replace('-', "___")
+                        .replace('.', "_")
+                )
             }
             Source::BitnamiVariable => format!("KAFKA_CFG_{}", upper.replace(['.', '-'], "_")),
         };
-        Written { source, name, value: value.to_owned() }
+
+        Written {
+            source,
+            name,
+            value: value.to_owned(),
+        }
     }
 }
 
@@ -134,8 +179,15 @@ impl Protection {
     /// SASL's settings stay text. The case of a boolean or a mechanism means nothing, nor do quotes around a JAAS entry.
     fn of(config: ServerConfig) -> Protection {
         let mut security = config.security;
-        let of_listeners = security.listeners.values_mut().flat_map(|listener| &mut listener.sasl);
-        for sasl in of_listeners.chain(&mut security.inter_broker.sasl).chain(&mut security.controller.sasl) {
+        let of_listeners = security
+            .listeners
+            .values_mut()
+            .flat_map(|listener| &mut listener.sasl);
+
+        for sasl in of_listeners
+            .chain(&mut security.inter_broker.sasl)
+            .chain(&mut security.controller.sasl)
+        {
             for (key, value) in &mut sasl.values {
                 if key.contains("mechanism") || key.contains(".allow.") {
                     value.make_ascii_lowercase();
@@ -144,17 +196,25 @@ impl Protection {
                 }
             }
         }
-        Protection { security, http: config.http }
+
+        Protection {
+            security,
+            http: config.http,
+        }
     }
 
     /// Super users only have more permissions than others, so losing them opens nothing.
     fn is_at_least(&self, right: &Protection) -> bool {
         let mut security = self.security.clone();
-        if let Some((own, right)) = security.authorizer.as_mut().zip(right.security.authorizer.as_ref())
+        if let Some((own, right)) = security
+            .authorizer
+            .as_mut()
+            .zip(right.security.authorizer.as_ref())
             && own.super_users.is_empty()
         {
             own.super_users.clone_from(&right.super_users);
         }
+
         security == right.security && self.http == right.http
     }
 }
@@ -180,8 +240,18 @@ struct Start {
 
 impl Start {
     fn new(others: &str, written: Option<&Written>) -> Start {
-        let mut start = Start { file: others.to_owned(), variables: Vec::new(), flags: Vec::new() };
-        if let Some(Written { source, name, value }) = written {
+        let mut start = Start {
+            file: others.to_owned(),
+            variables: Vec::new(),
+            flags: Vec::new(),
+        };
+
+        if let Some(Written {
+            source,
+            name,
+            value,
+        }) = written
+        {
             match source {
                 Source::File => start.file += &format!("{name}={value}\n"),
                 Source::Flag => start.flags.push(format!("{name}={value}")),
@@ -190,24 +260,36 @@ impl Start {
                 }
             }
         }
+
         start
     }
 
     fn protection(&self) -> Result<Protection, String> {
         let file = parse_properties(&self.file, "server.properties").unwrap();
-        let flags = self.flags.iter().map(|flag| parse_set(flag).unwrap()).collect();
+        let flags = self
+            .flags
+            .iter()
+            .map(|flag| parse_set(flag).unwrap())
+            .collect();
         let node = NodeSettings::new(file, self.variables.clone(), flags, &NoSources);
         let config = node.and_then(|node| ServerConfig::new(node.settings));
-        config.map(|(config, _)| Protection::of(config)).map_err(|error| error.to_string())
+        config
+            .map(|(config, _)| Protection::of(config))
+            .map_err(|error| error.to_string())
     }
 
     /// Runs the binary until it listens. The error is what it said if it ends before that.
     fn run(&self, folder: &Path) -> Result<(), String> {
         fs::write(folder.join("server.properties"), &self.file).unwrap();
         let mut command = milena(&["serve", "--config", "server.properties"]);
-        command.env_clear().envs(self.variables.clone()).current_dir(folder);
+        command
+            .env_clear()
+            .envs(self.variables.clone())
+            .current_dir(folder);
         command.args(self.flags.iter().flat_map(|flag| ["--set", flag.as_str()]));
-        command.stdout(Stdio::piped()).stderr(fs::File::create(folder.join("errors")).unwrap());
+        command
+            .stdout(Stdio::piped())
+            .stderr(fs::File::create(folder.join("errors")).unwrap());
 
         let mut child = command.spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
@@ -216,7 +298,11 @@ impl Start {
         child.wait().unwrap();
 
         let _ = fs::remove_dir_all(folder.join("data"));
-        if listens { Ok(()) } else { Err(fs::read_to_string(folder.join("errors")).unwrap()) }
+        if listens {
+            Ok(())
+        } else {
+            Err(fs::read_to_string(folder.join("errors")).unwrap())
+        }
     }
 }
 
@@ -225,7 +311,10 @@ struct Random(u64);
 
 impl Random {
     fn pick<T: Copy>(&mut self, items: &[T]) -> T {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         items[(self.0 >> 33) as usize % items.len()]
     }
 
@@ -240,7 +329,10 @@ impl Random {
 }
 
 fn checked_text(key: &Key) -> Option<&'static str> {
-    CHECKED_TEXTS.iter().find(|(name, _)| *name == key.name()).map(|(_, value)| *value)
+    CHECKED_TEXTS
+        .iter()
+        .find(|(name, _)| *name == key.name())
+        .map(|(_, value)| *value)
 }
 
 /// The strictest value, and whether it is free text.
@@ -248,12 +340,17 @@ fn right_value(key: &Key) -> (&'static str, bool) {
     if let Some(value) = checked_text(key) {
         return (value, false);
     }
+
     match (key.kind(), key.check()) {
         (Kind::Boolean, _) => ("false", false),
         (Kind::Short | Kind::Int | Kind::Long | Kind::Double, _) => ("77", false),
-        (_, Check::OneOf(choices) | Check::OneOfAnyCase(choices)) => {
-            (choices.iter().find(|choice| Some(**choice) != key.default().text()).unwrap(), false)
-        }
+        (_, Check::OneOf(choices) | Check::OneOfAnyCase(choices)) => (
+            choices
+                .iter()
+                .find(|choice| Some(**choice) != key.default().text())
+                .unwrap(),
+            false,
+        ),
         (Kind::Class, _) => panic!("add the class that {} accepts to CHECKED_TEXTS", key.name()),
         _ if key.name().ends_with("allowed.paths") => ("/some/path", true),
         _ => (FREE_TEXT, true),
@@ -276,13 +373,22 @@ fn scope(key: &str) -> Option<&'static str> {
 
 /// The node's file without `key`, and with what that needs beside it. `key` may have the prefix of a listener.
 fn file_beside(key: &str) -> String {
-    let mut settings: BTreeMap<String, &str> = NODE.map(|(key, value)| (key.to_owned(), value)).into();
+    let mut settings: BTreeMap<String, &str> =
+        NODE.map(|(key, value)| (key.to_owned(), value)).into();
     settings.remove(key);
 
     // A store is either a file or text.
     for (text, partner, file) in [
-        ("keystore.key", Some("keystore.certificate.chain"), "keystore.location"),
-        ("keystore.certificate.chain", Some("keystore.key"), "keystore.location"),
+        (
+            "keystore.key",
+            Some("keystore.certificate.chain"),
+            "keystore.location",
+        ),
+        (
+            "keystore.certificate.chain",
+            Some("keystore.key"),
+            "keystore.location",
+        ),
         ("truststore.certificates", None, "truststore.location"),
     ] {
         if let Some(prefix) = key.strip_suffix(text) {
@@ -293,24 +399,35 @@ fn file_beside(key: &str) -> String {
 
     // A listener that asks for no certificates does not read its trust store.
     if key.ends_with("ssl.truststore.location") {
-        settings.insert("listener.name.outer_tls.ssl.client.auth".to_owned(), "required");
+        settings.insert(
+            "listener.name.outer_tls.ssl.client.auth".to_owned(),
+            "required",
+        );
     }
     if key == "security.inter.broker.protocol" {
         settings.remove("inter.broker.listener.name");
         settings.remove("listener.security.protocol.map");
-        settings.insert("listeners".to_owned(), "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0");
+        settings.insert(
+            "listeners".to_owned(),
+            "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0",
+        );
     }
     if let Some((_, claim)) = key.split_once("allow.unverified.") {
         settings.insert(format!("sasl.oauthbearer.expected.{claim}"), FREE_TEXT);
     }
-    settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect()
+    settings
+        .iter()
+        .map(|(key, value)| format!("{key}={value}\n"))
+        .collect()
 }
 
 fn spoilt_values(right: &Written, random: &mut Random) -> Vec<Written> {
     let value = &right.value;
     let quote = random.pick(&["\"", "'"]);
     let mut values = vec![
-        random.pick(&["nonsense", "yes", "on", "enabled"]).to_owned(),
+        random
+            .pick(&["nonsense", "yes", "on", "enabled"])
+            .to_owned(),
         value.to_ascii_uppercase(),
         value.to_ascii_lowercase(),
         format!("{quote}{value}{quote}"),
@@ -318,32 +435,59 @@ fn spoilt_values(right: &Written, random: &mut Random) -> Vec<Written> {
 
     // The names of listeners in the map.
     if value.contains("CONTROLLER:") {
-        values.extend(["OUTER_TLS", "CONTROLLER"].map(|name| value.replace(name, &random.misspell(name))));
+        values.extend(
+            ["OUTER_TLS", "CONTROLLER"].map(|name| value.replace(name, &random.misspell(name))),
+        );
         values.push(format!("CLIENT:PLAINTEXT,{value}"));
     }
-    values.into_iter().map(|value| Written { value, ..right.clone() }).collect()
+    values
+        .into_iter()
+        .map(|value| Written {
+            value,
+            ..right.clone()
+        })
+        .collect()
 }
 
-fn spoilt_names(right: &Written, key: &str, scope: Option<&str>, random: &mut Random) -> Vec<Written> {
+fn spoilt_names(
+    right: &Written,
+    key: &str,
+    scope: Option<&str>,
+    random: &mut Random,
+) -> Vec<Written> {
     let mut keys = Vec::new();
     match scope {
         None => keys.push(random.misspell(key)),
         Some(scope) => {
             keys.push(format!("listener.name.{scope}.{}", random.misspell(key)));
             keys.push(format!("listener.name.{}.{key}", random.misspell(scope)));
-            keys.push(format!("listener.name.{}.{key}", scope.to_ascii_uppercase()));
+            keys.push(format!(
+                "listener.name.{}.{key}",
+                scope.to_ascii_uppercase()
+            ));
             keys.push(format!("listener.name.ssl.{key}"));
-            keys.push(format!("{}.{scope}.{key}", random.misspell("listener.name")));
+            keys.push(format!(
+                "{}.{scope}.{key}",
+                random.misspell("listener.name")
+            ));
         }
     }
-    let mut spoilt: Vec<Written> =
-        keys.iter().map(|key| Written::new(right.source, key, &right.value)).collect();
+    let mut spoilt: Vec<Written> = keys
+        .iter()
+        .map(|key| Written::new(right.source, key, &right.value))
+        .collect();
 
-    let mut names = vec![right.name.to_ascii_uppercase(), right.name.to_ascii_lowercase()];
+    let mut names = vec![
+        right.name.to_ascii_uppercase(),
+        right.name.to_ascii_lowercase(),
+    ];
     if right.source == Source::File {
         names.push(format!("\"{}\"", right.name));
     }
-    spoilt.extend(names.into_iter().map(|name| Written { name, ..right.clone() }));
+    spoilt.extend(names.into_iter().map(|name| Written {
+        name,
+        ..right.clone()
+    }));
     spoilt
 }
 
@@ -359,7 +503,9 @@ fn write_files(folder: &Path) {
 /// Spoils `key`, under the prefix of `scope`, in all ways. Returns the settings with which the node starts although it
 /// is less protected.
 fn holes(key: &Key, scope: Option<&str>, folder: &Path, random: &mut Random) -> Vec<String> {
-    let name = scope.map_or(key.name().to_owned(), |scope| format!("listener.name.{scope}.{}", key.name()));
+    let name = scope.map_or(key.name().to_owned(), |scope| {
+        format!("listener.name.{scope}.{}", key.name())
+    });
     let (value, is_free_text) = right_value(key);
     let with_folder = |text: &str| text.replace("FOLDER", folder.to_str().unwrap());
     let value = with_folder(value);
@@ -369,18 +515,27 @@ fn holes(key: &Key, scope: Option<&str>, folder: &Path, random: &mut Random) -> 
     let mut holes = Vec::new();
     // The binary need not judge the same configuration again for each source.
     let mut judged: Vec<Protection> = Vec::new();
-    for source in [Source::File, Source::Flag, Source::ApacheVariable, Source::BitnamiVariable] {
+    for source in [
+        Source::File,
+        Source::Flag,
+        Source::ApacheVariable,
+        Source::BitnamiVariable,
+    ] {
         let written = Written::new(source, &name, &value);
         let right_start = Start::new(&others, Some(&written));
-        let right =
-            right_start.protection().unwrap_or_else(|error| panic!("{written:?} is refused: {error}"));
+        let right = right_start
+            .protection()
+            .unwrap_or_else(|error| panic!("{written:?} is refused: {error}"));
 
         let mut all = spoilt_values(&written, random);
         all.extend(spoilt_names(&written, key.name(), scope, random));
         for spoilt in all {
             let start = Start::new(&others, Some(&spoilt));
-            let Ok(protection) = start.protection() else { continue };
-            let is_in_effect = spoilt.name == written.name && Some(&protection) != without_key.as_ref();
+            let Ok(protection) = start.protection() else {
+                continue;
+            };
+            let is_in_effect =
+                spoilt.name == written.name && Some(&protection) != without_key.as_ref();
             if protection.is_at_least(&right)
                 || (is_free_text && is_in_effect)
                 || judged.contains(&protection)
@@ -392,7 +547,9 @@ fn holes(key: &Key, scope: Option<&str>, folder: &Path, random: &mut Random) -> 
             if judged.is_empty()
                 && let Err(errors) = right_start.run(folder)
             {
-                holes.push(format!("{spoilt:?} is accepted, and the right value does not start: {errors}"));
+                holes.push(format!(
+                    "{spoilt:?} is accepted, and the right value does not start: {errors}"
+                ));
             }
             if start.run(folder).is_ok() {
                 holes.push(format!("{spoilt:?}"));
@@ -419,9 +576,16 @@ fn a_spoilt_security_key_stops_the_start_or_protects_as_well() {
             found.extend(holes(key, Some(scope), scratch.path(), &mut random));
         }
     }
-    assert!(found.is_empty(), "with seed {SEED}, the node starts less protected with:\n{}", found.join("\n"));
+    assert!(
+        found.is_empty(),
+        "with seed {SEED}, the node starts less protected with:\n{}",
+        found.join("\n")
+    );
 
     for (name, _) in CHECKED_TEXTS {
-        assert!(security_keys().any(|key| key.name() == name), "{name} is not among the security keys");
+        assert!(
+            security_keys().any(|key| key.name() == name),
+            "{name} is not among the security keys"
+        );
     }
 }

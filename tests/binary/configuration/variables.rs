@@ -10,17 +10,21 @@ const STORES: &str = "SSL_KEYSTORE_LOCATION=node.pem SSL_TRUSTSTORE_LOCATION=ca.
 const TLS: &str = "security.protocol=SSL ssl.truststore.location=ca.crt";
 const CERTIFICATE: &str = "ssl.keystore.location=node.pem";
 const JAAS_FILE: &str = "KAFKA_OPTS=-Djava.security.auth.login.config=jaas.conf";
-const ANN: &str =
-    r#"KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="word"; };"#;
+const ANN: &str = r#"KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="word"; };"#;
 
 /// `ca.crt`, and `node.key` and `node.crt` for 127.0.0.1, which `node.pem` has together.
 pub fn make_certificates(folder: &Path) {
     const NEW: &str = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2";
     const NODE: &str = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
-    openssl(folder, &format!("{NEW} -subj /CN=ca -keyout ca.key -out ca.crt"));
     openssl(
         folder,
-        &format!("{NEW} -subj /CN=node {NODE} -CA ca.crt -CAkey ca.key -keyout node.key -out node.crt"),
+        &format!("{NEW} -subj /CN=ca -keyout ca.key -out ca.crt"),
+    );
+    openssl(
+        folder,
+        &format!(
+            "{NEW} -subj /CN=node {NODE} -CA ca.crt -CAkey ca.key -keyout node.key -out node.crt"
+        ),
     );
 
     let parts = ["node.key", "node.crt"].map(|name| fs::read(folder.join(name)).unwrap());
@@ -28,8 +32,11 @@ pub fn make_certificates(folder: &Path) {
 }
 
 fn openssl(folder: &Path, arguments: &str) {
-    let output =
-        foreign("openssl", "openssl").args(arguments.split(' ')).current_dir(folder).output().unwrap();
+    let output = foreign("openssl", "openssl")
+        .args(arguments.split(' '))
+        .current_dir(folder)
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
 }
 
@@ -55,7 +62,12 @@ impl Container {
              LISTENERS={listener_name}://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller},INNER://127.0.0.1:0
              LISTENER_SECURITY_PROTOCOL_MAP={listener},CONTROLLER:PLAINTEXT,INNER:PLAINTEXT"
         );
-        let container = Container { scratch: Scratch::new(name), prefix, port, keys };
+        let container = Container {
+            scratch: Scratch::new(name),
+            prefix,
+            port,
+            keys,
+        };
         make_certificates(container.folder());
         container
     }
@@ -72,11 +84,17 @@ impl Container {
     fn serve(&self, more: &str) -> Command {
         let mut command = milena(&["serve"]);
         command.env_clear().current_dir(self.folder());
+
         for variable in self.keys.split_whitespace().chain(more.split_whitespace()) {
             let (name, value) = variable.split_once('=').unwrap();
-            let prefix = if name.starts_with("KAFKA_") { "" } else { self.prefix };
+            let prefix = if name.starts_with("KAFKA_") {
+                ""
+            } else {
+                self.prefix
+            };
             command.env(format!("{prefix}{name}"), value);
         }
+
         command
     }
 
@@ -95,9 +113,19 @@ impl Container {
 
     /// Whether a client with these settings is served. `false` means that the node has refused it.
     fn serves(&self, settings: &str) -> bool {
-        self.write("client.properties", &settings.replace('\\', "\\\\").replace(' ', "\n"));
+        self.write(
+            "client.properties",
+            &settings.replace('\\', "\\\\").replace(' ', "\n"),
+        );
         let address = format!("127.0.0.1:{}", self.port);
-        let mut list = milena(&["topic", "list", "-b", &address, "--command-config", "client.properties"]);
+        let mut list = milena(&[
+            "topic",
+            "list",
+            "-b",
+            &address,
+            "--command-config",
+            "client.properties",
+        ]);
         let output = list.current_dir(self.folder()).output().unwrap();
 
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -123,10 +151,17 @@ fn stop(mut server: Server) -> String {
 #[test]
 fn a_security_variable_with_a_bad_value_stops_the_start() {
     let node = Container::new("bad-client-auth", "KAFKA_", "OUTER:SSL");
-    for variable in ["KAFKA_SSL_CLIENT_AUTH", "KAFKA_CFG_SSL_CLIENT_AUTH", "KAFKA_TLS_CLIENT_AUTH"] {
+    for variable in [
+        "KAFKA_SSL_CLIENT_AUTH",
+        "KAFKA_CFG_SSL_CLIENT_AUTH",
+        "KAFKA_TLS_CLIENT_AUTH",
+    ] {
         for value in ["REQUIRED", "true", "\"required\""] {
             let errors = node.refusal(&format!("{STORES} {variable}={value}"));
-            assert!(errors.contains(&format!("{variable}: Invalid value {value} for")), "{errors}");
+            assert!(
+                errors.contains(&format!("{variable}: Invalid value {value} for")),
+                "{errors}"
+            );
         }
     }
 }
@@ -138,7 +173,10 @@ fn bitnamis_image_requires_client_certificates_unless_a_variable_says_otherwise(
         ("KAFKA_TLS_CLIENT_AUTH=required", false),
         ("", false),
         ("KAFKA_TLS_CLIENT_AUTH=none", true),
-        ("KAFKA_TLS_CLIENT_AUTH=none KAFKA_TLS_OUTER_CLIENT_AUTH=required", false),
+        (
+            "KAFKA_TLS_CLIENT_AUTH=none KAFKA_TLS_OUTER_CLIENT_AUTH=required",
+            false,
+        ),
     ] {
         let _server = node.start(&format!("{STORES} {variables}"));
         assert!(node.serves(&format!("{TLS} {CERTIFICATE}")), "{variables}");
@@ -158,7 +196,10 @@ fn sasl_ssl_in_a_variable_names_that_listener() {
     let ann = with_tls(login("PLAIN", "ann", "word"));
     assert!(node.serves(&format!("{ann} {CERTIFICATE}")));
     assert!(!node.serves(&ann));
-    assert!(!node.serves(&format!("{} {CERTIFICATE}", with_tls(login("PLAIN", "user", "bitnami")))));
+    assert!(!node.serves(&format!(
+        "{} {CERTIFICATE}",
+        with_tls(login("PLAIN", "user", "bitnami"))
+    )));
 }
 
 #[test]
@@ -166,13 +207,30 @@ fn bitnamis_stores_are_found_in_its_directory() {
     let node = Container::new("bitnami-stores", "KAFKA_CFG_", "OUTER:SSL");
     let folder = node.folder();
     let errors = node.refusal("KAFKA_MOUNTED_CONF_DIR=.");
-    assert!(errors.contains("provide ./certs/kafka.keystore.jks"), "{errors}");
+    assert!(
+        errors.contains("provide ./certs/kafka.keystore.jks"),
+        "{errors}"
+    );
 
     fs::create_dir(folder.join("certs")).unwrap();
-    openssl(folder, "pkcs12 -export -in node.pem -passout pass:store-pw -out certs/kafka.keystore.jks");
-    openssl(folder, "pkcs8 -topk8 -in node.key -passout pass:store-pw -out certs/kafka.keystore.key");
-    fs::copy(folder.join("node.crt"), folder.join("certs/kafka.keystore.pem")).unwrap();
-    fs::copy(folder.join("ca.crt"), folder.join("certs/kafka.truststore.pem")).unwrap();
+    openssl(
+        folder,
+        "pkcs12 -export -in node.pem -passout pass:store-pw -out certs/kafka.keystore.jks",
+    );
+    openssl(
+        folder,
+        "pkcs8 -topk8 -in node.key -passout pass:store-pw -out certs/kafka.keystore.key",
+    );
+    fs::copy(
+        folder.join("node.crt"),
+        folder.join("certs/kafka.keystore.pem"),
+    )
+    .unwrap();
+    fs::copy(
+        folder.join("ca.crt"),
+        folder.join("certs/kafka.truststore.pem"),
+    )
+    .unwrap();
     node.write("password", "\u{feff}store-pw\r\n");
 
     for variables in [
@@ -184,7 +242,10 @@ fn bitnamis_stores_are_found_in_its_directory() {
         assert!(!node.serves(TLS), "{variables}");
 
         let said = stop(server);
-        assert!(!said.contains("store-pw") && !said.contains("PRIVATE KEY"), "{said}");
+        assert!(
+            !said.contains("store-pw") && !said.contains("PRIVATE KEY"),
+            "{said}"
+        );
     }
 }
 
@@ -203,21 +264,34 @@ fn bitnamis_users_log_in_with_plain_and_scram() {
 
     for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
         assert!(node.serves(&login(mechanism, "bo", odd)), "{mechanism}");
-        assert!(!node.serves(&login(mechanism, "bo", "one-pw")), "{mechanism}");
-        assert!(!node.serves(&login(mechanism, "user", "bitnami")), "{mechanism}");
+        assert!(
+            !node.serves(&login(mechanism, "bo", "one-pw")),
+            "{mechanism}"
+        );
+        assert!(
+            !node.serves(&login(mechanism, "user", "bitnami")),
+            "{mechanism}"
+        );
     }
     assert!(node.serves(&login("SCRAM-SHA-512", "broker", "broker-pw")));
     assert!(!node.serves(&login("PLAIN", "controller_user", "quorum-pw")));
 
     let said = stop(server);
     assert!(said.contains("cluster 5L6g3nShT-eMCtK--X86sw"), "{said}");
-    assert!(!said.contains("-pw") && !said.contains("default password"), "{said}");
+    assert!(
+        !said.contains("-pw") && !said.contains("default password"),
+        "{said}"
+    );
     assert!(!said.contains("does not apply"), "{said}");
 }
 
 #[test]
 fn bitnamis_default_user_logs_in_and_causes_a_warning() {
-    let node = Container::new("bitnami-default-user", "KAFKA_CFG_", "CLIENT:SASL_PLAINTEXT");
+    let node = Container::new(
+        "bitnami-default-user",
+        "KAFKA_CFG_",
+        "CLIENT:SASL_PLAINTEXT",
+    );
     let server = node.start("");
     assert!(node.serves(&login("PLAIN", "user", "bitnami")));
     assert!(node.serves(&login("SCRAM-SHA-256", "user", "bitnami")));
@@ -234,13 +308,21 @@ fn bitnamis_default_user_logs_in_and_causes_a_warning() {
     assert!(!node.serves(&login("PLAIN", "user", "bitnami")));
 
     let said = stop(server);
-    assert!(said.contains("`user` in the environment does not apply to SCRAM-SHA-256"), "{said}");
+    assert!(
+        said.contains("`user` in the environment does not apply to SCRAM-SHA-256"),
+        "{said}"
+    );
 }
 
 #[test]
 fn bitnamis_initial_controllers_become_the_voters() {
     let node = Container::new("bitnami-voters", "KAFKA_CFG_", "CLIENT:PLAINTEXT");
-    let controller = node.keys.split_whitespace().find_map(|key| key.split_once("VOTERS=1@")).unwrap().1;
+    let controller = node
+        .keys
+        .split_whitespace()
+        .find_map(|key| key.split_once("VOTERS=1@"))
+        .unwrap()
+        .1;
     let directory = "JEXY6aqzQY-32P5TStzaFg";
     let _server = node.start(&format!(
         "CONTROLLER_QUORUM_VOTERS= CONTROLLER_QUORUM_BOOTSTRAP_SERVERS={controller}
@@ -248,14 +330,18 @@ fn bitnamis_initial_controllers_become_the_voters() {
     ));
 
     let properties = fs::read_to_string(node.folder().join("data/meta.properties")).unwrap();
-    assert!(properties.contains(&format!("directory.id={directory}")), "{properties}");
+    assert!(
+        properties.contains(&format!("directory.id={directory}")),
+        "{properties}"
+    );
 }
 
 #[test]
 fn a_lone_broker_needs_no_login_of_its_own() {
     let node = Container::new("lone-broker", "KAFKA_", "CLIENT:SASL_PLAINTEXT");
     node.write("jaas.conf", ANN);
-    let variables = format!("{JAAS_FILE} INTER_BROKER_LISTENER_NAME=CLIENT SASL_ENABLED_MECHANISMS=PLAIN");
+    let variables =
+        format!("{JAAS_FILE} INTER_BROKER_LISTENER_NAME=CLIENT SASL_ENABLED_MECHANISMS=PLAIN");
 
     let server = node.start(&variables);
     assert!(node.serves(&login("PLAIN", "ann", "word")));
@@ -263,8 +349,15 @@ fn a_lone_broker_needs_no_login_of_its_own() {
     assert!(stop(server).contains("cannot log in to other brokers"));
 
     // The second voter is never connected to, since the start ends before that.
-    let voters = format!("CONTROLLER_QUORUM_VOTERS=1@127.0.0.1:{},2@127.0.0.1:{}", free_port(), free_port());
-    let output = node.serve(&format!("{variables} {voters}")).output().unwrap();
+    let voters = format!(
+        "CONTROLLER_QUORUM_VOTERS=1@127.0.0.1:{},2@127.0.0.1:{}",
+        free_port(),
+        free_port()
+    );
+    let output = node
+        .serve(&format!("{variables} {voters}"))
+        .output()
+        .unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(errors.contains(r#"username="NAME""#), "{errors}");
 }
@@ -273,8 +366,7 @@ fn a_lone_broker_needs_no_login_of_its_own() {
 fn only_the_used_section_of_a_jaas_file_must_be_free_of_system_properties() {
     let node = Container::new("jaas-sections", "KAFKA_", "CLIENT:SASL_PLAINTEXT");
     let variables = format!("{JAAS_FILE} SASL_ENABLED_MECHANISMS=PLAIN");
-    let module =
-        r#"{ org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="${word}"; };"#;
+    let module = r#"{ org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="${word}"; };"#;
 
     node.write(
         "jaas.conf",
@@ -287,24 +379,39 @@ fn only_the_used_section_of_a_jaas_file_must_be_free_of_system_properties() {
     node.write("jaas.conf", &format!("{ANN}\nclient.KafkaServer {module}"));
     let output = node.serve(&variables).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(errors.contains("has a value with ${…} for listener CLIENT"), "{errors}");
+    assert!(
+        errors.contains("has a value with ${…} for listener CLIENT"),
+        "{errors}"
+    );
 }
 
 #[test]
 fn format_takes_the_short_options_of_kafka_storage() {
     let scratch = Scratch::new("format-short");
     let controller = format!("127.0.0.1:{}", free_port());
-    let file =
-        format!("node.id=1\nlog.dirs=data\nlisteners=PLAINTEXT://127.0.0.1:0,CONTROLLER://{controller}\n");
+    let file = format!(
+        "node.id=1\nlog.dirs=data\nlisteners=PLAINTEXT://127.0.0.1:0,CONTROLLER://{controller}\n"
+    );
     fs::write(scratch.path().join("node.properties"), file).unwrap();
 
-    for voters in ["-s".to_owned(), "-N".to_owned(), format!("-I 1@{controller}:JEXY6aqzQY-32P5TStzaFg")] {
+    for voters in [
+        "-s".to_owned(),
+        "-N".to_owned(),
+        format!("-I 1@{controller}:JEXY6aqzQY-32P5TStzaFg"),
+    ] {
         let line = format!("format -t q1Sh-9_ISia_zwGINzRvyQ -c node.properties -g {voters}");
-        let output = milena(&[]).args(line.split(' ')).current_dir(scratch.path()).output().unwrap();
+        let output = milena(&[])
+            .args(line.split(' '))
+            .current_dir(scratch.path())
+            .output()
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
 
         let properties = fs::read_to_string(scratch.path().join("data/meta.properties")).unwrap();
-        assert!(properties.contains("cluster.id=q1Sh-9_ISia_zwGINzRvyQ"), "{properties}");
+        assert!(
+            properties.contains("cluster.id=q1Sh-9_ISia_zwGINzRvyQ"),
+            "{properties}"
+        );
         fs::remove_dir_all(scratch.path().join("data")).unwrap();
     }
 }

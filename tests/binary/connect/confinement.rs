@@ -111,6 +111,7 @@ impl Api {
             body.len()
         );
         write!(stream, "{line} HTTP/1.1\r\n{headers}\r\n\r\n{body}").unwrap();
+
         let mut answer = String::new();
         stream.read_to_string(&mut answer).unwrap();
         (answer[9..12].parse().unwrap(), answer)
@@ -128,7 +129,10 @@ impl Api {
     #[track_caller]
     fn assert_refuses(&self, config: &Value, reason: &str) {
         let (status, answer) = self.ask("PUT /connectors/refused/config", config);
-        assert!(status == 400 && answer.contains(reason) && !answer.contains(SECRET), "{config}: {answer}");
+        assert!(
+            status == 400 && answer.contains(reason) && !answer.contains(SECRET),
+            "{config}: {answer}"
+        );
     }
 
     /// Waits until the answer to `GET /connectors/NAME/PART` contains `text`.
@@ -142,7 +146,10 @@ impl Api {
     #[track_caller]
     fn assert_fails(&self, name: &str, reason: &str) {
         let status = self.wait_for(name, "status", "FAILED");
-        assert!(status.contains(reason) && !status.contains(SECRET), "{status}");
+        assert!(
+            status.contains(reason) && !status.contains(SECRET),
+            "{status}"
+        );
     }
 }
 
@@ -173,9 +180,18 @@ fn no_connector_names_a_secret_of_the_node() {
     let worker = "producer.ssl.keystore.location=worker.p12\nproducer.ssl.key.password=${dir:mounted:key}\n\
         consumer.ssl.key.password=${env:WORKER_PASSWORD}\n";
     let folder = Folder::new("own-secrets", &node, worker);
-    folder.write("sql.properties", "ksql.streams.state.dir=state\nssl.truststore.location=sql.p12\n");
+    folder.write(
+        "sql.properties",
+        "ksql.streams.state.dir=state\nssl.truststore.location=sql.p12\n",
+    );
     folder.write("jaas.conf", "");
-    for name in ["provided.properties", "node.p12", "worker.p12", "sql.p12", "mounted/key"] {
+    for name in [
+        "provided.properties",
+        "node.p12",
+        "worker.p12",
+        "sql.p12",
+        "mounted/key",
+    ] {
         folder.write(name, &format!("password={SECRET}\n"));
     }
     folder.write("in.txt", "a line\n");
@@ -186,9 +202,15 @@ fn no_connector_names_a_secret_of_the_node() {
     folder.link("other/up", "mounted");
     fs::hard_link(folder.path("node.p12"), folder.path("hard")).unwrap();
 
-    let variables = ["KAFKA_SSL_TRUSTSTORE_PASSWORD", "KEY_PASSWORD", "WORKER_PASSWORD"];
+    let variables = [
+        "KAFKA_SSL_TRUSTSTORE_PASSWORD",
+        "KEY_PASSWORD",
+        "WORKER_PASSWORD",
+    ];
     let mut command = folder.command();
-    command.envs(variables.map(|name| (name, SECRET))).env("TOPIC", "lines");
+    command
+        .envs(variables.map(|name| (name, SECRET)))
+        .env("TOPIC", "lines");
     let (mut server, api) = serve(&mut command);
 
     let files = [
@@ -219,9 +241,18 @@ fn no_connector_names_a_secret_of_the_node() {
     for file in files {
         api.assert_refuses(&source(file, "lines"), OWN);
         api.assert_refuses(&sink(file), OWN);
-        api.assert_refuses(&source("in.txt", &format!("${{file:{file}:password}}")), OWN);
+        api.assert_refuses(
+            &source("in.txt", &format!("${{file:{file}:password}}")),
+            OWN,
+        );
     }
-    for directory in ["data", "data/new/deeper", "to-directory", "data-sql-state", "/proc/self"] {
+    for directory in [
+        "data",
+        "data/new/deeper",
+        "to-directory",
+        "data-sql-state",
+        "/proc/self",
+    ] {
         api.assert_refuses(&directory_source(directory), OWN);
         api.assert_refuses(&directory_sink(directory), OWN);
     }
@@ -233,12 +264,25 @@ fn no_connector_names_a_secret_of_the_node() {
     // validation and SQL give the same reason
     let mut config = source("server.properties", "lines");
     config["name"] = json!("checked");
-    let (_, answer) = api.ask("PUT /connector-plugins/FileStreamSource/config/validate", &config);
-    assert!(answer.contains("\"error_count\":1") && answer.contains(OWN), "{answer}");
-    let announced = server.said.iter().find(|line| line.contains("sql at ")).cloned();
+    let (_, answer) = api.ask(
+        "PUT /connector-plugins/FileStreamSource/config/validate",
+        &config,
+    );
+    assert!(
+        answer.contains("\"error_count\":1") && answer.contains(OWN),
+        "{answer}"
+    );
+    let announced = server
+        .said
+        .iter()
+        .find(|line| line.contains("sql at "))
+        .cloned();
     let sql = Api::announced_in(&announced.unwrap_or_else(|| server.wait_for("sql at ")));
     let (_, answer) = sql.ask("POST /ksql", &json!({ "ksql": "SHOW PROPERTIES;" }));
-    assert!(answer.contains("ksql.service.id") && !answer.contains(SECRET), "{answer}");
+    assert!(
+        answer.contains("ksql.service.id") && !answer.contains(SECRET),
+        "{answer}"
+    );
 
     // a file beside the secrets, and a variable that is not the node's
     api.create("beside", &source("in.txt", "${env:TOPIC}"));
@@ -250,7 +294,10 @@ fn no_connector_names_a_secret_of_the_node() {
     config["producer.override.ssl.truststore.location"] = json!("node.p12");
     api.create("store", &config);
     let status = api.wait_for("store", "status", "FAILED");
-    assert!(!status.contains(OWN) && !status.contains(SECRET), "{status}");
+    assert!(
+        !status.contains(OWN) && !status.contains(SECRET),
+        "{status}"
+    );
 
     let mut config = source("in.txt", "lines");
     config["producer.override.security.protocol"] = json!("SASL_PLAINTEXT");
@@ -264,13 +311,19 @@ fn no_connector_names_a_secret_of_the_node() {
 
 #[test]
 fn no_connector_reaches_the_files_and_variables_of_an_image() {
-    let folder =
-        Folder::new("image-secrets", &format!("{SASL}{CONNECT}milena.connect.allowed.paths=.\n"), "");
+    let folder = Folder::new(
+        "image-secrets",
+        &format!("{SASL}{CONNECT}milena.connect.allowed.paths=.\n"),
+        "",
+    );
     folder.write("controller-password", SECRET);
     let mut command = folder.command();
     command.env("KAFKA_MOUNTED_CONF_DIR", "mounted");
     command.env("KAFKA_CONTROLLER_PASSWORD_FILE", "controller-password");
-    command.env("JAVA_TOOL_OPTIONS", format!("-Djavax.net.ssl.trustStorePassword={SECRET}"));
+    command.env(
+        "JAVA_TOOL_OPTIONS",
+        format!("-Djavax.net.ssl.trustStorePassword={SECRET}"),
+    );
     let (_server, api) = serve(&mut command);
 
     // This node has no use for the password. Its next start would read the JAAS file, which does not exist yet.
@@ -295,7 +348,9 @@ fn a_link_that_appears_later_leads_to_no_secret() {
     api.create("directory", &directory_source("in"));
     api.create("missing", &source("later.txt", "lines"));
     api.create("copy", &sink("copy.txt"));
-    wait_for("the first line is copied", || (folder.read("copy.txt") == "first\n").then_some(()));
+    wait_for("the first line is copied", || {
+        (folder.read("copy.txt") == "first\n").then_some(())
+    });
 
     folder.link("in/second.txt", "server.properties");
     folder.link("later.txt", "server.properties");
@@ -303,13 +358,18 @@ fn a_link_that_appears_later_leads_to_no_secret() {
     folder.write("tolerant/b.txt", "last\n");
     api.assert_fails("directory", OWN);
     api.assert_fails("missing", OWN);
-    wait_for("only the last line follows", || (folder.read("copy.txt") == "first\nlast\n").then_some(()));
+    wait_for("only the last line follows", || {
+        (folder.read("copy.txt") == "first\nlast\n").then_some(())
+    });
 
     // A sink's directory becomes a link while it is in use.
     api.create("archive", &directory_sink("out"));
     wait_for("the archive has both lines", || {
         let files = contents(Path::new(&folder.path("out")));
-        files.values().any(|bytes| bytes == b"first\nlast\n").then_some(())
+        files
+            .values()
+            .any(|bytes| bytes == b"first\nlast\n")
+            .then_some(())
     });
     fs::rename(folder.path("out"), folder.path("moved")).unwrap();
     folder.link("out", "data");
@@ -323,8 +383,14 @@ fn a_link_that_appears_later_leads_to_no_secret() {
 #[test]
 fn a_provider_opens_the_path_that_it_has_checked() {
     let folder = Folder::new("provider-link", OPEN, "");
-    let allowed = format!("config.providers.file.param.allowed.paths={}\n", folder.path("ok"));
-    folder.write("worker.properties", &format!("{WORKER}{PROVIDERS}{allowed}"));
+    let allowed = format!(
+        "config.providers.file.param.allowed.paths={}\n",
+        folder.path("ok")
+    );
+    folder.write(
+        "worker.properties",
+        &format!("{WORKER}{PROVIDERS}{allowed}"),
+    );
     folder.write("ok/db.properties", "value=inside\n");
     folder.write("other/db.properties", "value=outside\n");
     folder.write("other/sub/db.properties", "value=outside\n");
@@ -332,13 +398,17 @@ fn a_provider_opens_the_path_that_it_has_checked() {
     folder.link("ok/current", "other/sub");
     folder.link("ok/same", "ok/db.properties");
     let (_server, api) = folder.serve();
-    let topic_from = |file: &str| source("in.txt", &format!("${{file:{}:value}}", folder.path(file)));
+    let topic_from =
+        |file: &str| source("in.txt", &format!("${{file:{}:value}}", folder.path(file)));
 
     for (name, file) in [("up", "ok/current/../db.properties"), ("within", "ok/same")] {
         api.create(name, &topic_from(file));
         api.wait_for(name, "topics", "[\"inside\"]");
     }
-    api.assert_refuses(&topic_from("ok/current/db.properties"), "config.providers.file.param.allowed.paths");
+    api.assert_refuses(
+        &topic_from("ok/current/db.properties"),
+        "config.providers.file.param.allowed.paths",
+    );
 }
 
 #[test]
@@ -353,13 +423,23 @@ fn without_an_authorizer_a_secured_node_allows_only_listed_paths() {
     api.assert_refuses(&source("files/in.txt", "lines"), OUTSIDE);
     assert!(server.stop().success());
 
-    let (server, api) =
-        serve(folder.command().arg("--set=milena.connect.allowed.paths=files,new/archive,data"));
-    for file in ["files-2/in.txt", "files/../files-2/in.txt", "files/out/in.txt"] {
+    let (server, api) = serve(
+        folder
+            .command()
+            .arg("--set=milena.connect.allowed.paths=files,new/archive,data"),
+    );
+    for file in [
+        "files-2/in.txt",
+        "files/../files-2/in.txt",
+        "files/out/in.txt",
+    ] {
         api.assert_refuses(&source(file, "lines"), OUTSIDE);
     }
     api.assert_refuses(&directory_sink("new/other"), OUTSIDE);
-    api.assert_refuses(&source("files/in.txt", "${file:other.properties:topic}"), OUTSIDE);
+    api.assert_refuses(
+        &source("files/in.txt", "${file:other.properties:topic}"),
+        OUTSIDE,
+    );
     api.assert_refuses(&source("data/meta.properties", "lines"), OWN);
     api.create("in", &source("files/in.txt", "lines"));
     api.create("out", &directory_sink("new/archive/today"));
@@ -369,7 +449,11 @@ fn without_an_authorizer_a_secured_node_allows_only_listed_paths() {
     assert!(server.stop().success());
 
     // a stored connector obeys the list of today
-    let (_server, api) = serve(folder.command().arg("--set=milena.connect.allowed.paths=new"));
+    let (_server, api) = serve(
+        folder
+            .command()
+            .arg("--set=milena.connect.allowed.paths=new"),
+    );
     api.assert_fails("in", OUTSIDE);
 }
 
@@ -377,12 +461,18 @@ fn without_an_authorizer_a_secured_node_allows_only_listed_paths() {
 fn a_standalone_worker_asks_whether_its_cluster_has_an_authorizer() {
     let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
         super.users=User:ann\n";
-    let login =
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password=pw\n";
+    let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password=pw\n";
+
     for acls in ["", authorizer] {
         let folder = Folder::new("standalone-paths", &format!("{SASL}{acls}"), login);
         let node = Starting::of(&mut folder.command()).serves();
-        let flags = ["connect", "--config=worker.properties", "--listen=127.0.0.1:0", "-b", &node.address];
+        let flags = [
+            "connect",
+            "--config=worker.properties",
+            "--listen=127.0.0.1:0",
+            "-b",
+            &node.address,
+        ];
         let mut worker = Starting::of(milena(&flags).current_dir(folder.0.path())).started();
         let api = Api::announced_in(&worker.wait_for("connect at "));
 
@@ -400,9 +490,11 @@ fn a_store_from_the_dynamic_configuration_is_protected() {
     let node = "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\ninter.broker.listener.name=PLAINTEXT\n\
         ssl.keystore.type=PEM\nssl.keystore.location=keys/first.pem\nmilena.connect.allowed.paths=keys\n";
     let folder = Folder::new("dynamic-store", &format!("{node}{CONNECT}"), "");
-    let request =
-        "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout -";
-    let made = foreign("openssl", "openssl").args(request.split(' ')).output().unwrap();
+    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout -";
+    let made = foreign("openssl", "openssl")
+        .args(request.split(' '))
+        .output()
+        .unwrap();
     for name in ["keys/first.pem", "keys/second.pem"] {
         folder.write(name, str::from_utf8(&made.stdout).unwrap());
     }
@@ -410,7 +502,15 @@ fn a_store_from_the_dynamic_configuration_is_protected() {
     api.assert_refuses(&source("keys/first.pem", "lines"), OWN);
 
     let change = "--set=listener.name.ssl.ssl.keystore.location=keys/second.pem";
-    run(&["cluster", "alter", "--broker=1", change, "-b", &server.address]).unwrap();
+    run(&[
+        "cluster",
+        "alter",
+        "--broker=1",
+        change,
+        "-b",
+        &server.address,
+    ])
+    .unwrap();
     let api = Api::announced_in(&server.wait_for("connect at "));
     api.assert_refuses(&source("keys/second.pem", "lines"), OWN);
 }
@@ -421,7 +521,12 @@ fn no_service_answers_to_a_foreign_host() {
         http.listeners=connect://127.0.0.1:0,registry://127.0.0.1:0,sql://127.0.0.1:0\n";
     let folder = Folder::new("foreign-host", listeners, "");
     folder.write("sql.properties", "ksql.streams.state.dir=state\n");
-    let mut server = Starting::of(folder.command().arg("--set=milena.sql.config=sql.properties")).serves();
+    let mut server = Starting::of(
+        folder
+            .command()
+            .arg("--set=milena.sql.config=sql.properties"),
+    )
+    .serves();
 
     for _ in 0..3 {
         let announced = server.wait_for(" at http://");
@@ -431,8 +536,16 @@ fn no_service_answers_to_a_foreign_host() {
             _ => "GET /info",
         };
         let api = Api::announced_in(&announced);
-        assert_eq!(api.ask_as_host("proxy.test", line, &Value::Null).0, 200, "{announced}");
+        assert_eq!(
+            api.ask_as_host("proxy.test", line, &Value::Null).0,
+            200,
+            "{announced}"
+        );
+
         let (status, answer) = api.ask_as_host("site.test", line, &Value::Null);
-        assert!(status == 403 && answer.contains("milena.http.allowed.hosts"), "{answer}");
+        assert!(
+            status == 403 && answer.contains("milena.http.allowed.hosts"),
+            "{answer}"
+        );
     }
 }

@@ -18,17 +18,22 @@ mod topic_patterns;
 fn run(arguments: &[&str]) -> Result<String, String> {
     let output = milena(arguments).output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    if output.status.success() { Ok(text) } else { Err(text) }
+    if output.status.success() {
+        Ok(text)
+    } else {
+        Err(text)
+    }
 }
 
 fn start(folder: &Path) -> Server {
-    let (file, provider) =
-        (folder.join("worker.properties"), "org.apache.kafka.common.config.provider.DirectoryConfigProvider");
+    let file = folder.join("worker.properties");
+    let provider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider";
     fs::write(
         &file,
         format!("offset.storage.partitions=2\nconfig.providers=dir\nconfig.providers.dir.class={provider}"),
     )
     .unwrap();
+
     let flags = [
         &format!("--set=milena.connect.config={}", file.display()),
         "--set=http.listeners=connect://127.0.0.1:0",
@@ -41,25 +46,56 @@ fn start(folder: &Path) -> Server {
 fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     let scratch = Scratch::new("connect");
     let path = |name: &str| scratch.path().join(name).to_str().unwrap().to_owned();
-    let write = |name: &str, text: String| fs::write(path(name), text).map(|()| path(name)).unwrap();
+    let write =
+        |name: &str, text: String| fs::write(path(name), text).map(|()| path(name)).unwrap();
     let mut server = start(scratch.path());
-    let url = server.wait_for("connect at ").rsplit(' ').next().unwrap().to_owned();
-    let connector = |arguments: &[&str]| run(&[&["connector", "--connect", &url], arguments].concat());
-    let json_of =
-        |arguments: &[&str]| -> Value { serde_json::from_str(&connector(arguments).unwrap()).unwrap() };
+    let url = server
+        .wait_for("connect at ")
+        .rsplit(' ')
+        .next()
+        .unwrap()
+        .to_owned();
+    let connector =
+        |arguments: &[&str]| run(&[&["connector", "--connect", &url], arguments].concat());
+    let json_of = |arguments: &[&str]| -> Value {
+        serde_json::from_str(&connector(arguments).unwrap()).unwrap()
+    };
 
     write("hidden", write("in.txt", "1\nnot JSON\n2\n".to_owned()));
     let file = format!("${{dir:{}:hidden}}", path(""));
     let config = json!({ "connector.class": "FileStreamSource", "file": file, "topic": "lines", "value.converter": "StringConverter",
         "topic.creation.default.partitions": 1, "topic.creation.default.replication.factor": 1 });
-    let source = write("in.json", json!({ "name": "in", "config": config }).to_string());
-    assert!(
-        connector(&["validate", &source, "--set=tasks.max=0"]).unwrap_err().contains("must be at least 1")
+    let source = write(
+        "in.json",
+        json!({ "name": "in", "config": config }).to_string(),
     );
-    assert!(!json_of(&["create", &source, "--json"]).to_string().contains("in.txt"));
-    assert!(connector(&["create", &source]).unwrap_err().contains("already exists"));
-    let consume =
-        |topic| run(&["consume", topic, "-b", &server.address, "--from", "beginning", "--exit", "--json"]);
+    assert!(
+        connector(&["validate", &source, "--set=tasks.max=0"])
+            .unwrap_err()
+            .contains("must be at least 1")
+    );
+    assert!(
+        !json_of(&["create", &source, "--json"])
+            .to_string()
+            .contains("in.txt")
+    );
+    assert!(
+        connector(&["create", &source])
+            .unwrap_err()
+            .contains("already exists")
+    );
+    let consume = |topic| {
+        run(&[
+            "consume",
+            topic,
+            "-b",
+            &server.address,
+            "--from",
+            "beginning",
+            "--exit",
+            "--json",
+        ])
+    };
     wait_for("the source commits", || {
         (json_of(&["offsets", "in", "--json"])["offsets"] != json!([])).then_some(())
     });
@@ -72,15 +108,20 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     let sink = write("out.properties", sink);
     assert_eq!(connector(&["create", &sink]).unwrap(), "created out\n");
     let failure = wait_for("the sink fails", || connector(&["status", "out"]).err());
-    assert!(failure.contains("VALUE_CONVERTER for offset 1 of lines-0"), "{failure}");
+    assert!(
+        failure.contains("VALUE_CONVERTER for offset 1 of lines-0"),
+        "{failure}"
+    );
     let tolerant = [
         "--set=errors.tolerance=all",
         "--set=errors.deadletterqueue.topic.name=dead",
         "--set=errors.deadletterqueue.context.headers.enable=true",
     ];
     connector(&[&["create", &sink, "--replace"], &tolerant[..]].concat()).unwrap();
-    let has_committed =
-        || json_of(&["offsets", "out", "--json"])["offsets"][0]["offset"]["kafka_offset"].as_i64() >= Some(3);
+    let has_committed = || {
+        json_of(&["offsets", "out", "--json"])["offsets"][0]["offset"]["kafka_offset"].as_i64()
+            >= Some(3)
+    };
     wait_for("the sink commits", || has_committed().then_some(()));
     assert_eq!(fs::read_to_string(path("out.txt")).unwrap(), "1\n2\n");
     let dead = consume("dead").unwrap();
@@ -88,11 +129,22 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
         dead.lines().count() == 1 && dead.contains("not JSON") && dead.contains("VALUE_CONVERTER"),
         "{dead}"
     );
-    assert!(connector(&["logs", "out"]).unwrap().contains("failed: Tolerance exceeded"));
+    assert!(
+        connector(&["logs", "out"])
+            .unwrap()
+            .contains("failed: Tolerance exceeded")
+    );
 
-    assert!(connector(&["offsets", "in", "--reset"]).unwrap_err().contains("STOPPED"));
+    assert!(
+        connector(&["offsets", "in", "--reset"])
+            .unwrap_err()
+            .contains("STOPPED")
+    );
     connector(&["stop", "in"]).unwrap();
-    assert_eq!(json_of(&["offsets", "in", "--reset", "--json"]), json!({ "offsets": [] }));
+    assert_eq!(
+        json_of(&["offsets", "in", "--reset", "--json"]),
+        json!({ "offsets": [] })
+    );
     connector(&["resume", "in"]).unwrap();
     wait_for("the file is read again", || {
         (fs::read_to_string(path("out.txt")).unwrap() == "1\n2\n1\n2\n").then_some(())

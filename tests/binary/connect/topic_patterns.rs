@@ -13,11 +13,28 @@ fn patterns_select_and_rename_topics_as_in_java() {
     let scratch = Scratch::new("connect-patterns");
     let path = |name: &str| scratch.path().join(name).to_str().unwrap().to_owned();
     let mut server = start(scratch.path());
-    let url = server.wait_for("connect at ").rsplit(' ').next().unwrap().to_owned();
+    let url = server
+        .wait_for("connect at ")
+        .rsplit(' ')
+        .next()
+        .unwrap()
+        .to_owned();
     let create = |name: &str, mut config: Value| {
         config["value.converter"] = json!("StringConverter");
-        fs::write(path("connector.json"), json!({ "name": name, "config": config }).to_string()).unwrap();
-        run(&["connector", "--connect", &url, "create", &path("connector.json")]).unwrap();
+        fs::write(
+            path("connector.json"),
+            json!({ "name": name, "config": config }).to_string(),
+        )
+        .unwrap();
+
+        run(&[
+            "connector",
+            "--connect",
+            &url,
+            "create",
+            &path("connector.json"),
+        ])
+        .unwrap();
     };
 
     // Each source writes its own name. Only the route of `kept` leads to a topic that the sink reads.
@@ -36,23 +53,38 @@ fn patterns_select_and_rename_topics_as_in_java() {
     }
     wait_for("the topics", || {
         let topics = run(&["topic", "list", "-b", &server.address]).unwrap();
-        ["log.tmp", "in.skipped", "log.kept"].iter().all(|topic| topics.contains(topic)).then_some(())
+        ["log.tmp", "in.skipped", "log.kept"]
+            .iter()
+            .all(|topic| topics.contains(topic))
+            .then_some(())
     });
 
     let sink = |pattern| json!({ "connector.class": "FileStreamSink", "file": path("out"), "topics.regex": pattern });
     create("out", sink(r"\Qlog.\E(?!tmp).*"));
-    let written =
-        wait_for("a line", || fs::read_to_string(path("out")).ok().filter(|text| text.contains("kept")));
+    let written = wait_for("a line", || {
+        fs::read_to_string(path("out"))
+            .ok()
+            .filter(|text| text.contains("kept"))
+    });
     assert_eq!(written, "kept\n");
 
     run(&["topic", "create", &"x".repeat(60), "-b", &server.address]).unwrap();
     create("endless", sink("(?=x)(x+x+)+y"));
     let status = wait_for("the task to fail", || {
-        let status = run(&["connector", "--connect", &url, "status", "endless", "--json"]);
+        let status = run(&[
+            "connector",
+            "--connect",
+            &url,
+            "status",
+            "endless",
+            "--json",
+        ]);
         Some(status.unwrap_or_else(|failed| failed)).filter(|status| status.contains("FAILED"))
     });
     assert!(
-        status.contains("In topics.regex, the regular expression '(?=x)(x+x+)+y' needs too much work"),
+        status.contains(
+            "In topics.regex, the regular expression '(?=x)(x+x+)+y' needs too much work"
+        ),
         "{status}"
     );
 }

@@ -17,7 +17,12 @@ fn start(scratch: &Scratch) -> (Server, String) {
         ANY_PORT,
         &["--set=http.listeners=connect://127.0.0.1:0"],
     );
-    let url = node.wait_for("connect at ").rsplit(' ').next().unwrap().to_owned();
+    let url = node
+        .wait_for("connect at ")
+        .rsplit(' ')
+        .next()
+        .unwrap()
+        .to_owned();
     (node, url)
 }
 
@@ -35,21 +40,38 @@ fn a_key_without_effect_is_named_by_each_command_and_in_the_log() {
     let (node, url) = start(&scratch);
     let file = format!("file={}", scratch.path().join("out").display());
     let idle = format!("{IDLE_KEY}=false");
-    let keys = ["name=out", "connector.class=FileStreamSink", "topics=t", &file, &idle];
+    let keys = [
+        "name=out",
+        "connector.class=FileStreamSink",
+        "topics=t",
+        &file,
+        &idle,
+    ];
 
     let told = |done: &str| Ok(format!("{done}\nmilena: warning: {WARNING}\n"));
-    assert_eq!(connector(&url, &["validate"], &keys), told("the configuration is valid"));
+    assert_eq!(
+        connector(&url, &["validate"], &keys),
+        told("the configuration is valid")
+    );
     assert_eq!(connector(&url, &["create"], &keys), told("created out"));
-    assert_eq!(connector(&url, &["create", "--replace"], &keys), told("updated out"));
+    assert_eq!(
+        connector(&url, &["create", "--replace"], &keys),
+        told("updated out")
+    );
     wait_for("the log of the task has the warning", || {
-        connector(&url, &["logs", "out"], &[]).ok().filter(|log| log.contains(WARNING))
+        connector(&url, &["logs", "out"], &[])
+            .ok()
+            .filter(|log| log.contains(WARNING))
     });
 
     // without such a key, the answer has only the fields of Kafka Connect
     let cured = [&keys[..], &["value.converter=JsonConverter"]].concat();
     let answer = connector(&url, &["create", "--replace", "--json"], &cured).unwrap();
     let answer: Value = serde_json::from_str(&answer).unwrap();
-    assert_eq!((&answer["name"], answer.get("warnings")), (&json!("out"), None));
+    assert_eq!(
+        (&answer["name"], answer.get("warnings")),
+        (&json!("out"), None)
+    );
 
     node.terminate();
     let (_, log) = node.ended();
@@ -67,7 +89,12 @@ fn sql_passes_on_the_warnings_of_a_new_connector() {
         &format!("--set=milena.sql.config={}", settings.display()),
     ];
     let mut node = Server::start(&scratch.path().join("other"), ANY_PORT, &flags);
-    let sql = node.wait_for("sql at ").rsplit(' ').next().unwrap().to_owned();
+    let sql = node
+        .wait_for("sql at ")
+        .rsplit(' ')
+        .next()
+        .unwrap()
+        .to_owned();
 
     let statement = format!(
         "CREATE SINK CONNECTOR lines WITH ('connector.class'='FileStreamSink', 'topics'='t', 'file'='{}', \
@@ -75,15 +102,29 @@ fn sql_passes_on_the_warnings_of_a_new_connector() {
         scratch.path().join("out").display()
     );
     let said = run(&["sql", "-s", &sql, &statement]).unwrap();
-    assert!(said.contains("Created connector LINES") && said.contains(WARNING), "{said}");
+    assert!(
+        said.contains("Created connector LINES") && said.contains(WARNING),
+        "{said}"
+    );
 }
 
 #[test]
 fn validation_logs_in_to_the_database_if_the_original_sink_does() {
     let scratch = Scratch::new("connect-validation");
     let (_node, url) = start(&scratch);
-    let database = format!("connection.url=jdbc:postgresql://127.0.0.1:{}/d?user=u", free_port());
-    let keys = |class| ["name=copy", "topics=t", "connection.sslmode=disable", database.as_str(), class];
+    let database = format!(
+        "connection.url=jdbc:postgresql://127.0.0.1:{}/d?user=u",
+        free_port()
+    );
+    let keys = |class| {
+        [
+            "name=copy",
+            "topics=t",
+            "connection.sslmode=disable",
+            database.as_str(),
+            class,
+        ]
+    };
 
     let confluent = keys("connector.class=io.confluent.connect.jdbc.JdbcSinkConnector");
     let refusal = connector(&url, &["validate"], &confluent).unwrap_err();
@@ -93,8 +134,14 @@ fn validation_logs_in_to_the_database_if_the_original_sink_does() {
     );
 
     let debezium = keys("connector.class=io.debezium.connector.jdbc.JdbcSinkConnector");
-    assert_eq!(connector(&url, &["validate"], &debezium).unwrap(), "the configuration is valid\n");
+    assert_eq!(
+        connector(&url, &["validate"], &debezium).unwrap(),
+        "the configuration is valid\n"
+    );
 
     // its task waits for the database
-    assert_eq!(connector(&url, &["create"], &confluent).unwrap(), "created copy\n");
+    assert_eq!(
+        connector(&url, &["create"], &confluent).unwrap(),
+        "created copy\n"
+    );
 }

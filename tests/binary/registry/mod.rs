@@ -12,7 +12,12 @@ use serde_json::{Value, json};
 use crate::support::{ANY_PORT, Scratch, Server, milena};
 
 fn registry_of(server: &mut Server) -> String {
-    server.wait_for("registry at ").split_once("http://").expect("it prints a URL").1.to_owned()
+    server
+        .wait_for("registry at ")
+        .split_once("http://")
+        .expect("it prints a URL")
+        .1
+        .to_owned()
 }
 
 fn register(address: &str, subject: &str, schema: &str) -> Value {
@@ -20,9 +25,14 @@ fn register(address: &str, subject: &str, schema: &str) -> Value {
 }
 
 fn post(address: &str, subject: &str, body: &Value) -> Value {
-    let (mut stream, body) = (TcpStream::connect(address).unwrap(), body.to_string());
-    let head = format!("POST /subjects/{subject}/versions HTTP/1.0\r\nContent-Length: {}", body.len());
+    let mut stream = TcpStream::connect(address).unwrap();
+    let body = body.to_string();
+    let head = format!(
+        "POST /subjects/{subject}/versions HTTP/1.0\r\nContent-Length: {}",
+        body.len()
+    );
     write!(stream, "{head}\r\n\r\n{body}").unwrap();
+
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
@@ -31,41 +41,95 @@ fn post(address: &str, subject: &str, body: &Value) -> Value {
 /// Fails with the standard error of `milena produce`.
 fn produce(server: &Server, value: &[u8]) -> Result<(), String> {
     let mut command = milena(&["produce", "orders", "-b", &server.address]);
-    let mut child = command.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     child.stdin.take().unwrap().write_all(value).unwrap();
+
     let output = child.wait_with_output().unwrap();
-    if output.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&output.stderr).into_owned()) }
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).into_owned())
+    }
 }
 
 fn kill(pid: &str) {
-    assert!(Command::new("kill").args(["-KILL", pid]).status().unwrap().success());
+    assert!(
+        Command::new("kill")
+            .args(["-KILL", pid])
+            .status()
+            .unwrap()
+            .success()
+    );
 }
 
 #[test]
 fn schemas_guard_a_topic_and_survive_kills() {
     let data = Scratch::new("registry");
-    let start = || Server::start(data.path(), ANY_PORT, &["--set", "http.listeners=registry://127.0.0.1:0"]);
+    let start = || {
+        Server::start(
+            data.path(),
+            ANY_PORT,
+            &["--set", "http.listeners=registry://127.0.0.1:0"],
+        )
+    };
     let mut server = start();
     let registry = registry_of(&mut server);
     assert_eq!(register(&registry, "orders-value", r#""int""#)["id"], 1);
-    assert_eq!(register(&registry, "orders-value", r#""string""#)["error_code"], 40901);
+    assert_eq!(
+        register(&registry, "orders-value", r#""string""#)["error_code"],
+        40901
+    );
     assert_eq!(register(&registry, "orders-value2", r#""long""#)["id"], 2);
     let deepest = r#"{"items":"#.repeat(199) + "{}" + &"}".repeat(199);
-    assert_eq!(post(&registry, ":.other:deep", &json!({ "schemaType": "JSON", "schema": deepest }))["id"], 1);
+    assert_eq!(
+        post(
+            &registry,
+            ":.other:deep",
+            &json!({ "schemaType": "JSON", "schema": deepest })
+        )["id"],
+        1
+    );
 
     let mut create = milena(&["topic", "create", "orders", "-b", &server.address]);
-    assert!(create.args(["--set", "confluent.value.schema.validation=true"]).status().unwrap().success());
+    assert!(
+        create
+            .args(["--set", "confluent.value.schema.validation=true"])
+            .status()
+            .unwrap()
+            .success()
+    );
     assert_eq!(produce(&server, b"\0\0\0\0\x01x"), Ok(()));
-    assert!(produce(&server, b"plain").unwrap_err().contains("has no schema id"));
-    assert!(produce(&server, b"\0\0\0\0\x02x").unwrap_err().contains("id 2, which is not registered"));
+    assert!(
+        produce(&server, b"plain")
+            .unwrap_err()
+            .contains("has no schema id")
+    );
+    assert!(
+        produce(&server, b"\0\0\0\0\x02x")
+            .unwrap_err()
+            .contains("id 2, which is not registered")
+    );
 
     let parent = format!("\nPPid:\t{}\n", server.pid());
     let mut processes = std::fs::read_dir("/proc").unwrap().flatten();
     let child = processes.find(|one| {
         std::fs::read_to_string(one.path().join("status")).is_ok_and(|text| text.contains(&parent))
     });
-    kill(child.expect("the registry is a child process").file_name().to_str().unwrap());
-    assert_eq!(register(&registry_of(&mut server), "orders-value", r#""long""#)["id"], 2);
+    kill(
+        child
+            .expect("the registry is a child process")
+            .file_name()
+            .to_str()
+            .unwrap(),
+    );
+    assert_eq!(
+        register(&registry_of(&mut server), "orders-value", r#""long""#)["id"],
+        2
+    );
     assert_eq!(produce(&server, b"\0\0\0\0\x02x"), Ok(()));
 
     kill(&server.pid().to_string());

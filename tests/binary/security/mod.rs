@@ -12,32 +12,57 @@ use crate::support::{Scratch, Starting, foreign, free_port, milena};
 
 /// The output of a command that succeeds, or the errors of one that fails.
 fn run(command: &mut Command, folder: &Path, input: &str) -> Result<String, String> {
-    command.current_dir(folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .current_dir(folder)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command starts");
+
     // a command may fail before it reads
-    let _ = child.stdin.take().expect("it is piped").write_all(input.as_bytes());
+    let _ = child
+        .stdin
+        .take()
+        .expect("it is piped")
+        .write_all(input.as_bytes());
+
     let output = child.wait_with_output().expect("the command ends");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the output is UTF-8");
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    if output.status.success() {
+        Ok(text(output.stdout))
+    } else {
+        Err(text(output.stderr))
+    }
 }
 
 /// `ca.crt`, and `node.pem` with a key and a certificate for 127.0.0.1.
 fn make_certificates(folder: &Path) {
     const NEW: &str = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2";
     const NODE: &str = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
+
     for line in [
         format!("{NEW} -subj /CN=ca -keyout ca.key -out ca.crt"),
-        format!("{NEW} -subj /CN=node {NODE} -CA ca.crt -CAkey ca.key -keyout node.key -out node.crt"),
+        format!(
+            "{NEW} -subj /CN=node {NODE} -CA ca.crt -CAkey ca.key -keyout node.key -out node.crt"
+        ),
     ] {
-        run(foreign("openssl", "openssl").args(line.split(' ')), folder, "").unwrap();
+        run(
+            foreign("openssl", "openssl").args(line.split(' ')),
+            folder,
+            "",
+        )
+        .unwrap();
     }
+
     let parts = ["node.key", "node.crt"].map(|name| fs::read(folder.join(name)).unwrap());
     fs::write(folder.join("node.pem"), parts.concat()).unwrap();
 }
 
 /// The node's file, and one for each client, as Notepad would save it. Returns the port for clients.
 fn write_files(folder: &Path) -> u16 {
-    let (port, controller, registry) = (free_port(), free_port(), free_port());
+    let port = free_port();
+    let controller = free_port();
+    let registry = free_port();
     let node = format!(
         "log.dirs=data
          listeners=SASL_SSL://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}
@@ -58,9 +83,12 @@ fn write_files(folder: &Path) -> u16 {
          milena.http.ssl.keystore.location=node.pem"
     );
     fs::write(folder.join("node.properties"), node).unwrap();
-    for (file, user, password) in
-        [("admin", "admin", "admin-pw"), ("ann", "ann", "ann-pw"), ("guess", "ann", "wrong-pw")]
-    {
+
+    for (file, user, password) in [
+        ("admin", "admin", "admin-pw"),
+        ("ann", "ann", "ann-pw"),
+        ("guess", "ann", "wrong-pw"),
+    ] {
         let client = format!(
             "\u{feff}bootstrap.servers=127.0.0.1:{port}
              security.protocol=SASL_SSL
@@ -73,6 +101,7 @@ fn write_files(folder: &Path) -> u16 {
         );
         fs::write(folder.join(file), client.replace('\n', "\r\n")).unwrap();
     }
+
     port
 }
 
@@ -80,13 +109,26 @@ fn write_files(folder: &Path) -> u16 {
 fn a_command_warns_of_a_system_property_in_its_jaas_file() {
     let scratch = Scratch::new("jaas");
     let folder = scratch.path();
-    fs::write(folder.join("client"), "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN").unwrap();
+    fs::write(
+        folder.join("client"),
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN",
+    )
+    .unwrap();
+
     // without a user name, the command ends before it connects
-    fs::write(folder.join("jaas"), "KafkaClient { PlainLoginModule required password=\"${pw}\"; };").unwrap();
+    fs::write(
+        folder.join("jaas"),
+        "KafkaClient { PlainLoginModule required password=\"${pw}\"; };",
+    )
+    .unwrap();
+
     let mut command = milena(&["topic", "list", "--command-config", "client"]);
     command.env("KAFKA_OPTS", "-Djava.security.auth.login.config=jaas");
     let errors = run(&mut command, folder, "").unwrap_err();
-    assert!(errors.contains("system properties are not supported"), "{errors}");
+    assert!(
+        errors.contains("system properties are not supported"),
+        "{errors}"
+    );
 }
 
 #[test]
@@ -99,47 +141,104 @@ fn users_can_do_what_their_acls_allow_and_nothing_else() {
                   --add-scram SCRAM-SHA-512=[name=admin,password=admin-pw]";
     run(milena(&[]).args(format.split(' ')), folder, "").unwrap();
     let mut server =
-        Starting::of(milena(&["serve", "--config", "node.properties"]).current_dir(folder)).serves();
+        Starting::of(milena(&["serve", "--config", "node.properties"]).current_dir(folder))
+            .serves();
     server.wait_for("registry at https://");
     let call = |file: &str, line: &str, input: &str| {
-        run(milena(&[]).args(line.split(' ')).env("MILENA_COMMAND_CONFIG", file), folder, input)
+        run(
+            milena(&[])
+                .args(line.split(' '))
+                .env("MILENA_COMMAND_CONFIG", file),
+            folder,
+            input,
+        )
     };
     let refused = |file, line, input, reason: &str| {
         let errors = call(file, line, input).expect_err(line);
-        assert!(errors.contains(reason) && !errors.contains("in time"), "{line}: {errors}");
+        assert!(
+            errors.contains(reason) && !errors.contains("in time"),
+            "{line}: {errors}"
+        );
     };
 
     call("admin", "user create ann", "ann-pw\n").unwrap();
-    assert!(call("admin", "user list --json", "").unwrap().contains(r#""name":"ann""#));
+    assert!(
+        call("admin", "user list --json", "")
+            .unwrap()
+            .contains(r#""name":"ann""#)
+    );
     refused("guess", "topic list", "", "Authentication failed");
     refused("ann", "user list", "", "CLUSTER_AUTHORIZATION_FAILED");
     call("admin", "topic create orders", "").unwrap();
-    refused("ann", "produce orders", "refused\n", "TOPIC_AUTHORIZATION_FAILED");
+    refused(
+        "ann",
+        "produce orders",
+        "refused\n",
+        "TOPIC_AUTHORIZATION_FAILED",
+    );
 
-    call("admin", "acl allow ann --producer --consumer --topic orders --group readers", "").unwrap();
+    call(
+        "admin",
+        "acl allow ann --producer --consumer --topic orders --group readers",
+        "",
+    )
+    .unwrap();
     call("ann", "produce orders", "ours\n").unwrap();
     let kcat = format!(
         "-P -t orders -b 127.0.0.1:{port} -X security.protocol=SASL_SSL -X ssl.ca.location=ca.crt \
          -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=ann -X sasl.password=ann-pw"
     );
-    run(foreign("kcat", "kcat").args(kcat.split(' ')), folder, "theirs\n").unwrap();
+    run(
+        foreign("kcat", "kcat").args(kcat.split(' ')),
+        folder,
+        "theirs\n",
+    )
+    .unwrap();
     assert_eq!(
-        call("ann", "consume orders --group readers --from beginning --exit", "").unwrap(),
+        call(
+            "ann",
+            "consume orders --group readers --from beginning --exit",
+            ""
+        )
+        .unwrap(),
         "ours\ntheirs\n"
     );
-    refused("ann", "consume orders --group others --from beginning --exit", "", "GROUP_AUTHORIZATION_FAILED");
+    refused(
+        "ann",
+        "consume orders --group others --from beginning --exit",
+        "",
+        "GROUP_AUTHORIZATION_FAILED",
+    );
 
     let schema = r#"{"type":"record","name":"R","fields":[]}"#;
     call("ann", "schema register orders-value -", schema).unwrap();
     call("admin", "schema register wages-value -", schema).unwrap();
-    refused("ann", "schema show wages-value", "", "User:ann needs Describe on topic wages");
+    refused(
+        "ann",
+        "schema show wages-value",
+        "",
+        "User:ann needs Describe on topic wages",
+    );
     refused("guess", "schema list", "", "Unauthorized");
     let listed = call("ann", "schema list", "").unwrap();
-    assert!(listed.contains("orders-value") && !listed.contains("wages-value"), "{listed}");
+    assert!(
+        listed.contains("orders-value") && !listed.contains("wages-value"),
+        "{listed}"
+    );
 
-    call("admin", "acl remove ann --topic orders --operation write", "").unwrap();
+    call(
+        "admin",
+        "acl remove ann --topic orders --operation write",
+        "",
+    )
+    .unwrap();
     refused("ann", "produce orders", "refused\n", "write to no topic");
-    refused("ann", "schema register orders-value -", schema, "needs Write or Alter on topic orders");
+    refused(
+        "ann",
+        "schema register orders-value -",
+        schema,
+        "needs Write or Alter on topic orders",
+    );
     call("admin", "user delete ann", "").unwrap();
     refused("ann", "topic list", "", "Authentication failed");
 

@@ -34,10 +34,15 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
          http.listeners=registry://127.0.0.1:{registry}
          milena.http.ssl.client.auth=required\n"
     );
-    fs::write(folder.join("node"), node + &stores("") + &stores("milena.http.")).unwrap();
+    fs::write(
+        folder.join("node"),
+        node + &stores("") + &stores("milena.http."),
+    )
+    .unwrap();
     let format = "format --standalone --config node --cluster-id c2VjdXJlZC1jbHVzdGVyIQ";
     run(milena(&[]).args(format.split(' ')), folder, "").unwrap();
-    let mut server = Starting::of(milena(&["serve", "--config", "node"]).current_dir(folder)).serves();
+    let mut server =
+        Starting::of(milena(&["serve", "--config", "node"]).current_dir(folder)).serves();
     server.wait_for("registry at https://");
 
     let call = |settings: &str, line: &str| {
@@ -45,7 +50,14 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
             "security.protocol=SSL\nbootstrap.servers=localhost:{port}\nschema.registry.url=https://localhost:{registry}"
         );
         fs::write(folder.join("client"), format!("{settings}\n{addresses}")).unwrap();
-        run(milena(&[]).args(line.split(' ')).env("MILENA_COMMAND_CONFIG", "client"), folder, "")
+
+        run(
+            milena(&[])
+                .args(line.split(' '))
+                .env("MILENA_COMMAND_CONFIG", "client"),
+            folder,
+            "",
+        )
     };
     let known = stores("") + &stores("schema.registry.");
     call(&known, "topic create orders").unwrap();
@@ -59,7 +71,15 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
 
     server.terminate();
     let (_, log) = server.ended();
-    let refusals = log.matches("the certificate of CN=node is not signed by the key that CN=ca has").count();
-    assert!(refusals >= 2 && log.contains("no TLS with the client at"), "{log}");
-    assert!(log.contains("CN=expired expired on") && log.contains("has an unsupported kind of key"), "{log}");
+    let refusals = log
+        .matches("the certificate of CN=node is not signed by the key that CN=ca has")
+        .count();
+    assert!(
+        refusals >= 2 && log.contains("no TLS with the client at"),
+        "{log}"
+    );
+    assert!(
+        log.contains("CN=expired expired on") && log.contains("has an unsupported kind of key"),
+        "{log}"
+    );
 }

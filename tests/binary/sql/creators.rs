@@ -40,16 +40,30 @@ fn start(folder: &Path, ports: [u16; 2], more_settings: &str) -> Site {
 
     let mut server = Server::begin(&folder.join("node.properties")).serves();
     let url = address_of(&mut server);
-    Site { server, plain, secured, url }
+    Site {
+        server,
+        plain,
+        secured,
+        url,
+    }
 }
 
 fn address_of(server: &mut Server) -> String {
-    server.wait_for("sql at http://").split_once("sql at http://").unwrap().1.to_owned()
+    server
+        .wait_for("sql at http://")
+        .split_once("sql at http://")
+        .unwrap()
+        .1
+        .to_owned()
 }
 
 impl Site {
     fn admin(&self, line: &str, input: &str) -> String {
-        run(&[&Vec::from_iter(line.split(' '))[..], &["-b", &self.plain]].concat(), input).unwrap()
+        run(
+            &[&Vec::from_iter(line.split(' '))[..], &["-b", &self.plain]].concat(),
+            input,
+        )
+        .unwrap()
     }
 
     fn sql(&self, user: &str, script: &str) -> String {
@@ -58,7 +72,18 @@ impl Site {
 
     fn try_sql(&self, user: &str, script: &str) -> Result<String, String> {
         let url = format!("http://{user}:secret@{}", self.url);
-        run(&["sql", "-s", &url, "--format", "csv", "--set", "commit.interval.ms=50"], script)
+        run(
+            &[
+                "sql",
+                "-s",
+                &url,
+                "--format",
+                "csv",
+                "--set",
+                "commit.interval.ms=50",
+            ],
+            script,
+        )
     }
 
     /// Starts a standalone server that logs in as `user`. Statements go to it from now on.
@@ -107,7 +132,8 @@ impl Site {
     }
 
     fn copied(&self, stream: &str) -> String {
-        self.sql("root", &format!("SELECT n FROM {stream}")).replace('\n', " ")
+        self.sql("root", &format!("SELECT n FROM {stream}"))
+            .replace('\n', " ")
     }
 
     fn wait_until_copied(&self, stream: &str, expected: &str) {
@@ -115,7 +141,11 @@ impl Site {
     }
 
     fn wait_until_stopped(&self, reason: &str) {
-        wait_for(reason, || self.sql("root", "EXPLAIN CSAS_ANNS_2").contains(reason).then_some(()));
+        wait_for(reason, || {
+            self.sql("root", "EXPLAIN CSAS_ANNS_2")
+                .contains(reason)
+                .then_some(())
+        });
     }
 }
 
@@ -156,7 +186,10 @@ fn a_standalone_server_stops_the_query_of_a_user_but_not_that_of_a_super_user() 
     let mut site = start(scratch.path(), [free_port(), free_port()], "");
     site.create_users();
     site.admin("acl allow sql --topic * --group * --operation all", "");
-    site.admin("acl allow sql --cluster --operation describe,describe-configs", "");
+    site.admin(
+        "acl allow sql --cluster --operation describe,describe-configs",
+        "",
+    );
     let _standalone = site.start_standalone(scratch.path(), "sql");
 
     site.create_queries();
@@ -178,7 +211,10 @@ fn the_query_of_a_super_user_outlasts_the_first_acl() {
 
     // When Ann's query has stopped, the server has read the ACLs of `orders`.
     site.admin("topic create ANNS", "");
-    site.admin("acl allow ann --topic orders --topic ANNS --operation read,write", "");
+    site.admin(
+        "acl allow ann --topic orders --topic ANNS --operation read,write",
+        "",
+    );
     site.sql("ann", ANNS);
     site.admin("acl remove ann --topic orders --operation read", "");
     site.wait_until_stopped("its creator User:ann needs Read on topic orders");
@@ -190,7 +226,11 @@ fn the_query_of_a_super_user_outlasts_the_first_acl() {
 #[test]
 fn a_user_of_a_cluster_that_is_open_to_everyone_is_no_super_user() {
     let scratch = Scratch::new("sql-creator-open");
-    let mut site = start(scratch.path(), [free_port(), free_port()], "allow.everyone.if.no.acl.found=true");
+    let mut site = start(
+        scratch.path(),
+        [free_port(), free_port()],
+        "allow.everyone.if.no.acl.found=true",
+    );
     site.create_users();
     let _standalone = site.start_standalone(scratch.path(), "root");
     site.sql("ann", &format!("{ORDERS} {ROOTS} {ANNS}"));
@@ -210,8 +250,13 @@ fn a_server_that_cannot_read_the_acls_starts_no_query_for_a_user() {
     site.admin("acl allow sql --cluster --operation describe-configs", "");
     let _standalone = site.start_standalone(scratch.path(), "sql");
 
-    let problem = site.try_sql("root", &format!("{ORDERS} {ROOTS}")).unwrap_err();
-    assert!(problem.contains("the server's own login needs Describe on the cluster"), "{problem}");
+    let problem = site
+        .try_sql("root", &format!("{ORDERS} {ROOTS}"))
+        .unwrap_err();
+    assert!(
+        problem.contains("the server's own login needs Describe on the cluster"),
+        "{problem}"
+    );
 
     site.admin("acl allow sql --cluster --operation describe", "");
     site.sql("root", ROOTS);

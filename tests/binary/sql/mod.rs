@@ -18,37 +18,78 @@ use crate::support::{ANY_PORT, Scratch, Server, milena};
 /// The standard output, or else the standard error.
 fn run(arguments: &[&str], input: &str) -> Result<String, String> {
     let mut command = milena(arguments);
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-    let (output, text) = (child.wait_with_output().unwrap(), |bytes| String::from_utf8(bytes).unwrap());
-    if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    child
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(input.as_bytes())
+        .unwrap();
+
+    let output = child.wait_with_output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    if output.status.success() {
+        Ok(text(output.stdout))
+    } else {
+        Err(text(output.stderr))
+    }
 }
 
 #[test]
 fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
-    let (data, state) = (Scratch::new("sql"), Scratch::new("sql-state"));
+    let data = Scratch::new("sql");
+    let state = Scratch::new("sql-state");
     let config = state.path().join("sql.properties");
     std::fs::write(
         &config,
-        format!("ksql.streams.state.dir={}\nksql.streams.commit.interval.ms=50", state.path().display()),
+        format!(
+            "ksql.streams.state.dir={}\nksql.streams.commit.interval.ms=50",
+            state.path().display()
+        ),
     )
     .unwrap();
     let config = format!("milena.sql.config={}", config.display());
     let start = || {
-        let settings =
-            ["http.listeners=sql://127.0.0.1:0", "group.streams.initial.rebalance.delay.ms=0", &config];
-        let mut node =
-            Server::start(data.path(), ANY_PORT, &settings.map(|setting| ["--set", setting]).concat());
-        let url = node.wait_for("sql at ").split_once("sql at ").unwrap().1.to_owned();
+        let settings = [
+            "http.listeners=sql://127.0.0.1:0",
+            "group.streams.initial.rebalance.delay.ms=0",
+            &config,
+        ];
+        let mut node = Server::start(
+            data.path(),
+            ANY_PORT,
+            &settings.map(|setting| ["--set", setting]).concat(),
+        );
+        let url = node
+            .wait_for("sql at ")
+            .split_once("sql at ")
+            .unwrap()
+            .1
+            .to_owned();
         (node, url)
     };
     let (node, url) = start();
     let orders = "{\"status\":\"paid\",\"amount\":5}\n{\"status\":\"=open\",\"amount\":1}\n{\"status\":\"paid\",\"amount\":2}\n";
-    run(&["topic", "create", "Orders", "--partitions", "2", "-b", &node.address], "").unwrap();
+    run(
+        &[
+            "topic",
+            "create",
+            "Orders",
+            "--partitions",
+            "2",
+            "-b",
+            &node.address,
+        ],
+        "",
+    )
+    .unwrap();
     run(&["produce", "Orders", "-b", &node.address], orders).unwrap();
-    let query =
-        "SELECT status, SUM(amount) AS total FROM orders WHERE ROWTIME > '2020-01-01' GROUP BY status";
+    let query = "SELECT status, SUM(amount) AS total FROM orders WHERE ROWTIME > '2020-01-01' GROUP BY status";
     assert_eq!(
         run(&["sql", query, "--format", "csv", "-b", &node.address], "").unwrap(),
         "status,total\n'=open,1\npaid,7\n"
@@ -60,15 +101,34 @@ fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
         SELECT status FROM totals WHERE total = 7 EMIT CHANGES LIMIT 1;
         DROP STREAM order_s;";
     let problem = run(&["sql", "-s", &url], script).unwrap_err();
-    assert!(problem.contains("line 5:21: ORDER_S does not exist. Did you mean ORDERS?"), "{problem}");
+    assert!(
+        problem.contains("line 5:21: ORDER_S does not exist. Did you mean ORDERS?"),
+        "{problem}"
+    );
 
     assert!(node.stop().success());
     let (_node, url) = start();
-    run(&["sql", "-s", &url, "INSERT INTO orders VALUES ('paid', 10)"], "").unwrap();
-    let total =
-        || run(&["sql", "-s", &url, "--json", "SELECT total FROM totals WHERE status = 'paid'"], "").unwrap();
+    run(
+        &["sql", "-s", &url, "INSERT INTO orders VALUES ('paid', 10)"],
+        "",
+    )
+    .unwrap();
+    let total = || {
+        run(
+            &[
+                "sql",
+                "-s",
+                &url,
+                "--json",
+                "SELECT total FROM totals WHERE status = 'paid'",
+            ],
+            "",
+        )
+        .unwrap()
+    };
     assert_eq!(
-        wait_for("a new total", || Some(total()).filter(|it| it != "{\"TOTAL\":7}\n")),
+        wait_for("a new total", || Some(total())
+            .filter(|it| it != "{\"TOTAL\":7}\n")),
         "{\"TOTAL\":17}\n"
     );
 }

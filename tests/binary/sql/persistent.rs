@@ -25,9 +25,13 @@ fn sql_settings(scratch: &Scratch, name: &str, more: &str) -> String {
     let file = scratch.path().join(format!("{name}.properties"));
     fs::write(
         &file,
-        format!("ksql.streams.state.dir={}\nauto.offset.reset=earliest\n{more}", state.display()),
+        format!(
+            "ksql.streams.state.dir={}\nauto.offset.reset=earliest\n{more}",
+            state.display()
+        ),
     )
     .unwrap();
+
     file.display().to_string()
 }
 
@@ -46,10 +50,25 @@ impl Node {
             "transaction.state.log.num.partitions=1",
             &config,
         ];
-        let arguments = Vec::from_iter(settings.iter().chain(more).flat_map(|setting| ["--set", *setting]));
+
+        let arguments = Vec::from_iter(
+            settings
+                .iter()
+                .chain(more)
+                .flat_map(|setting| ["--set", *setting]),
+        );
         let mut server = Server::start(&scratch.path().join("data"), ANY_PORT, &arguments);
-        let url = server.wait_for("sql at ").split_once("sql at ").unwrap().1.to_owned();
-        Node { server, url, scratch }
+        let url = server
+            .wait_for("sql at ")
+            .split_once("sql at ")
+            .unwrap()
+            .1
+            .to_owned();
+        Node {
+            server,
+            url,
+            scratch,
+        }
     }
 
     /// Starts a second server with the settings `more`, waits until it takes statements, and returns it with its URL.
@@ -63,7 +82,9 @@ impl Node {
             "--config",
             &config,
         ]));
-        wait_for("the second server", || run(&["sql", "-s", &url, "SHOW STREAMS"], "").ok());
+        wait_for("the second server", || {
+            run(&["sql", "-s", &url, "SHOW STREAMS"], "").ok()
+        });
         (server, url)
     }
 
@@ -71,7 +92,10 @@ impl Node {
     fn group_of_named(&self) -> String {
         wait_for("the group", || {
             let groups = run(&["group", "list", "-b", &self.server.address], "").ok()?;
-            groups.split_whitespace().find(|word| word.contains("CSAS_NAMED")).map(str::to_owned)
+            groups
+                .split_whitespace()
+                .find(|word| word.contains("CSAS_NAMED"))
+                .map(str::to_owned)
         })
     }
 
@@ -86,21 +110,36 @@ impl Node {
 
     /// The lines of the result without its heading.
     fn sql(&self, script: &str) -> Vec<String> {
-        let output =
-            run(&["sql", "-b", &self.server.address, "-s", &self.url, "--format", "csv"], script).unwrap();
+        let output = run(
+            &[
+                "sql",
+                "-b",
+                &self.server.address,
+                "-s",
+                &self.url,
+                "--format",
+                "csv",
+            ],
+            script,
+        )
+        .unwrap();
         output.lines().skip(1).map(str::to_owned).collect()
     }
 
     /// The result of `query`, once it has `count` rows.
     fn rows(&self, query: &str, count: usize) -> Vec<String> {
-        wait_for(query, || Some(self.sql(query)).filter(|rows| rows.len() >= count))
+        wait_for(query, || {
+            Some(self.sql(query)).filter(|rows| rows.len() >= count)
+        })
     }
 
     /// What `DESCRIBE … EXTENDED` says, once that has `count` problems.
     fn problems(&self, sink: &str, count: usize) -> String {
         let description = || self.sql(&format!("DESCRIBE {sink} EXTENDED")).join("\n");
         let counted = format!(": {count} records or expressions failed");
-        wait_for(&format!("{sink}{counted}"), || Some(description()).filter(|text| text.contains(&counted)))
+        wait_for(&format!("{sink}{counted}"), || {
+            Some(description()).filter(|text| text.contains(&counted))
+        })
     }
 }
 
@@ -108,8 +147,15 @@ fn assert_same_rows(what: &str, mut actual: Vec<String>, expected: &[String]) {
     let mut expected = expected.to_vec();
     actual.sort();
     expected.sort();
-    let first_difference = actual.iter().zip(&expected).find(|(found, wanted)| found != wanted);
-    assert_eq!((actual.len(), first_difference), (expected.len(), None), "{what}");
+    let first_difference = actual
+        .iter()
+        .zip(&expected)
+        .find(|(found, wanted)| found != wanted);
+    assert_eq!(
+        (actual.len(), first_difference),
+        (expected.len(), None),
+        "{what}"
+    );
 }
 
 const STEPS: usize = 1500;
@@ -131,19 +177,36 @@ fn fill_shop(node: &Node) -> Vec<String> {
     );
 
     let mut topics = BTreeMap::<&str, String>::new();
-    let mut add = |topic, line: String| writeln!(topics.entry(topic).or_default(), "{line}").unwrap();
+    let mut add =
+        |topic, line: String| writeln!(topics.entry(topic).or_default(), "{line}").unwrap();
     let mut expected = Vec::new();
     for step in 0..STEPS {
         let time = 1_000_000_000_000 + step * 3_600_000;
         let customer = step % 7;
         let shop = step % 5;
         // the two spellings of a key need not be in the same partition
-        let key = if step % 2 == 0 { format!("{customer}") } else { format!("\"{customer}\"") };
+        let key = if step % 2 == 0 {
+            format!("{customer}")
+        } else {
+            format!("\"{customer}\"")
+        };
 
-        add("shops", format!(r#"s{shop}|{{"revision":{step},"ts":{time}}}"#));
-        add("customers", format!(r#"{key}|{{"version":{step},"shop":"s{shop}","ts":{time}}}"#));
-        add("orders", format!(r#"o{step}|{{"customer":"{customer}","ts":{time}}}"#));
-        add("payments", format!(r#"p{step}|{{"paid":"o{step}","ts":{}}}"#, time + 500));
+        add(
+            "shops",
+            format!(r#"s{shop}|{{"revision":{step},"ts":{time}}}"#),
+        );
+        add(
+            "customers",
+            format!(r#"{key}|{{"version":{step},"shop":"s{shop}","ts":{time}}}"#),
+        );
+        add(
+            "orders",
+            format!(r#"o{step}|{{"customer":"{customer}","ts":{time}}}"#),
+        );
+        add(
+            "payments",
+            format!(r#"p{step}|{{"paid":"o{step}","ts":{}}}"#, time + 500),
+        );
         expected.push(format!("o{step},{customer},{step}"));
     }
     for (topic, lines) in topics {
@@ -163,15 +226,21 @@ fn a_stream_finds_the_rows_of_its_time_in_a_backlog() {
         ("num.stream.threads", "3"),
     ];
     for (number, (key, value)) in settings.iter().enumerate() {
-        node.sql(&format!("SET '{key}'='{value}'; CREATE STREAM named{number} AS {ORDERS_WITH_CUSTOMERS};"));
+        node.sql(&format!(
+            "SET '{key}'='{value}'; CREATE STREAM named{number} AS {ORDERS_WITH_CUSTOMERS};"
+        ));
     }
     for (number, (_, value)) in settings.iter().enumerate() {
-        let rows = node.rows(&format!("SELECT id, customer, version FROM named{number}"), STEPS);
+        let rows = node.rows(
+            &format!("SELECT id, customer, version FROM named{number}"),
+            STEPS,
+        );
         assert_same_rows(value, rows, &expected);
     }
 
-    let push =
-        format!("SET 'auto.offset.reset'='earliest'; {ORDERS_WITH_CUSTOMERS} EMIT CHANGES LIMIT {STEPS}");
+    let push = format!(
+        "SET 'auto.offset.reset'='earliest'; {ORDERS_WITH_CUSTOMERS} EMIT CHANGES LIMIT {STEPS}"
+    );
     assert_same_rows("a push query", node.sql(&push), &expected);
 }
 
@@ -182,26 +251,53 @@ fn a_second_server_does_not_change_the_rows_of_a_backlog() {
     let _second = node.add_server("");
 
     node.sql(&format!("CREATE STREAM named AS {ORDERS_WITH_CUSTOMERS};"));
-    assert_same_rows("two servers", node.rows("SELECT id, customer, version FROM named", STEPS), &expected);
+    assert_same_rows(
+        "two servers",
+        node.rows("SELECT id, customer, version FROM named", STEPS),
+        &expected,
+    );
 
-    let second_state = node.scratch.path().join("second").join(node.group_of_named());
-    wait_for("the second server to run the query too", || second_state.exists().then_some(()));
+    let second_state = node
+        .scratch
+        .path()
+        .join("second")
+        .join(node.group_of_named());
+    wait_for("the second server to run the query too", || {
+        second_state.exists().then_some(())
+    });
 }
 
 #[test]
 fn after_a_crash_a_join_does_not_wait_for_the_sessions_of_its_old_threads() {
-    let endless_sessions =
-        ["group.streams.session.timeout.ms=3600000", "group.streams.max.session.timeout.ms=3600000"];
+    let endless_sessions = [
+        "group.streams.session.timeout.ms=3600000",
+        "group.streams.max.session.timeout.ms=3600000",
+    ];
     let node = Node::start_in(Scratch::new("sql-crashed-join"), &endless_sessions);
     let expected = fill_shop(&node);
-    node.sql(&format!("SET 'num.stream.threads'='2'; CREATE STREAM named AS {ORDERS_WITH_CUSTOMERS};"));
+    node.sql(&format!(
+        "SET 'num.stream.threads'='2'; CREATE STREAM named AS {ORDERS_WITH_CUSTOMERS};"
+    ));
 
     let group = node.group_of_named();
     wait_for("two threads with tasks", || {
-        let text = run(&["group", "describe", &group, "--json", "-b", &node.server.address], "").ok()?;
+        let text = run(
+            &[
+                "group",
+                "describe",
+                &group,
+                "--json",
+                "-b",
+                &node.server.address,
+            ],
+            "",
+        )
+        .ok()?;
         let groups: serde_json::Value = serde_json::from_str(&text).unwrap();
         let members = groups[0]["members"].as_array()?;
-        let working = members.iter().filter(|member| member["tasks"]["active"][0].is_string());
+        let working = members
+            .iter()
+            .filter(|member| member["tasks"]["active"][0].is_string());
         (working.count() == 2).then_some(())
     });
     assert_same_rows(
@@ -210,7 +306,9 @@ fn after_a_crash_a_join_does_not_wait_for_the_sessions_of_its_old_threads() {
         &expected,
     );
 
-    let Node { server, scratch, .. } = node;
+    let Node {
+        server, scratch, ..
+    } = node;
     server.kill();
     let node = Node::start_in(scratch, &endless_sessions);
     let orders = (0..100).map(|id| format!("late{id}|{{\"customer\":\"{}\",\"ts\":1}}\n", id % 7));
@@ -231,14 +329,24 @@ fn other_joins_find_all_partners_in_a_backlog() {
     );
 
     let expected = Vec::from_iter((0..STEPS).map(|step| format!("o{step},{step},{step}")));
-    assert_same_rows("three inputs", node.rows("SELECT id, version, revision FROM three", STEPS), &expected);
+    assert_same_rows(
+        "three inputs",
+        node.rows("SELECT id, version, revision FROM three", STEPS),
+        &expected,
+    );
 
     let expected = Vec::from_iter((0..STEPS).map(|step| format!("o{step},p{step}")));
-    assert_same_rows("two streams", node.rows("SELECT id, payment FROM paid", STEPS), &expected);
+    assert_same_rows(
+        "two streams",
+        node.rows("SELECT id, payment FROM paid", STEPS),
+        &expected,
+    );
 
     let expected =
         Vec::from_iter((STEPS - 7..STEPS).map(|step| format!("{},{step},s{}", step % 7, step % 5)));
-    wait_for("two tables", || (node.sql("SELECT * FROM located ORDER BY version") == expected).then_some(()));
+    wait_for("two tables", || {
+        (node.sql("SELECT * FROM located ORDER BY version") == expected).then_some(())
+    });
 }
 
 #[test]
@@ -251,10 +359,15 @@ fn a_join_waits_for_a_repartitioned_table_and_for_the_query_that_fills_one() {
     );
     node.produce(
         "customers",
-        &String::from_iter((1..=20_000).map(|id| format!("{{\"ID\":{id}}}|{{\"name\":\"n{id}\"}}\n"))),
+        &String::from_iter(
+            (1..=20_000).map(|id| format!("{{\"ID\":{id}}}|{{\"name\":\"n{id}\"}}\n")),
+        ),
     );
     let ids = || (1..=100).map(|order| order * 200);
-    node.cli(&["produce", "orders"], &String::from_iter(ids().map(|id| format!("{{\"customer\":{id}}}\n"))));
+    node.cli(
+        &["produce", "orders"],
+        &String::from_iter(ids().map(|id| format!("{{\"customer\":{id}}}\n"))),
+    );
 
     node.sql(
         "CREATE TABLE copies AS SELECT * FROM customers;
@@ -265,7 +378,11 @@ fn a_join_waits_for_a_repartitioned_table_and_for_the_query_that_fills_one() {
     );
     let expected = Vec::from_iter(ids().map(|id| format!("n{id}")));
     for sink in ["from_customers", "from_copies"] {
-        assert_same_rows(sink, node.rows(&format!("SELECT name FROM {sink}"), 100), &expected);
+        assert_same_rows(
+            sink,
+            node.rows(&format!("SELECT name FROM {sink}"), 100),
+            &expected,
+        );
     }
 }
 
@@ -289,7 +406,12 @@ fn a_result_that_its_topic_refuses_is_skipped_counted_and_named() {
     node.cli(&["produce", "events"], &values.join("\n"));
 
     for guarantee in GUARANTEES {
-        let limits = ["--set", "cleanup.policy=compact", "--set", "max.message.bytes=2000"];
+        let limits = [
+            "--set",
+            "cleanup.policy=compact",
+            "--set",
+            "max.message.bytes=2000",
+        ];
         node.cli(&[&["topic", "create", guarantee], &limits[..]].concat(), "");
         node.sql(&format!(
             "SET 'processing.guarantee'='{guarantee}';
@@ -297,14 +419,26 @@ fn a_result_that_its_topic_refuses_is_skipped_counted_and_named() {
                SELECT name, id, text, 7 / id AS share FROM events PARTITION BY name;"
         ));
 
-        assert_eq!(node.rows(&format!("SELECT id, share FROM {guarantee}"), 3), ["1,7", "0,", "7,1"]);
+        assert_eq!(
+            node.rows(&format!("SELECT id, share FROM {guarantee}"), 3),
+            ["1,7", "0,", "7,1"]
+        );
         let problems = node.problems(guarantee, 5);
-        let causes = ["in the future", "max.message.bytes", "compacted", "negative", "zero"];
+        let causes = [
+            "in the future",
+            "max.message.bytes",
+            "compacted",
+            "negative",
+            "zero",
+        ];
         for (offset, cause) in (1..).zip(causes) {
             let named = problems
                 .split("topic events, partition 0, ")
                 .find(|rest| rest.starts_with(&format!("offset {offset}")));
-            assert!(named.is_some_and(|problem| problem.contains(cause)), "{cause}: {problems}");
+            assert!(
+                named.is_some_and(|problem| problem.contains(cause)),
+                "{cause}: {problems}"
+            );
         }
     }
 }
@@ -317,10 +451,17 @@ fn a_record_that_state_cannot_take_leaves_the_state_usable() {
            WITH (kafka_topic='events', value_format='JSON', partitions=1, timestamp='ts');",
     );
     let long = "x".repeat(1500);
-    let line = |text: &str, time: i64| format!("a|{{\"name\":\"a\",\"text\":\"{text}\",\"ts\":{time}}}\n");
+    let line =
+        |text: &str, time: i64| format!("a|{{\"name\":\"a\",\"text\":\"{text}\",\"ts\":{time}}}\n");
     node.produce(
         "events",
-        &[line(&long, 1000), line("", FUTURE), line(&long, 1000), line("", 1000)].concat(),
+        &[
+            line(&long, 1000),
+            line("", FUTURE),
+            line(&long, 1000),
+            line("", 1000),
+        ]
+        .concat(),
     );
 
     let push = "SET 'auto.offset.reset'='earliest';
@@ -337,14 +478,21 @@ fn a_record_that_state_cannot_take_leaves_the_state_usable() {
             ));
         }
     }
-    for sink in
-        GUARANTEES.iter().flat_map(|guarantee| [format!("k_{guarantee}"), format!("name_{guarantee}")])
+    for sink in GUARANTEES
+        .iter()
+        .flat_map(|guarantee| [format!("k_{guarantee}"), format!("name_{guarantee}")])
     {
         let problems = node.problems(&sink, 2);
         for offset in [1, 2] {
-            assert!(problems.contains(&format!("topic events, partition 0, offset {offset}")), "{problems}");
+            assert!(
+                problems.contains(&format!("topic events, partition 0, offset {offset}")),
+                "{problems}"
+            );
         }
-        wait_for(&sink, || (node.sql(&format!("SELECT n FROM {sink}")) == ["2"]).then_some(()));
+
+        wait_for(&sink, || {
+            (node.sql(&format!("SELECT n FROM {sink}")) == ["2"]).then_some(())
+        });
     }
 }
 
@@ -358,12 +506,24 @@ fn a_query_goes_on_when_its_topic_gets_a_lower_limit() {
     );
     node.rows("SELECT id FROM copies", 1);
 
-    node.cli(&["topic", "alter", "copies", "--set", "max.message.bytes=2000"], "");
+    node.cli(
+        &[
+            "topic",
+            "alter",
+            "copies",
+            "--set",
+            "max.message.bytes=2000",
+        ],
+        "",
+    );
     node.sql(&format!(
         "INSERT INTO events VALUES (2, '{}'); INSERT INTO events VALUES (3, '');",
         "x".repeat(3000)
     ));
-    assert!(node.problems("copies", 1).contains("topic events, partition 0, offset 1"));
+    assert!(
+        node.problems("copies", 1)
+            .contains("topic events, partition 0, offset 1")
+    );
     wait_for("the row after it", || {
         (node.sql("SELECT id FROM copies WHERE id > 1 LIMIT 1") == ["3"]).then_some(())
     });
@@ -380,10 +540,39 @@ fn without_describe_configs_a_query_skips_only_what_the_broker_has_objected_to()
     let (_server, url) = node.add_server("ksql.service.id=limited_");
     node.url = url;
 
-    node.cli(&["topic", "create", "compacted", "--set", "cleanup.policy=compact"], "");
-    node.cli(&["topic", "create", "validated", "--set", "confluent.value.schema.validation=true"], "");
+    node.cli(
+        &[
+            "topic",
+            "create",
+            "compacted",
+            "--set",
+            "cleanup.policy=compact",
+        ],
+        "",
+    );
+    node.cli(
+        &[
+            "topic",
+            "create",
+            "validated",
+            "--set",
+            "confluent.value.schema.validation=true",
+        ],
+        "",
+    );
     for topic in ["compacted", "validated"] {
-        node.cli(&["acl", "allow", "User:*", "--topic", topic, "-o", "read,write,describe"], "");
+        node.cli(
+            &[
+                "acl",
+                "allow",
+                "User:*",
+                "--topic",
+                topic,
+                "-o",
+                "read,write,describe",
+            ],
+            "",
+        );
     }
     node.sql(
         "CREATE STREAM events (k STRING KEY, id INT) WITH (kafka_topic='events', value_format='JSON', partitions=1);
@@ -392,12 +581,40 @@ fn without_describe_configs_a_query_skips_only_what_the_broker_has_objected_to()
          CREATE STREAM validated WITH (kafka_topic='validated') AS SELECT * FROM events;",
     );
 
-    assert!(node.problems("compacted", 1).contains("topic events, partition 0, offset 0"));
+    assert!(
+        node.problems("compacted", 1)
+            .contains("topic events, partition 0, offset 0")
+    );
 
     // No JSON has a schema id, so the record is not at fault. It must still be there when the topic is put right.
     let is_stopped = |line: &String| line.contains("CSAS_VALIDATED") && line.contains("ERROR");
-    wait_for("the error", || node.sql("SHOW QUERIES").iter().any(is_stopped).then_some(()));
-    node.cli(&["acl", "allow", "User:*", "--topic", "validated", "-o", "all"], "");
-    node.cli(&["topic", "alter", "validated", "--set", "confluent.value.schema.validation=false"], "");
+    wait_for("the error", || {
+        node.sql("SHOW QUERIES")
+            .iter()
+            .any(is_stopped)
+            .then_some(())
+    });
+    node.cli(
+        &[
+            "acl",
+            "allow",
+            "User:*",
+            "--topic",
+            "validated",
+            "-o",
+            "all",
+        ],
+        "",
+    );
+    node.cli(
+        &[
+            "topic",
+            "alter",
+            "validated",
+            "--set",
+            "confluent.value.schema.validation=false",
+        ],
+        "",
+    );
     assert_eq!(node.rows("SELECT id FROM validated", 1), ["1"]);
 }

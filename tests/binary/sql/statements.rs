@@ -21,8 +21,11 @@ struct Node {
 impl Node {
     fn start(folder: &Path, sql_settings: &str, node_settings: &[&str]) -> Node {
         let file = folder.join("sql.properties");
-        fs::write(&file, format!("commit.interval.ms=50\nauto.offset.reset=earliest\n{sql_settings}"))
-            .unwrap();
+        fs::write(
+            &file,
+            format!("commit.interval.ms=50\nauto.offset.reset=earliest\n{sql_settings}"),
+        )
+        .unwrap();
         let file = format!("milena.sql.config={}", file.display());
         let usual = [
             "http.listeners=sql://127.0.0.1:0",
@@ -30,11 +33,20 @@ impl Node {
             "offsets.topic.num.partitions=1",
             &file,
         ];
-        let arguments =
-            Vec::from_iter(usual.iter().chain(node_settings).flat_map(|setting| ["--set", *setting]));
+        let arguments = Vec::from_iter(
+            usual
+                .iter()
+                .chain(node_settings)
+                .flat_map(|setting| ["--set", *setting]),
+        );
 
         let mut server = Server::start(&folder.join("data"), ANY_PORT, &arguments);
-        let url = server.wait_for("sql at ").split_once("sql at ").unwrap().1.to_owned();
+        let url = server
+            .wait_for("sql at ")
+            .split_once("sql at ")
+            .unwrap()
+            .1
+            .to_owned();
         Node { server, url }
     }
 
@@ -44,11 +56,26 @@ impl Node {
 
     /// Runs queries in the client, and other statements on the server.
     fn sql(&self, script: &str) -> Result<String, String> {
-        run(&["sql", "-b", &self.server.address, "-s", &self.url, "--format", "csv"], script)
+        run(
+            &[
+                "sql",
+                "-b",
+                &self.server.address,
+                "-s",
+                &self.url,
+                "--format",
+                "csv",
+            ],
+            script,
+        )
     }
 
     fn wait_for_rows(&self, query: &str, rows: &str) {
-        wait_for(rows, || self.sql(query).ok().filter(|result| result.split_once('\n').unwrap().1 == rows));
+        wait_for(rows, || {
+            self.sql(query)
+                .ok()
+                .filter(|result| result.split_once('\n').unwrap().1 == rows)
+        });
     }
 
     fn stop(self) {
@@ -60,24 +87,37 @@ impl Node {
 fn a_plain_topic_has_the_same_groups_when_it_is_followed_and_is_not_joined() {
     let scratch = Scratch::new("sql-plain");
     let node = Node::start(scratch.path(), "", &[]);
-    node.produce("visits", "{\"room\":2.5}\nGET /b 500\n{\"room\":2.50}\n{}\n");
+    node.produce(
+        "visits",
+        "{\"room\":2.5}\nGET /b 500\n{\"room\":2.50}\n{}\n",
+    );
     node.produce("guests", "{\"room\":7}\n");
 
     let groups = "SELECT room, COUNT(*) AS n FROM visits GROUP BY room";
     assert_eq!(node.sql(groups).unwrap(), "room,n\n2.5,2\n,2\n");
-    let followed = node.sql(&format!("SET 'auto.offset.reset'='earliest'; {groups} EMIT CHANGES LIMIT 4"));
+    let followed = node.sql(&format!(
+        "SET 'auto.offset.reset'='earliest'; {groups} EMIT CHANGES LIMIT 4"
+    ));
     assert_eq!(followed.unwrap(), "room,n\n2.5,1\n,1\n2.5,2\n,2\n");
 
-    let output = milena(&["sql", "-b", &node.server.address, groups]).output().unwrap();
+    let output = milena(&["sql", "-b", &node.server.address, groups])
+        .output()
+        .unwrap();
     let warning = String::from_utf8(output.stderr).unwrap();
-    assert!(warning.contains("visits-0 offset 1 does not parse"), "{warning}");
+    assert!(
+        warning.contains("visits-0 offset 1 does not parse"),
+        "{warning}"
+    );
 
     for statement in [
         "SELECT * FROM guests g JOIN visits v WITHIN 1 HOUR ON g.room = v.room EMIT CHANGES LIMIT 1",
         "CREATE STREAM copy AS SELECT * FROM guests",
     ] {
         let problem = node.sql(statement).unwrap_err();
-        assert!(problem.contains("guests is a topic") && problem.contains("CREATE STREAM"), "{problem}");
+        assert!(
+            problem.contains("guests is a topic") && problem.contains("CREATE STREAM"),
+            "{problem}"
+        );
     }
 }
 
@@ -96,7 +136,10 @@ fn an_assertion_waits_for_longer_than_a_request_may_take() {
         std::thread::sleep(Duration::from_secs(4));
         run(&["topic", "create", "late", "-b", &address], "").unwrap();
     });
-    assert_eq!(node.sql("ASSERT TOPIC late TIMEOUT 90 SECONDS").unwrap(), "The assertion holds.\n");
+    assert_eq!(
+        node.sql("ASSERT TOPIC late TIMEOUT 90 SECONDS").unwrap(),
+        "The assertion holds.\n"
+    );
     creator.join().unwrap();
 }
 
@@ -112,18 +155,28 @@ fn assertions_that_still_wait_do_not_keep_out_a_new_one() {
     for _ in 0..101 {
         let mut connection = TcpStream::connect(address).unwrap();
         let head = format!("POST /ksql HTTP/1.1\r\nHost: {address}\r\nConnection: close");
-        write!(connection, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        write!(
+            connection,
+            "{head}\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+        .unwrap();
         connection.set_nonblocking(true).unwrap();
         connections.push(connection);
     }
 
-    let mut answered = wait_for("an answer", || connections.iter().find(|one| one.peek(&mut [0]).is_ok()));
+    let mut answered = wait_for("an answer", || {
+        connections.iter().find(|one| one.peek(&mut [0]).is_ok())
+    });
     let mut answer = String::new();
     answered.set_nonblocking(false).unwrap();
     answered.read_to_string(&mut answer).unwrap();
     assert!(answer.contains("100 newer requests wait"), "{answer}");
 
-    assert_eq!(node.sql("ASSERT TOPIC orders TIMEOUT 1 HOURS").unwrap(), "The assertion holds.\n");
+    assert_eq!(
+        node.sql("ASSERT TOPIC orders TIMEOUT 1 HOURS").unwrap(),
+        "The assertion holds.\n"
+    );
 }
 
 #[test]
@@ -131,20 +184,43 @@ fn a_harmless_property_gives_a_warning_and_others_are_refused() {
     let scratch = Scratch::new("sql-set");
     let node = Node::start(scratch.path(), "", &[]);
 
-    let script = "SET 'ksql.streams.producer.linger.ms'='5'; UNSET 'ksql.streams.producer.linger.ms';
+    let script =
+        "SET 'ksql.streams.producer.linger.ms'='5'; UNSET 'ksql.streams.producer.linger.ms';
         SET 'isolation.level'='read_committed'; SET 'processing.guarantee'='exactly_once';
         ALTER SYSTEM 'ksql.query.pull.metrics.enabled'='true'; CREATE TYPE id AS INT";
-    let output = milena(&["sql", "-s", &node.url, "--set", "max.poll.records=9", script]).output().unwrap();
+    let output = milena(&[
+        "sql",
+        "-s",
+        &node.url,
+        "--set",
+        "max.poll.records=9",
+        script,
+    ])
+    .output()
+    .unwrap();
     let warnings = String::from_utf8(output.stderr).unwrap();
     assert!(output.status.success(), "{warnings}");
-    assert_eq!(warnings.matches("has no effect here").count(), 4, "{warnings}");
+    assert_eq!(
+        warnings.matches("has no effect here").count(),
+        4,
+        "{warnings}"
+    );
 
     for (property, reason) in [
         ("'ksql.streams.security.protocol'='SSL'", "Not a property"),
         ("'ssl.truststore.location'='ca.jks'", "Not a property"),
-        ("'auto.ofset.reset'='earliest'", "Did you mean auto.offset.reset?"),
-        ("'isolation.level'='read_uncommitted'", "can only be 'read_committed'"),
-        ("'ksql.timestamp.throw.on.invalid'='true'", "can only be 'false'"),
+        (
+            "'auto.ofset.reset'='earliest'",
+            "Did you mean auto.offset.reset?",
+        ),
+        (
+            "'isolation.level'='read_uncommitted'",
+            "can only be 'read_committed'",
+        ),
+        (
+            "'ksql.timestamp.throw.on.invalid'='true'",
+            "can only be 'false'",
+        ),
     ] {
         let problem = node.sql(&format!("SET {property}")).unwrap_err();
         assert!(problem.contains(reason), "{property}: {problem}");
@@ -158,9 +234,15 @@ const TOTALS: &str =
 #[test]
 fn the_state_lies_beside_the_log_directory_and_is_restored_there() {
     let scratch = Scratch::new("sql-beside");
-    let elsewhere = format!("ksql.streams.state.dir={}", scratch.path().join("elsewhere").display());
+    let elsewhere = format!(
+        "ksql.streams.state.dir={}",
+        scratch.path().join("elsewhere").display()
+    );
     let node = Node::start(scratch.path(), &elsewhere, &[]);
-    node.sql(&format!("{ORDERS} {TOTALS} INSERT INTO orders VALUES ('paid', 5);")).unwrap();
+    node.sql(&format!(
+        "{ORDERS} {TOTALS} INSERT INTO orders VALUES ('paid', 5);"
+    ))
+    .unwrap();
     node.wait_for_rows("SELECT total FROM totals", "5\n");
     node.stop();
 
@@ -172,7 +254,10 @@ fn the_state_lies_beside_the_log_directory_and_is_restored_there() {
     let node = Node::start(scratch.path(), "", &[]);
     node.sql("INSERT INTO orders VALUES ('paid', 2)").unwrap();
     node.wait_for_rows("SELECT total FROM totals", "7\n");
-    assert_eq!(fs::metadata(&state).unwrap().permissions().mode() & 0o777, 0o700);
+    assert_eq!(
+        fs::metadata(&state).unwrap().permissions().mode() & 0o777,
+        0o700
+    );
     assert_eq!(fs::read_dir(&state).unwrap().count(), 1);
 }
 
@@ -187,7 +272,11 @@ fn a_queries_file_goes_on_after_a_restart_and_follows_its_edits() {
     let file = scratch.path().join("queries.sql");
     let start = |statements: &[&str]| {
         fs::write(&file, format!("\u{feff}{}", statements.join("\r\n"))).unwrap();
-        Node::start(scratch.path(), &format!("ksql.queries.file={}", file.display()), &[])
+        Node::start(
+            scratch.path(),
+            &format!("ksql.queries.file={}", file.display()),
+            &[],
+        )
     };
 
     let node = start(&[ORDERS, TOTALS, COPIES, LARGE]);
@@ -202,7 +291,10 @@ fn a_queries_file_goes_on_after_a_restart_and_follows_its_edits() {
     // The statements move, one query goes, and another gets a filter.
     let filtered = TOTALS.replace("GROUP BY", "WHERE amount < 100 GROUP BY");
     let node = start(&[ORDERS, COPIES, &filtered]);
-    node.produce("orders", "{\"status\":\"paid\",\"amount\":100}\n{\"status\":\"paid\",\"amount\":2}\n");
+    node.produce(
+        "orders",
+        "{\"status\":\"paid\",\"amount\":100}\n{\"status\":\"paid\",\"amount\":2}\n",
+    );
     node.wait_for_rows("SELECT total FROM totals", "7\n");
     node.wait_for_rows("SELECT amount FROM copies", "5\n100\n2\n");
     node.stop();
@@ -212,11 +304,21 @@ fn a_queries_file_goes_on_after_a_restart_and_follows_its_edits() {
     assert_eq!(queries.matches("PERSISTENT").count(), 2, "{queries}");
     assert_eq!(node.sql("SELECT amount FROM large").unwrap(), "AMOUNT\n5\n");
 
-    for (script, reason) in
-        [("DROP TABLE totals;", "line 1:1: A queries file can have only"), (ORDERS, "no persistent query")]
-    {
+    for (script, reason) in [
+        (
+            "DROP TABLE totals;",
+            "line 1:1: A queries file can have only",
+        ),
+        (ORDERS, "no persistent query"),
+    ] {
         fs::write(&file, script).unwrap();
-        let arguments = ["sql-server", "-b", &node.server.address, "--queries-file", file.to_str().unwrap()];
+        let arguments = [
+            "sql-server",
+            "-b",
+            &node.server.address,
+            "--queries-file",
+            file.to_str().unwrap(),
+        ];
         let problem = run(&arguments, "").unwrap_err();
         assert!(problem.contains(reason), "{problem}");
     }

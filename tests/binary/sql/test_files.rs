@@ -32,7 +32,10 @@ fn verdicts(name: &str, files: &[(&str, &str)]) -> String {
         "--set",
         "auto.offset.reset=earliest",
     ];
-    let output = milena(&arguments).current_dir(project.path()).output().unwrap();
+    let output = milena(&arguments)
+        .current_dir(project.path())
+        .output()
+        .unwrap();
     let verdicts = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.success(), !verdicts.contains("FAILED"));
     verdicts
@@ -45,9 +48,14 @@ RUN SCRIPT 'pipeline.sql';
 RUN SCRIPT 'rows.sql';
 CREATE STREAM later AS SELECT id, CAST(n + ${least} AS amount) AS n FROM big;
 ASSERT VALUES later (id, n) VALUES (2, 60);";
-    let rows = "\u{feff}INSERT INTO orders VALUES (1, 5);\r\nINSERT INTO orders VALUES (2, 50);\r\n";
+
+    let rows =
+        "\u{feff}INSERT INTO orders VALUES (1, 5);\r\nINSERT INTO orders VALUES (2, 50);\r\n";
     assert_eq!(
-        verdicts("sql-test-file", &[("tests/test.sql", test), ("tests/rows.sql", rows)]),
+        verdicts(
+            "sql-test-file",
+            &[("tests/test.sql", test), ("tests/rows.sql", rows)]
+        ),
         "passed deployed\n"
     );
 }
@@ -61,6 +69,7 @@ RUN SCRIPT 'missing.sql';
 --@test: endless
 --@expected.message: more than 16 levels
 RUN SCRIPT 'endless.sql';";
+
     let files = [
         ("tests/test.sql", test),
         ("wrong.sql", "\nSHOW STREAMS; DROP STREAM nothing;"),
@@ -68,7 +77,10 @@ RUN SCRIPT 'endless.sql';";
     ];
     let verdicts = verdicts("sql-test-errors", &files);
     let lines = Vec::from_iter(verdicts.lines());
-    assert_eq!(lines[0], "FAILED wrong: wrong.sql: line 2:27: NOTHING does not exist.");
+    assert_eq!(
+        lines[0],
+        "FAILED wrong: wrong.sql: line 2:27: NOTHING does not exist."
+    );
     assert!(
         lines[1].starts_with("FAILED missing: line 4:1: The script cannot be read: missing.sql"),
         "{verdicts}"

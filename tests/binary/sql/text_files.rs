@@ -13,12 +13,27 @@ fn saved_forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("plain", text.into()),
         ("BOM and CRLF", windows.clone().into()),
         ("CR", text.replace('\n', "\r").into()),
-        ("UTF-16 LE", windows.encode_utf16().flat_map(u16::to_le_bytes).collect()),
-        ("UTF-16 BE", windows.encode_utf16().flat_map(u16::to_be_bytes).collect()),
+        (
+            "UTF-16 LE",
+            windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        ),
+        (
+            "UTF-16 BE",
+            windows.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        ),
         ("non-breaking spaces", text.replace(' ', "\u{a0}").into()),
-        ("joined files", text.replace(";\n", ";\n\u{feff}\u{200b}").into()),
-        ("no last semicolon", text.trim_end_matches([';', '\n']).into()),
-        ("a last comment", format!("{} -- that's all", text.trim_end()).into()),
+        (
+            "joined files",
+            text.replace(";\n", ";\n\u{feff}\u{200b}").into(),
+        ),
+        (
+            "no last semicolon",
+            text.trim_end_matches([';', '\n']).into(),
+        ),
+        (
+            "a last comment",
+            format!("{} -- that's all", text.trim_end()).into(),
+        ),
     ]
 }
 
@@ -42,7 +57,11 @@ fn files_standard_input_and_run_script_read_every_form() {
         std::fs::write(&path, bytes).unwrap();
         for result in [
             printed(&mut milena(&["sql", "--json", "-f", file])),
-            printed(&mut milena(&["sql", "--json", &format!("RUN SCRIPT '{file}';")])),
+            printed(&mut milena(&[
+                "sql",
+                "--json",
+                &format!("RUN SCRIPT '{file}';"),
+            ])),
             printed(milena(&["sql", "--json"]).stdin(File::open(&path).unwrap())),
         ] {
             assert!(result.contains(r#""é\nb""#), "{form}: {result}");
@@ -80,25 +99,45 @@ fn the_server_reads_requests_and_statements_in_every_form() {
         bodies.extend(String::from_utf8(bytes).map(|script| (form, request(&script).into_bytes())));
     }
     let whole_requests = saved_forms(&request("SHOW/**/STREAMS;"));
-    bodies.extend(whole_requests.into_iter().filter(|(form, _)| form.starts_with(['B', 'U'])));
+    bodies.extend(
+        whole_requests
+            .into_iter()
+            .filter(|(form, _)| form.starts_with(['B', 'U'])),
+    );
 
     for (form, body) in bodies {
         let reply = reply(sql.post("/ksql", &body));
         assert!(reply.contains(r#""@type":"streams""#), "{form}: {reply}");
     }
 
-    let refusal = super::run(&["sql", "-s", &sql.url], "SHOW STREAMS; DROP STREAM “s”;").unwrap_err();
-    assert!(refusal.contains("line 1:27: The curly quote “ is not part of SQL"), "{refusal}");
+    let refusal =
+        super::run(&["sql", "-s", &sql.url], "SHOW STREAMS; DROP STREAM “s”;").unwrap_err();
+    assert!(
+        refusal.contains("line 1:27: The curly quote “ is not part of SQL"),
+        "{refusal}"
+    );
 }
 
 #[test]
 fn what_cannot_be_read_is_named_as_the_cause() {
     let folder = Scratch::new("sql-unreadable");
     for (script, cause) in [
-        ("SET ‘a’=‘b’;".as_bytes(), "line 1:5: The curly quote ‘ is not part of SQL; write ' in its place."),
-        ("SET 'a'='b’;".as_bytes(), "The curly quote ’ in its line does not count as one."),
-        ("– a comment\nSHOW STREAMS;".as_bytes(), "The dash – is not part of SQL"),
-        (b"SHOW STREAMS;\n-- caf\xe9", "test.sql: line 2 is not UTF-8; save it as UTF-8"),
+        (
+            "SET ‘a’=‘b’;".as_bytes(),
+            "line 1:5: The curly quote ‘ is not part of SQL; write ' in its place.",
+        ),
+        (
+            "SET 'a'='b’;".as_bytes(),
+            "The curly quote ’ in its line does not count as one.",
+        ),
+        (
+            "– a comment\nSHOW STREAMS;".as_bytes(),
+            "The dash – is not part of SQL",
+        ),
+        (
+            b"SHOW STREAMS;\n-- caf\xe9",
+            "test.sql: line 2 is not UTF-8; save it as UTF-8",
+        ),
         (b"S\0H\0O\0W\0", "UTF-16 without a byte order mark"),
     ] {
         let result = tested(&folder, script);
@@ -110,6 +149,7 @@ fn what_cannot_be_read_is_named_as_the_cause() {
 fn an_unknown_aggregate_is_named() {
     let folder = Scratch::new("sql-unknown-aggregate");
     let stream = "CREATE STREAM s (k INT KEY, n INT) WITH (kafka_topic='s', value_format='JSON');";
+
     for query in [
         "CREATE TABLE t AS SELECT k, MEDIAN(n) FROM s GROUP BY k;",
         "CREATE TABLE t AS SELECT k, n + MEDIAN(n), COUNT(*) FROM s GROUP BY k, n;",
@@ -117,6 +157,9 @@ fn an_unknown_aggregate_is_named() {
         "CREATE TABLE t AS SELECT MEDIAN(n) FROM s WINDOW TUMBLING (SIZE 1 HOUR);",
     ] {
         let result = tested(&folder, format!("{stream}\n{query}").as_bytes());
-        assert!(result.contains("Unknown function MEDIAN."), "{query}: {result}");
+        assert!(
+            result.contains("Unknown function MEDIAN."),
+            "{query}: {result}"
+        );
     }
 }

@@ -28,25 +28,61 @@ impl SqlNode {
         let data = Scratch::new(name);
         let state = Scratch::new(&format!("{name}-state"));
         let config = state.path().join("sql.properties");
-        std::fs::write(&config, format!("ksql.streams.state.dir={}", state.path().display())).unwrap();
+        std::fs::write(
+            &config,
+            format!("ksql.streams.state.dir={}", state.path().display()),
+        )
+        .unwrap();
 
         let config = format!("milena.sql.config={}", config.display());
-        let settings =
-            ["http.listeners=sql://127.0.0.1:0", "group.streams.initial.rebalance.delay.ms=0", &config];
-        let mut node =
-            Server::start(data.path(), ANY_PORT, &settings.map(|setting| ["--set", setting]).concat());
-        let url = node.wait_for("sql at ").split_once("sql at ").unwrap().1.to_owned();
+        let settings = [
+            "http.listeners=sql://127.0.0.1:0",
+            "group.streams.initial.rebalance.delay.ms=0",
+            &config,
+        ];
+        let mut node = Server::start(
+            data.path(),
+            ANY_PORT,
+            &settings.map(|setting| ["--set", setting]).concat(),
+        );
+        let url = node
+            .wait_for("sql at ")
+            .split_once("sql at ")
+            .unwrap()
+            .1
+            .to_owned();
 
-        SqlNode { url, node, _data: data, _state: state }
+        SqlNode {
+            url,
+            node,
+            _data: data,
+            _state: state,
+        }
     }
 
     /// With the stream `T`, whose one record has 300 kB.
     fn with_a_long_record(name: &str) -> SqlNode {
         let sql = SqlNode::start(name);
         let record = format!("{}\n", json!({ "s": "x".repeat(300_000), "n": 1 }));
-        run(&["topic", "create", "t", "--partitions", "1", "-b", &sql.node.address], "").unwrap();
+
+        run(
+            &[
+                "topic",
+                "create",
+                "t",
+                "--partitions",
+                "1",
+                "-b",
+                &sql.node.address,
+            ],
+            "",
+        )
+        .unwrap();
+
         run(&["produce", "t", "-b", &sql.node.address], &record).unwrap();
-        sql.statements("CREATE STREAM t (s STRING, n INT) WITH (kafka_topic='t', value_format='JSON');");
+        sql.statements(
+            "CREATE STREAM t (s STRING, n INT) WITH (kafka_topic='t', value_format='JSON');",
+        );
         sql
     }
 
@@ -57,8 +93,10 @@ impl SqlNode {
     /// Sends a request, and leaves the reply to the caller.
     pub fn post(&self, path: &str, body: &[u8]) -> TcpStream {
         let mut stream =
-            TcpStream::connect(self.url.trim_start_matches("http://").trim_end_matches('/')).unwrap();
+            TcpStream::connect(self.url.trim_start_matches("http://").trim_end_matches('/'))
+                .unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
+
         let head = format!(
             "POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
@@ -69,9 +107,13 @@ impl SqlNode {
     }
 
     fn query(&self, query: &str, timeout_ms: u32) -> TcpStream {
-        let properties =
-            json!({ "milena.sql.query.timeout.ms": timeout_ms.to_string(), "auto.offset.reset": "earliest" });
-        self.post("/query", json!({ "ksql": query, "streamsProperties": properties }).to_string().as_bytes())
+        let properties = json!({ "milena.sql.query.timeout.ms": timeout_ms.to_string(), "auto.offset.reset": "earliest" });
+        self.post(
+            "/query",
+            json!({ "ksql": query, "streamsProperties": properties })
+                .to_string()
+                .as_bytes(),
+        )
     }
 
     fn assert_answers_a_small_query(&self) {
@@ -99,13 +141,28 @@ fn the_time_limit_holds_inside_every_kind_of_function() {
         (r"REGEXP_EXTRACT('(?=x)(x+x+)+y', s)", 250),
         ("LPAD(s, 16000000, 'x') LIKE '%x%x_%y'", 250),
         ("LEN(REPLACE(RPAD(s, 8000000, 'x'), 'x', 'yy'))", 2000),
-        ("ARRAY_LENGTH(ARRAY_DISTINCT(GENERATE_SERIES(n, 400000)))", 2000),
+        (
+            "ARRAY_LENGTH(ARRAY_DISTINCT(GENERATE_SERIES(n, 400000)))",
+            2000,
+        ),
         (LAMBDA, 2000),
-        ("ARRAY_LENGTH(TRANSFORM(GENERATE_SERIES(n, 20000), x => CAST(x AS DECIMAL(400, 390)) / 7))", 2000),
+        (
+            "ARRAY_LENGTH(TRANSFORM(GENERATE_SERIES(n, 20000), x => CAST(x AS DECIMAL(400, 390)) / 7))",
+            2000,
+        ),
     ] {
-        let reply = reply(sql.query(&format!("SELECT {} FROM t;", repeated(expression, columns)), 1000));
-        assert!(reply.contains("The query did not end within 1000 ms."), "{expression}: {reply:.600}");
-        assert!(!reply.contains(r#""row""#), "{expression}: a row of a query that was stopped");
+        let reply = reply(sql.query(
+            &format!("SELECT {} FROM t;", repeated(expression, columns)),
+            1000,
+        ));
+        assert!(
+            reply.contains("The query did not end within 1000 ms."),
+            "{expression}: {reply:.600}"
+        );
+        assert!(
+            !reply.contains(r#""row""#),
+            "{expression}: a row of a query that was stopped"
+        );
     }
 }
 
@@ -115,7 +172,10 @@ fn a_pattern_that_needs_too_much_work_is_reported() {
     let reply = reply(sql.query(&format!("SELECT {PATTERN} FROM t;"), 50_000));
 
     assert!(reply.contains(r#"{"row":{"columns":[null]}}"#), "{reply}");
-    assert!(reply.contains("needs too much work for a text of 300000 bytes"), "{reply}");
+    assert!(
+        reply.contains("needs too much work for a text of 300000 bytes"),
+        "{reply}"
+    );
 }
 
 #[test]
@@ -141,7 +201,8 @@ fn queries_that_compute_do_not_hold_up_others() {
         sql.statements(&format!(
             "SET 'auto.offset.reset'='earliest'; CREATE STREAM slow{number} AS SELECT {columns} FROM t;"
         ));
-        let mut push = BufReader::new(sql.query(&format!("SELECT {columns} FROM t EMIT CHANGES;"), 50_000));
+        let mut push =
+            BufReader::new(sql.query(&format!("SELECT {columns} FROM t EMIT CHANGES;"), 50_000));
         let mut status = String::new();
         push.read_line(&mut status).unwrap();
         assert_eq!(status, "HTTP/1.1 200 OK\r\n");
@@ -174,10 +235,21 @@ fn queries_that_fill_their_slots_leave_room_for_statements_and_persistent_querie
     let inserted = reply(sql.post("/ksql", insert.as_bytes()));
     assert!(inserted.starts_with("HTTP/1.1 200 OK"), "{inserted}");
 
-    let consume = ["consume", "doubled", "--from", "beginning", "--exit", "-b", &sql.node.address];
+    let consume = [
+        "consume",
+        "doubled",
+        "--from",
+        "beginning",
+        "--exit",
+        "-b",
+        &sql.node.address,
+    ];
     let started = Instant::now();
     while run(&consume, "").unwrap().trim() != r#"{"N":42}"# {
-        assert!(started.elapsed() < PATIENCE, "the persistent query has not written its result");
+        assert!(
+            started.elapsed() < PATIENCE,
+            "the persistent query has not written its result"
+        );
         std::thread::sleep(Duration::from_millis(200));
     }
 }

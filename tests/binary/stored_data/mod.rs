@@ -13,38 +13,63 @@ use crate::support::{ANY_PORT, Scratch, Server, foreign, milena};
 fn releases(archive: &str) -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/data/stored");
     let entries = fs::read_dir(&folder).expect("the folder can be listed");
-    let mut releases: Vec<PathBuf> =
-        entries.map(|entry| entry.expect("an entry can be read").path()).collect();
+    let mut releases: Vec<PathBuf> = entries
+        .map(|entry| entry.expect("an entry can be read").path())
+        .collect();
     releases.retain(|release| release.join(format!("{archive}.tar.zst")).exists());
     releases.sort();
-    assert!(!releases.is_empty(), "{} holds the data of releases", folder.display());
+    assert!(
+        !releases.is_empty(),
+        "{} holds the data of releases",
+        folder.display()
+    );
     releases
 }
 
 fn unpack(archive: &Path, target: &Path) {
     let packed = fs::File::open(archive).expect("the archive can be opened");
     let unpacked = zstd::Decoder::new(packed).expect("the archive is compressed with zstd");
-    tar::Archive::new(unpacked).unpack(target).expect("the archive can be unpacked");
+    tar::Archive::new(unpacked)
+        .unpack(target)
+        .expect("the archive can be unpacked");
 }
 
 fn output(mut command: Command) -> String {
     let output = command.output().expect("the command runs");
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 
 /// Partition, offset, key, value and headers of each record, in order.
 fn records(address: &str, topic: &str) -> Vec<String> {
     let mut kcat = foreign("kcat", "kcat");
-    kcat.args(["-b", address, "-C", "-t", topic, "-o", "beginning", "-e", "-q", "-f", "%p %o %k %s %h\n"]);
+    kcat.args([
+        "-b",
+        address,
+        "-C",
+        "-t",
+        topic,
+        "-o",
+        "beginning",
+        "-e",
+        "-q",
+        "-f",
+        "%p %o %k %s %h\n",
+    ]);
+
     sorted(&output(kcat))
 }
 
 /// The lines, ordered by partition and offset.
 fn sorted(dump: &str) -> Vec<String> {
     let place = |line: &String| {
-        let mut numbers =
-            line.split(' ').map(|number| number.parse::<i64>().expect("a line starts with numbers"));
+        let mut numbers = line
+            .split(' ')
+            .map(|number| number.parse::<i64>().expect("a line starts with numbers"));
         (numbers.next(), numbers.next())
     };
     let mut lines: Vec<String> = dump.lines().map(str::to_owned).collect();
@@ -55,17 +80,30 @@ fn sorted(dump: &str) -> Vec<String> {
 fn check(release: &Path, archive: &str) {
     let scratch = Scratch::new(&format!("stored-{archive}"));
     unpack(&release.join(format!("{archive}.tar.zst")), scratch.path());
-    let server = Server::start(&scratch.path().join("node"), ANY_PORT, &["--set", "node.id=1"]);
+    let server = Server::start(
+        &scratch.path().join("node"),
+        ANY_PORT,
+        &["--set", "node.id=1"],
+    );
     let shown = |path: &Path| fs::read_to_string(path).expect("the dump can be read");
+
     let mut topics = 0;
     for entry in fs::read_dir(release.join("dump")).expect("the dump can be listed") {
         let path = entry.expect("an entry can be read").path();
-        let topic = path.file_stem().and_then(|name| name.to_str()).expect("a dump is named after its topic");
+        let topic = path
+            .file_stem()
+            .and_then(|name| name.to_str())
+            .expect("a dump is named after its topic");
         let place = format!("{archive} of {}", path.display());
+
         match path.extension().and_then(|kind| kind.to_str()) {
             Some("txt") => {
                 topics += 1;
-                assert_eq!(records(&server.address, topic), sorted(&shown(&path)), "{place}");
+                assert_eq!(
+                    records(&server.address, topic),
+                    sorted(&shown(&path)),
+                    "{place}"
+                );
             }
             _ => {
                 let settings = output(milena(&["topic", "settings", topic, "-b", &server.address]));
@@ -73,6 +111,7 @@ fn check(release: &Path, archive: &str) {
             }
         }
     }
+
     assert!(topics > 0, "{} holds records", release.display());
     assert!(server.stop().success(), "a clean shutdown has exit code 0");
 }

@@ -36,7 +36,10 @@ fn groups_transactions_users_schemas_connectors_and_queries_open_whole_and_go_on
         assert_eq!(node.records_for_reader("payments"), None);
 
         // The connector goes on from its offset.
-        let mut file = fs::File::options().append(true).open(scratch.path().join("in.txt")).unwrap();
+        let mut file = fs::File::options()
+            .append(true)
+            .open(scratch.path().join("in.txt"))
+            .unwrap();
         writeln!(file, "line 21").unwrap();
         let lines = wait_for("the connector reads on", || {
             let lines = node.records("lines", "read_committed");
@@ -45,7 +48,8 @@ fn groups_transactions_users_schemas_connectors_and_queries_open_whole_and_go_on
         assert_eq!(lines.len(), 21, "no line is read twice");
 
         // The query goes on from its state, in which `s0` had 30 orders with a total of 1395.
-        node.statement("/ksql", "INSERT INTO orders VALUES (93, 's0', 93);").unwrap();
+        node.statement("/ksql", "INSERT INTO orders VALUES (93, 's0', 93);")
+            .unwrap();
         let total = wait_for("the query counts the new order", || {
             let first = node.totals()?.into_iter().next()?;
             (first != r#"["s0",30,1395]"#).then_some(first)
@@ -77,7 +81,8 @@ struct Node {
 
 impl Node {
     fn start(folder: &Path) -> Node {
-        let [plain, sasl, registry, connect, sql] = [(); 5].map(|()| format!("127.0.0.1:{}", free_port()));
+        let [plain, sasl, registry, connect, sql] =
+            [(); 5].map(|()| format!("127.0.0.1:{}", free_port()));
         let mut command = milena(&[
             "serve",
             "--config=server.properties",
@@ -86,7 +91,14 @@ impl Node {
         ]);
         let server = Starting::of(command.current_dir(folder)).serves();
 
-        Node { server, plain, sasl, registry, connect, sql }
+        Node {
+            server,
+            plain,
+            sasl,
+            registry,
+            connect,
+            sql,
+        }
     }
 
     fn command(&self, arguments: &[&str]) -> Value {
@@ -97,7 +109,20 @@ impl Node {
 
     fn records(&self, topic: &str, isolation: &str) -> Vec<String> {
         let mut kcat = foreign("kcat", "kcat");
-        kcat.args(["-C", "-b", &self.plain, "-t", topic, "-o", "beginning", "-e", "-q", "-f", "%p %s\n"]);
+        kcat.args([
+            "-C",
+            "-b",
+            &self.plain,
+            "-t",
+            topic,
+            "-o",
+            "beginning",
+            "-e",
+            "-q",
+            "-f",
+            "%p %s\n",
+        ]);
+
         kcat.args(["-X", &format!("isolation.level={isolation}")]);
         output(kcat).lines().map(str::to_owned).collect()
     }
@@ -105,21 +130,43 @@ impl Node {
     /// How many records the stored user gets. `None` if the user is refused.
     fn records_for_reader(&self, topic: &str) -> Option<usize> {
         let mut kcat = foreign("kcat", "kcat");
-        kcat.args(["-C", "-b", &self.sasl, "-t", topic, "-p", "0", "-o", "beginning", "-e", "-q"]);
-        kcat.args(["-Xsecurity.protocol=SASL_PLAINTEXT", "-Xsasl.mechanism=SCRAM-SHA-256"]);
+        kcat.args([
+            "-C",
+            "-b",
+            &self.sasl,
+            "-t",
+            topic,
+            "-p",
+            "0",
+            "-o",
+            "beginning",
+            "-e",
+            "-q",
+        ]);
+        kcat.args([
+            "-Xsecurity.protocol=SASL_PLAINTEXT",
+            "-Xsasl.mechanism=SCRAM-SHA-256",
+        ]);
         kcat.args(["-Xsasl.username=reader", "-Xsasl.password=reader-secret"]);
 
         let output = kcat.output().unwrap();
-        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).lines().count())
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8_lossy(&output.stdout).lines().count())
     }
 
     fn groups(&self) -> Vec<String> {
-        let offsets = self.with_client(async |client| client.committed_offsets(&["classic", "next"]).await);
+        let offsets =
+            self.with_client(async |client| client.committed_offsets(&["classic", "next"]).await);
 
         let mut lines = Vec::new();
         for (group, committed) in offsets.unwrap() {
             for (at, position) in committed.unwrap() {
-                lines.push(format!("{group} {} {} {}", at.topic, at.partition, position.offset));
+                lines.push(format!(
+                    "{group} {} {} {}",
+                    at.topic, at.partition, position.offset
+                ));
             }
         }
         lines
@@ -127,7 +174,11 @@ impl Node {
 
     fn transactions(&self) -> Vec<String> {
         let mut lines = self.records("payments", "read_committed");
-        lines.push(self.records("payments", "read_uncommitted").len().to_string());
+        lines.push(
+            self.records("payments", "read_uncommitted")
+                .len()
+                .to_string(),
+        );
         lines
     }
 
@@ -143,6 +194,7 @@ impl Node {
                 code("operation"),
                 code("permission"),
             ));
+
             lines.push(format!(
                 "(resourceType={}, name={}, patternType={})",
                 code("resource_type"),
@@ -150,6 +202,7 @@ impl Node {
                 code("pattern_type"),
             ));
         }
+
         lines
     }
 
@@ -158,7 +211,10 @@ impl Node {
 
         let quotas = self.with_client(async |client| {
             let connection = client.any_connection().await.unwrap();
-            connection.call(&DescribeClientQuotasRequest::default()).await.unwrap()
+            connection
+                .call(&DescribeClientQuotasRequest::default())
+                .await
+                .unwrap()
         });
         for entry in quotas.entries.unwrap() {
             let user = entry.entity[0].entity_name.as_deref().unwrap();
@@ -170,7 +226,9 @@ impl Node {
             }
         }
 
-        for (user, passwords) in self.with_client(async |client| client.scram_users().await.unwrap()) {
+        for (user, passwords) in
+            self.with_client(async |client| client.scram_users().await.unwrap())
+        {
             for (mechanism, iterations) in passwords {
                 lines.push(format!(
                     "SCRAM credential configs for user-principal '{user}' are {}=iterations={iterations}",
@@ -188,10 +246,16 @@ impl Node {
 
         let mut lines = Vec::new();
         for subject in subjects {
-            for version in get(&format!("/subjects/{subject}/versions")).as_array().unwrap() {
+            for version in get(&format!("/subjects/{subject}/versions"))
+                .as_array()
+                .unwrap()
+            {
                 let found = get(&format!("/subjects/{subject}/versions/{version}"));
                 let fields = ["id", "schema", "schemaType", "subject", "version"];
-                let shown: Value = fields.into_iter().map(|field| (field, found[field].clone())).collect();
+                let shown: Value = fields
+                    .into_iter()
+                    .map(|field| (field, found[field].clone()))
+                    .collect();
                 lines.push(shown.to_string());
             }
         }
@@ -200,8 +264,9 @@ impl Node {
     }
 
     fn connector(&self) -> Vec<String> {
-        let mut config =
-            wait_for("Connect starts", || request(&self.connect, "GET", "/connectors/lines/config", ""));
+        let mut config = wait_for("Connect starts", || {
+            request(&self.connect, "GET", "/connectors/lines/config", "")
+        });
         config.sort_all_objects();
 
         let mut lines = vec![config.to_string()];
@@ -210,9 +275,13 @@ impl Node {
     }
 
     fn sql(&self) -> Vec<String> {
-        let shown = wait_for("SQL starts", || self.statement("/ksql", "SHOW STREAMS; SHOW TABLES;"));
+        let shown = wait_for("SQL starts", || {
+            self.statement("/ksql", "SHOW STREAMS; SHOW TABLES;")
+        });
         let sources = [&shown[0]["streams"], &shown[1]["tables"]];
-        let sources = sources.into_iter().flat_map(|list| list.as_array().unwrap());
+        let sources = sources
+            .into_iter()
+            .flat_map(|list| list.as_array().unwrap());
         let names: Value = sources.map(|source| source["name"].clone()).collect();
 
         let mut lines = vec![names.to_string()];
@@ -222,7 +291,10 @@ impl Node {
 
     fn totals(&self) -> Option<Vec<String>> {
         let answer = self.statement("/query", "SELECT * FROM totals;")?;
-        let rows = answer.as_array()?.iter().filter_map(|part| part["row"].get("columns"));
+        let rows = answer
+            .as_array()?
+            .iter()
+            .filter_map(|part| part["row"].get("columns"));
 
         let mut lines: Vec<String> = rows.map(Value::to_string).collect();
         lines.sort();
@@ -235,7 +307,11 @@ impl Node {
 
     fn with_client<T>(&self, call: impl AsyncFnOnce(Client) -> T) -> T {
         let host = crate::support::host();
-        let client = Client::new(&host.runtime(), vec![self.plain.parse().unwrap()], ClientConfig::default());
+        let client = Client::new(
+            &host.runtime(),
+            vec![self.plain.parse().unwrap()],
+            ClientConfig::default(),
+        );
         host.block_on(call(client))
     }
 }
@@ -243,9 +319,15 @@ impl Node {
 /// The body of a successful response. `None` also while the service is starting.
 fn request(address: &str, method: &str, path: &str, body: &str) -> Option<Value> {
     let mut stream = TcpStream::connect(address).ok()?;
-    let headers =
-        format!("Host: {address}\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
-    write!(stream, "{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").ok()?;
+    let headers = format!(
+        "Host: {address}\r\nContent-Type: application/json\r\nContent-Length: {}",
+        body.len()
+    );
+    write!(
+        stream,
+        "{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}"
+    )
+    .ok()?;
 
     let mut response = String::new();
     stream.read_to_string(&mut response).ok()?;

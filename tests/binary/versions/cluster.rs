@@ -11,7 +11,9 @@ use milena_wire::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
-use milena_wire::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
+use milena_wire::messages::create_partitions_request::{
+    CreatePartitionsRequest, CreatePartitionsTopic,
+};
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use milena_wire::messages::describe_quorum_request::{self, DescribeQuorumRequest};
@@ -51,21 +53,50 @@ fn every_version_of_all_other_advertised_apis() {
     with_connection("versions-cluster", async |client| {
         let id = create(&client, TOPIC, 7).await;
         assert_eq!(produce(&client, id, 9, -1).await, 0);
-        let advertised = client.call_at(0, &ApiVersionsRequest::default()).await.expect("it is answered");
+        let advertised = client
+            .call_at(0, &ApiVersionsRequest::default())
+            .await
+            .expect("it is answered");
+
         let advertised: Vec<ApiKey> = ApiKey::ALL
             .iter()
             .copied()
-            .filter(|key| advertised.api_keys.iter().any(|api| api.api_key == key.code()))
+            .filter(|key| {
+                advertised
+                    .api_keys
+                    .iter()
+                    .any(|api| api.api_key == key.code())
+            })
             .collect();
-        let elsewhere =
-            [&ELSEWHERE[..], &groups::ASKED, &super::streams::ASKED, &transactions::ASKED].concat();
-        assert!(elsewhere.iter().chain(&admin::ASKED).all(|key| advertised.contains(key)));
-        for key in advertised.into_iter().filter(|key| !elsewhere.contains(key)) {
+
+        let elsewhere = [
+            &ELSEWHERE[..],
+            &groups::ASKED,
+            &super::streams::ASKED,
+            &transactions::ASKED,
+        ]
+        .concat();
+
+        assert!(
+            elsewhere
+                .iter()
+                .chain(&admin::ASKED)
+                .all(|key| advertised.contains(key))
+        );
+
+        for key in advertised
+            .into_iter()
+            .filter(|key| !elsewhere.contains(key))
+        {
             for version in key.versions() {
-                #[allow(clippy::disallowed_macros, reason = "the output shows which version failed")]
+                #[allow(
+                    clippy::disallowed_macros,
+                    reason = "the output shows which version failed"
+                )]
                 {
                     println!("{} version {version}", key.name());
                 }
+
                 ask(&client, key, version).await;
             }
         }
@@ -105,27 +136,51 @@ async fn offset_for_leader_epoch(client: &RpcClient, version: i16) {
         partitions: vec![partition(0)],
         ..Default::default()
     };
-    let request = OffsetForLeaderEpochRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let request = OffsetForLeaderEpochRequest {
+        replica_id: -1,
+        topics: vec![topic],
+        ..Default::default()
+    };
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     let answer = &reply.topics[0].partitions[0];
-    assert_eq!((answer.error_code, answer.leader_epoch, answer.end_offset), (0, 0, 1));
+    assert_eq!(
+        (answer.error_code, answer.leader_epoch, answer.end_offset),
+        (0, 0, 1)
+    );
 }
 
 async fn create_partitions(client: &RpcClient, version: i16) {
     let ask = async |count, validate_only| {
-        let topic =
-            CreatePartitionsTopic { name: Str::from(TOPIC), count, assignments: None, ..Default::default() };
+        let topic = CreatePartitionsTopic {
+            name: Str::from(TOPIC),
+            count,
+            assignments: None,
+            ..Default::default()
+        };
         let request = CreatePartitionsRequest {
             topics: vec![topic],
             timeout_ms: TIMEOUT_MS,
             validate_only,
             ..Default::default()
         };
-        client.call_at(version, &request).await.expect("it is answered").results[0].error_code
+        client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered")
+            .results[0]
+            .error_code
     };
+
     let count = i32::from(version) + 2;
     assert_eq!(ask(count, true).await, 0);
-    assert_eq!(ask(count, false).await, 0, "validation does not create partitions");
+    assert_eq!(
+        ask(count, false).await,
+        0,
+        "validation does not create partitions"
+    );
     assert_eq!(
         ask(count, false).await,
         ErrorCode::InvalidPartitions.code(),
@@ -134,38 +189,65 @@ async fn create_partitions(client: &RpcClient, version: i16) {
 }
 
 async fn elect_leaders(client: &RpcClient, version: i16) {
-    let topic = TopicPartitions { topic: Str::from(TOPIC), partitions: vec![0], ..Default::default() };
+    let topic = TopicPartitions {
+        topic: Str::from(TOPIC),
+        partitions: vec![0],
+        ..Default::default()
+    };
     let request = ElectLeadersRequest {
         election_type: 0,
         topic_partitions: Some(vec![topic]),
         timeout_ms: TIMEOUT_MS,
         ..Default::default()
     };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     let answer = &reply.replica_election_results[0].partition_result[0];
-    assert_eq!((reply.error_code, answer.error_code), (0, ErrorCode::ElectionNotNeeded.code()));
+    assert_eq!(
+        (reply.error_code, answer.error_code),
+        (0, ErrorCode::ElectionNotNeeded.code())
+    );
 }
 
 async fn unregister_broker(client: &RpcClient, version: i16) {
-    let request = UnregisterBrokerRequest { broker_id: 7, ..Default::default() };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let request = UnregisterBrokerRequest {
+        broker_id: 7,
+        ..Default::default()
+    };
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     assert_eq!(reply.error_code, ErrorCode::BrokerIdNotRegistered.code());
 }
 
 async fn unregister_controller(client: &RpcClient, version: i16) {
     let ask = async |controller_id| {
-        let request = UnregisterControllerRequest { controller_id, ..Default::default() };
-        client.call_at(version, &request).await.expect("it is answered").error_code
+        let request = UnregisterControllerRequest {
+            controller_id,
+            ..Default::default()
+        };
+        client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered")
+            .error_code
     };
     assert_eq!(ask(7).await, ErrorCode::ControllerIdNotRegistered.code());
-    assert_eq!(ask(1).await, ErrorCode::InvalidRequest.code(), "this controller is the active one");
+    assert_eq!(
+        ask(1).await,
+        ErrorCode::InvalidRequest.code(),
+        "this controller is the active one"
+    );
 }
 
 async fn update_features(client: &RpcClient, version: i16) {
     let ask = async |level| {
         // version 0 has another field for downgrades
-        let (allow_downgrade, upgrade_type) =
-            (version == 0 && level == 0, if version > 0 && level == 0 { 2 } else { 1 });
+        let allow_downgrade = version == 0 && level == 0;
+        let upgrade_type = if version > 0 && level == 0 { 2 } else { 1 };
         let feature = Str::from("group.version");
         let update = FeatureUpdateKey {
             feature,
@@ -174,18 +256,27 @@ async fn update_features(client: &RpcClient, version: i16) {
             upgrade_type,
             ..Default::default()
         };
+
         let request = UpdateFeaturesRequest {
             feature_updates: vec![update],
             timeout_ms: TIMEOUT_MS,
             ..Default::default()
         };
-        let reply = client.call_at(version, &request).await.expect("it is answered");
+        let reply = client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered");
         assert_eq!(
             reply.results.len(),
             usize::from(version < 2),
             "from version 2 on there is one result for all"
         );
-        assert!(reply.results.iter().all(|one| one.error_code == reply.error_code));
+        assert!(
+            reply
+                .results
+                .iter()
+                .all(|one| one.error_code == reply.error_code)
+        );
         reply.error_code
     };
     assert_eq!([ask(0).await, ask(1).await], [0, 0]);
@@ -194,34 +285,63 @@ async fn update_features(client: &RpcClient, version: i16) {
 
 async fn alter_reassignments(client: &RpcClient, version: i16) {
     let ask = async |replicas: Option<Vec<i32>>| {
-        let partition = ReassignablePartition { partition_index: 0, replicas, ..Default::default() };
-        let topic =
-            ReassignableTopic { name: Str::from(TOPIC), partitions: vec![partition], ..Default::default() };
+        let partition = ReassignablePartition {
+            partition_index: 0,
+            replicas,
+            ..Default::default()
+        };
+        let topic = ReassignableTopic {
+            name: Str::from(TOPIC),
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: TIMEOUT_MS,
             topics: vec![topic],
             ..Default::default()
         };
-        let reply = client.call_at(version, &request).await.expect("it is answered");
+        let reply = client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered");
         assert_eq!(reply.error_code, 0);
         reply.responses[0].partitions[0].error_code
     };
     assert_eq!(ask(Some(vec![1])).await, 0, "the replica is already there");
-    assert_eq!(ask(Some(vec![7])).await, ErrorCode::InvalidReplicaAssignment.code());
+    assert_eq!(
+        ask(Some(vec![7])).await,
+        ErrorCode::InvalidReplicaAssignment.code()
+    );
     assert_eq!(ask(None).await, ErrorCode::NoReassignmentInProgress.code());
 }
 
 async fn list_reassignments(client: &RpcClient, version: i16) {
-    let request =
-        ListPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics: None, ..Default::default() };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let request = ListPartitionReassignmentsRequest {
+        timeout_ms: TIMEOUT_MS,
+        topics: None,
+        ..Default::default()
+    };
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     assert_eq!((reply.error_code, reply.topics.len()), (0, 0));
 }
 
 async fn describe_cluster(client: &RpcClient, version: i16) {
-    let reply = client.call_at(version, &DescribeClusterRequest::default()).await.expect("it is answered");
-    let brokers: Vec<i32> = reply.brokers.iter().map(|broker| broker.broker_id).collect();
-    assert_eq!((reply.error_code, reply.controller_id, brokers), (0, 1, vec![1]));
+    let reply = client
+        .call_at(version, &DescribeClusterRequest::default())
+        .await
+        .expect("it is answered");
+    let brokers: Vec<i32> = reply
+        .brokers
+        .iter()
+        .map(|broker| broker.broker_id)
+        .collect();
+    assert_eq!(
+        (reply.error_code, reply.controller_id, brokers),
+        (0, 1, vec![1])
+    );
     assert_eq!(reply.cluster_id.len(), 22, "the id has Kafka's format");
 }
 
@@ -231,22 +351,42 @@ fn of_metadata() -> DescribeQuorumRequest {
         partitions: vec![describe_quorum_request::PartitionData::default()],
         ..Default::default()
     };
-    DescribeQuorumRequest { topics: vec![topic], ..Default::default() }
+    DescribeQuorumRequest {
+        topics: vec![topic],
+        ..Default::default()
+    }
 }
 
 async fn describe_quorum(client: &RpcClient, version: i16) {
-    let reply = client.call_at(version, &of_metadata()).await.expect("it is answered");
+    let reply = client
+        .call_at(version, &of_metadata())
+        .await
+        .expect("it is answered");
     let quorum = &reply.topics[0].partitions[0];
-    let voters: Vec<i32> = quorum.current_voters.iter().map(|voter| voter.replica_id).collect();
-    assert_eq!((quorum.error_code, quorum.leader_id, voters), (0, 1, vec![1]));
+    let voters: Vec<i32> = quorum
+        .current_voters
+        .iter()
+        .map(|voter| voter.replica_id)
+        .collect();
+    assert_eq!(
+        (quorum.error_code, quorum.leader_id, voters),
+        (0, 1, vec![1])
+    );
     assert!(quorum.high_watermark > 0);
     assert_eq!(reply.nodes.len(), usize::from(version >= 2));
 }
 
 async fn describe_topic_partitions(client: &RpcClient, version: i16) {
     let topics = |names: &[&str]| -> Vec<TopicRequest> {
-        names.iter().map(|name| TopicRequest { name: Str::copy_from(name), ..Default::default() }).collect()
+        names
+            .iter()
+            .map(|name| TopicRequest {
+                name: Str::copy_from(name),
+                ..Default::default()
+            })
+            .collect()
     };
+
     let ask = async |topics, cursor: Option<(&str, i32)>| {
         let cursor = cursor.map(|(topic, partition_index)| Cursor {
             topic_name: Str::copy_from(topic),
@@ -259,40 +399,76 @@ async fn describe_topic_partitions(client: &RpcClient, version: i16) {
             cursor,
             ..Default::default()
         };
-        client.call_at(version, &request).await.expect("it is answered")
+        client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered")
     };
-    let (mut met, mut next) = (Vec::new(), Some(0));
+
+    let mut met = Vec::new();
+    let mut next = Some(0);
     while let Some(begin) = next {
         // the first page has no cursor; each other page starts at the cursor of the previous one
         let page = ask(topics(&[TOPIC]), (begin > 0).then_some((TOPIC, begin))).await;
         let partitions = &page.topics[0].partitions;
-        assert!((1..=2).contains(&partitions.len()), "a page respects its limit");
+        assert!(
+            (1..=2).contains(&partitions.len()),
+            "a page respects its limit"
+        );
+
         for partition in partitions {
-            assert_eq!((partition.leader_id, partition.isr_nodes.as_slice()), (1, &[1][..]));
+            assert_eq!(
+                (partition.leader_id, partition.isr_nodes.as_slice()),
+                (1, &[1][..])
+            );
             assert_eq!(partition.eligible_leader_replicas.as_deref(), Some(&[][..]));
             met.push(partition.partition_index);
         }
+
         next = page.next_cursor.map(|cursor| cursor.partition_index);
     }
+
     assert!(
         met.len() > 2 && met.iter().copied().eq(0..met.len() as i32),
         "each partition is returned once: {met:?}"
     );
+
     let of_all = ask(Vec::new(), Some(("a", 7))).await;
-    assert_eq!(of_all.topics[0].partitions[0].partition_index, 0, "the cursor may name a deleted topic");
+    assert_eq!(
+        of_all.topics[0].partitions[0].partition_index, 0,
+        "the cursor may name a deleted topic"
+    );
+
     let unknown = ask(topics(&["no-such", "n/a"]), None).await;
-    let codes: Vec<i16> = unknown.topics.iter().map(|topic| topic.error_code).collect();
-    let due = [ErrorCode::InvalidTopicException, ErrorCode::UnknownTopicOrPartition];
+    let codes: Vec<i16> = unknown
+        .topics
+        .iter()
+        .map(|topic| topic.error_code)
+        .collect();
+    let due = [
+        ErrorCode::InvalidTopicException,
+        ErrorCode::UnknownTopicOrPartition,
+    ];
     assert_eq!(codes, due.map(ErrorCode::code));
+
     for wrong in [("another", 0), (TOPIC, -1)] {
         let refused = ask(topics(&[TOPIC]), Some(wrong)).await;
-        assert_eq!(refused.topics[0].error_code, ErrorCode::InvalidRequest.code());
+        assert_eq!(
+            refused.topics[0].error_code,
+            ErrorCode::InvalidRequest.code()
+        );
     }
 }
 
 async fn describe_log_dirs(client: &RpcClient, version: i16) {
-    let request = DescribeLogDirsRequest { topics: None, ..Default::default() };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let request = DescribeLogDirsRequest {
+        topics: None,
+        ..Default::default()
+    };
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     let directory = &reply.results[0];
     let topic = directory
         .topics
@@ -305,28 +481,61 @@ async fn describe_log_dirs(client: &RpcClient, version: i16) {
         .find(|partition| partition.partition_index == 0)
         .expect("the partition is in this directory");
     assert!(first.partition_size > 0 && !first.is_future_key);
-    assert_eq!(directory.usable_bytes > 0, version >= 4, "available since KIP-827");
+    assert_eq!(
+        directory.usable_bytes > 0,
+        version >= 4,
+        "available since KIP-827"
+    );
 }
 
 async fn alter_replica_log_dirs(client: &RpcClient, version: i16) {
-    let known = DescribeLogDirsRequest { topics: None, ..Default::default() };
-    let here = client.call(&known).await.expect("it is answered").results[0].log_dir.clone();
+    let known = DescribeLogDirsRequest {
+        topics: None,
+        ..Default::default()
+    };
+    let here = client.call(&known).await.expect("it is answered").results[0]
+        .log_dir
+        .clone();
+
     let ask = async |path: &str, topic: &str, partition| {
         let topic = AlterReplicaLogDirTopic {
             name: Str::copy_from(topic),
             partitions: vec![partition],
             ..Default::default()
         };
-        let dir =
-            AlterReplicaLogDir { path: Str::copy_from(path), topics: vec![topic], ..Default::default() };
-        let request = AlterReplicaLogDirsRequest { dirs: vec![dir], ..Default::default() };
-        let reply = client.call_at(version, &request).await.expect("it is answered");
+        let dir = AlterReplicaLogDir {
+            path: Str::copy_from(path),
+            topics: vec![topic],
+            ..Default::default()
+        };
+        let request = AlterReplicaLogDirsRequest {
+            dirs: vec![dir],
+            ..Default::default()
+        };
+        let reply = client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered");
         reply.results[0].partitions[0].error_code
     };
-    assert_eq!(ask(&here, TOPIC, 0).await, 0, "the replica is already there");
-    assert_eq!(ask("/nowhere", TOPIC, 0).await, ErrorCode::LogDirNotFound.code());
-    assert_eq!(ask(&here, "nobody", 0).await, ErrorCode::UnknownTopicOrPartition.code());
-    assert_eq!(ask(&here, TOPIC, 99).await, ErrorCode::UnknownTopicOrPartition.code());
+
+    assert_eq!(
+        ask(&here, TOPIC, 0).await,
+        0,
+        "the replica is already there"
+    );
+    assert_eq!(
+        ask("/nowhere", TOPIC, 0).await,
+        ErrorCode::LogDirNotFound.code()
+    );
+    assert_eq!(
+        ask(&here, "nobody", 0).await,
+        ErrorCode::UnknownTopicOrPartition.code()
+    );
+    assert_eq!(
+        ask(&here, TOPIC, 99).await,
+        ErrorCode::UnknownTopicOrPartition.code()
+    );
 }
 
 async fn add_raft_voter(client: &RpcClient, version: i16) {
@@ -336,6 +545,7 @@ async fn add_raft_voter(client: &RpcClient, version: i16) {
         port: 9,
         ..Default::default()
     };
+
     let request = AddRaftVoterRequest {
         cluster_id: None,
         timeout_ms: TIMEOUT_MS,
@@ -344,8 +554,16 @@ async fn add_raft_voter(client: &RpcClient, version: i16) {
         listeners: vec![listener],
         ..Default::default()
     };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
-    assert_eq!(reply.error_code, ErrorCode::DuplicateVoter.code(), "{reply:?}");
+
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
+    assert_eq!(
+        reply.error_code,
+        ErrorCode::DuplicateVoter.code(),
+        "{reply:?}"
+    );
 }
 
 async fn remove_raft_voter(client: &RpcClient, version: i16) {
@@ -357,7 +575,10 @@ async fn remove_raft_voter(client: &RpcClient, version: i16) {
         voter_directory_id: only.replica_directory_id,
         ..Default::default()
     };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     assert_eq!(
         reply.error_code,
         ErrorCode::VoterNotFound.code(),

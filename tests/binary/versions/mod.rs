@@ -24,7 +24,9 @@ use milena_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
-use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use milena_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -35,7 +37,9 @@ use milena_wire::messages::list_offsets_request::{
 };
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use milena_wire::messages::metadata_response::MetadataResponse;
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::messages::produce_response::PartitionProduceResponse;
 use milena_wire::{ApiKey, Records, Str};
 
@@ -51,12 +55,27 @@ fn with_server<F: Future<Output = ()>>(name: &str, test: impl FnOnce(Runtime, u1
 }
 
 /// Like [`with_server`], with more arguments for the server.
-fn with_settings<F: Future<Output = ()>>(name: &str, more: &[&str], test: impl FnOnce(Runtime, u16) -> F) {
+fn with_settings<F: Future<Output = ()>>(
+    name: &str,
+    more: &[&str],
+    test: impl FnOnce(Runtime, u16) -> F,
+) {
     let data = Scratch::new(name);
+
     // the first FindCoordinator waits only five seconds for the logs of these topics
-    let few = ["--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3"];
+    let few = [
+        "--set",
+        "offsets.topic.num.partitions=3",
+        "--set",
+        "transaction.state.log.num.partitions=3",
+    ];
     let server = Server::start(data.path(), ANY_PORT, &[&few[..], more].concat());
-    let port = server.address.rsplit(':').next().and_then(|port| port.parse().ok()).expect("it has a port");
+    let port = server
+        .address
+        .rsplit(':')
+        .next()
+        .and_then(|port| port.parse().ok())
+        .expect("it has a port");
     let host = crate::support::host();
     let runtime = host.runtime();
     host.block_on(async { test(runtime, port).await });
@@ -64,12 +83,16 @@ fn with_settings<F: Future<Output = ()>>(name: &str, more: &[&str], test: impl F
 }
 
 async fn connect(runtime: &Runtime, port: u16, client_id: &str) -> RpcClient {
-    RpcClient::connect(runtime, "127.0.0.1", port, client_id).await.expect("it answers")
+    RpcClient::connect(runtime, "127.0.0.1", port, client_id)
+        .await
+        .expect("it answers")
 }
 
 /// Runs `test` with a connection to a new server.
 fn with_connection<F: Future<Output = ()>>(name: &str, test: impl FnOnce(RpcClient) -> F) {
-    with_server(name, async |runtime, port| test(connect(&runtime, port, "versions").await).await);
+    with_server(name, async |runtime, port| {
+        test(connect(&runtime, port, "versions").await).await
+    });
 }
 
 async fn create(client: &RpcClient, name: &str, version: i16) -> TopicId {
@@ -85,15 +108,31 @@ async fn create(client: &RpcClient, name: &str, version: i16) -> TopicId {
         }],
         ..Default::default()
     };
-    let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
-    assert_eq!(reply.topics[0].error_code, 0, "CreateTopics version {version}: {reply:?}");
+
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: TIMEOUT_MS,
+        ..Default::default()
+    };
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
+    assert_eq!(
+        reply.topics[0].error_code, 0,
+        "CreateTopics version {version}: {reply:?}"
+    );
     reply.topics[0].topic_id
 }
 
 fn batch(value: &str) -> Records {
     let mut batch = BatchBuilder::new(Compression::None);
-    batch.append(Timestamp(1_700_000_000_000), Some(b"key"), Some(value.as_bytes()), &[]);
+    batch.append(
+        Timestamp(1_700_000_000_000),
+        Some(b"key"),
+        Some(value.as_bytes()),
+        &[],
+    );
     Records::from(batch.build(milena_types::Offset(0)))
 }
 
@@ -104,7 +143,11 @@ async fn send(
     (version, acks): (i16, i16),
     records: Records,
 ) -> PartitionProduceResponse {
-    let topic = if version < 13 { (TOPIC, TopicId::ZERO) } else { ("", topic_id) };
+    let topic = if version < 13 {
+        (TOPIC, TopicId::ZERO)
+    } else {
+        ("", topic_id)
+    };
     send_to(client, topic, (version, acks), records).await
 }
 
@@ -115,22 +158,36 @@ async fn send_to(
     (version, acks): (i16, i16),
     records: Records,
 ) -> PartitionProduceResponse {
-    let partition = PartitionProduceData { index: 0, records: Some(records), ..Default::default() };
+    let partition = PartitionProduceData {
+        index: 0,
+        records: Some(records),
+        ..Default::default()
+    };
     let topic = TopicProduceData {
         name: Str::copy_from(name),
         topic_id,
         partition_data: vec![partition],
         ..Default::default()
     };
-    let request =
-        ProduceRequest { acks, timeout_ms: TIMEOUT_MS, topic_data: vec![topic], ..Default::default() };
-    let mut reply = client.call_at(version, &request).await.expect("it is answered");
+    let request = ProduceRequest {
+        acks,
+        timeout_ms: TIMEOUT_MS,
+        topic_data: vec![topic],
+        ..Default::default()
+    };
+    let mut reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     reply.responses.remove(0).partition_responses.remove(0)
 }
 
 async fn produce(client: &RpcClient, topic_id: TopicId, version: i16, acks: i16) -> i64 {
     let answer = send(client, topic_id, (version, acks), batch("value")).await;
-    assert_eq!(answer.error_code, 0, "Produce version {version} acks {acks}: {answer:?}");
+    assert_eq!(
+        answer.error_code, 0,
+        "Produce version {version} acks {acks}: {answer:?}"
+    );
     answer.base_offset
 }
 
@@ -143,12 +200,18 @@ async fn fetch(client: &RpcClient, topic_id: TopicId, version: i16, offset: i64)
         partition_max_bytes: 1 << 20,
         ..Default::default()
     };
+
     let topic = FetchTopic {
-        topic: if named { Str::from(TOPIC) } else { Str::default() },
+        topic: if named {
+            Str::from(TOPIC)
+        } else {
+            Str::default()
+        },
         topic_id: if named { TopicId::ZERO } else { topic_id },
         partitions: vec![partition],
         ..Default::default()
     };
+
     let request = FetchRequest {
         max_wait_ms: 100,
         min_bytes: 1,
@@ -157,12 +220,23 @@ async fn fetch(client: &RpcClient, topic_id: TopicId, version: i16, offset: i64)
         topics: vec![topic],
         ..Default::default()
     };
-    let mut reply = client.call_at(version, &request).await.expect("it is answered");
+
+    let mut reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     assert_eq!(reply.error_code, 0);
+
     let answer = reply.responses[0].partitions.remove(0);
     assert_eq!(answer.error_code, 0, "Fetch version {version}");
-    assert!(answer.high_watermark > offset, "Fetch version {version}: {answer:?}");
-    answer.records.and_then(Records::into_bytes).expect("records are returned as bytes")
+    assert!(
+        answer.high_watermark > offset,
+        "Fetch version {version}: {answer:?}"
+    );
+    answer
+        .records
+        .and_then(Records::into_bytes)
+        .expect("records are returned as bytes")
 }
 
 #[test]
@@ -172,25 +246,59 @@ fn every_version_of_produce_and_fetch() {
         let mut expected = 0;
         for version in ApiKey::Produce.versions() {
             for acks in [-1, 1] {
-                assert_eq!(produce(&client, id, version, acks).await, expected, "Produce version {version}");
+                assert_eq!(
+                    produce(&client, id, version, acks).await,
+                    expected,
+                    "Produce version {version}"
+                );
                 expected += 1;
             }
         }
+
         for version in ApiKey::Fetch.versions() {
             let last = fetch(&client, id, version, expected - 1).await;
-            assert_eq!(last.len(), batch("value").len(), "Fetch version {version}: only the last batch");
-            assert_eq!(last[..8], (expected - 1).to_be_bytes(), "Fetch version {version}");
+            assert_eq!(
+                last.len(),
+                batch("value").len(),
+                "Fetch version {version}: only the last batch"
+            );
+            assert_eq!(
+                last[..8],
+                (expected - 1).to_be_bytes(),
+                "Fetch version {version}"
+            );
+
             let all = fetch(&client, id, version, 0).await;
-            assert_eq!(all.len(), batch("value").len() * expected as usize, "Fetch version {version}");
+            assert_eq!(
+                all.len(),
+                batch("value").len() * expected as usize,
+                "Fetch version {version}"
+            );
         }
     });
 }
 
 /// Sends two records to the compacted topic, the second one without a key. Returns the answer.
-async fn produce_keyless(client: &RpcClient, topic_id: TopicId, version: i16) -> PartitionProduceResponse {
+async fn produce_keyless(
+    client: &RpcClient,
+    topic_id: TopicId,
+    version: i16,
+) -> PartitionProduceResponse {
     let mut batch = BatchBuilder::new(Compression::Zstd);
-    batch.append(Timestamp(0), Some(b"key"), None, &[]).append(Timestamp(0), None, Some(b"value"), &[]);
-    send(client, topic_id, (version, -1), Records::from(batch.build(milena_types::Offset(0)))).await
+    batch.append(Timestamp(0), Some(b"key"), None, &[]).append(
+        Timestamp(0),
+        None,
+        Some(b"value"),
+        &[],
+    );
+
+    send(
+        client,
+        topic_id,
+        (version, -1),
+        Records::from(batch.build(milena_types::Offset(0))),
+    )
+    .await
 }
 
 #[test]
@@ -201,6 +309,7 @@ fn produce_names_rejected_records_since_version_8() {
             value: Some(Str::from("compact")),
             ..Default::default()
         };
+
         let topic = CreatableTopic {
             name: Str::from(TOPIC),
             num_partitions: 1,
@@ -208,19 +317,55 @@ fn produce_names_rejected_records_since_version_8() {
             configs: vec![config],
             ..Default::default()
         };
-        let request =
-            CreateTopicsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
-        let id = client.call_at(7, &request).await.expect("it is answered").topics[0].topic_id;
+
+        let request = CreateTopicsRequest {
+            topics: vec![topic],
+            timeout_ms: TIMEOUT_MS,
+            ..Default::default()
+        };
+        let id = client
+            .call_at(7, &request)
+            .await
+            .expect("it is answered")
+            .topics[0]
+            .topic_id;
+
         for version in 7..=*ApiKey::Produce.versions().end() {
             let answer = produce_keyless(&client, id, version).await;
-            assert_eq!((answer.error_code, answer.base_offset), (ErrorCode::InvalidRecord.code(), -1));
-            assert_eq!(answer.log_start_offset, 0, "Kafka also returns it for rejected records");
-            let named: Vec<_> = answer.record_errors.iter().map(|error| error.batch_index).collect();
-            assert_eq!(named, if version < 8 { vec![] } else { vec![1] }, "version {version}");
-            let said =
-                answer.record_errors.first().and_then(|error| error.batch_index_error_message.as_deref());
-            assert_eq!(said.is_some_and(|said| said.contains("key")), version >= 8, "version {version}");
-            assert_eq!(answer.error_message.is_some(), version >= 8, "version {version}");
+            assert_eq!(
+                (answer.error_code, answer.base_offset),
+                (ErrorCode::InvalidRecord.code(), -1)
+            );
+            assert_eq!(
+                answer.log_start_offset, 0,
+                "Kafka also returns it for rejected records"
+            );
+
+            let named: Vec<_> = answer
+                .record_errors
+                .iter()
+                .map(|error| error.batch_index)
+                .collect();
+            assert_eq!(
+                named,
+                if version < 8 { vec![] } else { vec![1] },
+                "version {version}"
+            );
+
+            let said = answer
+                .record_errors
+                .first()
+                .and_then(|error| error.batch_index_error_message.as_deref());
+            assert_eq!(
+                said.is_some_and(|said| said.contains("key")),
+                version >= 8,
+                "version {version}"
+            );
+            assert_eq!(
+                answer.error_message.is_some(),
+                version >= 8,
+                "version {version}"
+            );
         }
     });
 }
@@ -233,22 +378,41 @@ fn invalid_acks_are_rejected_for_existing_topics() {
             let answer = send(&client, id, (version, 5), batch("value")).await;
             let expected = (ErrorCode::InvalidRequiredAcks.code(), -1, -1);
             assert_eq!(
-                (answer.error_code, answer.base_offset, answer.log_start_offset),
+                (
+                    answer.error_code,
+                    answer.base_offset,
+                    answer.log_start_offset
+                ),
                 expected,
                 "{version}"
             );
         }
+
         let nowhere = send(&client, TopicId::ONE, (13, 5), batch("value")).await;
         assert_eq!(nowhere.error_code, ErrorCode::UnknownTopicId.code());
     });
 }
 
 async fn delete_records(client: &RpcClient, version: i16, topic: &str, offset: i64) -> (i16, i64) {
-    let partition = DeleteRecordsPartition { partition_index: 0, offset, ..Default::default() };
-    let topic =
-        DeleteRecordsTopic { name: Str::copy_from(topic), partitions: vec![partition], ..Default::default() };
-    let request = DeleteRecordsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() };
-    let reply = client.call_at(version, &request).await.expect("it is answered");
+    let partition = DeleteRecordsPartition {
+        partition_index: 0,
+        offset,
+        ..Default::default()
+    };
+    let topic = DeleteRecordsTopic {
+        name: Str::copy_from(topic),
+        partitions: vec![partition],
+        ..Default::default()
+    };
+    let request = DeleteRecordsRequest {
+        topics: vec![topic],
+        timeout_ms: TIMEOUT_MS,
+        ..Default::default()
+    };
+    let reply = client
+        .call_at(version, &request)
+        .await
+        .expect("it is answered");
     let answer = &reply.topics[0].partitions[0];
     (answer.error_code, answer.low_watermark)
 }
@@ -257,19 +421,41 @@ async fn delete_records(client: &RpcClient, version: i16, topic: &str, offset: i
 fn duplicate_names_are_answered_once() {
     with_connection("versions-twice", async |client| {
         create(&client, TOPIC, 7).await;
-        let topic = MetadataRequestTopic { name: Some(Str::from(TOPIC)), ..Default::default() };
-        let request = MetadataRequest { topics: Some(vec![topic; 1000]), ..Default::default() };
+        let topic = MetadataRequestTopic {
+            name: Some(Str::from(TOPIC)),
+            ..Default::default()
+        };
+        let request = MetadataRequest {
+            topics: Some(vec![topic; 1000]),
+            ..Default::default()
+        };
         let reply = client.call_at(12, &request).await.expect("it is answered");
         assert_eq!(reply.topics.len(), 1);
-        let partition =
-            ListOffsetsPartition { current_leader_epoch: -1, timestamp: -1, ..Default::default() };
-        let topic =
-            ListOffsetsTopic { name: Str::from(TOPIC), partitions: vec![partition; 9], ..Default::default() };
-        let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic; 9], ..Default::default() };
+
+        let partition = ListOffsetsPartition {
+            current_leader_epoch: -1,
+            timestamp: -1,
+            ..Default::default()
+        };
+        let topic = ListOffsetsTopic {
+            name: Str::from(TOPIC),
+            partitions: vec![partition; 9],
+            ..Default::default()
+        };
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            topics: vec![topic; 9],
+            ..Default::default()
+        };
         let reply = client.call_at(7, &request).await.expect("it is answered");
-        let codes: Vec<i16> =
-            reply.topics.iter().flat_map(|topic| &topic.partitions).map(|answer| answer.error_code).collect();
+        let codes: Vec<i16> = reply
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .map(|answer| answer.error_code)
+            .collect();
         assert_eq!(codes, [ErrorCode::InvalidRequest.code()]);
+
         let resource = DescribeConfigsResource {
             resource_type: 2,
             resource_name: Str::from(TOPIC),
@@ -280,10 +466,21 @@ fn duplicate_names_are_answered_once() {
             ..resource.clone()
         };
         let resources = [vec![resource; 100], vec![one_key; 100]].concat();
-        let request = DescribeConfigsRequest { resources, ..Default::default() };
+        let request = DescribeConfigsRequest {
+            resources,
+            ..Default::default()
+        };
         let reply = client.call_at(4, &request).await.expect("it is answered");
-        let described: Vec<bool> = reply.results.iter().map(|result| result.configs.len() > 1).collect();
-        assert_eq!(described, [true, false], "different keys are answered separately");
+        let described: Vec<bool> = reply
+            .results
+            .iter()
+            .map(|result| result.configs.len() > 1)
+            .collect();
+        assert_eq!(
+            described,
+            [true, false],
+            "different keys are answered separately"
+        );
     });
 }
 
@@ -294,9 +491,16 @@ async fn list_offset(client: &RpcClient, timestamp: i64) -> i64 {
         timestamp,
         ..Default::default()
     };
-    let topic =
-        ListOffsetsTopic { name: Str::from(TOPIC), partitions: vec![partition], ..Default::default() };
-    let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
+    let topic = ListOffsetsTopic {
+        name: Str::from(TOPIC),
+        partitions: vec![partition],
+        ..Default::default()
+    };
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        topics: vec![topic],
+        ..Default::default()
+    };
     let reply = client.call_at(7, &request).await.expect("it is answered");
     reply.topics[0].partitions[0].offset
 }
@@ -308,24 +512,49 @@ fn every_version_of_delete_records() {
         for _ in 0..6 {
             produce(&client, id, 9, -1).await;
         }
+
         let mut start = 0;
         for version in ApiKey::DeleteRecords.versions() {
             start += 1;
-            assert_eq!(delete_records(&client, version, TOPIC, start).await, (0, start), "version {version}");
+            assert_eq!(
+                delete_records(&client, version, TOPIC, start).await,
+                (0, start),
+                "version {version}"
+            );
             assert_eq!(
                 delete_records(&client, version, TOPIC, 0).await,
                 (0, start),
                 "the log start offset never decreases"
             );
-            assert_eq!(delete_records(&client, version, TOPIC, 7).await, (1, -1), "OFFSET_OUT_OF_RANGE");
+            assert_eq!(
+                delete_records(&client, version, TOPIC, 7).await,
+                (1, -1),
+                "OFFSET_OUT_OF_RANGE"
+            );
             assert_eq!(delete_records(&client, version, TOPIC, -2).await, (1, -1));
-            assert_eq!(delete_records(&client, version, "missing", 0).await, (3, -1));
+            assert_eq!(
+                delete_records(&client, version, "missing", 0).await,
+                (3, -1)
+            );
             assert_eq!(list_offset(&client, -2).await, start, "the earliest");
             let left = fetch(&client, id, 12, start).await;
             assert_eq!(left[..8], start.to_be_bytes());
         }
-        assert_eq!(delete_records(&client, 2, TOPIC, -1).await, (0, 6), "-1 is the high watermark");
-        assert_eq!((list_offset(&client, -2).await, list_offset(&client, -1).await), (6, 6));
+
+        assert_eq!(
+            delete_records(&client, 2, TOPIC, -1).await,
+            (0, 6),
+            "-1 is the high watermark"
+        );
+
+        assert_eq!(
+            (
+                list_offset(&client, -2).await,
+                list_offset(&client, -1).await
+            ),
+            (6, 6)
+        );
+
         assert_eq!(produce(&client, id, 9, -1).await, 6, "offsets continue");
     });
 }
@@ -336,19 +565,51 @@ fn every_version_of_delete_topics() {
         let mut ids = Vec::new();
         for version in ApiKey::DeleteTopics.versions() {
             let id = create(&client, TOPIC, 7).await;
-            assert!(!ids.contains(&id), "a topic that is created again has a new id");
+            assert!(
+                !ids.contains(&id),
+                "a topic that is created again has a new id"
+            );
             ids.push(id);
-            assert_eq!(produce(&client, id, 13, -1).await, 0, "the new topic is empty");
-            let by_id = DeleteTopicState { name: None, topic_id: id, ..Default::default() };
+            assert_eq!(
+                produce(&client, id, 13, -1).await,
+                0,
+                "the new topic is empty"
+            );
+
+            let by_id = DeleteTopicState {
+                name: None,
+                topic_id: id,
+                ..Default::default()
+            };
+
             let request = DeleteTopicsRequest {
-                topics: if version >= 6 { vec![by_id] } else { Vec::new() },
-                topic_names: if version < 6 { vec![Str::from(TOPIC)] } else { Vec::new() },
+                topics: if version >= 6 {
+                    vec![by_id]
+                } else {
+                    Vec::new()
+                },
+                topic_names: if version < 6 {
+                    vec![Str::from(TOPIC)]
+                } else {
+                    Vec::new()
+                },
                 timeout_ms: TIMEOUT_MS,
                 ..Default::default()
             };
-            let reply = client.call_at(version, &request).await.expect("it is answered");
-            assert_eq!(reply.responses[0].error_code, 0, "version {version}: {reply:?}");
-            let again = client.call_at(version, &request).await.expect("it is answered");
+
+            let reply = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered");
+            assert_eq!(
+                reply.responses[0].error_code, 0,
+                "version {version}: {reply:?}"
+            );
+
+            let again = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered");
             let unknown = if version >= 6 { 100 } else { 3 };
             assert_eq!(again.responses[0].error_code, unknown, "version {version}");
         }
@@ -360,9 +621,11 @@ fn every_version_of_metadata() {
     with_connection("versions-metadata", async |client| {
         let id = create(&client, TOPIC, 7).await;
         for version in ApiKey::Metadata.versions() {
-            for (names, expected) in
-                [(vec![TOPIC], vec![0]), (vec![TOPIC, "missing"], vec![0, 3]), (vec!["a b"], vec![17])]
-            {
+            for (names, expected) in [
+                (vec![TOPIC], vec![0]),
+                (vec![TOPIC, "missing"], vec![0, 3]),
+                (vec!["a b"], vec![17]),
+            ] {
                 let topics = names.iter().map(|name| MetadataRequestTopic {
                     name: Some(Str::copy_from(name)),
                     ..Default::default()
@@ -374,11 +637,17 @@ fn every_version_of_metadata() {
                     ..Default::default()
                 };
                 let missing_is_made = version < 4;
-                let ask = async || client.call_at(version, &request).await.expect("it is answered");
+                let ask = async || {
+                    client
+                        .call_at(version, &request)
+                        .await
+                        .expect("it is answered")
+                };
                 let codes = |reply: &MetadataResponse| -> Vec<i16> {
                     reply.topics.iter().map(|topic| topic.error_code).collect()
                 };
                 let mut reply = ask().await;
+
                 // a missing topic that is created because of a request with other topics is not in the first
                 // answer
                 let began = Instant::now();
@@ -388,29 +657,49 @@ fn every_version_of_metadata() {
                 {
                     reply = ask().await;
                 }
+
                 let codes = codes(&reply);
                 let expected: Vec<i16> = expected
                     .into_iter()
-                    .map(|code| if missing_is_made && code == 3 { 0 } else { code })
+                    .map(|code| {
+                        if missing_is_made && code == 3 {
+                            0
+                        } else {
+                            code
+                        }
+                    })
                     .collect();
+
                 // newer versions also see topics that an older version has created
                 let made = reply
                     .topics
                     .iter()
                     .any(|topic| topic.name.as_deref() == Some("missing") && topic.error_code == 0);
-                assert!(codes == expected || made, "Metadata version {version} of {names:?}: {codes:?}");
+                assert!(
+                    codes == expected || made,
+                    "Metadata version {version} of {names:?}: {codes:?}"
+                );
                 assert_eq!(reply.brokers.len(), 1, "Metadata version {version}");
             }
+
             if version >= 12 {
-                let by_id = MetadataRequestTopic { topic_id: id, name: None, ..Default::default() };
+                let by_id = MetadataRequestTopic {
+                    topic_id: id,
+                    name: None,
+                    ..Default::default()
+                };
                 let request = MetadataRequest {
                     topics: Some(vec![by_id]),
                     allow_auto_topic_creation: false,
                     ..Default::default()
                 };
-                let reply = client.call_at(version, &request).await.expect("it is answered");
+                let reply = client
+                    .call_at(version, &request)
+                    .await
+                    .expect("it is answered");
                 assert_eq!(reply.topics[0].name.as_deref(), Some(TOPIC));
             }
+
             if version >= 1 {
                 let all = MetadataRequest {
                     topics: None,
@@ -418,7 +707,12 @@ fn every_version_of_metadata() {
                     ..Default::default()
                 };
                 let reply = client.call_at(version, &all).await.expect("it is answered");
-                assert!(reply.topics.iter().any(|topic| topic.name.as_deref() == Some(TOPIC)));
+                assert!(
+                    reply
+                        .topics
+                        .iter()
+                        .any(|topic| topic.name.as_deref() == Some(TOPIC))
+                );
             }
         }
     });
@@ -431,17 +725,26 @@ fn every_version_of_list_offsets() {
         for _ in 0..3 {
             produce(&client, id, 9, -1).await;
         }
+
         for version in ApiKey::ListOffsets.versions() {
-            let mut questions = vec![(-1, 3), (-2, 0), (1_700_000_000_000, 0), (1_700_000_000_001, -1)];
+            let mut questions = vec![
+                (-1, 3),
+                (-2, 0),
+                (1_700_000_000_000, 0),
+                (1_700_000_000_001, -1),
+            ];
             if version >= 7 {
                 questions.push((-3, 0));
             }
+
             if version >= 8 {
                 questions.push((-4, 0));
             }
+
             if version >= 9 {
                 questions.push((-5, -1));
             }
+
             for (timestamp, expected) in questions {
                 let partition = ListOffsetsPartition {
                     partition_index: 0,
@@ -454,9 +757,15 @@ fn every_version_of_list_offsets() {
                     partitions: vec![partition],
                     ..Default::default()
                 };
-                let request =
-                    ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
-                let reply = client.call_at(version, &request).await.expect("it is answered");
+                let request = ListOffsetsRequest {
+                    replica_id: -1,
+                    topics: vec![topic],
+                    ..Default::default()
+                };
+                let reply = client
+                    .call_at(version, &request)
+                    .await
+                    .expect("it is answered");
                 let answer = &reply.topics[0].partitions[0];
                 assert_eq!(
                     (answer.error_code, answer.offset),
@@ -485,18 +794,36 @@ fn every_version_of_describe_and_incremental_alter_configs() {
                 configs: vec![config],
                 ..Default::default()
             };
-            let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-            let reply = client.call_at(version, &request).await.expect("it is answered");
-            assert_eq!(reply.responses[0].error_code, 0, "version {version}: {reply:?}");
-        }
-        let last = ApiKey::IncrementalAlterConfigs.versions().count().to_string();
-        for version in ApiKey::DescribeConfigs.versions() {
-            let about = |resource_type, name: &str, keys: Option<&[&'static str]>| DescribeConfigsResource {
-                resource_type,
-                resource_name: Str::copy_from(name),
-                configuration_keys: keys.map(|keys| keys.iter().map(|key| Str::from(*key)).collect()),
+            let request = IncrementalAlterConfigsRequest {
+                resources: vec![resource],
                 ..Default::default()
             };
+            let reply = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered");
+            assert_eq!(
+                reply.responses[0].error_code, 0,
+                "version {version}: {reply:?}"
+            );
+        }
+
+        let last = ApiKey::IncrementalAlterConfigs
+            .versions()
+            .count()
+            .to_string();
+
+        for version in ApiKey::DescribeConfigs.versions() {
+            let about = |resource_type, name: &str, keys: Option<&[&'static str]>| {
+                DescribeConfigsResource {
+                    resource_type,
+                    resource_name: Str::copy_from(name),
+                    configuration_keys: keys
+                        .map(|keys| keys.iter().map(|key| Str::from(*key)).collect()),
+                    ..Default::default()
+                }
+            };
+
             let request = DescribeConfigsRequest {
                 resources: vec![
                     about(2, TOPIC, Some(&["retention.ms"])),
@@ -511,24 +838,51 @@ fn every_version_of_describe_and_incremental_alter_configs() {
                 include_documentation: version >= 3,
                 ..Default::default()
             };
-            let reply = client.call_at(version, &request).await.expect("it is answered");
-            let answers: Vec<(i16, usize)> =
-                reply.results.iter().map(|one| (one.error_code, one.configs.len())).collect();
+
+            let reply = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered");
+            let answers: Vec<(i16, usize)> = reply
+                .results
+                .iter()
+                .map(|one| (one.error_code, one.configs.len()))
+                .collect();
             let expected = [(0, 1), (0, 37), (3, 0), (0, 384), (0, 1), (42, 0), (42, 0)];
             assert_eq!(answers, expected, "version {version}");
+
             let retention = &reply.results[0].configs[0];
-            assert_eq!(retention.value.as_deref(), Some(last.as_str()), "version {version}");
+            assert_eq!(
+                retention.value.as_deref(),
+                Some(last.as_str()),
+                "version {version}"
+            );
             assert_eq!((retention.config_source, retention.read_only), (1, false));
-            assert_eq!(retention.synonyms[0].source, 1, "the topic's own value comes first");
-            let is_documented = retention.documentation.as_deref().is_some_and(|text| text.contains("kept"));
+            assert_eq!(
+                retention.synonyms[0].source, 1,
+                "the topic's own value comes first"
+            );
+
+            let is_documented = retention
+                .documentation
+                .as_deref()
+                .is_some_and(|text| text.contains("kept"));
             assert_eq!(
                 (retention.config_type, is_documented),
                 if version >= 3 { (5, true) } else { (0, false) }
             );
+
             let of_broker = &reply.results[3].configs;
-            let is_fixed =
-                |name| of_broker.iter().find(|one| one.name.as_str() == name).map(|one| one.read_only);
-            assert_eq!((is_fixed("num.partitions"), is_fixed("log.retention.ms")), (Some(true), Some(false)));
+            let is_fixed = |name| {
+                of_broker
+                    .iter()
+                    .find(|one| one.name.as_str() == name)
+                    .map(|one| one.read_only)
+            };
+            assert_eq!(
+                (is_fixed("num.partitions"), is_fixed("log.retention.ms")),
+                (Some(true), Some(false))
+            );
         }
     });
 }
@@ -538,8 +892,13 @@ fn every_version_of_the_other_apis() {
     with_connection("versions-rest", async |client| {
         for version in ApiKey::CreateTopics.versions() {
             let id = create(&client, &format!("made-{version}"), version).await;
-            assert_eq!(id.is_zero(), version < 7, "the id is returned from version 7 on");
+            assert_eq!(
+                id.is_zero(),
+                version < 7,
+                "the id is returned from version 7 on"
+            );
         }
+
         let mut last = -1;
         for version in ApiKey::InitProducerId.versions() {
             let request = InitProducerIdRequest {
@@ -547,21 +906,41 @@ fn every_version_of_the_other_apis() {
                 transaction_timeout_ms: 1,
                 ..Default::default()
             };
-            let reply = client.call_at(version, &request).await.expect("it is answered");
-            assert_eq!((reply.error_code, reply.producer_epoch), (0, 0), "InitProducerId version {version}");
+            let reply = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered");
+            assert_eq!(
+                (reply.error_code, reply.producer_epoch),
+                (0, 0),
+                "InitProducerId version {version}"
+            );
             assert!(reply.producer_id > last, "ids are unique");
             last = reply.producer_id;
         }
+
         for version in ApiKey::ApiVersions.versions() {
             let request = ApiVersionsRequest {
                 client_software_name: Str::from("versions"),
                 client_software_version: Str::from("1"),
                 ..Default::default()
             };
-            let reply = client.call_at(version, &request).await.expect("it is answered");
-            let produce = reply.api_keys.iter().find(|api| api.api_key == 0).expect("Produce is served");
+            let reply = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered");
+            let produce = reply
+                .api_keys
+                .iter()
+                .find(|api| api.api_key == 0)
+                .expect("Produce is served");
+
             // librdkafka derives its features from version 0 (KAFKA-18659)
-            assert_eq!((produce.min_version, produce.max_version), (0, 13), "ApiVersions version {version}");
+            assert_eq!(
+                (produce.min_version, produce.max_version),
+                (0, 13),
+                "ApiVersions version {version}"
+            );
         }
     });
 }

@@ -34,23 +34,37 @@ async fn join_until(
         }],
         ..Default::default()
     };
+
     let request = StreamsGroupHeartbeatRequest {
         group_id: group.clone(),
         member_id: "member".into(),
         rebalance_timeout_ms: 1000,
-        topology: Some(Topology { subtopologies: vec![part], ..Default::default() }),
+        topology: Some(Topology {
+            subtopologies: vec![part],
+            ..Default::default()
+        }),
         active_tasks: Some(Vec::new()),
         standby_tasks: Some(Vec::new()),
         warmup_tasks: Some(Vec::new()),
         ..Default::default()
     };
-    let (begun, find) = (Instant::now(), FindCoordinatorRequest { key: group.clone(), ..Default::default() });
+
+    let begun = Instant::now();
+    let find = FindCoordinatorRequest {
+        key: group.clone(),
+        ..Default::default()
+    };
+
     loop {
         client.call_at(0, &find).await.expect("it is answered");
-        let reply = client.call_at(version, &request).await.expect("it is answered");
+        let reply = client
+            .call_at(version, &request)
+            .await
+            .expect("it is answered");
         if is_expected(&reply) {
             return;
         }
+
         assert!(begun.elapsed() < PATIENCE, "version {version}: {reply:?}");
         runtime.sleep(Duration::from_millis(20)).await;
     }
@@ -64,14 +78,24 @@ fn every_version_of_the_apis_for_streams_groups() {
         "--set",
         "group.streams.assignment.interval.ms=0",
     ];
+
     with_settings("versions-streams", &at_once, async |runtime, port| {
         let client = connect(&runtime, port, "member").await;
         create(&client, TOPIC, 7).await;
+
         for version in ApiKey::StreamsGroupHeartbeat.versions() {
-            let (line, group) = ((&runtime, &client, version), Str::from(format!("app-{version}")));
-            let has_task =
-                |reply: &Response| reply.active_tasks.iter().flatten().any(|ids| ids.partitions == [0]);
+            let line = (&runtime, &client, version);
+            let group = Str::from(format!("app-{version}"));
+
+            let has_task = |reply: &Response| {
+                reply
+                    .active_tasks
+                    .iter()
+                    .flatten()
+                    .any(|ids| ids.partitions == [0])
+            };
             join_until(line, (&group, 0), has_task).await;
+
             let has_reason = |reply: &Response| {
                 reply
                     .status
@@ -81,14 +105,28 @@ fn every_version_of_the_apis_for_streams_groups() {
             };
             join_until(line, (&"wide".into(), 3), has_reason).await;
         }
+
         for version in ApiKey::StreamsGroupDescribe.versions() {
             let group_ids = ["app-0", "wide", "missing", ""].map(Str::from).to_vec();
-            let request = StreamsGroupDescribeRequest { group_ids, ..Default::default() };
-            let groups = client.call_at(version, &request).await.expect("it is answered").groups;
-            let answers: Vec<_> =
-                groups.iter().map(|group| (group.error_code, &*group.group_state)).collect();
-            let (missing, invalid) = (ErrorCode::GroupIdNotFound.code(), ErrorCode::InvalidGroupId.code());
-            assert_eq!(answers, [(0, "Stable"), (0, "NotReady"), (missing, ""), (invalid, "")]);
+            let request = StreamsGroupDescribeRequest {
+                group_ids,
+                ..Default::default()
+            };
+            let groups = client
+                .call_at(version, &request)
+                .await
+                .expect("it is answered")
+                .groups;
+            let answers: Vec<_> = groups
+                .iter()
+                .map(|group| (group.error_code, &*group.group_state))
+                .collect();
+            let missing = ErrorCode::GroupIdNotFound.code();
+            let invalid = ErrorCode::InvalidGroupId.code();
+            assert_eq!(
+                answers,
+                [(0, "Stable"), (0, "NotReady"), (missing, ""), (invalid, "")]
+            );
         }
     });
 }

@@ -7,41 +7,66 @@ use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
-use super::{PATIENCE, TOPIC, batch, connect, create, delete_records, send_to, with_connection, with_server};
+use super::{
+    PATIENCE, TOPIC, batch, connect, create, delete_records, send_to, with_connection, with_server,
+};
 
 const INTERNAL: &str = "__consumer_offsets";
 
 /// The error code and the number of partitions of each topic.
 async fn ask(client: &RpcClient, names: &[&'static str]) -> Vec<(i16, usize)> {
-    let named =
-        |name: &&'static str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
+    let named = |name: &&'static str| MetadataRequestTopic {
+        name: Some(Str::from(*name)),
+        ..Default::default()
+    };
     let request = MetadataRequest {
         topics: Some(names.iter().map(named).collect()),
         allow_auto_topic_creation: true,
         ..Default::default()
     };
     let reply = client.call_at(12, &request).await.expect("it is answered");
-    reply.topics.iter().map(|topic| (topic.error_code, topic.partitions.len())).collect()
+    reply
+        .topics
+        .iter()
+        .map(|topic| (topic.error_code, topic.partitions.len()))
+        .collect()
 }
 
 #[test]
 fn only_requests_for_missing_topics_alone_wait_for_their_creation() {
     with_connection("versions-missing-topics", async |client| {
         const MISSING: (i16, usize) = (ErrorCode::UnknownTopicOrPartition as i16, 0);
+
         assert_eq!(ask(&client, &["a", "b"]).await, [(0, 1), (0, 1)]);
-        assert_eq!(ask(&client, &["a", "c"]).await, [(0, 1), MISSING], "answered at once");
+        assert_eq!(
+            ask(&client, &["a", "c"]).await,
+            [(0, 1), MISSING],
+            "answered at once"
+        );
+
         let began = Instant::now();
         while ask(&client, &["a", "c"]).await != [(0, 1), (0, 1)] {
-            assert!(began.elapsed() < PATIENCE, "the missing topic is created later");
+            assert!(
+                began.elapsed() < PATIENCE,
+                "the missing topic is created later"
+            );
         }
-        assert_eq!(ask(&client, &["a b"]).await, [(ErrorCode::InvalidTopicException.code(), 0)]);
+
+        assert_eq!(
+            ask(&client, &["a b"]).await,
+            [(ErrorCode::InvalidTopicException.code(), 0)]
+        );
         assert_eq!(ask(&client, &["x.y"]).await, [(0, 1)]);
         assert_eq!(
             ask(&client, &["x_y"]).await,
             [MISSING],
             "the name collides with another topic, which is logged"
         );
-        assert_eq!(ask(&client, &[INTERNAL]).await, [MISSING], "clients cannot create internal topics");
+        assert_eq!(
+            ask(&client, &[INTERNAL]).await,
+            [MISSING],
+            "clients cannot create internal topics"
+        );
     });
 }
 
@@ -52,14 +77,27 @@ fn clients_cannot_write_to_internal_topics_or_delete_their_records() {
         let admin = connect(&runtime, port, "__admin_client").await;
         let id = create(&client, INTERNAL, 7).await;
         let refused = ErrorCode::InvalidTopicException.code();
+
         let write = async |client: &RpcClient, version, id| {
-            let topic = if version < 13 { (INTERNAL, TopicId::ZERO) } else { ("", id) };
-            send_to(client, topic, (version, -1), batch("value")).await.error_code
+            let topic = if version < 13 {
+                (INTERNAL, TopicId::ZERO)
+            } else {
+                ("", id)
+            };
+            send_to(client, topic, (version, -1), batch("value"))
+                .await
+                .error_code
         };
+
         for version in [12, 13] {
-            assert_eq!(write(&client, version, id).await, refused, "version {version}");
+            assert_eq!(
+                write(&client, version, id).await,
+                refused,
+                "version {version}"
+            );
             assert_eq!(write(&admin, version, id).await, 0, "version {version}");
         }
+
         assert_eq!(delete_records(&admin, 2, INTERNAL, 1).await, (refused, -1));
         create(&client, TOPIC, 7).await;
         assert_eq!(delete_records(&client, 2, TOPIC, 0).await, (0, 0));

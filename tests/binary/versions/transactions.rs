@@ -12,7 +12,9 @@ use milena_wire::messages::end_txn_request::EndTxnRequest;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
@@ -42,13 +44,28 @@ fn every_version_of_the_apis_for_transactions() {
     with_settings("versions-transactions", &[], async |runtime, port| {
         let client = connect(&runtime, port, "producer").await;
         let topic_id = create(&client, TOPIC, 7).await;
+
         for (key_type, key) in [(0, GROUP), (1, "any")] {
-            let request = FindCoordinatorRequest { key: Str::from(key), key_type, ..Default::default() };
-            assert_eq!(client.call_at(3, &request).await.expect(ANSWERED).error_code, 0);
+            let request = FindCoordinatorRequest {
+                key: Str::from(key),
+                key_type,
+                ..Default::default()
+            };
+
+            assert_eq!(
+                client
+                    .call_at(3, &request)
+                    .await
+                    .expect(ANSWERED)
+                    .error_code,
+                0
+            );
         }
+
         for level in 0..=6 {
             commit(&client, topic_id, level).await;
         }
+
         back_to_back(&client).await;
         write_markers(&client).await;
         write_too_many_markers(&client).await;
@@ -59,8 +76,16 @@ fn every_version_of_the_apis_for_transactions() {
 async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
     let version = |key: ApiKey| level.clamp(*key.versions().start(), *key.versions().end());
     let id = Str::from(format!("transaction-{level}"));
-    let (producer_id, producer_epoch) = (init(client, &id, version(ApiKey::InitProducerId)).await, 0);
-    add_partition(client, &id, (producer_id, producer_epoch), version(ApiKey::AddPartitionsToTxn)).await;
+    let producer_id = init(client, &id, version(ApiKey::InitProducerId)).await;
+    let producer_epoch = 0;
+    add_partition(
+        client,
+        &id,
+        (producer_id, producer_epoch),
+        version(ApiKey::AddPartitionsToTxn),
+    )
+    .await;
+
     let request = AddOffsetsToTxnRequest {
         transactional_id: id.clone(),
         producer_id,
@@ -68,10 +93,19 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
         group_id: Str::from(GROUP),
         ..Default::default()
     };
-    let reply = client.call_at(version(ApiKey::AddOffsetsToTxn), &request).await.expect(ANSWERED);
+
+    let reply = client
+        .call_at(version(ApiKey::AddOffsetsToTxn), &request)
+        .await
+        .expect(ANSWERED);
     assert_eq!(reply.error_code, 0, "level {level}");
+
     let by_id = version(ApiKey::TxnOffsetCommit) >= 6;
-    let partition = TxnOffsetCommitRequestPartition { committed_offset: 5, ..Default::default() };
+    let partition = TxnOffsetCommitRequestPartition {
+        committed_offset: 5,
+        ..Default::default()
+    };
+
     let request = TxnOffsetCommitRequest {
         transactional_id: id.clone(),
         group_id: Str::from(GROUP),
@@ -85,11 +119,23 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
         }],
         ..Default::default()
     };
-    let reply = client.call_at(version(ApiKey::TxnOffsetCommit), &request).await.expect(ANSWERED);
+
+    let reply = client
+        .call_at(version(ApiKey::TxnOffsetCommit), &request)
+        .await
+        .expect(ANSWERED);
     assert_eq!(reply.topics[0].partitions[0].error_code, 0, "level {level}");
-    let describe = DescribeTransactionsRequest { transactional_ids: vec![id.clone()], ..Default::default() };
+
+    let describe = DescribeTransactionsRequest {
+        transactional_ids: vec![id.clone()],
+        ..Default::default()
+    };
     let described = client.call_at(0, &describe).await.expect(ANSWERED);
-    assert_eq!(&*described.transaction_states[0].transaction_state, "Ongoing");
+    assert_eq!(
+        &*described.transaction_states[0].transaction_state,
+        "Ongoing"
+    );
+
     let request = EndTxnRequest {
         transactional_id: id.clone(),
         producer_id,
@@ -97,12 +143,31 @@ async fn commit(client: &RpcClient, topic_id: TopicId, level: i16) {
         committed: true,
         ..Default::default()
     };
-    let reply = client.call_at(version(ApiKey::EndTxn), &request).await.expect(ANSWERED);
+
+    let reply = client
+        .call_at(version(ApiKey::EndTxn), &request)
+        .await
+        .expect(ANSWERED);
     let next_epoch = if version(ApiKey::EndTxn) >= 5 { 1 } else { -1 };
-    assert_eq!((reply.error_code, reply.producer_epoch), (0, next_epoch), "level {level}");
-    let list = ListTransactionsRequest { producer_id_filters: vec![producer_id], ..Default::default() };
-    let listed = client.call_at(version(ApiKey::ListTransactions), &list).await.expect(ANSWERED);
-    let listed: Vec<&Str> = listed.transaction_states.iter().map(|state| &state.transactional_id).collect();
+    assert_eq!(
+        (reply.error_code, reply.producer_epoch),
+        (0, next_epoch),
+        "level {level}"
+    );
+
+    let list = ListTransactionsRequest {
+        producer_id_filters: vec![producer_id],
+        ..Default::default()
+    };
+    let listed = client
+        .call_at(version(ApiKey::ListTransactions), &list)
+        .await
+        .expect(ANSWERED);
+    let listed: Vec<&Str> = listed
+        .transaction_states
+        .iter()
+        .map(|state| &state.transactional_id)
+        .collect();
     assert_eq!(listed, [&id]);
 }
 
@@ -120,7 +185,11 @@ async fn init(client: &RpcClient, id: &Str, version: i16) -> i64 {
             break reply;
         }
     };
-    assert_eq!((producer.error_code, producer.producer_epoch), (0, 0), "version {version}");
+    assert_eq!(
+        (producer.error_code, producer.producer_epoch),
+        (0, 0),
+        "version {version}"
+    );
     producer.producer_id
 }
 
@@ -128,12 +197,22 @@ async fn init(client: &RpcClient, id: &Str, version: i16) -> i64 {
 async fn back_to_back(client: &RpcClient) {
     let id = Str::from("back-to-back");
     let producer_id = init(client, &id, 5).await;
+
     for producer_epoch in 0..50 {
         let batch = BatchBuilder::new(Compression::None).transactional(true);
-        let mut batch = batch.producer(ProducerId(producer_id), ProducerEpoch(producer_epoch), Sequence(0));
+        let mut batch = batch.producer(
+            ProducerId(producer_id),
+            ProducerEpoch(producer_epoch),
+            Sequence(0),
+        );
         batch.append(Timestamp(1_700_000_000_000), None, Some(b"value"), &[]);
+
         let records = Some(Records::from(batch.build(Offset(0))));
-        let partition_data = vec![PartitionProduceData { records, ..Default::default() }];
+        let partition_data = vec![PartitionProduceData {
+            records,
+            ..Default::default()
+        }];
+
         let produce = ProduceRequest {
             transactional_id: Some(id.clone()),
             acks: -1,
@@ -145,6 +224,7 @@ async fn back_to_back(client: &RpcClient) {
             }],
             ..Default::default()
         };
+
         let code = loop {
             let reply = client.call_at(12, &produce).await.expect(ANSWERED);
             let code = reply.responses[0].partition_responses[0].error_code;
@@ -154,6 +234,7 @@ async fn back_to_back(client: &RpcClient) {
             }
         };
         assert_eq!(code, 0, "epoch {producer_epoch}");
+
         let end = EndTxnRequest {
             transactional_id: id.clone(),
             producer_id,
@@ -166,8 +247,12 @@ async fn back_to_back(client: &RpcClient) {
 }
 
 async fn add_partition(client: &RpcClient, id: &Str, (producer, epoch): (i64, i16), version: i16) {
-    let topics =
-        vec![AddPartitionsToTxnTopic { name: Str::from(TOPIC), partitions: vec![0], ..Default::default() }];
+    let topics = vec![AddPartitionsToTxnTopic {
+        name: Str::from(TOPIC),
+        partitions: vec![0],
+        ..Default::default()
+    }];
+
     let request = match version {
         ..4 => AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: id.clone(),
@@ -192,7 +277,10 @@ async fn add_partition(client: &RpcClient, id: &Str, (producer, epoch): (i64, i1
         ..4 => &reply.results_by_topic_v3_and_below,
         _ => &reply.results_by_transaction[0].topic_results,
     };
-    assert_eq!(topics[0].results_by_partition[0].partition_error_code, 0, "version {version}");
+    assert_eq!(
+        topics[0].results_by_partition[0].partition_error_code, 0,
+        "version {version}"
+    );
 }
 
 /// Another coordinator ends transactions that never wrote to these partitions.
@@ -208,12 +296,21 @@ async fn write_markers(client: &RpcClient) {
             topics: vec![topic(TOPIC), topic("missing")],
             ..Default::default()
         };
-        let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
-        let (late, missing) = (ErrorCode::RequestTimedOut.code(), ErrorCode::UnknownTopicOrPartition.code());
+        let request = WriteTxnMarkersRequest {
+            markers: vec![marker],
+            ..Default::default()
+        };
+        let late = ErrorCode::RequestTimedOut.code();
+        let missing = ErrorCode::UnknownTopicOrPartition.code();
+
         let codes = loop {
             let reply = client.call_at(version, &request).await.expect(ANSWERED);
-            let codes = reply.markers[0].topics.iter().map(|topic| topic.partitions[0].error_code);
+            let codes = reply.markers[0]
+                .topics
+                .iter()
+                .map(|topic| topic.partitions[0].error_code);
             let codes: Vec<i16> = codes.collect();
+
             // a slow disk: coordinators ask again, too
             if codes[0] != late {
                 break codes;
@@ -226,12 +323,27 @@ async fn write_markers(client: &RpcClient) {
 /// Only the first 10,000 markers of a request are tried.
 async fn write_too_many_markers(client: &RpcClient) {
     let partition_indexes = (0..10_001).collect();
-    let topic =
-        WritableTxnMarkerTopic { name: Str::from("missing"), partition_indexes, ..Default::default() };
-    let marker = WritableTxnMarker { topics: vec![topic], ..Default::default() };
-    let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
+    let topic = WritableTxnMarkerTopic {
+        name: Str::from("missing"),
+        partition_indexes,
+        ..Default::default()
+    };
+    let marker = WritableTxnMarker {
+        topics: vec![topic],
+        ..Default::default()
+    };
+    let request = WriteTxnMarkersRequest {
+        markers: vec![marker],
+        ..Default::default()
+    };
     let reply = client.call(&request).await.expect(ANSWERED);
-    let last_two = reply.markers[0].topics[0].partitions[9_999..].iter().map(|result| result.error_code);
-    let expected = [ErrorCode::UnknownTopicOrPartition, ErrorCode::RequestTimedOut].map(ErrorCode::code);
+    let last_two = reply.markers[0].topics[0].partitions[9_999..]
+        .iter()
+        .map(|result| result.error_code);
+    let expected = [
+        ErrorCode::UnknownTopicOrPartition,
+        ErrorCode::RequestTimedOut,
+    ]
+    .map(ErrorCode::code);
     assert_eq!(last_two.collect::<Vec<_>>(), expected);
 }

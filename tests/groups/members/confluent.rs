@@ -16,6 +16,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let [name, bootstrap, topic, group] = &arguments[..] else {
         return Err("usage: confluent NAME BOOTSTRAP TOPIC GROUP".into());
     };
+
     let settings = [
         ("client.id", name.as_str()),
         ("bootstrap.servers", bootstrap),
@@ -29,6 +30,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut consumer = KafkaConsumer::new(config, StringDeserializer::new(), StringDeserializer::new())?;
     let stopped = stop_flag()?;
     consumer.subscribe_with_topics(vec![topic.clone()]).await?;
+
     while !stopped.load(Ordering::Relaxed) {
         let records = consumer.poll(Duration::from_millis(200)).await?;
         for record in &records {
@@ -36,6 +38,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             println!("{name} record {} {} {value}", record.partition(), record.offset());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
+
         match consumer.commit_sync_with_offsets(records.next_offsets().clone()).await {
             Ok(()) => {
                 for (of, next) in records.next_offsets() {
@@ -46,6 +49,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             Err(error) => eprintln!("{name}: {error}"),
         }
     }
+
     consumer.close().await?;
     println!("{name} left");
     Ok(())
@@ -53,7 +57,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// Becomes true at SIGTERM.
 fn stop_flag() -> std::io::Result<Arc<AtomicBool>> {
-    let (flag, mut terminate) = (Arc::new(AtomicBool::new(false)), signal(SignalKind::terminate())?);
+    let flag = Arc::new(AtomicBool::new(false));
+let mut terminate = signal(SignalKind::terminate())?;
     let stopped = flag.clone();
     tokio::spawn(async move {
         terminate.recv().await;

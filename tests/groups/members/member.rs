@@ -23,7 +23,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     let [name, bootstrap, topic, group] = &arguments[..] else {
         return Err("usage: group_member NAME BOOTSTRAP TOPIC GROUP".into());
     };
-    let servers = bootstrap.split(',').map(str::parse).collect::<Result<Vec<_>, _>>()?;
+
+    let servers = bootstrap
+        .split(',')
+        .map(str::parse)
+        .collect::<Result<Vec<_>, _>>()?;
+
     let config = ConsumerConfig {
         offset_reset: OffsetReset::Earliest,
         auto_commit: None,
@@ -32,41 +37,54 @@ fn main() -> Result<(), Box<dyn Error>> {
         max_batch_records: 50,
         ..ConsumerConfig::new(group)
     };
+
     let protocol = match std::env::var("GROUP_PROTOCOL").as_deref() {
         Ok("consumer") => GroupProtocol::Consumer { assignor: None },
         _ => GroupProtocol::Classic,
     };
+
     let host = Host::new(HostOptions::default())?;
-    let (runtime, mut signals) = (host.runtime(), host.shutdown_signal()?);
+    let runtime = host.runtime();
+    let mut signals = host.shutdown_signal()?;
     host.block_on(async {
         let client = Client::new(&runtime, servers, ClientConfig::default());
         let mut consumer = Consumer::with_protocol(&client, config, protocol);
         consumer.subscribe([topic])?;
+
         loop {
             let next = select! {
                 _ = signals.next() => break,
                 next = consumer.next_batch() => next,
             };
+
             match next {
                 Ok(batch) => process(&runtime, &consumer, name, batch).await,
                 Err(error) if error.is_retriable() => eprintln!("{name}: {error}"),
                 Err(error) => return Err(error),
             }
         }
+
         consumer.close().await
     })?;
+
     println!("{name} left");
     Ok(())
 }
 
 async fn process(runtime: &Runtime, consumer: &Consumer, name: &str, batch: RecordBatch) {
-    let (partition, mut next) = (batch.partition.partition, 0);
+    let partition = batch.partition.partition;
+    let mut next = 0;
     for record in batch.records {
         let value = record.value.unwrap_or_default();
-        println!("{name} record {partition} {} {}", record.offset, String::from_utf8_lossy(&value));
+        println!(
+            "{name} record {partition} {} {}",
+            record.offset,
+            String::from_utf8_lossy(&value)
+        );
         next = record.offset.0 + 1;
         runtime.sleep(Duration::from_millis(5)).await;
     }
+
     match consumer.commit().await {
         Ok(()) => println!("{name} committed {partition} {next}"),
         // the partition now belongs to another member, which reads these records again

@@ -16,10 +16,10 @@ unsafe impl GlobalAlloc for Reserve {
             // SAFETY: the caller guarantees what the system's allocator needs.
             return unsafe { System.alloc(layout) };
         }
-        let (protection, flags) = (
-            libc::PROT_READ | libc::PROT_WRITE,
-            libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE,
-        );
+
+        let protection = libc::PROT_READ | libc::PROT_WRITE;
+let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
+
         // SAFETY: a new mapping does not affect other memory.
         let mapped = unsafe { libc::mmap(std::ptr::null_mut(), layout.size(), protection, flags, -1, 0) };
         if mapped == libc::MAP_FAILED { std::ptr::null_mut() } else { mapped.cast() }

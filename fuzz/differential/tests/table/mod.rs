@@ -49,9 +49,11 @@ impl Table {
                 rows.push(Row::default());
                 continue;
             }
+
             let (key, value) = line.split_once(" = ").expect("key = value");
             let value = value.trim_matches('"').to_owned();
             let row = rows.last_mut().expect("a section begins first");
+
             match key {
                 "what" => row.what = value,
                 "message" => row.message = value,
@@ -63,6 +65,7 @@ impl Table {
                 other => panic!("no such key: {other}"),
             }
         }
+
         assert!(rows.iter().all(|row| !row.why.is_empty()), "every row has a reason");
         assert!(rows.iter().all(|row| JAVA.contains(&&*row.java)), "every row has a valid `java`");
         Table { rows, unexplained: Vec::new() }
@@ -79,12 +82,14 @@ impl Table {
                 && fits(&row.ours, ours)
                 && fits(&row.theirs, theirs)
         };
+
         if let Some(row) = self.rows.iter_mut().find(|row| fits(row)) {
             row.seen += 1;
             row.seen_valid += u64::from(*is_valid);
             row.by.insert(message);
             return;
         }
+
         let input = if *is_valid { "valid" } else { "corrupt" };
         let class = format!("{what}, {input}: {message} ours `{ours}` theirs `{theirs}`");
         match self.unexplained.iter_mut().find(|(known, _)| known.starts_with(&class)) {
@@ -100,14 +105,17 @@ impl Table {
             println!("{seen:9} ({seen_valid} valid) {what} {ours} {theirs}: {why}");
             println!("          by {} messages: {:.400}", row.by.len(), format!("{:?}", row.by));
         }
+
         for (what, count) in &self.unexplained {
             println!("UNEXPLAINED {count} times: {what}");
         }
+
         assert!(
             self.unexplained.is_empty(),
             "{} kinds of disagreement are not explained",
             self.unexplained.len()
         );
+
         if all {
             let is_idle = |row: &&Row| row.seen == 0 || row.valid && row.seen_valid == 0;
             let idle: Vec<&Row> = self.rows.iter().filter(is_idle).collect();

@@ -40,39 +40,69 @@ pub fn execute(seed: u64) -> RunResult<Counts> {
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World) -> Counts {
-    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(BROKER_SETTINGS), &MetadataReader::default());
+    let nodes = Nodes::new(
+        &world,
+        Shape::draw(&world, 3).with(BROKER_SETTINGS),
+        &MetadataReader::default(),
+    );
     nodes.supervise();
-    let brokers: Vec<HostPort> =
-        nodes.brokers().into_iter().map(|host| HostPort { host, port: PORT }).collect();
+
+    let brokers: Vec<HostPort> = nodes
+        .brokers()
+        .into_iter()
+        .map(|host| HostPort { host, port: PORT })
+        .collect();
     let workers = WORKERS.map(|name| boot_worker(&world, name, &brokers));
     let machine = world.node(TALLY_HOST);
     machine.boot_idle();
+
     let runtime = machine.runtime().expect("it was booted");
     let tally = Tally::new(&runtime);
     let user = User::new(&world, &runtime, brokers, &tally);
+
     machine.spawn("tally", async move {
-        let (at, http) = (Endpoint { host: String::new(), port: TALLY_PORT }, ServerConfig::default().http);
-        let _server = Server::start(&runtime, &at, &http, tally).await.expect("the port is free");
+        let at = Endpoint {
+            host: String::new(),
+            port: TALLY_PORT,
+        };
+        let http = ServerConfig::default().http;
+        let _server = Server::start(&runtime, &at, &http, tally)
+            .await
+            .expect("the port is free");
         std::future::pending::<()>().await
     });
+
     until_brokers_serve(&nodes).await;
-    let until =
-        world.now() + world.random(Salt::Faults).span(Duration::from_secs(20), Duration::from_secs(60));
+    let until = world.now()
+        + world
+            .random(Salt::Faults)
+            .span(Duration::from_secs(20), Duration::from_secs(60));
+
     let mut tasks = vec![machine.spawn("user", user.clone().work(until))];
     for worker in &workers {
-        tasks.push(machine.spawn("faults", disturb(nodes.clone(), worker.clone(), until, 15_000)));
+        tasks.push(machine.spawn(
+            "faults",
+            disturb(nodes.clone(), worker.clone(), until, 15_000),
+        ));
     }
+
     let mut faults = 0;
     while world.now() < until {
         world.sleep(Duration::from_secs(10)).await;
         faults += inject_faults(&nodes, Duration::from_secs(4)).await;
     }
+
     nodes.heal();
     for task in tasks {
         task.join().await;
     }
+
     until_brokers_serve(&nodes).await;
-    machine.spawn("final check", user.clone().check()).join().await;
+    machine
+        .spawn("final check", user.clone().check())
+        .join()
+        .await;
+
     let mut counts = user.counts();
     counts.insert("broker faults", faults);
     counts.insert("worker starts", workers.iter().map(Node::incarnation).sum());
@@ -89,9 +119,11 @@ fn boot_worker(world: &World, name: &str, brokers: &[HostPort]) -> Node {
     let settings = parse_properties(&text, name).expect("valid properties");
     let mut config = WorkerConfig::new(settings).expect("valid settings");
     config.bootstrap = brokers.to_vec();
+
     let (world, node) = (world.clone(), world.node(name));
     node.boot(start(move |runtime| {
-        let (world, config) = (world.clone(), config.clone());
+        let world = world.clone();
+        let config = config.clone();
         async move {
             let worker = Worker::start(&runtime, config, plugins::all()).await;
             if let Err(error) = &worker {
@@ -100,5 +132,6 @@ fn boot_worker(world: &World, name: &str, brokers: &[HostPort]) -> Node {
             std::future::pending().await
         }
     }));
+
     node
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::{
-    Batch, Context, Data, Error, Open, Opening, Plugin, Record, Result, Schema, Sink, SinkRecord, Source,
-    SourceOffset, Type, Value,
+    Batch, Context, Data, Error, Open, Opening, Plugin, Record, Result, Schema, Sink, SinkRecord,
+    Source, SourceOffset, Type, Value,
 };
 use milena_http::{HttpClient, Method, Request, Response, Service, StatusCode, response};
 use milena_runtime::{BoxFuture, Runtime, Shared};
@@ -17,9 +17,16 @@ pub(super) const TALLY_HOST: &str = "users";
 pub(super) const TALLY_PORT: u16 = 80;
 
 pub(super) fn all() -> Vec<Plugin> {
-    let plugin = |class, open| Plugin { max_tasks: STREAMS, ..Plugin::new(class, Vec::new(), open) };
+    let plugin = |class, open| Plugin {
+        max_tasks: STREAMS,
+        ..Plugin::new(class, Vec::new(), open)
+    };
+
     vec![
-        Plugin { exactly_once: true, ..plugin("exact", Open::Source(open_counter)) },
+        Plugin {
+            exactly_once: true,
+            ..plugin("exact", Open::Source(open_counter))
+        },
         plugin("plain", Open::Source(open_counter)),
         plugin("sink", Open::Sink(open_sink)),
     ]
@@ -33,22 +40,34 @@ struct Counter {
 }
 
 fn open_counter(context: Context) -> Opening<dyn Source> {
-    let stored =
-        |stream| context.offset(&json!({ "stream": stream })).and_then(|offset| offset["next"].as_i64());
+    let stored = |stream| {
+        context
+            .offset(&json!({ "stream": stream }))
+            .and_then(|offset| offset["next"].as_i64())
+    };
     let streams = (context.task..STREAMS).step_by(context.tasks);
-    let next = streams.map(|stream| (stream, stored(stream).unwrap_or(0))).collect();
+    let next = streams
+        .map(|stream| (stream, stored(stream).unwrap_or(0)))
+        .collect();
     Box::pin(async move { Ok(Box::new(Counter { context, next }) as Box<dyn Source>) })
 }
 
 impl Source for Counter {
     fn poll(&mut self) -> BoxFuture<'_, Result<Batch>> {
         Box::pin(async move {
-            let Context { runtime, connector, .. } = &self.context;
-            runtime.sleep(Duration::from_millis(runtime.random_below(900))).await;
+            let Context {
+                runtime, connector, ..
+            } = &self.context;
+            runtime
+                .sleep(Duration::from_millis(runtime.random_below(900)))
+                .await;
             if runtime.random_below(100) == 0 {
                 return Err(Error::Retriable("the counter is unavailable".to_owned()));
             }
-            let (mut batch, long) = (Batch::default(), Arc::new(Schema::new(Type::Int64)));
+
+            let mut batch = Batch::default();
+            let long = Arc::new(Schema::new(Type::Int64));
+
             for (stream, next) in &mut self.next {
                 for _ in 0..runtime.random_below(4) {
                     let key = Data::schemaless(Value::String(format!("{connector}/{stream}")));
@@ -59,9 +78,12 @@ impl Source for Counter {
                     ));
                     *next += 1;
                 }
-                let (partition, offset) = (json!({ "stream": stream }), json!({ "next": next }));
+
+                let partition = json!({ "stream": stream });
+                let offset = json!({ "next": next });
                 batch.offsets.push(SourceOffset { partition, offset });
             }
+
             Ok(batch)
         })
     }
@@ -74,9 +96,16 @@ struct Buffer {
 }
 
 fn open_sink(context: Context) -> Opening<dyn Sink> {
-    let url = format!("{TALLY_HOST}:{TALLY_PORT}").parse().expect("a valid URL");
+    let url = format!("{TALLY_HOST}:{TALLY_PORT}")
+        .parse()
+        .expect("a valid URL");
     let tally = HttpClient::new(&context.runtime, url, Duration::from_secs(2));
-    Box::pin(async move { Ok(Box::new(Buffer { tally, numbers: Vec::new() }) as Box<dyn Sink>) })
+    Box::pin(async move {
+        Ok(Box::new(Buffer {
+            tally,
+            numbers: Vec::new(),
+        }) as Box<dyn Sink>)
+    })
 }
 
 impl Sink for Buffer {
@@ -93,7 +122,11 @@ impl Sink for Buffer {
     fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let body = json!(std::mem::take(&mut self.numbers)).to_string();
-            match self.tally.send(Method::POST, "/", Some(("application/json", body.into()))).await {
+            match self
+                .tally
+                .send(Method::POST, "/", Some(("application/json", body.into())))
+                .await
+            {
                 Ok(answer) if answer.status().is_success() => Ok(()),
                 _ => Err(Error::Retriable("the tally is unavailable".to_owned())),
             }
@@ -109,7 +142,10 @@ pub(super) struct Tally {
 
 impl Tally {
     pub(super) fn new(runtime: &Runtime) -> Arc<Tally> {
-        Arc::new(Tally { runtime: runtime.clone(), numbers: runtime.shared(BTreeMap::new()) })
+        Arc::new(Tally {
+            runtime: runtime.clone(),
+            numbers: runtime.shared(BTreeMap::new()),
+        })
     }
 }
 
@@ -119,10 +155,12 @@ impl Service for Tally {
             if self.runtime.random_below(100) == 0 {
                 return self.refusal(StatusCode::SERVICE_UNAVAILABLE, "");
             }
+
             let flushed: Vec<(String, i64)> =
                 serde_json::from_slice(request.body()).expect("the sink sends pairs");
             for (stream, number) in flushed {
-                self.numbers.with_now(|all| all.entry(stream).or_default().insert(number));
+                self.numbers
+                    .with_now(|all| all.entry(stream).or_default().insert(number));
             }
             response(StatusCode::OK, "text/plain", "")
         })

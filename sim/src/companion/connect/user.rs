@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
-    Client, ClientConfig, ClientError, FetchOptions, HostPort, Isolation, Offset, PartitionIndex, TopicName,
+    Client, ClientConfig, ClientError, FetchOptions, HostPort, Isolation, Offset, PartitionIndex,
+    TopicName,
 };
 use milena_http::{HttpClient, Method};
 use milena_runtime::{Runtime, Shared};
@@ -35,9 +36,20 @@ pub(super) struct User {
 }
 
 impl User {
-    pub(super) fn new(world: &World, runtime: &Runtime, brokers: Vec<HostPort>, tally: &Arc<Tally>) -> User {
+    pub(super) fn new(
+        world: &World,
+        runtime: &Runtime,
+        brokers: Vec<HostPort>,
+        tally: &Arc<Tally>,
+    ) -> User {
         let counts = runtime.shared(Counts::new());
-        User { world: world.clone(), runtime: runtime.clone(), brokers, tally: tally.clone(), counts }
+        User {
+            world: world.clone(),
+            runtime: runtime.clone(),
+            brokers,
+            tally: tally.clone(),
+            counts,
+        }
     }
 
     pub(super) fn counts(&self) -> Counts {
@@ -45,14 +57,21 @@ impl User {
     }
 
     fn count(&self, event: &'static str) {
-        self.counts.with_now(|counts| *counts.entry(event).or_default() += 1);
+        self.counts
+            .with_now(|counts| *counts.entry(event).or_default() += 1);
     }
 
     pub(super) async fn work(self, until: Duration) {
         let random = self.world.random(Salt::Workload);
         while self.world.now() < until {
-            let Some(states) = self.repair().await else { continue };
-            self.world.sleep(random.span(Duration::ZERO, Duration::from_secs(6))).await;
+            let Some(states) = self.repair().await else {
+                continue;
+            };
+
+            self.world
+                .sleep(random.span(Duration::ZERO, Duration::from_secs(6)))
+                .await;
+
             let name = *random.pick(&["exact", "exact", "plain", "sink"]);
             let (method, rest) = match random.below(8) {
                 _ if states.get(name).is_none() => continue,
@@ -65,7 +84,8 @@ impl User {
                     continue;
                 }
             };
-            self.send(method, &format!("/connectors/{name}{rest}"), None).await;
+            self.send(method, &format!("/connectors/{name}{rest}"), None)
+                .await;
         }
     }
 
@@ -78,24 +98,42 @@ impl User {
             "topic.creation.default.partitions": PARTITIONS,
             "topic.creation.default.replication.factor": self.brokers.len(),
         });
-        self.send(Method::PUT, &format!("/connectors/{name}/config"), Some(config)).await;
+
+        self.send(
+            Method::PUT,
+            &format!("/connectors/{name}/config"),
+            Some(config),
+        )
+        .await;
     }
 
     /// Creates and resumes connectors as needed. Returns their states from before.
     async fn repair(&self) -> Option<Value> {
         self.world.sleep(Duration::from_millis(500)).await;
-        let states = self.send(Method::GET, "/connectors?expand=status", None).await?;
+        let states = self
+            .send(Method::GET, "/connectors?expand=status", None)
+            .await?;
+
         for name in CONNECTORS {
             let status = &states[name]["status"];
             if status.to_string().contains("FAILED") {
-                self.world.fail("connect-live", format!("a temporary fault ended a task: {status}"));
+                self.world.fail(
+                    "connect-live",
+                    format!("a temporary fault ended a task: {status}"),
+                );
             }
+
             match status["connector"]["state"].as_str() {
                 None => self.configure(name).await,
                 Some("RUNNING") => {}
-                Some(_) => _ = self.send(Method::PUT, &format!("/connectors/{name}/resume"), None).await,
+                Some(_) => {
+                    _ = self
+                        .send(Method::PUT, &format!("/connectors/{name}/resume"), None)
+                        .await
+                }
             }
         }
+
         Some(states)
     }
 
@@ -110,68 +148,99 @@ impl User {
             self.count("unanswered");
             return None;
         };
+
         assert_ne!(answer.status(), 400, "{target}: {:?}", answer.body());
         if method != Method::GET {
             self.count("changes");
         }
-        answer.status().is_success().then(|| serde_json::from_slice(answer.body()).unwrap_or_default())
+
+        answer
+            .status()
+            .is_success()
+            .then(|| serde_json::from_slice(answer.body()).unwrap_or_default())
     }
 
     /// Without faults, the tasks are spread evenly, every stream grows, and the sink gets all numbers.
     pub(super) async fn check(self) {
         let until = self.world.now() + TIMEOUT;
-        let config = ClientConfig { allow_auto_create_topics: false, ..ClientConfig::default() };
+        let config = ClientConfig {
+            allow_auto_create_topics: false,
+            ..ClientConfig::default()
+        };
         let client = Client::new(&self.runtime, self.brokers.clone(), config);
+
         let mut first: Option<Lengths> = None;
         let mut missing = String::new();
         while self.world.now() < until {
             self.world.sleep(Duration::from_secs(2)).await;
-            let Some(states) = self.repair().await else { continue };
+            let Some(states) = self.repair().await else {
+                continue;
+            };
             if !is_running_evenly(&states) {
                 missing = format!("the tasks do not run evenly on all workers: {states}");
                 continue;
             }
-            let Ok((lengths, repeated)) = self.read(&client).await else { continue };
+            let Ok((lengths, repeated)) = self.read(&client).await else {
+                continue;
+            };
             let Some(first) = &first else {
                 first = Some(lengths).filter(|lengths| lengths.len() == 2 * STREAMS);
                 missing = "a stream is empty".to_owned();
                 continue;
             };
+
             let tally = self.tally.numbers.with_now(|numbers| numbers.clone());
+
             // a number that was written after the faults shows that nothing holds up readers
-            let has = |stream: &String, number| tally.get(stream).is_some_and(|all| all.contains(&number));
-            let absent = first
-                .iter()
-                .find_map(|(stream, length)| Some((stream, (0..=*length).find(|n| !has(stream, *n))?)));
+            let has = |stream: &String, number| {
+                tally.get(stream).is_some_and(|all| all.contains(&number))
+            };
+            let absent = first.iter().find_map(|(stream, length)| {
+                Some((stream, (0..=*length).find(|n| !has(stream, *n))?))
+            });
             match absent {
                 Some((stream, number)) => {
                     missing = format!("the sink has not got {number} of {stream}: {lengths:?}")
                 }
                 None => {
-                    let totals =
-                        [("numbers", lengths.values().sum::<i64>() as u64), ("repeated by plain", repeated)];
+                    let totals = [
+                        ("numbers", lengths.values().sum::<i64>() as u64),
+                        ("repeated by plain", repeated),
+                    ];
                     return self.counts.with_now(|counts| counts.extend(totals));
                 }
             }
         }
+
         self.world.fail("connect-live", missing);
     }
 
     /// Checks that no stream has a gap, and that only `plain` repeats numbers. Also returns how many.
     async fn read(&self, client: &Client) -> Result<(Lengths, u64), ClientError> {
-        let options = FetchOptions { isolation: Isolation::ReadCommitted, ..FetchOptions::default() };
-        let (mut lengths, mut repeated) = (Lengths::new(), 0);
-        for (name, partition) in
-            ["exact", "plain"].into_iter().flat_map(|name| (0..PARTITIONS).map(move |at| (name, at)))
+        let options = FetchOptions {
+            isolation: Isolation::ReadCommitted,
+            ..FetchOptions::default()
+        };
+
+        let mut lengths = Lengths::new();
+        let mut repeated = 0;
+        for (name, partition) in ["exact", "plain"]
+            .into_iter()
+            .flat_map(|name| (0..PARTITIONS).map(move |at| (name, at)))
         {
             let topic = TopicName::new(name).expect("a valid name");
             let mut reader = client.reader(&topic, PartitionIndex(partition), Offset::ZERO);
             loop {
                 let fetched = reader.next(&options).await?;
                 for record in fetched.records {
-                    let stream = String::from_utf8_lossy(&record.key.unwrap_or_default()).into_owned();
-                    let number =
-                        i64::from_be_bytes(record.value.unwrap_or_default()[..].try_into().expect("a long"));
+                    let stream =
+                        String::from_utf8_lossy(&record.key.unwrap_or_default()).into_owned();
+                    let number = i64::from_be_bytes(
+                        record.value.unwrap_or_default()[..]
+                            .try_into()
+                            .expect("a long"),
+                    );
+
                     let next = lengths.entry(stream.clone()).or_default();
                     match number.cmp(next) {
                         std::cmp::Ordering::Equal => *next += 1,
@@ -186,23 +255,38 @@ impl User {
                         }
                     }
                 }
+
                 if fetched.next_offset >= fetched.last_stable_offset.0 {
                     break;
                 }
             }
         }
+
         Ok((lengths, repeated))
     }
 }
 
 fn is_running_evenly(states: &Value) -> bool {
-    let tasks =
-        CONNECTORS.map(|name| states[name]["status"]["tasks"].as_array().cloned().unwrap_or_default());
+    let tasks = CONNECTORS.map(|name| {
+        states[name]["status"]["tasks"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default()
+    });
+
     let load = |host| {
         let id = format!("{host}:{HTTP_PORT}");
-        tasks.iter().flatten().filter(|task| task["worker_id"] == id).count()
+        tasks
+            .iter()
+            .flatten()
+            .filter(|task| task["worker_id"] == id)
+            .count()
     };
     let loads = WORKERS.map(load);
-    tasks.iter().all(|tasks| !tasks.is_empty() && tasks.iter().all(|task| task["state"] == "RUNNING"))
-        && loads.iter().all(|load| loads.iter().all(|other| load.abs_diff(*other) <= 1))
+    tasks
+        .iter()
+        .all(|tasks| !tasks.is_empty() && tasks.iter().all(|task| task["state"] == "RUNNING"))
+        && loads
+            .iter()
+            .all(|load| loads.iter().all(|other| load.abs_diff(*other) <= 1))
 }

@@ -26,18 +26,33 @@ impl User {
         let random = self.world.random(Salt::Workload);
         while self.world.now() < until {
             let beat = self.world.now().as_millis() as u64 / BEAT_MS + random.between(1, 2);
-            self.world.sleep_until(Duration::from_millis(beat * BEAT_MS)).await;
-            let (name, is_kept) = (format!("u{user}_{beat}"), random.below(3) > 0);
-            let subject = if is_kept { format!("shared{}", random.below(3)) } else { name.clone() };
-            let Some(id) = self.register(&INSTANCES, &subject, &name, is_kept).await else { continue };
-            if let Some(found) = self.send(&INSTANCES, Method::GET, &format!("/schemas/ids/{id}"), None).await
+            self.world
+                .sleep_until(Duration::from_millis(beat * BEAT_MS))
+                .await;
+
+            let name = format!("u{user}_{beat}");
+            let is_kept = random.below(3) > 0;
+            let subject = if is_kept {
+                format!("shared{}", random.below(3))
+            } else {
+                name.clone()
+            };
+            let Some(id) = self.register(&INSTANCES, &subject, &name, is_kept).await else {
+                continue;
+            };
+
+            if let Some(found) = self
+                .send(&INSTANCES, Method::GET, &format!("/schemas/ids/{id}"), None)
+                .await
             {
-                self.history.with_now(|history| match found["schema"].as_str() {
-                    Some(schema) => history.shown(id, schema),
-                    // an instance may read from a leader that does not know yet that it was replaced
-                    None => history.count("stale reads"),
-                });
+                self.history
+                    .with_now(|history| match found["schema"].as_str() {
+                        Some(schema) => history.shown(id, schema),
+                        // an instance may read from a leader that does not know yet that it was replaced
+                        None => history.count("stale reads"),
+                    });
             }
+
             if !is_kept {
                 self.delete(subject).await;
             }
@@ -57,16 +72,32 @@ impl User {
             answer => answer?,
         };
         let version = serde_json::from_value(answer.clone());
-        let mut version: Version = version.unwrap_or_else(|_| panic!("a valid schema was refused: {answer}"));
+        let mut version: Version =
+            version.unwrap_or_else(|_| panic!("a valid schema was refused: {answer}"));
         version.subject = subject.to_owned();
-        self.history.with_now(|history| history.registered(&version, floor, is_kept));
+        self.history
+            .with_now(|history| history.registered(&version, floor, is_kept));
         Some(version.id)
     }
 
     async fn delete(&self, subject: String) {
-        self.send(&INSTANCES, Method::DELETE, &format!("/subjects/{subject}"), None).await;
-        let answer =
-            self.send(&INSTANCES, Method::DELETE, &format!("/subjects/{subject}?permanent=true"), None).await;
+        self.send(
+            &INSTANCES,
+            Method::DELETE,
+            &format!("/subjects/{subject}"),
+            None,
+        )
+        .await;
+
+        let answer = self
+            .send(
+                &INSTANCES,
+                Method::DELETE,
+                &format!("/subjects/{subject}?permanent=true"),
+                None,
+            )
+            .await;
+
         if answer.is_some_and(|versions| versions.is_array()) {
             self.history.with_now(|history| {
                 history.deleted.insert(subject);
@@ -76,11 +107,24 @@ impl User {
     }
 
     /// The body of a response from one of the instances `at`; `None` if there is none, or a server error.
-    async fn send(&self, at: &[&str], method: Method, target: &str, body: Option<String>) -> Option<Value> {
+    async fn send(
+        &self,
+        at: &[&str],
+        method: Method,
+        target: &str,
+        body: Option<String>,
+    ) -> Option<Value> {
         let host = self.world.random(Salt::Workload).pick(at);
         let url = format!("{host}:{HTTP_PORT}").parse().expect("a valid URL");
         let client = HttpClient::new(&self.runtime, url, Duration::from_secs(3));
-        match client.send(method, target, body.map(|body| ("application/json", body.into()))).await {
+        match client
+            .send(
+                method,
+                target,
+                body.map(|body| ("application/json", body.into())),
+            )
+            .await
+        {
             Ok(response) if !response.status().is_server_error() => {
                 Some(serde_json::from_slice(response.body()).expect("every response is JSON"))
             }
@@ -97,19 +141,26 @@ impl User {
         for instance in INSTANCES {
             let all = loop {
                 let name = format!("{instance}_{}", self.world.now().as_millis());
-                if self.register(&[instance], "last", &name, true).await.is_some()
+                if self
+                    .register(&[instance], "last", &name, true)
+                    .await
+                    .is_some()
                     && let Some(all) = self.send(&[instance], Method::GET, "/schemas", None).await
                 {
                     break serde_json::from_value(all).expect("a list of versions");
                 }
+
                 if self.world.now() > until {
-                    return self
-                        .world
-                        .fail("registry-live", format!("{instance} does not serve without faults"));
+                    return self.world.fail(
+                        "registry-live",
+                        format!("{instance} does not serve without faults"),
+                    );
                 }
+
                 self.world.sleep(Duration::from_millis(BEAT_MS)).await;
             };
-            self.history.with_now(|history| history.listed(instance, &all));
+            self.history
+                .with_now(|history| history.listed(instance, &all));
         }
     }
 }

@@ -31,7 +31,13 @@ pub(super) struct History {
 impl History {
     pub(super) fn new(world: &World) -> History {
         let (schemas, kept, deleted, counts) = Default::default();
-        History { world: world.clone(), schemas, kept, deleted, counts }
+        History {
+            world: world.clone(),
+            schemas,
+            kept,
+            deleted,
+            counts,
+        }
     }
 
     pub(super) fn count(&mut self, event: &'static str) {
@@ -46,7 +52,8 @@ impl History {
     pub(super) fn shown(&mut self, id: i32, schema: &str) {
         let first = self.schemas.entry(id).or_insert_with(|| schema.to_owned());
         if first != schema {
-            self.world.fail("registry-id", format!("id {id} names {first} and {schema}"));
+            self.world
+                .fail("registry-id", format!("id {id} names {first} and {schema}"));
         }
     }
 
@@ -54,8 +61,12 @@ impl History {
     /// highest one that was shown before the schema was first sent.
     pub(super) fn registered(&mut self, version: &Version, floor: i32, is_kept: bool) {
         if version.id <= floor {
-            self.world.fail("registry-read-to-end", format!("{version:?} is new, but id {floor} was in use"));
+            self.world.fail(
+                "registry-read-to-end",
+                format!("{version:?} is new, but id {floor} was in use"),
+            );
         }
+
         self.shown(version.id, &version.schema);
         self.kept.extend(is_kept.then(|| version.clone()));
         self.count("registered");
@@ -64,8 +75,12 @@ impl History {
     /// An acknowledged schema is never lost, and neither a retry nor compaction adds a version.
     pub(super) fn listed(&mut self, instance: &str, all: &BTreeSet<Version>) {
         if let Some(lost) = self.kept.difference(all).next() {
-            self.world.fail("registry-lost", format!("{instance} lacks the acknowledged {lost:?}"));
+            self.world.fail(
+                "registry-lost",
+                format!("{instance} lacks the acknowledged {lost:?}"),
+            );
         }
+
         let mut seen = BTreeSet::new();
         for version in all {
             self.shown(version.id, &version.schema);

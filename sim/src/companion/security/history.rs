@@ -57,13 +57,22 @@ impl History {
     }
 
     pub(super) fn missing(&self, user: &'static str) -> Vec<Work> {
-        Work::ALL.into_iter().filter(|work| !self.done.contains(&(user, *work))).collect()
+        Work::ALL
+            .into_iter()
+            .filter(|work| !self.done.contains(&(user, *work)))
+            .collect()
     }
 
     /// Fails the run unless some state of the metadata between its offsets explains each answer. `log` has the
     /// records from offset 0 on.
-    pub(super) fn judge(&mut self, world: &World, log: &[(Offset, MetadataRecord)], is_open: bool) -> Counts {
+    pub(super) fn judge(
+        &mut self,
+        world: &World,
+        log: &[(Offset, MetadataRecord)],
+        is_open: bool,
+    ) -> Counts {
         let mut model = Model::new(is_open);
+
         // each state with the first offset that it does not cover
         let mut states = vec![(Offset::ZERO, model.clone())];
         for (offset, record) in log {
@@ -71,32 +80,59 @@ impl History {
                 states.push((offset.next(), model.clone()));
             }
         }
+
         let index = |end: Offset| states.partition_point(|(since, _)| *since <= end) - 1;
         for answer in std::mem::take(&mut self.answers) {
             let (earlier, possible) = states[..=index(answer.to)].split_at(index(answer.from));
-            if !possible.iter().any(|(_, model)| model.explains(&answer.fact)) {
+            if !possible
+                .iter()
+                .any(|(_, model)| model.explains(&answer.fact))
+            {
                 let check = match answer.fact {
                     Fact::Login { .. } => "security-login",
                     Fact::Access { .. } => "security-access",
                     Fact::Charge { .. } => "security-quota",
                 };
-                let Answer { fact, broker, at, from, to } = &answer;
-                let message =
-                    format!("{broker} answered {fact:?} at {at:?}, against the metadata from {from} to {to}");
+
+                let Answer {
+                    fact,
+                    broker,
+                    at,
+                    from,
+                    to,
+                } = &answer;
+                let message = format!(
+                    "{broker} answered {fact:?} at {at:?}, against the metadata from {from} to {to}"
+                );
                 world.fail(check, message);
             }
-            if possible.iter().any(|(_, model)| !model.explains(&answer.fact)) {
+
+            if possible
+                .iter()
+                .any(|(_, model)| !model.explains(&answer.fact))
+            {
                 self.count("answers during a change");
             }
-            if let Fact::Login { user, mechanism, password, is_accepted: false } = &answer.fact
+
+            if let Fact::Login {
+                user,
+                mechanism,
+                password,
+                is_accepted: false,
+            } = &answer.fact
                 && earlier
                     .iter()
                     .any(|(_, model)| model.password(user, *mechanism) == Some(password.as_bytes()))
             {
                 let exists = possible[0].1.password(user, *mechanism).is_some();
-                self.count(if exists { "old passwords refused" } else { "deleted users refused" });
+                self.count(if exists {
+                    "old passwords refused"
+                } else {
+                    "deleted users refused"
+                });
             }
         }
+
         self.counts.clone()
     }
 }

@@ -28,7 +28,11 @@ pub(super) struct Logins {
 
 impl Logins {
     pub(super) fn new(runtime: &Runtime, user: &'static str) -> Logins {
-        Logins { runtime: runtime.clone(), user, known: BTreeMap::new() }
+        Logins {
+            runtime: runtime.clone(),
+            user,
+            known: BTreeMap::new(),
+        }
     }
 
     /// Logs in at `broker` with the SCRAM mechanism of this code, or with PLAIN.
@@ -45,17 +49,24 @@ impl Logins {
                 Some(scram) => (scram.name(), SCRAM_MODULE),
                 None => ("PLAIN", PLAIN_MODULE),
             };
-            let jaas = format!("{module} required username={} password={password};", self.user);
+            let jaas = format!(
+                "{module} required username={} password={password};",
+                self.user
+            );
             let properties = [
                 ("security.protocol", "SASL_PLAINTEXT"),
                 ("sasl.mechanism", mechanism),
                 ("sasl.jaas.config", &jaas),
             ];
-            let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-            let security =
-                ClientSecurity::from_properties(&self.runtime, &properties).await.expect("valid settings");
+            let properties = properties
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into();
+            let security = ClientSecurity::from_properties(&self.runtime, &properties)
+                .await
+                .expect("valid settings");
             self.known.insert(key.clone(), security);
         }
+
         let config = RpcConfig {
             connect_timeout: TIMEOUT,
             request_timeout: TIMEOUT,

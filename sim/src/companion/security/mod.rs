@@ -64,32 +64,53 @@ pub fn execute(seed: u64) -> RunResult<Counts> {
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World) -> Counts {
-    let (log, is_open) = (MetadataReader::default(), world.random(Salt::Config).below(3) == 0);
-    let nodes = Nodes::new(&world, Shape::draw(&world, 3).with(&settings(is_open)), &log);
+    let log = MetadataReader::default();
+    let is_open = world.random(Salt::Config).below(3) == 0;
+    let nodes = Nodes::new(
+        &world,
+        Shape::draw(&world, 3).with(&settings(is_open)),
+        &log,
+    );
     nodes.supervise();
+
     let machine = world.node("clients");
     machine.boot_idle();
     let runtime = machine.runtime().expect("it was booted");
     let history = runtime.shared(History::default());
-    let context = Context { world: world.clone(), nodes: nodes.clone(), runtime, history: history.clone() };
+    let context = Context {
+        world: world.clone(),
+        nodes: nodes.clone(),
+        runtime,
+        history: history.clone(),
+    };
     until_brokers_serve(&nodes).await;
-    machine.spawn("set-up", Operator::new(&context).set_up()).join().await;
+    machine
+        .spawn("set-up", Operator::new(&context).set_up())
+        .join()
+        .await;
     drop(machine.spawn("operator", Operator::new(&context).work()));
     for name in SCRAM_USERS.into_iter().chain([PLAIN_USER]) {
         drop(machine.spawn("user", User::new(&context, name).work()));
     }
-    let span = world.random(Salt::Faults).span(Duration::from_secs(10), Duration::from_secs(30));
-    let (until, mut faults) = (world.now() + span, 0);
+
+    let span = world
+        .random(Salt::Faults)
+        .span(Duration::from_secs(10), Duration::from_secs(30));
+    let until = world.now() + span;
+    let mut faults = 0;
+
     // changes need a controller, which calm times between faults provide
     while world.now() < until {
         world.sleep(Duration::from_secs(4)).await;
         faults += inject_faults(&nodes, Duration::from_secs(4)).await;
     }
+
     nodes.heal();
     world.stop_buggify();
     until_brokers_serve(&nodes).await;
     history.with_now(|history| history.phase = Phase::Settling);
     until_permitted_work_is_done(&context).await;
+
     let mut counts = history.with_now(|history| history.judge(&world, &log.records(), is_open));
     counts.insert("broker faults", faults);
     counts
@@ -100,25 +121,35 @@ async fn until_permitted_work_is_done(context: &Context) {
     loop {
         let users = SCRAM_USERS.into_iter().chain([PLAIN_USER]);
         let missing: Vec<_> = context.history.with_now(|history| {
-            users.map(|user| (user, history.missing(user))).filter(|(_, work)| !work.is_empty()).collect()
+            users
+                .map(|user| (user, history.missing(user)))
+                .filter(|(_, work)| !work.is_empty())
+                .collect()
         });
         if missing.is_empty() {
             return;
         }
+
         if context.world.now() >= until {
-            return context
-                .world
-                .fail("security-live", format!("permitted work does not succeed: {missing:?}"));
+            return context.world.fail(
+                "security-live",
+                format!("permitted work does not succeed: {missing:?}"),
+            );
         }
+
         context.world.sleep(Duration::from_millis(100)).await;
     }
 }
 
 /// The listeners keep the names that `Shape` gives them.
 fn settings(is_open: bool) -> String {
-    let (admin, plain) = (login::fixed_password(ADMIN), login::fixed_password(PLAIN_USER));
-    let own =
-        format!("{} required username={ADMIN} password={admin} user_{ADMIN}={admin}", login::PLAIN_MODULE);
+    let admin = login::fixed_password(ADMIN);
+    let plain = login::fixed_password(PLAIN_USER);
+    let own = format!(
+        "{} required username={ADMIN} password={admin} user_{ADMIN}={admin}",
+        login::PLAIN_MODULE
+    );
+
     let scram = login::SCRAM_MODULE;
     format!(
         "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\n\

@@ -31,9 +31,18 @@ pub(super) type Need = (i8, i8, &'static str);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Fact {
     /// A login with SCRAM.
-    Login { user: &'static str, mechanism: i8, password: String, is_accepted: bool },
+    Login {
+        user: &'static str,
+        mechanism: i8,
+        password: String,
+        is_accepted: bool,
+    },
     /// A request that needs all of `needs`.
-    Access { user: &'static str, needs: Vec<Need>, is_allowed: bool },
+    Access {
+        user: &'static str,
+        needs: Vec<Need>,
+        is_allowed: bool,
+    },
     /// A request that was charged at least `bytes`.
     Charge {
         user: &'static str,
@@ -60,46 +69,70 @@ pub(super) struct Model {
 
 impl Model {
     pub(super) fn new(is_open: bool) -> Model {
-        Model { is_open, ..Model::default() }
+        Model {
+            is_open,
+            ..Model::default()
+        }
     }
 
     /// Returns whether the record concerns the model.
     pub(super) fn apply(&mut self, record: &MetadataRecord) -> bool {
         match record {
             MetadataRecord::AccessControlEntry(acl) => self.acls.push(acl.clone()),
-            MetadataRecord::RemoveAccessControlEntry(removed) => self.acls.retain(|acl| acl.id != removed.id),
+            MetadataRecord::RemoveAccessControlEntry(removed) => {
+                self.acls.retain(|acl| acl.id != removed.id)
+            }
             MetadataRecord::UserScramCredential(user) => {
-                self.passwords.insert((user.name.to_string(), user.mechanism), user.salt.clone());
+                self.passwords
+                    .insert((user.name.to_string(), user.mechanism), user.salt.clone());
             }
             MetadataRecord::RemoveUserScramCredential(user) => {
-                self.passwords.remove(&(user.name.to_string(), user.mechanism));
+                self.passwords
+                    .remove(&(user.name.to_string(), user.mechanism));
             }
             MetadataRecord::ClientQuota(quota) => {
                 let name = |of: &str| {
-                    let part = quota.entity.iter().find(|part| part.entity_type.as_str() == of)?;
+                    let part = quota
+                        .entity
+                        .iter()
+                        .find(|part| part.entity_type.as_str() == of)?;
                     Some(part.entity_name.as_ref().map(|name| name.to_string()))
                 };
+
                 let key = ((name("user"), name("client-id")), quota.key.to_string());
-                match quota.remove {
-                    true => self.quotas.remove(&key),
-                    false => self.quotas.insert(key, quota.value),
+                if quota.remove {
+                    self.quotas.remove(&key)
+                } else {
+                    self.quotas.insert(key, quota.value)
                 };
             }
             _ => return false,
         }
+
         true
     }
 
     /// Whether a broker with this metadata may have answered so.
     pub(super) fn explains(&self, fact: &Fact) -> bool {
         match fact {
-            Fact::Login { user, mechanism, password, is_accepted } => {
-                *is_accepted == (self.password(user, *mechanism) == Some(password.as_bytes()))
-            }
-            Fact::Access { user, needs, is_allowed } => {
-                *is_allowed == needs.iter().all(|need| self.allows(user, *need))
-            }
-            Fact::Charge { user, client_id, key, bytes, is_throttled } => {
+            Fact::Login {
+                user,
+                mechanism,
+                password,
+                is_accepted,
+            } => *is_accepted == (self.password(user, *mechanism) == Some(password.as_bytes())),
+            Fact::Access {
+                user,
+                needs,
+                is_allowed,
+            } => *is_allowed == needs.iter().all(|need| self.allows(user, *need)),
+            Fact::Charge {
+                user,
+                client_id,
+                key,
+                bytes,
+                is_throttled,
+            } => {
                 match self.quota(user, client_id, key) {
                     // a sample may have started before the window
                     Some(rate) => *is_throttled || *bytes as f64 <= rate * f64::from(SAMPLES + 2),
@@ -110,7 +143,9 @@ impl Model {
     }
 
     pub(super) fn password(&self, user: &str, mechanism: i8) -> Option<&[u8]> {
-        self.passwords.get(&(user.to_owned(), mechanism)).map(|salt| &salt[..])
+        self.passwords
+            .get(&(user.to_owned(), mechanism))
+            .map(|salt| &salt[..])
     }
 
     fn allows(&self, user: &str, (operation, resource_type, name): Need) -> bool {
@@ -125,9 +160,14 @@ impl Model {
         if of_resource.clone().next().is_none() {
             return self.is_open;
         }
+
         // the operator names only hosts that no client has
         let permissions: Vec<i8> = of_resource
-            .filter(|acl| [user, "*"].iter().any(|name| acl.principal.strip_prefix("User:") == Some(name)))
+            .filter(|acl| {
+                [user, "*"]
+                    .iter()
+                    .any(|name| acl.principal.strip_prefix("User:") == Some(name))
+            })
             .filter(|acl| acl.host.as_str() == "*" && [operation, ALL].contains(&acl.operation))
             .map(|acl| acl.permission_type)
             .collect();
@@ -136,8 +176,9 @@ impl Model {
 
     fn quota(&self, user: &str, client_id: &str, key: &str) -> Option<f64> {
         let choices = |name: &str| [Some(Some(name.to_owned())), Some(None), None];
-        let mut entities =
-            choices(user).into_iter().flat_map(|user| choices(client_id).map(|id| (user.clone(), id)));
+        let mut entities = choices(user)
+            .into_iter()
+            .flat_map(|user| choices(client_id).map(|id| (user.clone(), id)));
         entities.find_map(|entity| self.quotas.get(&(entity, key.to_owned())).copied())
     }
 }

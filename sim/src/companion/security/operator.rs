@@ -23,10 +23,12 @@ use milena_world::{Random, Salt};
 use super::history::Phase;
 use super::login::{Logins, fixed_password};
 use super::model::{
-    self, ALL, ALLOW, ALTER_CONFIGS, ANY, DENY, FETCH_RATE, LITERAL, PREFIXED, PRODUCE_RATE, READ, TOPIC,
-    WRITE,
+    self, ALL, ALLOW, ALTER_CONFIGS, ANY, DENY, FETCH_RATE, LITERAL, PREFIXED, PRODUCE_RATE, READ,
+    TOPIC, WRITE,
 };
-use super::{ADMIN, CLIENT_IDS, Context, GROUP, PARTITIONS, PLAIN_USER, SCRAM_USERS, TIMEOUT, TOPICS};
+use super::{
+    ADMIN, CLIENT_IDS, Context, GROUP, PARTITIONS, PLAIN_USER, SCRAM_USERS, TIMEOUT, TOPICS,
+};
 
 /// The longest pause between two changes.
 const PAUSE: Duration = Duration::from_millis(400);
@@ -49,8 +51,14 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(context: &Context) -> Operator {
-        let (random, logins) = (context.world.random(Salt::Workload), Logins::new(&context.runtime, ADMIN));
-        Operator { context: context.clone(), random, logins, connection: None }
+        let random = context.world.random(Salt::Workload);
+        let logins = Logins::new(&context.runtime, ADMIN);
+        Operator {
+            context: context.clone(),
+            random,
+            logins,
+            connection: None,
+        }
     }
 
     /// Creates the topics, the group's coordinator and the users.
@@ -61,11 +69,27 @@ impl Operator {
             replication_factor: 2,
             ..Default::default()
         });
-        let create = CreateTopicsRequest { topics: topics.into(), timeout_ms: 5_000, ..Default::default() };
+        let create = CreateTopicsRequest {
+            topics: topics.into(),
+            timeout_ms: 5_000,
+            ..Default::default()
+        };
         let exists = [0, ErrorCode::TopicAlreadyExists.code()];
-        self.insist(&create, |done| done.topics.iter().all(|topic| exists.contains(&topic.error_code))).await;
-        let find = FindCoordinatorRequest { coordinator_keys: vec![GROUP.into()], ..Default::default() };
-        self.insist(&find, |done| done.coordinators.iter().all(|found| found.error_code == 0)).await;
+        self.insist(&create, |done| {
+            done.topics
+                .iter()
+                .all(|topic| exists.contains(&topic.error_code))
+        })
+        .await;
+
+        let find = FindCoordinatorRequest {
+            coordinator_keys: vec![GROUP.into()],
+            ..Default::default()
+        };
+        self.insist(&find, |done| {
+            done.coordinators.iter().all(|found| found.error_code == 0)
+        })
+        .await;
         self.permit_everything().await;
     }
 
@@ -75,31 +99,63 @@ impl Operator {
             if self.random.below(8) == 0 {
                 self.connection = None;
             }
-            self.context.world.sleep(self.random.span(Duration::from_millis(1), PAUSE)).await;
+
+            self.context
+                .world
+                .sleep(self.random.span(Duration::from_millis(1), PAUSE))
+                .await;
         }
+
         loop {
             for (key, rate) in [(PRODUCE_RATE, RATES[1]), (FETCH_RATE, LAST_FETCH_RATE)] {
                 let request = quota_request(&[("user", None)], key, Some(rate));
-                self.insist(&request, |done| done.entries.iter().all(|entry| entry.error_code == 0)).await;
+                self.insist(&request, |done| {
+                    done.entries.iter().all(|entry| entry.error_code == 0)
+                })
+                .await;
             }
+
             self.permit_everything().await;
-            self.context.history.with_now(|history| history.phase = Phase::Settled);
+            self.context
+                .history
+                .with_now(|history| history.phase = Phase::Settled);
             self.context.world.sleep(SETTLE_INTERVAL).await;
         }
     }
 
     async fn permit_everything(&mut self) {
-        let denials = delete_request(DeleteAclsFilter { permission_type: DENY, ..any_acl() });
-        self.insist(&denials, |done| done.filter_results.iter().all(|filter| filter.error_code == 0)).await;
+        let denials = delete_request(DeleteAclsFilter {
+            permission_type: DENY,
+            ..any_acl()
+        });
+        self.insist(&denials, |done| {
+            done.filter_results
+                .iter()
+                .all(|filter| filter.error_code == 0)
+        })
+        .await;
+
         let mut creations = Vec::new();
         for user in SCRAM_USERS.into_iter().chain([PLAIN_USER]) {
-            creations.extend([TOPIC, model::GROUP].map(|kind| acl(user, ALL, (kind, LITERAL, "*"))));
+            creations
+                .extend([TOPIC, model::GROUP].map(|kind| acl(user, ALL, (kind, LITERAL, "*"))));
         }
-        let grants = CreateAclsRequest { creations, ..Default::default() };
-        self.insist(&grants, |done| done.results.iter().all(|result| result.error_code == 0)).await;
+
+        let grants = CreateAclsRequest {
+            creations,
+            ..Default::default()
+        };
+        self.insist(&grants, |done| {
+            done.results.iter().all(|result| result.error_code == 0)
+        })
+        .await;
+
         for user in SCRAM_USERS {
             let request = self.new_password(user);
-            self.insist(&request, |done| done.results.iter().all(|result| result.error_code == 0)).await;
+            self.insist(&request, |done| {
+                done.results.iter().all(|result| result.error_code == 0)
+            })
+            .await;
         }
     }
 
@@ -107,15 +163,26 @@ impl Operator {
         let user = *self.random.pick(&SCRAM_USERS);
         let is_answered = match self.random.below(20) {
             0..=7 => {
-                let creations = (0..self.random.between(1, 3)).map(|_| self.some_acl()).collect();
-                self.send(&CreateAclsRequest { creations, ..Default::default() }).await.is_some()
+                let creations = (0..self.random.between(1, 3))
+                    .map(|_| self.some_acl())
+                    .collect();
+                self.send(&CreateAclsRequest {
+                    creations,
+                    ..Default::default()
+                })
+                .await
+                .is_some()
             }
-            8..=12 => self.send(&delete_request(self.some_filter())).await.is_some(),
+            8..=12 => self
+                .send(&delete_request(self.some_filter()))
+                .await
+                .is_some(),
             13 | 14 => self.send(&self.new_password(user)).await.is_some(),
             15 => self.send(&self.delete_user(user)).await.is_some(),
             _ => self.send(&self.some_quota()).await.is_some(),
         };
-        self.context.count(if is_answered { "changes" } else { "unanswered" });
+        self.context
+            .count(if is_answered { "changes" } else { "unanswered" });
     }
 
     fn some_user(&self) -> &'static str {
@@ -134,10 +201,20 @@ impl Operator {
             (model::GROUP, LITERAL, GROUP),
             (model::GROUP, PREFIXED, TOPICS[0]),
         ]);
+
         let operation = *self.random.pick(&[ALL, ALL, READ, WRITE, ALTER_CONFIGS]);
         AclCreation {
-            host: if self.random.below(8) == 0 { OTHER_HOST } else { "*" }.into(),
-            permission_type: if self.random.below(4) == 0 { DENY } else { ALLOW },
+            host: if self.random.below(8) == 0 {
+                OTHER_HOST
+            } else {
+                "*"
+            }
+            .into(),
+            permission_type: if self.random.below(4) == 0 {
+                DENY
+            } else {
+                ALLOW
+            },
             ..acl(self.some_user(), operation, resource)
         }
     }
@@ -148,8 +225,14 @@ impl Operator {
                 resource_type_filter: *self.random.pick(&[TOPIC, model::GROUP]),
                 ..any_acl()
             },
-            1..=3 => DeleteAclsFilter { permission_type: DENY, ..any_acl() },
-            _ => DeleteAclsFilter { principal_filter: Some(principal(self.some_user())), ..any_acl() },
+            1..=3 => DeleteAclsFilter {
+                permission_type: DENY,
+                ..any_acl()
+            },
+            _ => DeleteAclsFilter {
+                principal_filter: Some(principal(self.some_user())),
+                ..any_acl()
+            },
         }
     }
 
@@ -158,18 +241,29 @@ impl Operator {
         let user = ("user", Some(self.some_user()).filter(|user| *user != "*"));
         let client_id = ("client-id", *self.random.pick(&[Some(CLIENT_IDS[0]), None]));
         let entity = match self.random.below(8) {
-            0 => return quota_request(&[("ip", None)], "connection_creation_rate", is_set.then_some(2.0)),
+            0 => {
+                return quota_request(
+                    &[("ip", None)],
+                    "connection_creation_rate",
+                    is_set.then_some(2.0),
+                );
+            }
             1 | 2 => vec![user, client_id],
             3 => vec![client_id],
             _ => vec![user],
         };
+
         let key = *self.random.pick(&[PRODUCE_RATE, FETCH_RATE]);
         quota_request(&entity, key, is_set.then(|| *self.random.pick(&RATES)))
     }
 
     /// Each user has one mechanism.
     fn mechanism(user: &str) -> ScramMechanism {
-        if user == SCRAM_USERS[0] { ScramMechanism::Sha256 } else { ScramMechanism::Sha512 }
+        if user == SCRAM_USERS[0] {
+            ScramMechanism::Sha256
+        } else {
+            ScramMechanism::Sha512
+        }
     }
 
     fn new_password(&self, user: &'static str) -> AlterUserScramCredentialsRequest {
@@ -180,28 +274,51 @@ impl Operator {
             all.push((mechanism.code(), password.clone()));
             password
         });
+
         let upsertion = ScramCredentialUpsertion {
             name: user.into(),
             mechanism: mechanism.code(),
             iterations: ITERATIONS,
-            salted_password: mechanism.salted_password(&password, password.as_bytes(), ITERATIONS).into(),
+            salted_password: mechanism
+                .salted_password(&password, password.as_bytes(), ITERATIONS)
+                .into(),
             salt: Bytes::from(password),
             ..Default::default()
         };
-        AlterUserScramCredentialsRequest { upsertions: vec![upsertion], ..Default::default() }
+
+        AlterUserScramCredentialsRequest {
+            upsertions: vec![upsertion],
+            ..Default::default()
+        }
     }
 
     fn delete_user(&self, user: &'static str) -> AlterUserScramCredentialsRequest {
         let mechanism = Operator::mechanism(user).code();
-        let deletions = vec![ScramCredentialDeletion { name: user.into(), mechanism, ..Default::default() }];
-        AlterUserScramCredentialsRequest { deletions, ..Default::default() }
+        let deletions = vec![ScramCredentialDeletion {
+            name: user.into(),
+            mechanism,
+            ..Default::default()
+        }];
+        AlterUserScramCredentialsRequest {
+            deletions,
+            ..Default::default()
+        }
     }
 
     async fn send<R: Request>(&mut self, request: &R) -> Option<R::Response> {
-        if self.connection.as_ref().is_none_or(|connection| connection.broken().is_some()) {
+        if self
+            .connection
+            .as_ref()
+            .is_none_or(|connection| connection.broken().is_some())
+        {
             let broker = self.random.pick(&self.context.nodes.brokers()).clone();
-            self.connection = self.logins.connect(&broker, ADMIN, None, &fixed_password(ADMIN)).await.ok();
+            self.connection = self
+                .logins
+                .connect(&broker, ADMIN, None, &fixed_password(ADMIN))
+                .await
+                .ok();
         }
+
         self.connection.as_ref()?.call(request).await.ok()
     }
 
@@ -209,14 +326,19 @@ impl Operator {
     async fn insist<R: Request>(&mut self, request: &R, succeeds: impl Fn(&R::Response) -> bool) {
         let world = self.context.world.clone();
         let until = world.now() + TIMEOUT / 2;
+
         loop {
             match self.send(request).await {
                 Some(response) if succeeds(&response) => return,
                 last if world.now() >= until => {
-                    return world.fail("security-live", format!("the operator's {} gets {last:?}", R::NAME));
+                    return world.fail(
+                        "security-live",
+                        format!("the operator's {} gets {last:?}", R::NAME),
+                    );
                 }
                 _ => {}
             }
+
             world.sleep(PAUSE).await;
         }
     }
@@ -254,7 +376,10 @@ fn any_acl() -> DeleteAclsFilter {
 }
 
 fn delete_request(filter: DeleteAclsFilter) -> DeleteAclsRequest {
-    DeleteAclsRequest { filters: vec![filter], ..Default::default() }
+    DeleteAclsRequest {
+        filters: vec![filter],
+        ..Default::default()
+    }
 }
 
 /// Sets a quota of the entity with these types and names, or removes it.
@@ -274,6 +399,13 @@ fn quota_request(
         remove: value.is_none(),
         ..Default::default()
     };
-    let entry = EntryData { entity: entity.collect(), ops: vec![op], ..Default::default() };
-    AlterClientQuotasRequest { entries: vec![entry], ..Default::default() }
+    let entry = EntryData {
+        entity: entity.collect(),
+        ops: vec![op],
+        ..Default::default()
+    };
+    AlterClientQuotasRequest {
+        entries: vec![entry],
+        ..Default::default()
+    }
 }

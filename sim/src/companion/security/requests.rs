@@ -14,7 +14,9 @@ use milena_wire::messages::incremental_alter_configs_request::{
 use milena_wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::{Str, TOPIC_IDS_SINCE};
 use milena_world::EPOCH_MS;
 
@@ -57,8 +59,13 @@ pub(super) struct Outcome {
 
 impl Outcome {
     fn new(codes: Vec<(&'static str, i16)>, bytes: usize, throttle_ms: i32) -> Outcome {
-        let throttle = Duration::from_millis(u64::try_from(throttle_ms).expect("a time is not negative"));
-        Outcome { codes, bytes, throttle }
+        let throttle =
+            Duration::from_millis(u64::try_from(throttle_ms).expect("a time is not negative"));
+        Outcome {
+            codes,
+            bytes,
+            throttle,
+        }
     }
 }
 
@@ -71,8 +78,9 @@ pub(super) struct Requests {
 
 impl Requests {
     pub(super) fn new(connection: RpcClient) -> Requests {
-        let partitions =
-            TOPICS.into_iter().flat_map(|topic| (0..PARTITIONS).map(move |index| (topic, index)));
+        let partitions = TOPICS
+            .into_iter()
+            .flat_map(|topic| (0..PARTITIONS).map(move |index| (topic, index)));
         Requests {
             connection,
             session: FetchSession::default(),
@@ -81,37 +89,75 @@ impl Requests {
     }
 
     /// Writes a record of `size` bytes to each partition.
-    pub(super) async fn produce(&self, topic: &'static str, size: usize) -> Result<Outcome, RpcError> {
+    pub(super) async fn produce(
+        &self,
+        topic: &'static str,
+        size: usize,
+    ) -> Result<Outcome, RpcError> {
         let mut batch = BatchBuilder::new(Compression::None);
         batch.append(Timestamp(EPOCH_MS), None, Some(&vec![b'x'; size]), &[]);
         let batch = batch.build(Offset::ZERO);
-        let partition =
-            |index| PartitionProduceData { index, records: Some(batch.clone().into()), ..Default::default() };
+        let partition = |index| PartitionProduceData {
+            index,
+            records: Some(batch.clone().into()),
+            ..Default::default()
+        };
         let partition_data = (0..PARTITIONS).map(partition).collect();
-        let topic_data = vec![TopicProduceData { name: topic.into(), partition_data, ..Default::default() }];
-        let request = ProduceRequest { acks: -1, timeout_ms: 1_000, topic_data, ..Default::default() };
-        let response = self.connection.call_at(TOPIC_IDS_SINCE - 1, &request).await?;
-        let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-        let codes = partitions.map(|partition| (topic, partition.error_code)).collect();
-        Ok(Outcome::new(codes, batch.len() * PARTITIONS as usize, response.throttle_time_ms))
+        let topic_data = vec![TopicProduceData {
+            name: topic.into(),
+            partition_data,
+            ..Default::default()
+        }];
+        let request = ProduceRequest {
+            acks: -1,
+            timeout_ms: 1_000,
+            topic_data,
+            ..Default::default()
+        };
+        let response = self
+            .connection
+            .call_at(TOPIC_IDS_SINCE - 1, &request)
+            .await?;
+        let partitions = response
+            .responses
+            .iter()
+            .flat_map(|topic| &topic.partition_responses);
+        let codes = partitions
+            .map(|partition| (topic, partition.error_code))
+            .collect();
+        Ok(Outcome::new(
+            codes,
+            batch.len() * PARTITIONS as usize,
+            response.throttle_time_ms,
+        ))
     }
 
     /// Reads all topics: first from their start, then from their end.
     pub(super) async fn fetch(&mut self) -> Result<Outcome, RpcError> {
-        let news = self.session.next_request(self.positions.clone().into_iter().collect());
-        let topics = news.wanted.chunk_by(|one, next| one.0.0 == next.0.0).map(|of_topic| {
-            let partitions = of_topic.iter().map(|&((_, partition), fetch_offset)| FetchPartition {
-                partition,
-                fetch_offset,
-                partition_max_bytes: 1_000,
-                ..Default::default()
+        let news = self
+            .session
+            .next_request(self.positions.clone().into_iter().collect());
+        let topics = news
+            .wanted
+            .chunk_by(|one, next| one.0.0 == next.0.0)
+            .map(|of_topic| {
+                let partitions =
+                    of_topic
+                        .iter()
+                        .map(|&((_, partition), fetch_offset)| FetchPartition {
+                            partition,
+                            fetch_offset,
+                            partition_max_bytes: 1_000,
+                            ..Default::default()
+                        });
+
+                FetchTopic {
+                    topic: of_topic[0].0.0.into(),
+                    partitions: partitions.collect(),
+                    ..Default::default()
+                }
             });
-            FetchTopic {
-                topic: of_topic[0].0.0.into(),
-                partitions: partitions.collect(),
-                ..Default::default()
-            }
-        });
+
         let request = FetchRequest {
             max_wait_ms: 300,
             min_bytes: 1,
@@ -120,50 +166,93 @@ impl Requests {
             topics: topics.collect(),
             ..Default::default()
         };
-        let response = self.connection.call_at(TOPIC_IDS_SINCE - 1, &request).await?;
+
+        let response = self
+            .connection
+            .call_at(TOPIC_IDS_SINCE - 1, &request)
+            .await?;
         let error = ErrorCode::from_wire(response.error_code).expect("a known code");
         self.session.handle_response(response.session_id, error);
-        let (mut codes, mut bytes) = (Vec::new(), 0);
+
+        let mut codes = Vec::new();
+        let mut bytes = 0;
         for answers in &response.responses {
-            let topic =
-                TOPICS.into_iter().find(|name| *name == answers.topic.as_str()).expect("it was asked for");
+            let topic = TOPICS
+                .into_iter()
+                .find(|name| *name == answers.topic.as_str())
+                .expect("it was asked for");
+
             for partition in &answers.partitions {
-                let len = partition.records.as_ref().map_or(0, |records| records.len());
+                let len = partition
+                    .records
+                    .as_ref()
+                    .map_or(0, |records| records.len());
+
                 if len > 0 {
-                    self.positions.insert((topic, partition.partition_index), partition.high_watermark);
+                    self.positions
+                        .insert((topic, partition.partition_index), partition.high_watermark);
                 }
+
                 bytes += len;
                 codes.push((topic, partition.error_code));
             }
         }
+
         Ok(Outcome::new(codes, bytes, response.throttle_time_ms))
     }
 
     pub(super) async fn commit(&self, topic: &'static str) -> Result<Outcome, RpcError> {
         let committed_offset = self.positions[&(topic, 0)];
-        let partitions = vec![OffsetCommitRequestPartition { committed_offset, ..Default::default() }];
-        let topics = vec![OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() }];
-        let request = OffsetCommitRequest { group_id: GROUP.into(), topics, ..Default::default() };
+        let partitions = vec![OffsetCommitRequestPartition {
+            committed_offset,
+            ..Default::default()
+        }];
+        let topics = vec![OffsetCommitRequestTopic {
+            name: topic.into(),
+            partitions,
+            ..Default::default()
+        }];
+        let request = OffsetCommitRequest {
+            group_id: GROUP.into(),
+            topics,
+            ..Default::default()
+        };
         let response = self.connection.call_at(COMMIT_BY_NAME, &request).await?;
         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-        let codes = partitions.map(|partition| (topic, partition.error_code)).collect();
+        let codes = partitions
+            .map(|partition| (topic, partition.error_code))
+            .collect();
         Ok(Outcome::new(codes, 0, response.throttle_time_ms))
     }
 
     /// Sets a key without effect. A new `value` makes the controller write a record, so a deposed one cannot answer.
-    pub(super) async fn configure(&self, topic: &'static str, value: u64) -> Result<Outcome, RpcError> {
+    pub(super) async fn configure(
+        &self,
+        topic: &'static str,
+        value: u64,
+    ) -> Result<Outcome, RpcError> {
         let value = Some(Str::from(value.to_string()));
-        let configs =
-            vec![AlterableConfig { name: "delete.retention.ms".into(), value, ..Default::default() }];
+        let configs = vec![AlterableConfig {
+            name: "delete.retention.ms".into(),
+            value,
+            ..Default::default()
+        }];
         let resource = AlterConfigsResource {
             resource_type: TOPIC,
             resource_name: topic.into(),
             configs,
             ..Default::default()
         };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
+        let request = IncrementalAlterConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
         let response = self.connection.call(&request).await?;
-        let codes = response.responses.iter().map(|resource| (topic, resource.error_code)).collect();
+        let codes = response
+            .responses
+            .iter()
+            .map(|resource| (topic, resource.error_code))
+            .collect();
         Ok(Outcome::new(codes, 0, response.throttle_time_ms))
     }
 }

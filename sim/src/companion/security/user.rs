@@ -41,14 +41,25 @@ struct Visit {
 
 impl User {
     pub(super) fn new(context: &Context, name: &'static str) -> User {
-        let (random, logins) = (context.world.random(Salt::Workload), Logins::new(&context.runtime, name));
-        User { context: context.clone(), random, name, logins }
+        let random = context.world.random(Salt::Workload);
+        let logins = Logins::new(&context.runtime, name);
+        User {
+            context: context.clone(),
+            random,
+            name,
+            logins,
+        }
     }
 
     pub(super) async fn work(mut self) {
         loop {
             if let Some(mut visit) = self.visit().await {
-                let most = if self.context.phase() == Phase::Settled { 3 } else { 30 };
+                let most = if self.context.phase() == Phase::Settled {
+                    3
+                } else {
+                    30
+                };
+
                 for _ in 0..self.random.between(1, most) {
                     if self.request(&mut visit).await.is_err() {
                         self.context.count("unanswered");
@@ -57,43 +68,77 @@ impl User {
                     self.pause().await;
                 }
             }
+
             self.pause().await;
         }
     }
 
     async fn pause(&self) {
-        self.context.world.sleep(self.random.span(Duration::from_millis(1), PAUSE)).await;
+        self.context
+            .world
+            .sleep(self.random.span(Duration::from_millis(1), PAUSE))
+            .await;
     }
 
     /// Logs in at some broker. All users but the first prefer one that is about to start.
     async fn visit(&mut self) -> Option<Visit> {
         let nodes = self.context.nodes.clone();
         let brokers = nodes.brokers();
-        let starting = brokers.iter().find(|broker| self.name != SCRAM_USERS[0] && nodes.is_starting(broker));
-        let broker = starting.unwrap_or_else(|| self.random.pick(&brokers)).clone();
-        let (client_id, (scram, password)) = (*self.random.pick(&CLIENT_IDS), self.password());
+        let starting = brokers
+            .iter()
+            .find(|broker| self.name != SCRAM_USERS[0] && nodes.is_starting(broker));
+        let broker = starting
+            .unwrap_or_else(|| self.random.pick(&brokers))
+            .clone();
+        let client_id = *self.random.pick(&CLIENT_IDS);
+        let (scram, password) = self.password();
         let (from, connected) = loop {
-            let (from, was_starting) = (nodes.known_by(&broker), nodes.is_starting(&broker));
-            match self.logins.connect(&broker, client_id, scram, &password).await {
-                Err(error) if error.is_refused() && was_starting => self.context.world.sleep(RETRY).await,
+            let from = nodes.known_by(&broker);
+            let was_starting = nodes.is_starting(&broker);
+
+            match self
+                .logins
+                .connect(&broker, client_id, scram, &password)
+                .await
+            {
+                Err(error) if error.is_refused() && was_starting => {
+                    self.context.world.sleep(RETRY).await
+                }
                 Err(error) if !error.is_authentication() => return None,
                 connected => break (from, connected),
             }
         };
         let is_accepted = connected.is_ok();
-        self.context.count(if is_accepted { "logins" } else { "logins refused" });
+        self.context.count(if is_accepted {
+            "logins"
+        } else {
+            "logins refused"
+        });
+
         match scram {
             Some(mechanism) => {
-                self.report(&broker, from, Fact::Login { user: self.name, mechanism, password, is_accepted });
+                self.report(
+                    &broker,
+                    from,
+                    Fact::Login {
+                        user: self.name,
+                        mechanism,
+                        password,
+                        is_accepted,
+                    },
+                );
             }
             None if is_accepted != (password == fixed_password(self.name)) => {
-                self.context
-                    .world
-                    .fail("security-login", format!("{broker} gave {connected:?} for {password}"));
+                self.context.world.fail(
+                    "security-login",
+                    format!("{broker} gave {connected:?} for {password}"),
+                );
             }
             None => {}
         }
-        let (requests, is_early) = (Requests::new(connected.ok()?), starting.is_some());
+
+        let requests = Requests::new(connected.ok()?);
+        let is_early = starting.is_some();
         Some(Visit {
             requests,
             broker,
@@ -108,45 +153,84 @@ impl User {
     fn password(&self) -> (Option<i8>, String) {
         let is_old = self.context.phase() == Phase::Faults && self.random.below(4) == 0;
         if self.name == PLAIN_USER {
-            return (None, if is_old { "wrong".to_owned() } else { fixed_password(self.name) });
+            return (
+                None,
+                if is_old {
+                    "wrong".to_owned()
+                } else {
+                    fixed_password(self.name)
+                },
+            );
         }
+
         self.context.history.with_now(|history| {
             let all = &history.passwords[self.name];
-            let age = if is_old { self.random.between(1, 2) as usize } else { 0 };
+            let age = if is_old {
+                self.random.between(1, 2) as usize
+            } else {
+                0
+            };
             let (mechanism, password) = all[all.len().saturating_sub(1 + age)].clone();
             (Some(mechanism), password)
         })
     }
 
     async fn request(&self, visit: &mut Visit) -> Result<(), RpcError> {
-        let Context { world, nodes, history, .. } = &self.context;
+        let Context {
+            world,
+            nodes,
+            history,
+            ..
+        } = &self.context;
+
         // some clients ignore the throttle time
         let is_early = self.random.below(3) == 0 && self.context.phase() == Phase::Faults;
         if !is_early && world.now() < visit.muted_until {
             world.sleep_until(visit.muted_until).await;
         }
+
         let missing = history.with_now(|history| history.missing(self.name));
-        let work = *self.random.pick(if missing.is_empty() { &[Work::Commit] } else { &missing[..] });
-        let (topic, from, sent) = (*self.random.pick(&TOPICS), nodes.known_by(&visit.broker), world.now());
+        let work = *self.random.pick(if missing.is_empty() {
+            &[Work::Commit]
+        } else {
+            &missing[..]
+        });
+        let topic = *self.random.pick(&TOPICS);
+        let from = nodes.known_by(&visit.broker);
+        let sent = world.now();
+
         let outcome = match work {
             Work::Produce => {
                 visit
                     .requests
-                    .produce(topic, self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize)
+                    .produce(
+                        topic,
+                        self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize,
+                    )
                     .await
             }
             Work::Fetch => visit.requests.fetch().await,
             Work::Commit => visit.requests.commit(topic).await,
-            Work::Configure => visit.requests.configure(topic, self.random.next_u64() >> 24).await,
+            Work::Configure => {
+                visit
+                    .requests
+                    .configure(topic, self.random.next_u64() >> 24)
+                    .await
+            }
         }?;
+
         if world.now() < visit.muted_until {
             world.fail(
                 "security-mute",
-                format!("{} answered {} while it was throttled", visit.broker, self.name),
+                format!(
+                    "{} answered {} while it was throttled",
+                    visit.broker, self.name
+                ),
             );
         } else if sent < visit.muted_until {
             self.context.count("requests held back");
         }
+
         visit.muted_until = sent + outcome.throttle;
         self.report_access(visit, from, work, &outcome);
         self.report_charge(visit, from, work, &outcome);
@@ -154,19 +238,32 @@ impl User {
     }
 
     fn report_access(&self, visit: &mut Visit, from: Offset, work: Work, outcome: &Outcome) {
-        let denials =
-            [ErrorCode::TopicAuthorizationFailed.code(), ErrorCode::GroupAuthorizationFailed.code()];
-        let decided = outcome.codes.iter().filter(|(_, code)| *code == 0 || denials.contains(code));
-        for (topic, is_allowed) in decided.map(|(topic, code)| (*topic, *code == 0)).collect::<BTreeSet<_>>()
+        let denials = [
+            ErrorCode::TopicAuthorizationFailed.code(),
+            ErrorCode::GroupAuthorizationFailed.code(),
+        ];
+        let decided = outcome
+            .codes
+            .iter()
+            .filter(|(_, code)| *code == 0 || denials.contains(code));
+
+        for (topic, is_allowed) in decided
+            .map(|(topic, code)| (*topic, *code == 0))
+            .collect::<BTreeSet<_>>()
         {
             // a deposed controller may deny by older metadata than the broker has
             if is_allowed || work != Work::Configure {
                 self.report(
                     &visit.broker,
                     from,
-                    Fact::Access { user: self.name, needs: work.needs(topic), is_allowed },
+                    Fact::Access {
+                        user: self.name,
+                        needs: work.needs(topic),
+                        is_allowed,
+                    },
                 );
             }
+
             self.context.count(match (work, is_allowed) {
                 (Work::Produce, true) => "produced",
                 (Work::Fetch, true) => "fetched",
@@ -174,16 +271,25 @@ impl User {
                 (Work::Configure, true) => "configured",
                 (_, false) => "denied",
             });
+
             if is_allowed {
                 visit.allowed.insert((work, topic));
             } else if visit.allowed.remove(&(work, topic)) {
                 self.context.count("revoked on an open connection");
             }
+
             if std::mem::take(&mut visit.is_early) {
-                self.context.count(if is_allowed { "allowed after a start" } else { "denied after a start" });
+                self.context.count(if is_allowed {
+                    "allowed after a start"
+                } else {
+                    "denied after a start"
+                });
             }
+
             if is_allowed && (work != Work::Fetch || outcome.bytes > 0) {
-                self.context.history.with_now(|history| history.succeeded(self.name, work));
+                self.context
+                    .history
+                    .with_now(|history| history.succeeded(self.name, work));
             }
         }
     }
@@ -195,21 +301,42 @@ impl User {
             Work::Fetch => (FETCH_RATE, "fetches withheld"),
             Work::Commit | Work::Configure => return,
         };
-        let (user, client_id, is_throttled) = (self.name, visit.client_id, !outcome.throttle.is_zero());
+
+        let user = self.name;
+        let client_id = visit.client_id;
+        let is_throttled = !outcome.throttle.is_zero();
         self.report(
             &visit.broker,
             from,
-            Fact::Charge { user, client_id, key, bytes: outcome.bytes, is_throttled },
+            Fact::Charge {
+                user,
+                client_id,
+                key,
+                bytes: outcome.bytes,
+                is_throttled,
+            },
         );
+
         if is_throttled {
             self.context.count(event);
         }
     }
 
     fn report(&self, broker: &str, from: Offset, fact: Fact) {
-        let Context { world, nodes, history, .. } = &self.context;
-        let answer =
-            Answer { fact, broker: broker.to_owned(), at: world.now(), from, to: nodes.known_by_any() };
+        let Context {
+            world,
+            nodes,
+            history,
+            ..
+        } = &self.context;
+
+        let answer = Answer {
+            fact,
+            broker: broker.to_owned(),
+            at: world.now(),
+            from,
+            to: nodes.known_by_any(),
+        };
         history.with_now(|history| history.answers.push(answer));
     }
 }

@@ -28,9 +28,20 @@ type Updates = BTreeMap<i64, Vec<i64>>;
 pub(super) fn topology() -> Topology {
     let builder = Builder::new("sums");
     let numbers = builder.stream(INPUT, Serde::long(), Serde::long());
-    numbers.group_by_key().count("counts").to_stream().to(OUTPUTS[0]);
-    let by_remainder = numbers.select_key(|_, n| Some(n? % SUMS)).repartition("remainders");
-    by_remainder.group_by_key().reduce(|sum, n| sum + n, "sums").to_stream().to(OUTPUTS[1]);
+    numbers
+        .group_by_key()
+        .count("counts")
+        .to_stream()
+        .to(OUTPUTS[0]);
+
+    let by_remainder = numbers
+        .select_key(|_, n| Some(n? % SUMS))
+        .repartition("remainders");
+    by_remainder
+        .group_by_key()
+        .reduce(|sum, n| sum + n, "sums")
+        .to_stream()
+        .to(OUTPUTS[1]);
     by_remainder.select_key(|_, n| n.copied()).to(COPIES);
     builder.build().expect("the topology is valid")
 }
@@ -54,23 +65,34 @@ impl User {
     pub(super) async fn create_topics(self) {
         let mut topics = vec![NewTopic::new(INPUT, PARTITIONS, 3)];
         topics.extend(OUTPUTS.map(|topic| NewTopic::new(topic, 1, 3)));
-        for created in self.client.create_topics(&topics).await.expect("there are no faults yet") {
+
+        for created in self
+            .client
+            .create_topics(&topics)
+            .await
+            .expect("there are no faults yet")
+        {
             created.result.expect("there are no faults yet");
         }
     }
 
     /// The topic shows later which of the records have arrived.
     pub(super) async fn send_until(self, until: Duration) {
-        let (producer, random) =
-            (Producer::new(&self.client, ProducerConfig::default()), self.world.random(Salt::Workload));
+        let producer = Producer::new(&self.client, ProducerConfig::default());
+        let random = self.world.random(Salt::Workload);
+
         let mut number = 0;
         while self.world.now() < until {
             for _ in 0..random.below(30) {
                 number += 1;
                 _ = producer.send(record(random.below(KEYS), number)).await;
             }
-            self.world.sleep(Duration::from_millis(random.below(1200))).await;
+
+            self.world
+                .sleep(Duration::from_millis(random.below(1200)))
+                .await;
         }
+
         producer.close().await;
     }
 
@@ -80,8 +102,10 @@ impl User {
         for key in 0..KEYS {
             _ = producer.send(record(key, 1_000_000 + key as i64)).await;
         }
+
         producer.close().await;
         let until = self.world.now() + TIMEOUT;
+
         loop {
             self.world.sleep(Duration::from_secs(2)).await;
             match self.compare().await {
@@ -99,34 +123,66 @@ impl User {
     async fn compare(&self) -> Result<u64, String> {
         let is_exactly_once = self.guarantee == Guarantee::ExactlyOnce;
         let mut outputs = Vec::new();
+
         // without transactions, an instance that has lost its tasks may overwrite newer aggregates
-        for topic in OUTPUTS.into_iter().filter(|topic| is_exactly_once || *topic == COPIES) {
-            outputs.push((topic, by_key(self.read(topic, 1).await.ok_or("the output cannot be read")?)));
-        }
-        let input = self.read(INPUT, PARTITIONS).await.ok_or("the input cannot be read")?;
-        let (mut driver, mut outcome) = (TestDriver::new(&topology()), Ok(input.len() as u64));
-        input
+        for topic in OUTPUTS
             .into_iter()
-            .for_each(|(key, number)| driver.send(INPUT, key, number, 0).expect("the record is valid"));
+            .filter(|topic| is_exactly_once || *topic == COPIES)
+        {
+            outputs.push((
+                topic,
+                by_key(
+                    self.read(topic, 1)
+                        .await
+                        .ok_or("the output cannot be read")?,
+                ),
+            ));
+        }
+
+        let input = self
+            .read(INPUT, PARTITIONS)
+            .await
+            .ok_or("the input cannot be read")?;
+        let mut driver = TestDriver::new(&topology());
+        let mut outcome = Ok(input.len() as u64);
+        input.into_iter().for_each(|(key, number)| {
+            driver
+                .send(INPUT, key, number, 0)
+                .expect("the record is valid")
+        });
+
         for (topic, found) in outputs {
-            let expected = driver.read::<i64, i64>(topic).expect("the topology writes numbers");
-            for (key, expected) in
-                by_key(expected.into_iter().filter_map(|record| record.key.zip(record.value)))
-            {
-                let (values, result) = (found.get(&key).map_or(&[][..], Vec::as_slice), expected.last());
-                let seen =
-                    || format!("key {key} of {topic} has {values:?}, but the test driver {expected:?}");
-                let is_exact = values.is_sorted_by(|one, next| one < next) && values.last() <= result;
+            let expected = driver
+                .read::<i64, i64>(topic)
+                .expect("the topology writes numbers");
+            for (key, expected) in by_key(
+                expected
+                    .into_iter()
+                    .filter_map(|record| record.key.zip(record.value)),
+            ) {
+                let values = found.get(&key).map_or(&[][..], Vec::as_slice);
+                let result = expected.last();
+                let seen = || {
+                    format!("key {key} of {topic} has {values:?}, but the test driver {expected:?}")
+                };
+                let is_exact =
+                    values.is_sorted_by(|one, next| one < next) && values.last() <= result;
                 if is_exactly_once && !is_exact {
                     self.world.fail("streams-exactly-once", seen());
                 }
+
                 // caches leave out updates of aggregates, and the steps of a sum depend on the order of its input
-                let needed = if topic == COPIES { &expected[..] } else { &expected[expected.len() - 1..] };
+                let needed = if topic == COPIES {
+                    &expected[..]
+                } else {
+                    &expected[expected.len() - 1..]
+                };
                 if !needed.iter().all(|value| values.contains(value)) {
                     outcome = Err(seen());
                 }
             }
         }
+
         outcome
     }
 
@@ -140,23 +196,34 @@ impl User {
         let long = |bytes: Option<bytes::Bytes>| {
             i64::from_be_bytes(*bytes.unwrap().first_chunk().expect("it is a number"))
         };
+
         let mut all = Vec::new();
         for partition in 0..partitions {
-            let mut reader = self.client.reader(&name(topic), PartitionIndex(partition), Offset::ZERO);
+            let mut reader =
+                self.client
+                    .reader(&name(topic), PartitionIndex(partition), Offset::ZERO);
             loop {
                 let fetched = reader.next(&options).await.ok()?;
-                all.extend(fetched.records.into_iter().map(|record| (long(record.key), long(record.value))));
+                all.extend(
+                    fetched
+                        .records
+                        .into_iter()
+                        .map(|record| (long(record.key), long(record.value))),
+                );
                 if fetched.next_offset >= fetched.last_stable_offset.offset() {
                     break;
                 }
             }
         }
+
         Some(all)
     }
 }
 
 fn by_key(records: impl IntoIterator<Item = (i64, i64)>) -> Updates {
     let mut updates = Updates::new();
-    records.into_iter().for_each(|(key, value)| updates.entry(key).or_default().push(value));
+    records
+        .into_iter()
+        .for_each(|(key, value)| updates.entry(key).or_default().push(value));
     updates
 }

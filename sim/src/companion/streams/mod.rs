@@ -41,16 +41,28 @@ pub async fn on_calm_cluster<F: Future<Output = ()> + Send + 'static>(
     work: impl FnOnce(Client) -> F,
 ) {
     let (nodes, machine) = start_cluster(&world).await;
-    machine.run(|runtime| work(client(&nodes, &runtime))).await.expect("nothing kills the machine");
+    machine
+        .run(|runtime| work(client(&nodes, &runtime)))
+        .await
+        .expect("nothing kills the machine");
 }
 
 /// The phases of a run. Public, so that a test can run it twice.
 pub async fn run_phases(world: World) -> Counts {
     let (nodes, machine) = start_cluster(&world).await;
     let runtime = machine.runtime().expect("it was booted");
-    let (config, counts) = (draw_config(&world), runtime.shared(Counts::new()));
-    let user = User { world: world.clone(), client: client(&nodes, &runtime), guarantee: config.guarantee };
-    machine.spawn("topics", user.clone().create_topics()).join().await;
+    let config = draw_config(&world);
+    let counts = runtime.shared(Counts::new());
+    let user = User {
+        world: world.clone(),
+        client: client(&nodes, &runtime),
+        guarantee: config.guarantee,
+    };
+    machine
+        .spawn("topics", user.clone().create_topics())
+        .join()
+        .await;
+
     let instances = INSTANCES.map(|name| Instance {
         nodes: nodes.clone(),
         node: world.node(name),
@@ -58,32 +70,63 @@ pub async fn run_phases(world: World) -> Counts {
         counts: counts.clone(),
     });
     instances.iter().for_each(Instance::boot_with_new_disk);
+
     let random = world.random(Salt::Faults);
     let until = world.now() + random.span(Duration::from_secs(8), Duration::from_secs(20));
     let mut tasks = vec![machine.spawn("input", user.clone().send_until(until))];
-    tasks.extend(instances.iter().map(|instance| machine.spawn("faults", instance.clone().disturb(until))));
+    tasks.extend(
+        instances
+            .iter()
+            .map(|instance| machine.spawn("faults", instance.clone().disturb(until))),
+    );
+
     let mut faults = 0;
     while world.now() < until {
         // calm times between faults let the instances commit
-        world.sleep(random.span(Duration::from_secs(2), Duration::from_secs(8))).await;
-        faults += inject_faults(&nodes, until.saturating_sub(world.now()).min(Duration::from_secs(3))).await;
+        world
+            .sleep(random.span(Duration::from_secs(2), Duration::from_secs(8)))
+            .await;
+
+        faults += inject_faults(
+            &nodes,
+            until
+                .saturating_sub(world.now())
+                .min(Duration::from_secs(3)),
+        )
+        .await;
     }
+
     nodes.heal();
+
     // some sites delay every few writes by half a second, and a transaction that is always late never commits
     world.stop_buggify();
     for task in tasks {
         task.join().await;
     }
+
     until_brokers_serve(&nodes).await;
+
     // one more record for each key shows the state: from a disk, and from what compaction has left
     instances[0].node.power_loss();
     instances[0].node.restart();
     instances[1].node.kill();
     instances[1].boot_with_new_disk();
-    let records = machine.run(|_| user.send_last_and_check()).await.expect("nothing kills the machine");
+
+    let records = machine
+        .run(|_| user.send_last_and_check())
+        .await
+        .expect("nothing kills the machine");
     let mut counts = counts.with_now(|counts| counts.clone());
     counts.extend([("records", records), ("broker faults", faults)]);
-    counts.insert("starts", instances.iter().map(|instance| instance.node.incarnation()).sum());
+
+    counts.insert(
+        "starts",
+        instances
+            .iter()
+            .map(|instance| instance.node.incarnation())
+            .sum(),
+    );
+
     counts
 }
 
@@ -99,28 +142,45 @@ async fn start_cluster(world: &World) -> (Nodes, Node) {
 }
 
 fn client(nodes: &Nodes, runtime: &Runtime) -> Client {
-    let brokers = nodes.brokers().into_iter().map(|host| HostPort { host, port: PORT }).collect();
-    let (request_timeout, connect_timeout) = (Duration::from_secs(4), Duration::from_secs(2));
+    let brokers = nodes
+        .brokers()
+        .into_iter()
+        .map(|host| HostPort { host, port: PORT })
+        .collect();
+
+    let request_timeout = Duration::from_secs(4);
+    let connect_timeout = Duration::from_secs(2);
     let api_timeout = Duration::from_secs(8);
     Client::new(
         runtime,
         brokers,
-        ClientConfig { request_timeout, connect_timeout, api_timeout, ..ClientConfig::default() },
+        ClientConfig {
+            request_timeout,
+            connect_timeout,
+            api_timeout,
+            ..ClientConfig::default()
+        },
     )
 }
 
 fn draw_config(world: &World) -> StreamsConfig {
-    let (random, mut config) = (world.random(Salt::Config), StreamsConfig::default());
+    let random = world.random(Salt::Config);
+    let mut config = StreamsConfig::default();
     let millis = |low, high| Duration::from_millis(random.between(low, high));
-    config.guarantee = if random.below(5) == 0 { Guarantee::AtLeastOnce } else { Guarantee::ExactlyOnce };
+    config.guarantee = if random.below(5) == 0 {
+        Guarantee::AtLeastOnce
+    } else {
+        Guarantee::ExactlyOnce
+    };
     config.threads = *random.pick(&[1, 1, 1, 2]);
     config.memory_bytes = config.threads * *random.pick(&[16 << 10, 16 << 10, 64 << 10]);
     config.cache_bytes = *random.pick(&[0, 1 << 20]);
     config.standby_replicas = Some(1).filter(|_| random.below(2) == 0);
     config.commit_interval = Some(millis(100, 1500));
     config.transaction_timeout = millis(2000, 6000);
-    (config.save_interval, config.purge_interval, config.cleanup_delay) =
-        (millis(500, 8000), millis(1000, 8000), millis(0, 20_000));
+    config.save_interval = millis(500, 8000);
+    config.purge_interval = millis(1000, 8000);
+    config.cleanup_delay = millis(0, 20_000);
     config
 }
 
@@ -136,7 +196,8 @@ impl Instance {
     fn boot_with_new_disk(&self) {
         let mut instance = self.clone();
         instance.config.state_dir = format!("state{}", self.node.incarnation());
-        self.node.boot(start(move |runtime| instance.clone().run(runtime)));
+        self.node
+            .boot(start(move |runtime| instance.clone().run(runtime)));
     }
 
     async fn run(self, runtime: Runtime) {
@@ -145,38 +206,69 @@ impl Instance {
             match Streams::start(&client, application::topology(), self.config.clone()).await {
                 Ok(streams) => break streams,
                 // the brokers cannot be reached, or do not know the topics yet
-                Err(milena_streams::StreamsError::Client(_) | milena_streams::StreamsError::Topics(_)) => {
+                Err(
+                    milena_streams::StreamsError::Client(_)
+                    | milena_streams::StreamsError::Topics(_),
+                ) => {
                     runtime.sleep(Duration::from_millis(500)).await;
                 }
                 Err(error) => return self.nodes.world.fail("streams-live", error),
             }
         };
+
         let mut before = [0; 4];
-        while runtime.timeout(Duration::from_secs(1), streams.until_stopped()).await.is_err() {
+        while runtime
+            .timeout(Duration::from_secs(1), streams.until_stopped())
+            .await
+            .is_err()
+        {
             let metrics = streams.metrics();
             let on_disk = metrics.stores.values().any(|store| store.disk_bytes > 0);
-            let now = [metrics.commits, metrics.aborts, metrics.restored, before[3] + u64::from(on_disk)];
-            for (index, name) in
-                ["commits", "aborts", "restored", "seconds with state on disk"].into_iter().enumerate()
+            let now = [
+                metrics.commits,
+                metrics.aborts,
+                metrics.restored,
+                before[3] + u64::from(on_disk),
+            ];
+
+            for (index, name) in [
+                "commits",
+                "aborts",
+                "restored",
+                "seconds with state on disk",
+            ]
+            .into_iter()
+            .enumerate()
             {
-                self.counts.with_now(|counts| *counts.entry(name).or_default() += now[index] - before[index]);
+                self.counts.with_now(|counts| {
+                    *counts.entry(name).or_default() += now[index] - before[index]
+                });
             }
+
             before = now;
         }
-        self.nodes
-            .world
-            .fail("streams-live", format!("an instance has stopped: {:?}", streams.close().await));
+
+        self.nodes.world.fail(
+            "streams-live",
+            format!("an instance has stopped: {:?}", streams.close().await),
+        );
     }
 
     /// One fault after the other. Each is repaired before the next.
     async fn disturb(self, until: Duration) {
-        let (world, random, node) = (&self.nodes.world, self.nodes.world.random(Salt::Faults), &self.node);
+        let world = &self.nodes.world;
+        let random = self.nodes.world.random(Salt::Faults);
+        let node = &self.node;
         let some_time = |ms| Duration::from_millis(random.below(ms));
+
         loop {
-            world.sleep_until(until.min(world.now() + some_time(10_000))).await;
+            world
+                .sleep_until(until.min(world.now() + some_time(10_000)))
+                .await;
             if world.now() >= until {
                 return;
             }
+
             let broker = world.node(&random.pick(&self.nodes.brokers()).clone());
             match random.below(10) {
                 way @ 0..5 => {
@@ -185,8 +277,16 @@ impl Instance {
                     } else {
                         node.power_loss()
                     }
-                    world.sleep(some_time(if way == 0 { 5000 } else { 500 })).await;
-                    if way == 4 { self.boot_with_new_disk() } else { node.restart() }
+
+                    world
+                        .sleep(some_time(if way == 0 { 5000 } else { 500 }))
+                        .await;
+
+                    if way == 4 {
+                        self.boot_with_new_disk()
+                    } else {
+                        node.restart()
+                    }
                 }
                 5 | 6 => {
                     node.pause();
@@ -195,7 +295,11 @@ impl Instance {
                 }
                 7 => _ = world.reset_connections(node, &broker),
                 way => {
-                    let (from, to) = if way == 8 { (node, &broker) } else { (&broker, node) };
+                    let (from, to) = if way == 8 {
+                        (node, &broker)
+                    } else {
+                        (&broker, node)
+                    };
                     world.link(from, to, |link| link.blocked = true);
                     world.sleep(some_time(7000)).await;
                     world.link(from, to, |link| link.blocked = false);

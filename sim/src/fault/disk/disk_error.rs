@@ -13,15 +13,21 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
+
             // writes are the most frequent operation, and the most difficult to handle
             let op = match schedule.random.below(2) {
                 0 => "write",
                 _ => OP_NAMES[schedule.random.below(OP_NAMES.len() as u64) as usize],
             };
+
             // sometimes nothing works any more, like a file system that shut down after its first error
             match schedule.random.below(8) {
                 0 => schedule.add(at, "dead-disk", Args::new()),
-                _ => schedule.add(at, "disk-error", Args::new().with("op", op).with("times", 1)),
+                _ => schedule.add(
+                    at,
+                    "disk-error",
+                    Args::new().with("op", op).with("times", 1),
+                ),
             }
         }
     },

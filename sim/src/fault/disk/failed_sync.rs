@@ -15,8 +15,16 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
-            let op = if schedule.random.below(4) == 0 { "sync-dir" } else { "sync" };
-            schedule.add(at, "failed-sync", Args::new().with("op", op).with("times", 1));
+            let op = if schedule.random.below(4) == 0 {
+                "sync-dir"
+            } else {
+                "sync"
+            };
+            schedule.add(
+                at,
+                "failed-sync",
+                Args::new().with("op", op).with("times", 1),
+            );
             let later = at + schedule.span(100, 3_000_000);
             schedule.add(later, "evict", Args::new());
         }

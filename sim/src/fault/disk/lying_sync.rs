@@ -17,7 +17,12 @@ pub(crate) const FAMILY: Family = Family {
         let at = schedule.moment();
         let us = schedule.span(10_000, 5_000_000);
         let percent = [10, 50, 100][schedule.random.below(3) as usize];
-        schedule.add(at, "lying-sync", Args::new().with("us", us).with("percent", percent));
+        schedule.add(
+            at,
+            "lying-sync",
+            Args::new().with("us", us).with("percent", percent),
+        );
+
         let later = at + schedule.span(1_000, 5_000_000);
         let down = schedule.span(1_000, 500_000);
         schedule.add(later, "power", Args::new().with("down_us", down));
@@ -31,7 +36,11 @@ pub(crate) const FAMILY: Family = Family {
         affects_disk: true,
         act: |cluster, args| {
             Box::pin(async move {
-                cluster.observe(&Observation::Rotted { tp: None, rot: Rot::Anywhere });
+                cluster.observe(&Observation::Rotted {
+                    tp: None,
+                    rot: Rot::Anywhere,
+                });
+
                 let rate = Ratio::percent(args.number("percent").clamp(0, 100) as u32);
                 let lie = DiskFault::rate(DiskOp::Sync, DiskEffect::Lie, rate);
                 cluster.disk().inject(lie.clone());

@@ -21,6 +21,7 @@ pub(crate) const FAMILY: Family = Family {
             let at = schedule.moment();
             let times = schedule.random.between(1, 3);
             schedule.add(at, "misdirect", Args::new().with("times", times));
+
             // without this, reads see the page cache
             if schedule.random.below(2) == 0 {
                 let later = at + schedule.span(1_000, 2_000_000);
@@ -38,13 +39,19 @@ pub(crate) const FAMILY: Family = Family {
         act: |cluster, args| {
             Box::pin(async move {
                 // any file may be overwritten, and any log may miss a write
-                cluster.observe(&Observation::Rotted { tp: None, rot: Rot::Anywhere });
+                cluster.observe(&Observation::Rotted {
+                    tp: None,
+                    rot: Rot::Anywhere,
+                });
                 cluster.observe(&Observation::Misdirected);
+
                 let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
-                let (op, effect) = (DiskOp::Write, DiskEffect::Misdirect);
-                cluster
-                    .disk()
-                    .inject(DiskFault { when: When::Next(times), ..DiskFault::once(op, effect).under("t") });
+                let op = DiskOp::Write;
+                let effect = DiskEffect::Misdirect;
+                cluster.disk().inject(DiskFault {
+                    when: When::Next(times),
+                    ..DiskFault::once(op, effect).under("t")
+                });
             })
         },
     }],

@@ -32,8 +32,9 @@ const OPS: &[(&str, DiskOp)] = &[
     ("list", DiskOp::List),
     ("sync-dir", DiskOp::SyncDir),
 ];
-pub(super) const OP_NAMES: &[&str] =
-    &["mount", "open", "read", "write", "set-len", "sync", "name", "list", "sync-dir"];
+pub(super) const OP_NAMES: &[&str] = &[
+    "mount", "open", "read", "write", "set-len", "sync", "name", "list", "sync-dir",
+];
 
 pub(super) const DISK_ERROR: Kind = Kind {
     name: "disk-error",
@@ -55,7 +56,11 @@ pub(super) const DEAD_DISK: Kind = Kind {
     affects_disk: true,
     act: |cluster, _| {
         Box::pin(async move {
-            let dead = |op| cluster.disk().inject(DiskFault::rate(op, DiskEffect::Eio, Ratio::ONE));
+            let dead = |op| {
+                cluster
+                    .disk()
+                    .inject(DiskFault::rate(op, DiskEffect::Eio, Ratio::ONE))
+            };
             OPS.iter().for_each(|(_, op)| dead(*op));
         })
     },
@@ -74,7 +79,10 @@ pub(super) const EVICT: Kind = Kind {
 /// The operation in `args`.
 pub(super) fn op(args: &Args) -> DiskOp {
     let name: String = args.get("op").expect("a disk error has an operation");
-    OPS.iter().find(|(known, _)| *known == name).expect("plans hold known operations only").1
+    OPS.iter()
+        .find(|(known, _)| *known == name)
+        .expect("plans hold known operations only")
+        .1
 }
 
 /// Adds a fault for the next operations in `args`.
@@ -82,5 +90,8 @@ pub(super) fn inject(cluster: &Cluster, args: &Args, effect: DiskEffect) {
     let op = op(args);
     let times = u32::try_from(args.number("times")).unwrap_or(1);
     let when = When::Next(times.max(1));
-    cluster.disk().inject(DiskFault { when, ..DiskFault::once(op, effect) });
+    cluster.disk().inject(DiskFault {
+        when,
+        ..DiskFault::once(op, effect)
+    });
 }

@@ -16,12 +16,21 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
-            let op = ["read", "write", "write", "sync", "open", "set-len"][schedule.random.below(6) as usize];
-            let effect = if schedule.random.below(3) == 0 { "enospc" } else { "eio" };
+            let op = ["read", "write", "write", "sync", "open", "set-len"]
+                [schedule.random.below(6) as usize];
+            let effect = if schedule.random.below(3) == 0 {
+                "enospc"
+            } else {
+                "eio"
+            };
             let which = schedule.random.below(1_000);
             let times = schedule.random.between(1, 4);
-            let args =
-                Args::new().with("op", op).with("harm", effect).with("which", which).with("times", times);
+            let args = Args::new()
+                .with("op", op)
+                .with("harm", effect)
+                .with("which", which)
+                .with("times", times);
+
             match schedule.random.below(3) {
                 0 => {
                     let kinds = FileKind::NAMES;
@@ -53,12 +62,22 @@ pub(crate) const FAMILY: Family = Family {
                     if files.is_empty() {
                         return;
                     }
-                    let under = files[args.number("which").unsigned_abs() as usize % files.len()].clone();
+
+                    let under =
+                        files[args.number("which").unsigned_abs() as usize % files.len()].clone();
                     let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
                     let effect: String = args.get("harm").expect("a fault has all its arguments");
-                    let effect = if effect == "eio" { DiskEffect::Eio } else { DiskEffect::Enospc };
+                    let effect = if effect == "eio" {
+                        DiskEffect::Eio
+                    } else {
+                        DiskEffect::Enospc
+                    };
                     let op = super::op(&args);
-                    disk.inject(DiskFault { under, when: When::Next(times), ..DiskFault::once(op, effect) });
+                    disk.inject(DiskFault {
+                        under,
+                        when: When::Next(times),
+                        ..DiskFault::once(op, effect)
+                    });
                     disk.count(|stats| stats.one_file += 1);
                 })
             },

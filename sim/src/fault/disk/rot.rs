@@ -18,7 +18,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Beyond(2),
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, which) = (schedule.moment(), schedule.random.below(1_000));
+            let at = schedule.moment();
+            let which = schedule.random.below(1_000);
             schedule.add(at, "rot", Args::new().with("which", which));
         }
     },
@@ -33,14 +34,24 @@ pub(crate) const FAMILY: Family = Family {
             act: |cluster, args| {
                 Box::pin(async move {
                     let disk = cluster.disk();
-                    let files: Vec<String> =
-                        disk.files().into_iter().filter(|path| path.ends_with(".log")).collect();
+                    let files: Vec<String> = disk
+                        .files()
+                        .into_iter()
+                        .filter(|path| path.ends_with(".log"))
+                        .collect();
                     if files.is_empty() {
                         return;
                     }
+
                     let path = &files[args.number("which").unsigned_abs() as usize % files.len()];
-                    let tp = cluster.plan().partitions().find(|tp| path.starts_with(&format!("{tp}/")));
-                    cluster.observe(&Observation::Rotted { tp, rot: Rot::Anywhere });
+                    let tp = cluster
+                        .plan()
+                        .partitions()
+                        .find(|tp| path.starts_with(&format!("{tp}/")));
+                    cluster.observe(&Observation::Rotted {
+                        tp,
+                        rot: Rot::Anywhere,
+                    });
                     disk.flip_random_bit(path);
                 })
             },

@@ -25,7 +25,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Beyond(4),
     draw: |schedule| {
         for _ in 0..schedule.times().min(2) {
-            let (at, which) = (schedule.moment(), schedule.random.below(1_000_000));
+            let at = schedule.moment();
+            let which = schedule.random.below(1_000_000);
             schedule.add(at, NAME, Args::new().with("which", which));
             let kind = ["kill", "power", "stop"][schedule.random.below(3) as usize];
             let later = at + schedule.span(10_000, 5_000_000);
@@ -51,14 +52,19 @@ pub(crate) const FAMILY: Family = Family {
                         let point = *claims.get(&tp.to_string())?;
                         records_below(&disk, *tp, point, which)
                     };
+
                     let mut partitions = cluster.plan().partitions();
                     if let Some((tp, (path, bit))) =
                         partitions.find_map(|tp| vouched(&tp).map(|found| (tp, found)))
                     {
-                        cluster.observe(&Observation::Rotted { tp: Some(tp), rot: Rot::Vouched });
+                        cluster.observe(&Observation::Rotted {
+                            tp: Some(tp),
+                            rot: Rot::Vouched,
+                        });
                         disk.flip_bit(&path, bit);
                         return;
                     }
+
                     cluster.world.sleep(POLL_INTERVAL).await;
                 }
             })

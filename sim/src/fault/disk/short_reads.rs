@@ -16,7 +16,11 @@ pub(crate) const FAMILY: Family = Family {
             let at = schedule.moment();
             let percent = [5, 20, 60][schedule.random.below(3) as usize];
             let us = schedule.span(100_000, 10_000_000);
-            schedule.add(at, "short-reads", Args::new().with("percent", percent).with("us", us));
+            schedule.add(
+                at,
+                "short-reads",
+                Args::new().with("percent", percent).with("us", us),
+            );
         }
     },
     kinds: &[Kind {

@@ -15,14 +15,19 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, us) = (schedule.moment(), schedule.span(10_000, 5_000_000));
+            let at = schedule.moment();
+            let us = schedule.span(10_000, 5_000_000);
+
             let which = schedule.random.below(4);
             if which == 0 {
                 schedule.add(at, "stall", Args::new().with("us", us));
             } else if which == 1 {
                 let percent = [10, 30, 60][schedule.random.below(3) as usize];
                 let by = schedule.span(10_000, 3_000_000);
-                let args = Args::new().with("us", us * 4).with("percent", percent).with("by_us", by);
+                let args = Args::new()
+                    .with("us", us * 4)
+                    .with("percent", percent)
+                    .with("by_us", by);
                 schedule.add(at, "hiccups", args);
             } else {
                 let args = Args::new()
@@ -66,7 +71,8 @@ pub(crate) const FAMILY: Family = Family {
             act: |cluster, args| {
                 Box::pin(async move {
                     let rate = Ratio::percent(args.number("percent").clamp(0, 100) as u32);
-                    let slow = DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(args.span("by_us")), rate);
+                    let slow =
+                        DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(args.span("by_us")), rate);
                     let slow = slow.under("t");
                     cluster.disk().inject(slow.clone());
                     cluster.world.sleep(args.span("us")).await;

@@ -30,14 +30,18 @@ pub(crate) const FAMILY: Family = Family {
         affects_disk: true,
         act: |cluster, args| {
             Box::pin(async move {
-                let (away, down) = (args.span("away_us"), args.span("down_us"));
+                let away = args.span("away_us");
+                let down = args.span("down_us");
+
                 // a disk that is missing at the first start was never part of the node
                 if !cluster.has_run() {
                     return;
                 }
+
                 cluster.kill(down);
                 cluster.disk().unmount();
                 cluster.world.sleep(down + away).await;
+
                 if !cluster.is_healed() {
                     cluster.kill(down);
                     cluster.disk().mount();

@@ -19,8 +19,14 @@ pub(crate) const FAMILY: Family = Family {
             let args = Args::new()
                 .with("us", schedule.span(100_000, 5_000_000))
                 .with("delay_us", schedule.span(1_000, 2_000_000))
-                .with("error_percent", [0, 10, 50][schedule.random.below(3) as usize])
-                .with("refuse_percent", [0, 10, 50][schedule.random.below(3) as usize]);
+                .with(
+                    "error_percent",
+                    [0, 10, 50][schedule.random.below(3) as usize],
+                )
+                .with(
+                    "refuse_percent",
+                    [0, 10, 50][schedule.random.below(3) as usize],
+                );
             schedule.add(at, "accept", args);
         }
     },
@@ -40,7 +46,9 @@ pub(crate) const FAMILY: Family = Family {
                     kernel.refuse = percent("refuse_percent");
                 });
                 cluster.world.sleep(args.span("us")).await;
-                cluster.node.set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
+                cluster
+                    .node
+                    .set_accept(|kernel| *kernel = milena_world::NodeFaults::default());
             })
         },
     }],

@@ -18,10 +18,15 @@ pub(crate) const FAMILY: Family = Family {
         if schedule.clients < 2 {
             return;
         }
+
         let at = schedule.moment();
         let client = schedule.random.between(1, u64::from(schedule.clients) - 1);
         let how = HOW[schedule.random.below(HOW.len() as u64) as usize];
-        schedule.add(at, "outcast", Args::new().with("client", client).with("how", how));
+        schedule.add(
+            at,
+            "outcast",
+            Args::new().with("client", client).with("how", how),
+        );
     },
     kinds: &[Kind {
         name: "outcast",

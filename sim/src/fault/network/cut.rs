@@ -14,10 +14,14 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, client) = (schedule.moment(), schedule.client());
+            let at = schedule.moment();
+            let client = schedule.client();
             let us = schedule.span(1_000, 10_000_000);
             let way = ["both", "in", "out"][schedule.random.below(3) as usize];
-            let args = Args::new().with("client", client).with("us", us).with("way", way);
+            let args = Args::new()
+                .with("client", client)
+                .with("us", us)
+                .with("way", way);
             schedule.add(at, "cut", args);
         }
     },
@@ -39,10 +43,15 @@ pub(super) fn act(cluster: Cluster, args: Args) -> BoxFuture<'static, ()> {
         let client = cluster.client(args.number("client"));
         let block = |blocked: bool| {
             if way != "out" {
-                cluster.world.link(&client, &cluster.node, |link| link.blocked = blocked);
+                cluster
+                    .world
+                    .link(&client, &cluster.node, |link| link.blocked = blocked);
             }
+
             if way != "in" {
-                cluster.world.link(&cluster.node, &client, |link| link.blocked = blocked);
+                cluster
+                    .world
+                    .link(&cluster.node, &client, |link| link.blocked = blocked);
             }
         };
         block(true);

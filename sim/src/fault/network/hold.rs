@@ -12,7 +12,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() * 2 {
-            let (at, client) = (schedule.moment(), schedule.client());
+            let at = schedule.moment();
+            let client = schedule.client();
             let us = schedule.span(100_000, 12_000_000);
             let which = schedule.random.below(1_000);
             let way = ["in", "in", "out"][schedule.random.below(3) as usize];
@@ -33,9 +34,14 @@ pub(crate) const FAMILY: Family = Family {
                 let until = cluster.world.now() + args.span("us");
                 let way: String = args.get("way").expect("a fault has all its arguments");
                 let which = args.number("which").unsigned_abs();
+
                 match way.as_str() {
-                    "in" => cluster.world.hold_connection(&client, &cluster.node, which, until),
-                    _ => cluster.world.hold_connection(&cluster.node, &client, which, until),
+                    "in" => cluster
+                        .world
+                        .hold_connection(&client, &cluster.node, which, until),
+                    _ => cluster
+                        .world
+                        .hold_connection(&cluster.node, &client, which, until),
                 };
             })
         },

@@ -30,10 +30,16 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Between,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, us) = (schedule.moment(), schedule.span(10_000, 8_000_000));
+            let at = schedule.moment();
+            let us = schedule.span(10_000, 8_000_000);
+
             // after a few milliseconds the request has arrived, and only its response is lost
             let reset_us = schedule.random.below(2) * schedule.random.below(4_000);
-            schedule.add(at, NAME, Args::new().with("late_us", us).with("reset_us", reset_us));
+            schedule.add(
+                at,
+                NAME,
+                Args::new().with("late_us", us).with("reset_us", reset_us),
+            );
         }
     },
     kinds: &[Kind {
@@ -53,6 +59,7 @@ pub(crate) const FAMILY: Family = Family {
                 world.sleep(args.span("reset_us")).await;
                 world.reset_connections(&sent.from, &sent.to);
                 world.sleep(args.span("late_us")).await;
+
                 if cluster
                     .spare_runtime()
                     .timeout(TIMEOUT, deliver(&cluster, &sent))
@@ -74,27 +81,48 @@ async fn deliver(cluster: &Cluster, sent: &Frame) -> Option<()> {
     let before = cluster.metadata().with_image(Clone::clone);
     let mut reply = exchange(cluster, sent).await?;
     frame::decode_response_header(&mut reply, ApiKey::AlterPartition, version).ok()?;
+
     let response: AlterPartitionResponse = milena_wire::decode(reply, version).ok()?;
     for (topic, answers) in request.topics.iter().zip(&response.topics) {
-        let accepted =
-            topic.partitions.iter().zip(&answers.partitions).filter(|(_, answer)| answer.error_code == 0);
+        let accepted = topic
+            .partitions
+            .iter()
+            .zip(&answers.partitions)
+            .filter(|(_, answer)| answer.error_code == 0);
+
         for (asked, _) in accepted {
             let committed = before
                 .topic_by_id(topic.topic_id)?
                 .partition(PartitionIndex(asked.partition_index))?
                 .partition_epoch;
-            let what = OfMetadata::LateChange { asked_on: PartitionEpoch(asked.partition_epoch), committed };
-            cluster.observe(&Observation::Metadata { process: sent.to.name(), what });
+            let what = OfMetadata::LateChange {
+                asked_on: PartitionEpoch(asked.partition_epoch),
+                committed,
+            };
+            cluster.observe(&Observation::Metadata {
+                process: sent.to.name(),
+                what,
+            });
         }
     }
+
     Some(())
 }
 
 async fn exchange(cluster: &Cluster, sent: &Frame) -> Option<Bytes> {
-    let mut connection =
-        cluster.spare_runtime().network.connect(&sent.to.name(), CONTROLLER_PORT).await.ok()?;
+    let mut connection = cluster
+        .spare_runtime()
+        .network
+        .connect(&sent.to.name(), CONTROLLER_PORT)
+        .await
+        .ok()?;
     let length = (sent.bytes.len() as u32).to_be_bytes();
-    connection.write.write_all(&[&length[..], &sent.bytes].concat()).await.ok()?;
+    connection
+        .write
+        .write_all(&[&length[..], &sent.bytes].concat())
+        .await
+        .ok()?;
+
     let mut reply = vec![0; connection.read.read_u32().await.ok()? as usize];
     connection.read.read_exact(&mut reply).await.ok()?;
     Some(reply.into())

@@ -38,10 +38,15 @@ pub(crate) const FAMILY: Family = Family {
                     let block = |blocked: bool| {
                         for other in &others {
                             if way != "out" {
-                                cluster.world.link(other, &cluster.node, |link| link.blocked = blocked);
+                                cluster
+                                    .world
+                                    .link(other, &cluster.node, |link| link.blocked = blocked);
                             }
+
                             if way != "in" {
-                                cluster.world.link(&cluster.node, other, |link| link.blocked = blocked);
+                                cluster
+                                    .world
+                                    .link(&cluster.node, other, |link| link.blocked = blocked);
                             }
                         }
                     };
@@ -81,7 +86,9 @@ pub(crate) const FAMILY: Family = Family {
             affects_disk: false,
             act: |cluster, _| {
                 Box::pin(async move {
-                    for other in cluster.members().filter(|other| other.node.index() != cluster.node.index())
+                    for other in cluster
+                        .members()
+                        .filter(|other| other.node.index() != cluster.node.index())
                     {
                         cluster.world.reset_connections(&cluster.node, &other.node);
                     }
@@ -93,9 +100,17 @@ pub(crate) const FAMILY: Family = Family {
 };
 
 fn cut(schedule: &mut FaultSchedule<'_>, at: u64) {
-    let (us, other) = (schedule.span(1_000, 20_000_000), schedule.node());
+    let us = schedule.span(1_000, 20_000_000);
+    let other = schedule.node();
     let way = ["both", "in", "out"][schedule.random.below(3) as usize];
-    schedule.add(at, "node-cut", Args::new().with("us", us).with("other", other).with("way", way));
+    schedule.add(
+        at,
+        "node-cut",
+        Args::new()
+            .with("us", us)
+            .with("other", other)
+            .with("way", way),
+    );
 }
 
 fn slow(schedule: &mut FaultSchedule<'_>, at: u64) {
@@ -103,7 +118,10 @@ fn slow(schedule: &mut FaultSchedule<'_>, at: u64) {
         .with("us", schedule.span(100_000, 15_000_000))
         .with("other", schedule.node())
         .with("latency_us", schedule.span(1_000, 1_500_000))
-        .with("loss_percent", [0, 0, 1, 5, 20][schedule.random.below(5) as usize]);
+        .with(
+            "loss_percent",
+            [0, 0, 1, 5, 20][schedule.random.below(5) as usize],
+        );
     schedule.add(at, "node-slow", args);
 }
 
@@ -111,7 +129,9 @@ fn slow(schedule: &mut FaultSchedule<'_>, at: u64) {
 fn set(cluster: &Cluster, others: &[Node], latency_ns: (u64, u64), loss: Ratio) {
     for other in others {
         for (from, to) in [(other, &cluster.node), (&cluster.node, other)] {
-            cluster.world.link(from, to, |link| (link.latency_ns, link.loss) = (latency_ns, loss));
+            cluster.world.link(from, to, |link| {
+                (link.latency_ns, link.loss) = (latency_ns, loss)
+            });
         }
     }
 }
@@ -119,9 +139,17 @@ fn set(cluster: &Cluster, others: &[Node], latency_ns: (u64, u64), loss: Ratio) 
 /// The node that `other` names, or all other nodes if it names the node itself.
 fn others(cluster: &Cluster, args: &Args) -> Vec<Node> {
     let counter = cluster.node.index();
-    let named = cluster.members().nth(args.number("other").unsigned_abs() as usize).map(|other| other.node);
+    let named = cluster
+        .members()
+        .nth(args.number("other").unsigned_abs() as usize)
+        .map(|other| other.node);
+
     match named.filter(|other| other.index() != counter) {
         Some(other) => vec![other],
-        None => cluster.members().map(|other| other.node).filter(|other| other.index() != counter).collect(),
+        None => cluster
+            .members()
+            .map(|other| other.node)
+            .filter(|other| other.index() != counter)
+            .collect(),
     }
 }

@@ -11,7 +11,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() * 3 {
-            let (at, client) = (schedule.moment(), schedule.client());
+            let at = schedule.moment();
+            let client = schedule.client();
             schedule.add(at, "reset", Args::new().with("client", client));
         }
     },

@@ -13,19 +13,32 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, client) = (schedule.moment(), schedule.client());
+            let at = schedule.moment();
+            let client = schedule.client();
             let args = Args::new()
                 .with("client", client)
                 .with("us", schedule.span(100_000, 15_000_000))
                 .with("latency_us", schedule.span(500, 300_000))
-                .with("loss_percent", [0, 0, 1, 5, 20][schedule.random.below(5) as usize])
-                .with("bytes_per_second", [0, 0, 20_000, 200_000][schedule.random.below(4) as usize]);
+                .with(
+                    "loss_percent",
+                    [0, 0, 1, 5, 20][schedule.random.below(5) as usize],
+                )
+                .with(
+                    "bytes_per_second",
+                    [0, 0, 20_000, 200_000][schedule.random.below(4) as usize],
+                );
             schedule.add(at, "slow-network", args);
         }
     },
     kinds: &[Kind {
         name: "slow-network",
-        numbers: &["client", "us", "latency_us", "loss_percent", "bytes_per_second"],
+        numbers: &[
+            "client",
+            "us",
+            "latency_us",
+            "loss_percent",
+            "bytes_per_second",
+        ],
         words: &[],
         data_loss: DataLoss::Nothing,
         needs_restart: false,
@@ -34,8 +47,11 @@ pub(crate) const FAMILY: Family = Family {
             Box::pin(async move {
                 let client = cluster.client(args.number("client"));
                 let latency_ns = args.number("latency_us").max(1) as u64 * 1000;
-                let bandwidth = u64::try_from(args.number("bytes_per_second")).ok().filter(|rate| *rate > 0);
+                let bandwidth = u64::try_from(args.number("bytes_per_second"))
+                    .ok()
+                    .filter(|rate| *rate > 0);
                 let loss = Ratio::percent(args.number("loss_percent").clamp(0, 100) as u32);
+
                 for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
                     cluster.world.link(from, to, |link| {
                         link.latency_ns = (latency_ns / 4, latency_ns);
@@ -43,6 +59,7 @@ pub(crate) const FAMILY: Family = Family {
                         link.bandwidth = bandwidth;
                     });
                 }
+
                 cluster.world.sleep(args.span("us")).await;
                 for (from, to) in [(&client, &cluster.node), (&cluster.node, &client)] {
                     cluster.world.link(from, to, |link| {
@@ -51,6 +68,7 @@ pub(crate) const FAMILY: Family = Family {
                         *link = healed;
                     });
                 }
+
                 cluster.keep_broken_clients();
             })
         },

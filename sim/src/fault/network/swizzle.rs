@@ -13,13 +13,18 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule: &mut FaultSchedule<'_>| {
         for _ in 0..schedule.times() {
-            let (begin, step) = (schedule.moment(), schedule.span(10_000, 1_000_000));
+            let begin = schedule.moment();
+            let step = schedule.span(10_000, 1_000_000);
             let clients = u64::from(schedule.clients);
             let last = begin + step * clients;
+
             for client in 0..clients {
                 let at = begin + step * client;
                 let end = last + schedule.random.below(step * clients + 1);
-                let args = Args::new().with("client", client).with("us", end - at).with("way", "both");
+                let args = Args::new()
+                    .with("client", client)
+                    .with("us", end - at)
+                    .with("way", "both");
                 schedule.add(at, "swizzle", args);
             }
         }

@@ -33,25 +33,44 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
+
             // at an early operation, or after everything that does not need the sync
-            let nth = if schedule.random.below(3) == 0 { schedule.span(1, 64) } else { NEVER };
+            let nth = if schedule.random.below(3) == 0 {
+                schedule.span(1, 64)
+            } else {
+                NEVER
+            };
             let op = BESIDE[schedule.random.below(BESIDE.len() as u64) as usize];
             let args = Args::new()
                 .with("us", schedule.span(500_000, 5_000_000))
                 .with("op", op)
                 .with("nth", nth)
                 .with("down_us", schedule.span(1_000, 1_000_000));
-            let kind = if schedule.random.below(2) == 0 { "hang-power" } else { "hang-keyed-power" };
+            let kind = if schedule.random.below(2) == 0 {
+                "hang-power"
+            } else {
+                "hang-keyed-power"
+            };
             schedule.add(at, kind, args);
         }
     },
     kinds: &[
-        kind("hang-power", |cluster, args| Box::pin(strike(cluster, args, "t".to_owned()))),
+        kind("hang-power", |cluster, args| {
+            Box::pin(strike(cluster, args, "t".to_owned()))
+        }),
         // a compaction that takes uncommitted records for committed is only found if the sync of the compacted
         // topic hangs
         kind("hang-keyed-power", |cluster, args| {
             let has_keyed = retention_ms(cluster.plan()).is_some();
-            Box::pin(strike(cluster, args, if has_keyed { COMPACTED.topic_name() } else { "t".to_owned() }))
+            Box::pin(strike(
+                cluster,
+                args,
+                if has_keyed {
+                    COMPACTED.topic_name()
+                } else {
+                    "t".to_owned()
+                },
+            ))
         }),
     ],
 };
@@ -70,14 +89,17 @@ const fn kind(name: &'static str, act: Act) -> Kind {
 
 /// Lets a sync hang of a segment whose path begins with `under`, then cuts the power.
 async fn strike(cluster: Cluster, args: Args, under: String) {
-    let (disk, span) = (cluster.disk(), args.span("us"));
+    let disk = cluster.disk();
+    let span = args.span("us");
     let hang = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(span + 2 * POLL_INTERVAL));
     let hang = hang.under(&under).of(FileKind::Segment);
     disk.inject(hang.clone());
+
     let until = cluster.world.now() + TIMEOUT;
     while disk.holds(&hang) && cluster.world.now() < until {
         cluster.world.sleep(POLL_INTERVAL).await;
     }
+
     let hangs = !disk.holds(&hang);
     disk.withdraw(&hang);
     let nth = args.number("nth").unsigned_abs();
@@ -85,6 +107,7 @@ async fn strike(cluster: Cluster, args: Args, under: String) {
         () = disk.operated(crate::fault::disk::op(&args), nth) => {}
         () = cluster.world.sleep(span) => {}
     }
+
     if !cluster.is_healed() {
         disk.count(|stats| stats.hung += u64::from(hangs));
         cluster.power_loss(args.span("down_us"));

@@ -11,7 +11,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, us) = (schedule.moment(), schedule.span(1_000, 8_000_000));
+            let at = schedule.moment();
+            let us = schedule.span(1_000, 8_000_000);
             schedule.add(at, "pause", Args::new().with("us", us));
         }
     },

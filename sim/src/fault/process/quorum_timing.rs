@@ -14,8 +14,11 @@ use crate::probes::{TRUNCATION, VOTERS_CHANGE};
 /// The kind.
 const NAME: &str = "quorum-timing";
 /// The steps by their names in plans, with their marks.
-pub(crate) const MOMENTS: [(&str, &str); 3] =
-    [("vote", VOTE), ("voters", VOTERS_CHANGE), ("truncation", TRUNCATION)];
+pub(crate) const MOMENTS: [(&str, &str); 3] = [
+    ("vote", VOTE),
+    ("voters", VOTERS_CHANGE),
+    ("truncation", TRUNCATION),
+];
 const AFTER: &[&str] = &[MOMENTS[0].0, MOMENTS[1].0, MOMENTS[2].0];
 /// What happens: the node crashes or is cut off from the others, or the next node is cut off.
 const HOW: &[&str] = &["kill", "power", "cut", "cut-next"];
@@ -28,8 +31,13 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Between,
     draw: |schedule| {
         for after in AFTER {
-            let at = if *after == "voters" { 0 } else { schedule.moment() / 2 };
+            let at = if *after == "voters" {
+                0
+            } else {
+                schedule.moment() / 2
+            };
             let how = HOW[schedule.random.below(HOW.len() as u64) as usize];
+
             // a cut lasts until the others have elected a leader, and often until the old one must have resigned
             let us = if how.starts_with("cut") {
                 schedule.random.between(2_000_000, 9_000_000)
@@ -42,8 +50,10 @@ pub(crate) const FAMILY: Family = Family {
                 .with("how", how)
                 .with("delay_us", delay_us)
                 .with("down_us", us);
+
             // it is unknown here which node takes the step
-            (0..schedule.nodes).for_each(|node| schedule.add(at, NAME, args.clone().with("node", node)));
+            (0..schedule.nodes)
+                .for_each(|node| schedule.add(at, NAME, args.clone().with("node", node)));
         }
     },
     kinds: &[Kind {
@@ -58,10 +68,16 @@ pub(crate) const FAMILY: Family = Family {
 };
 
 async fn strike(cluster: Cluster, args: Args) {
-    let word = |key| args.get::<String>(key).expect("a fault has all its arguments");
-    let (after, world) = (word("after"), &cluster.world);
-    let (_, mark) =
-        MOMENTS.into_iter().find(|(name, _)| *name == after).expect("plans have known steps only");
+    let word = |key| {
+        args.get::<String>(key)
+            .expect("a fault has all its arguments")
+    };
+    let after = word("after");
+    let world = &cluster.world;
+    let (_, mark) = MOMENTS
+        .into_iter()
+        .find(|(name, _)| *name == after)
+        .expect("plans have known steps only");
     let reached = async { while world.next_mark(mark).await.index() != cluster.node.index() {} };
     select! {
         () = reached => world.sleep(args.span("delay_us")).await,
@@ -70,16 +86,23 @@ async fn strike(cluster: Cluster, args: Args) {
     if cluster.is_healed() {
         return;
     }
+
     world.note(
         "fault",
-        format_args!("{NAME} down_us={} after={after} how={}", args.number("down_us"), word("how")),
+        format_args!(
+            "{NAME} down_us={} after={after} how={}",
+            args.number("down_us"),
+            word("how")
+        ),
     );
+
     cluster.did(NAME);
     cluster.did(match mark {
         VOTE => "quorum-timing: after a vote",
         VOTERS_CHANGE => "quorum-timing: after a change of voters",
         _ => "quorum-timing: after a truncation",
     });
+
     let down = args.span("down_us");
     match word("how").as_str() {
         "kill" => cluster.kill(down),
@@ -91,7 +114,10 @@ async fn strike(cluster: Cluster, args: Args) {
 /// Cuts off the node that comes `later` places after the fault's own.
 async fn cut_off(cluster: &Cluster, later: usize, span: Duration) {
     let mut nodes: Vec<Node> = cluster.members().map(|member| member.node).collect();
-    let own = nodes.iter().position(|node| node.index() == cluster.node.index()).expect("it is a member");
+    let own = nodes
+        .iter()
+        .position(|node| node.index() == cluster.node.index())
+        .expect("it is a member");
     let victim = [nodes.remove((own + later) % nodes.len())];
     cluster.world.partition(&victim, &nodes);
     cluster.world.sleep(span).await;

@@ -11,7 +11,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, down) = (schedule.moment(), schedule.span(1_000, 2_000_000));
+            let at = schedule.moment();
+            let down = schedule.span(1_000, 2_000_000);
             schedule.add(at, "stop", Args::new().with("down_us", down));
         }
     },

@@ -19,7 +19,8 @@ pub(crate) const FAMILY: Family = Family {
     chance: Chance::Usual,
     draw: |schedule| {
         for _ in 0..schedule.times() {
-            let (at, after) = (schedule.moment(), schedule.span(1_000, 2_000_000));
+            let at = schedule.moment();
+            let after = schedule.span(1_000, 2_000_000);
             let args = Args::new()
                 .with("after_us", after)
                 .with("down_us", schedule.span(1_000, 1_000_000))
@@ -36,12 +37,14 @@ pub(crate) const FAMILY: Family = Family {
         affects_disk: true,
         act: |cluster, args| {
             Box::pin(async move {
-                let (after, down) = (args.span("after_us"), args.span("down_us"));
+                let after = args.span("after_us");
+                let down = args.span("down_us");
                 let slow = DiskFault::once(DiskOp::Sync, DiskEffect::Slow(args.span("slow_us")));
                 cluster.disk().inject(slow.under("t"));
                 cluster.world.sleep(UNDER_WAY).await;
                 let stops = cluster.stop(after + down);
                 cluster.world.sleep(after).await;
+
                 if !cluster.is_healed() {
                     cluster.power_loss(down);
                     if stops {

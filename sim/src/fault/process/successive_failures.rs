@@ -32,12 +32,17 @@ pub(crate) const FAMILY: Family = Family {
                     cluster.kill(down);
                     return cluster.did("relay");
                 }
+
                 let index = cluster.node.index();
                 let others: Vec<Node> = cluster.members().map(|other| other.node).collect();
                 let block = |blocked: bool| {
                     for other in others.iter().filter(|other| other.index() != index) {
-                        cluster.world.link(other, &cluster.node, |link| link.blocked = blocked);
-                        cluster.world.link(&cluster.node, other, |link| link.blocked = blocked);
+                        cluster
+                            .world
+                            .link(other, &cluster.node, |link| link.blocked = blocked);
+                        cluster
+                            .world
+                            .link(&cluster.node, other, |link| link.blocked = blocked);
                     }
                 };
                 block(true);
@@ -51,15 +56,22 @@ pub(crate) const FAMILY: Family = Family {
 
 /// The time between two failures may have any magnitude, since the duration of an election is unknown here.
 fn draw(schedule: &mut FaultSchedule<'_>) {
-    let (mut at, mut node) = (schedule.moment(), schedule.node());
+    let mut at = schedule.moment();
+    let mut node = schedule.node();
     let gap = schedule.span(500, 2_000_000);
     let how = ["kill", "kill", "cut"][schedule.random.below(3) as usize];
+
     for _ in 0..schedule.random.between(2, 2 * u64::from(schedule.nodes)) {
         let down = gap / 2 + schedule.random.below(gap * 2);
-        let args = Args::new().with("node", node).with("how", how).with("down_us", down);
+        let args = Args::new()
+            .with("node", node)
+            .with("how", how)
+            .with("down_us", down);
         schedule.add(at, NAME, args);
         at += gap / 2 + schedule.random.below(gap);
+
         // always another node, which may have been elected since
-        node = (node + schedule.random.between(1, u64::from(schedule.nodes) - 1)) % u64::from(schedule.nodes);
+        node = (node + schedule.random.between(1, u64::from(schedule.nodes) - 1))
+            % u64::from(schedule.nodes);
     }
 }

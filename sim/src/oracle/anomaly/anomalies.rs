@@ -17,7 +17,14 @@ pub(crate) const RULE: Rule = Rule {
     id: "anomalies",
     promise: "The history of a run has none of the anomalies that Jepsen's checker for Kafka finds",
     guarantees: &["E6", "L9", "I1", "X9", "G8"],
-    observes: &["DeleteAsked", "Acked", "Failed", "Fetched", "ReadAll", "EffectsDropped"],
+    observes: &[
+        "DeleteAsked",
+        "Acked",
+        "Failed",
+        "Fetched",
+        "ReadAll",
+        "EffectsDropped",
+    ],
     holds: WITHIN_PROMISES,
 };
 
@@ -54,11 +61,18 @@ impl Anomalies {
     }
 
     fn polled(&mut self, process: u16, tp: PlanPartition, records: &[ReadRecord]) {
-        let step = |record: &ReadRecord| Some((record.offset, value(record.payload.as_ref().ok()?.record)));
+        let step = |record: &ReadRecord| {
+            Some((record.offset, value(record.payload.as_ref().ok()?.record)))
+        };
         let records: Vec<_> = records.iter().filter_map(step).collect();
         if !records.is_empty() {
             let steps = vec![Step::Poll(tp, records)];
-            self.history.all.push(Transaction { process, fate: Fate::Committed, ordered: false, steps });
+            self.history.all.push(Transaction {
+                process,
+                fate: Fate::Committed,
+                ordered: false,
+                steps,
+            });
         }
     }
 
@@ -67,21 +81,32 @@ impl Anomalies {
         let mut history = std::mem::take(&mut self.history);
         let read = std::mem::take(&mut self.read);
         let sends =
-            std::mem::take(&mut self.acked).into_iter().map(|(record, (tp, offset, at))| Transaction {
-                process: record.producer,
-                fate: if read.get(&tp).is_some_and(|asked| *asked < at) {
-                    Fate::Unknown
-                } else {
-                    Fate::Committed
-                },
-                ordered: self.ordered.contains(&record.producer),
-                steps: vec![Step::Send(tp, value(record), offset)],
-            });
+            std::mem::take(&mut self.acked)
+                .into_iter()
+                .map(|(record, (tp, offset, at))| Transaction {
+                    process: record.producer,
+                    fate: if read.get(&tp).is_some_and(|asked| *asked < at) {
+                        Fate::Unknown
+                    } else {
+                        Fate::Committed
+                    },
+                    ordered: self.ordered.contains(&record.producer),
+                    steps: vec![Step::Send(tp, value(record), offset)],
+                });
         history.all.splice(0..0, sends);
         history.repeats = true;
-        let partitions: BTreeSet<PlanPartition> =
-            history.all.iter().flat_map(|one| &one.steps).filter_map(partition_of).collect();
-        history.deleted = partitions.into_iter().map(|tp| (tp, self.trimmed.most(tp))).collect();
+
+        let partitions: BTreeSet<PlanPartition> = history
+            .all
+            .iter()
+            .flat_map(|one| &one.steps)
+            .filter_map(partition_of)
+            .collect();
+        history.deleted = partitions
+            .into_iter()
+            .map(|tp| (tp, self.trimmed.most(tp)))
+            .collect();
+
         match find(&history).into_iter().next() {
             Some(found) => Err(format!("{}: {}", found.anomaly, found.how)),
             None => Ok(()),
@@ -106,17 +131,26 @@ impl Oracle for Anomalies {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.take_in(seen);
         match seen {
-            Observation::Acked { record, tp, offset, .. } => {
+            Observation::Acked {
+                record, tp, offset, ..
+            } => {
                 self.acked.insert(*record, (*tp, *offset, tick));
             }
             // records in flight together with it may have been sent again and be anywhere
             Observation::Failed { record, .. } => {
                 self.ordered.remove(&record.producer);
             }
-            Observation::Fetched { tp, reader: Some(reader), records, .. } => {
+            Observation::Fetched {
+                tp,
+                reader: Some(reader),
+                records,
+                ..
+            } => {
                 self.polled(READERS + reader, *tp, records);
             }
-            Observation::ReadAll { tp, asked, records, .. } => {
+            Observation::ReadAll {
+                tp, asked, records, ..
+            } => {
                 self.read.insert(*tp, *asked);
                 self.history.polled_to_the_end.push(*tp);
                 self.polled(u16::MAX, *tp, records);
@@ -125,6 +159,7 @@ impl Oracle for Anomalies {
             Observation::EffectsDropped { .. } => return self.judge(),
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -144,9 +179,14 @@ mod tests {
 
     #[test]
     fn a_consumer_that_goes_back_is_reported_at_the_end() {
-        let (a, b) = (record(1, 0), record(1, 1));
-        let mut history =
-            vec![sent(a), sent(b), followed(vec![at(0, a), at(1, b)]), followed(vec![at(0, a), at(1, b)])];
+        let a = record(1, 0);
+        let b = record(1, 1);
+        let mut history = vec![
+            sent(a),
+            sent(b),
+            followed(vec![at(0, a), at(1, b)]),
+            followed(vec![at(0, a), at(1, b)]),
+        ];
         assert!(fires(&history).is_empty(), "not before the end");
         history.push(Observation::EffectsDropped { count: 0 });
         assert_eq!(fires(&history), ["anomalies"]);
@@ -154,15 +194,21 @@ mod tests {
 
     #[test]
     fn a_consumer_may_skip_deleted_records_only() {
-        let (a, b, c) = (record(1, 0), record(1, 1), record(1, 2));
+        let a = record(1, 0);
+        let b = record(1, 1);
+        let c = record(1, 2);
         let judged = |to| {
             let mut all = followed(vec![at(0, a), at(1, b), at(2, c)]);
             if let Observation::Fetched { reader, .. } = &mut all {
                 *reader = Some(1);
             }
+
             let mut history = vec![sent(a), sent(b), sent(c), delete_asked(to)];
             history.extend([followed(vec![at(0, a)]), followed(vec![at(2, c)]), all]);
-            history.push(read_from(to, vec![at(1, b), at(2, c)].split_off(to as usize - 1)));
+            history.push(read_from(
+                to,
+                vec![at(1, b), at(2, c)].split_off(to as usize - 1),
+            ));
             history.push(Observation::EffectsDropped { count: 0 });
             fires(&history)
         };
@@ -174,11 +220,17 @@ mod tests {
     fn the_last_read_must_return_earlier_acknowledged_records_only() {
         let a = record(1, 0);
         let judged = |when: u64| {
-            let read = Observation::ReadAll { tp: TP, asked: when, start: Offset(0), records: vec![] };
+            let read = Observation::ReadAll {
+                tp: TP,
+                asked: when,
+                start: Offset(0),
+                records: vec![],
+            };
             let mut history = vec![sent(a), read, acked(a, 0)];
             history.push(Observation::EffectsDropped { count: 0 });
             fires(&history)
         };
+
         // it was acknowledged at 3
         assert!(judged(2).is_empty());
         assert!(judged(3).contains(&"anomalies"));

@@ -10,7 +10,10 @@ use milena_types::Offset;
 use super::{Check, Fate, Found, History, Logs, Step, Value, found};
 use crate::plan::PlanPartition;
 
-pub(super) const CHECK: Check = Check { anomalies: &["G1c", "G2"], find };
+pub(super) const CHECK: Check = Check {
+    anomalies: &["G1c", "G2"],
+    find,
+};
 
 #[derive(Default)]
 struct Graph {
@@ -24,31 +27,52 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let graph = graph(history, logs);
     let mut wrong = Vec::new();
     if let Some(round) = cycle(&graph.reads) {
-        wrong.push(found("G1c", format!("transactions {round:?} each read what the one before wrote")));
+        wrong.push(found(
+            "G1c",
+            format!("transactions {round:?} each read what the one before wrote"),
+        ));
     } else {
         let all = graph.reads.union(&graph.before).copied().collect();
         if let Some(round) = cycle(&all) {
-            wrong.push(found("G2", format!("transactions {round:?} each come before the next")));
+            wrong.push(found(
+                "G2",
+                format!("transactions {round:?} each come before the next"),
+            ));
         }
     }
+
     wrong
 }
 
 fn graph(history: &History, logs: &Logs) -> Graph {
     let mut writers: BTreeMap<Value, usize> = BTreeMap::new();
-    for (number, one) in history.all.iter().enumerate().filter(|(_, one)| one.fate != Fate::Aborted) {
+    for (number, one) in history
+        .all
+        .iter()
+        .enumerate()
+        .filter(|(_, one)| one.fate != Fate::Aborted)
+    {
         for step in &one.steps {
             if let Step::Send(_, value, _) = step {
                 writers.insert(*value, number);
             }
         }
     }
+
     let first = first_copies(logs);
     let mut graph = Graph::default();
-    for (number, one) in history.all.iter().enumerate().filter(|(_, one)| one.fate == Fate::Committed) {
+    for (number, one) in history
+        .all
+        .iter()
+        .enumerate()
+        .filter(|(_, one)| one.fate == Fate::Committed)
+    {
         let mut ends: BTreeMap<PlanPartition, Offset> = BTreeMap::new();
         for step in &one.steps {
-            let Step::Poll(tp, records) = step else { continue };
+            let Step::Poll(tp, records) = step else {
+                continue;
+            };
+
             // an empty poll proves nothing, since it may have been sent before
             for (offset, value) in records {
                 ends.insert(*tp, *offset);
@@ -56,15 +80,24 @@ fn graph(history: &History, logs: &Logs) -> Graph {
                 graph.reads.extend(writer.map(|writer| (*writer, number)));
             }
         }
+
         for (tp, end) in ends {
             // a retry may have written a second copy after the one that was read, which does not count as missed
-            let later = logs.0.get(&tp).into_iter().flat_map(|log| log.range(end.next()..));
+            let later = logs
+                .0
+                .get(&tp)
+                .into_iter()
+                .flat_map(|log| log.range(end.next()..));
             let mut later = later.filter_map(|(at, values)| Some((*at, values.first()?)));
             let next = later.find(|(at, value)| first.get(&(tp, **value)) == Some(at));
             let next = next.and_then(|(_, value)| writers.get(value));
-            graph.before.extend(next.filter(|writer| **writer != number).map(|writer| (number, *writer)));
+            graph.before.extend(
+                next.filter(|writer| **writer != number)
+                    .map(|writer| (number, *writer)),
+            );
         }
     }
+
     graph
 }
 
@@ -72,12 +105,14 @@ fn graph(history: &History, logs: &Logs) -> Graph {
 fn first_copies(logs: &Logs) -> BTreeMap<(PlanPartition, Value), Offset> {
     let mut first = BTreeMap::new();
     for (tp, log) in &logs.0 {
-        for (offset, value) in
-            log.iter().flat_map(|(offset, values)| values.iter().map(move |one| (offset, one)))
+        for (offset, value) in log
+            .iter()
+            .flat_map(|(offset, values)| values.iter().map(move |one| (offset, one)))
         {
             first.entry((*tp, *value)).or_insert(*offset);
         }
     }
+
     first
 }
 
@@ -99,12 +134,14 @@ fn cycle(edges: &BTreeSet<(usize, usize)>) -> Option<Vec<usize>> {
                     }
                     return Some(round);
                 }
+
                 if !came_from.contains_key(to) {
                     came_from.insert(*to, at);
                     queue.push_back(*to);
                 }
             }
         }
+
         None
     })
 }
@@ -136,8 +173,10 @@ mod tests {
 
     #[test]
     fn interleaved_writes_are_not_a_cycle() {
-        let history =
-            vec![done(0, vec![send(A, 1, 0), send(B, 2, 1)]), done(1, vec![send(A, 3, 1), send(B, 4, 0)])];
+        let history = vec![
+            done(0, vec![send(A, 1, 0), send(B, 2, 1)]),
+            done(1, vec![send(A, 3, 1), send(B, 4, 0)]),
+        ];
         assert!(wrong(history).is_empty());
     }
 
@@ -148,13 +187,20 @@ mod tests {
             done(1, vec![poll(A, &[(0, 1)])]),
             done(2, vec![poll(A, &[(0, 1), (1, 1)])]),
         ];
-        let history = History { all, repeats: true, ..History::default() };
+        let history = History {
+            all,
+            repeats: true,
+            ..History::default()
+        };
         assert!(names(&history).is_empty());
     }
 
     #[test]
     fn the_shortest_cycle_is_reported() {
-        assert_eq!(cycle(&[(1, 2), (2, 3), (3, 1), (2, 1)].into()), Some(vec![1, 2]));
+        assert_eq!(
+            cycle(&[(1, 2), (2, 3), (3, 1), (2, 1)].into()),
+            Some(vec![1, 2])
+        );
         assert_eq!(cycle(&[(1, 2), (2, 3)].into()), None);
     }
 }

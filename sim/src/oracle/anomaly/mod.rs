@@ -96,7 +96,10 @@ pub const CHECKS: &[Check] = &[records::CHECK, polls::CHECK, sends::CHECK, cycle
 /// Everything wrong with `history`.
 pub fn find(history: &History) -> Vec<Found> {
     let logs = Logs::of(history);
-    CHECKS.iter().flat_map(|check| (check.find)(history, &logs)).collect()
+    CHECKS
+        .iter()
+        .flat_map(|check| (check.find)(history, &logs))
+        .collect()
 }
 
 /// The logs as far as the history shows them: the values seen at each offset.
@@ -111,23 +114,31 @@ impl Logs {
                 values.push(value);
             }
         };
+
         for one in &history.all {
             for step in &one.steps {
                 match step {
                     Step::Send(tp, value, Some(offset)) => saw(*tp, *offset, *value),
                     Step::Poll(tp, records) => {
-                        records.iter().for_each(|(offset, value)| saw(*tp, *offset, *value));
+                        records
+                            .iter()
+                            .for_each(|(offset, value)| saw(*tp, *offset, *value));
                     }
                     Step::Send(_, _, None) | Step::Rebalance => {}
                 }
             }
         }
+
         Logs(logs)
     }
 
     /// The first offset with a known record from `low` on and below `high`.
     fn between(&self, tp: PlanPartition, low: Offset, high: Offset) -> Option<Offset> {
-        self.0.get(&tp)?.range(low..).map(|(offset, _)| *offset).find(|offset| *offset < high)
+        self.0
+            .get(&tp)?
+            .range(low..)
+            .map(|(offset, _)| *offset)
+            .find(|offset| *offset < high)
     }
 }
 
@@ -141,19 +152,36 @@ pub(crate) mod hand {
 
     use super::*;
 
-    pub(crate) const A: PlanPartition = PlanPartition { topic: 0, partition: 0 };
-    pub(crate) const B: PlanPartition = PlanPartition { topic: 0, partition: 1 };
+    pub(crate) const A: PlanPartition = PlanPartition {
+        topic: 0,
+        partition: 0,
+    };
+    pub(crate) const B: PlanPartition = PlanPartition {
+        topic: 0,
+        partition: 1,
+    };
 
     pub(crate) fn send(tp: PlanPartition, value: Value, offset: i64) -> Step {
         Step::Send(tp, value, Some(Offset(offset)))
     }
 
     pub(crate) fn poll(tp: PlanPartition, records: &[(i64, Value)]) -> Step {
-        Step::Poll(tp, records.iter().map(|(offset, value)| (Offset(*offset), *value)).collect())
+        Step::Poll(
+            tp,
+            records
+                .iter()
+                .map(|(offset, value)| (Offset(*offset), *value))
+                .collect(),
+        )
     }
 
     pub(crate) fn by(process: u16, fate: Fate, steps: Vec<Step>) -> Transaction {
-        Transaction { process, fate, ordered: true, steps }
+        Transaction {
+            process,
+            fate,
+            ordered: true,
+            steps,
+        }
     }
 
     pub(crate) fn done(process: u16, steps: Vec<Step>) -> Transaction {
@@ -162,11 +190,17 @@ pub(crate) mod hand {
 
     /// The names of all anomalies, each once.
     pub(crate) fn wrong(all: Vec<Transaction>) -> Vec<&'static str> {
-        names(&History { all, ..History::default() })
+        names(&History {
+            all,
+            ..History::default()
+        })
     }
 
     pub(crate) fn names(history: &History) -> Vec<&'static str> {
-        let mut names: Vec<&str> = find(history).into_iter().map(|found| found.anomaly).collect();
+        let mut names: Vec<&str> = find(history)
+            .into_iter()
+            .map(|found| found.anomaly)
+            .collect();
         names.sort_unstable();
         names.dedup();
         names
@@ -180,13 +214,21 @@ pub(crate) mod hand {
             done(1, vec![poll(A, &[(0, 1)]), poll(B, &[(0, 2)])]),
             done(1, vec![poll(A, &[(1, 3)])]),
         ];
-        let history = History { all: history, polled_to_the_end: vec![A, B], ..History::default() };
+        let history = History {
+            all: history,
+            polled_to_the_end: vec![A, B],
+            ..History::default()
+        };
         assert_eq!(names(&history), Vec::<&str>::new());
     }
 
     #[test]
     fn every_anomaly_is_found_by_one_check() {
-        let mut names: Vec<&str> = CHECKS.iter().flat_map(|check| check.anomalies).copied().collect();
+        let mut names: Vec<&str> = CHECKS
+            .iter()
+            .flat_map(|check| check.anomalies)
+            .copied()
+            .collect();
         let count = names.len();
         names.sort_unstable();
         names.dedup();

@@ -7,14 +7,22 @@ use milena_types::Offset;
 use super::{Check, Found, History, Logs, Step, found};
 use crate::plan::PlanPartition;
 
-pub(super) const CHECK: Check =
-    Check { anomalies: &["poll-skip", "nonmonotonic-poll", "int-poll-skip", "int-nonmonotonic-poll"], find };
+pub(super) const CHECK: Check = Check {
+    anomalies: &[
+        "poll-skip",
+        "nonmonotonic-poll",
+        "int-poll-skip",
+        "int-nonmonotonic-poll",
+    ],
+    find,
+};
 
 /// How far a process has polled a partition, and in which of its transactions.
 type Positions = BTreeMap<(u16, PlanPartition), (Offset, usize)>;
 
 fn find(history: &History, logs: &Logs) -> Vec<Found> {
-    let (mut wrong, mut positions) = (Vec::new(), Positions::new());
+    let mut wrong = Vec::new();
+    let mut positions = Positions::new();
     for (number, one) in history.all.iter().enumerate() {
         for step in &one.steps {
             match step {
@@ -24,13 +32,22 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
                     for (offset, _) in records {
                         let before = positions.insert((one.process, *tp), (*offset, number));
                         let Some((last, when)) = before else { continue };
+
                         let after = last.next().max(history.deleted(*tp));
-                        wrong.extend(judge(logs, *tp, (last, after), *offset, when == number, one.process));
+                        wrong.extend(judge(
+                            logs,
+                            *tp,
+                            (last, after),
+                            *offset,
+                            when == number,
+                            one.process,
+                        ));
                     }
                 }
             }
         }
     }
+
     wrong
 }
 
@@ -44,12 +61,23 @@ fn judge(
     process: u16,
 ) -> Option<Found> {
     if next <= last {
-        let name = if within { "int-nonmonotonic-poll" } else { "nonmonotonic-poll" };
-        return Some(found(name, format!("process {process} polled {tp}@{last} and then {next}")));
+        let name = if within {
+            "int-nonmonotonic-poll"
+        } else {
+            "nonmonotonic-poll"
+        };
+        return Some(found(
+            name,
+            format!("process {process} polled {tp}@{last} and then {next}"),
+        ));
     }
+
     let left_out = logs.between(tp, after, next)?;
     let name = if within { "int-poll-skip" } else { "poll-skip" };
-    Some(found(name, format!("process {process} polled {tp}@{last} and then {next}: {left_out} was skipped")))
+    Some(found(
+        name,
+        format!("process {process} polled {tp}@{last} and then {next}: {left_out} was skipped"),
+    ))
 }
 
 #[cfg(test)]
@@ -63,20 +91,35 @@ mod tests {
 
     #[test]
     fn a_skip_between_polls_is_found() {
-        let history = vec![other(), done(1, vec![poll(A, &[(0, 1)])]), done(1, vec![poll(A, &[(2, 3)])])];
+        let history = vec![
+            other(),
+            done(1, vec![poll(A, &[(0, 1)])]),
+            done(1, vec![poll(A, &[(2, 3)])]),
+        ];
         assert_eq!(wrong(history), ["poll-skip"]);
     }
 
     #[test]
     fn going_back_between_polls_is_found() {
-        let history = vec![other(), done(1, vec![poll(A, &[(1, 2)])]), done(1, vec![poll(A, &[(0, 1)])])];
+        let history = vec![
+            other(),
+            done(1, vec![poll(A, &[(1, 2)])]),
+            done(1, vec![poll(A, &[(0, 1)])]),
+        ];
         assert_eq!(wrong(history), ["nonmonotonic-poll"]);
     }
 
     #[test]
     fn anomalies_within_a_transaction_have_their_own_names() {
-        assert_eq!(wrong(vec![other(), done(1, vec![poll(A, &[(0, 1), (2, 3)])])]), ["int-poll-skip"]);
-        let back = vec![other(), done(1, vec![poll(A, &[(2, 3)]), poll(A, &[(1, 2)])])];
+        assert_eq!(
+            wrong(vec![other(), done(1, vec![poll(A, &[(0, 1), (2, 3)])])]),
+            ["int-poll-skip"]
+        );
+
+        let back = vec![
+            other(),
+            done(1, vec![poll(A, &[(2, 3)]), poll(A, &[(1, 2)])]),
+        ];
         assert_eq!(wrong(back), ["int-nonmonotonic-poll"]);
     }
 
@@ -88,10 +131,19 @@ mod tests {
 
     #[test]
     fn deleted_records_are_not_skipped() {
-        let all = vec![other(), done(1, vec![poll(A, &[(0, 1)])]), done(1, vec![poll(A, &[(2, 3)])])];
+        let all = vec![
+            other(),
+            done(1, vec![poll(A, &[(0, 1)])]),
+            done(1, vec![poll(A, &[(2, 3)])]),
+        ];
+
         let below = |offset| {
             let deleted = [(A, Offset(offset))].into();
-            names(&History { all: all.clone(), deleted, ..History::default() })
+            names(&History {
+                all: all.clone(),
+                deleted,
+                ..History::default()
+            })
         };
         assert!(below(2).is_empty());
         assert_eq!(below(1), ["poll-skip"]);

@@ -8,7 +8,14 @@ use super::{Check, Fate, Found, History, Logs, Step, Value, found};
 use crate::plan::PlanPartition;
 
 pub(super) const CHECK: Check = Check {
-    anomalies: &["lost-write", "unseen", "duplicate", "inconsistent-offsets", "G1a", "precommitted-read"],
+    anomalies: &[
+        "lost-write",
+        "unseen",
+        "duplicate",
+        "inconsistent-offsets",
+        "G1a",
+        "precommitted-read",
+    ],
     find,
 };
 
@@ -16,12 +23,17 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let mut wrong = Vec::new();
     for (tp, log) in &logs.0 {
         for (offset, values) in log.iter().filter(|(_, values)| values.len() > 1) {
-            wrong.push(found("inconsistent-offsets", format!("{tp}@{offset} held {values:?}")));
+            wrong.push(found(
+                "inconsistent-offsets",
+                format!("{tp}@{offset} held {values:?}"),
+            ));
         }
     }
+
     if !history.repeats {
         doubled(logs, &mut wrong);
     }
+
     missing(history, &mut wrong);
     seen_too_early(history, &mut wrong);
     wrong
@@ -30,19 +42,29 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
 fn doubled(logs: &Logs, wrong: &mut Vec<Found>) {
     let mut at: BTreeMap<Value, (PlanPartition, Offset)> = BTreeMap::new();
     for (tp, log) in &logs.0 {
-        for (offset, value) in
-            log.iter().flat_map(|(offset, values)| values.iter().map(move |one| (*offset, *one)))
+        for (offset, value) in log
+            .iter()
+            .flat_map(|(offset, values)| values.iter().map(move |one| (*offset, *one)))
         {
             if let Some((other, before)) = at.insert(value, (*tp, offset)) {
-                wrong.push(found("duplicate", format!("{value} is at {other}@{before} and {tp}@{offset}")));
+                wrong.push(found(
+                    "duplicate",
+                    format!("{value} is at {other}@{before} and {tp}@{offset}"),
+                ));
             }
         }
     }
 }
 
 /// The polled values, and the last offset of each partition.
-fn polled(history: &History) -> (BTreeSet<(PlanPartition, Value)>, BTreeMap<PlanPartition, Offset>) {
-    let (mut values, mut last) = (BTreeSet::new(), BTreeMap::new());
+fn polled(
+    history: &History,
+) -> (
+    BTreeSet<(PlanPartition, Value)>,
+    BTreeMap<PlanPartition, Offset>,
+) {
+    let mut values = BTreeSet::new();
+    let mut last = BTreeMap::new();
     for step in history.all.iter().flat_map(|one| &one.steps) {
         if let Step::Poll(tp, records) = step {
             for (offset, value) in records {
@@ -52,6 +74,7 @@ fn polled(history: &History) -> (BTreeSet<(PlanPartition, Value)>, BTreeMap<Plan
             }
         }
     }
+
     (values, last)
 }
 
@@ -59,34 +82,51 @@ fn missing(history: &History, wrong: &mut Vec<Found>) {
     let (values, last) = polled(history);
     for one in history.all.iter().filter(|one| one.fate == Fate::Committed) {
         for step in &one.steps {
-            let Step::Send(tp, value, offset) = step else { continue };
+            let Step::Send(tp, value, offset) = step else {
+                continue;
+            };
             if values.contains(&(*tp, *value)) {
                 continue;
             }
+
             let deleted = history.deleted(*tp);
+
             // a record without an offset may be among the deleted ones
             if offset.map_or(deleted > Offset::ZERO, |offset| offset < deleted) {
                 continue;
             }
+
             // a later record was polled, so this one will never be
-            let passed = offset.is_some_and(|offset| last.get(tp).is_some_and(|last| offset < *last));
+            let passed =
+                offset.is_some_and(|offset| last.get(tp).is_some_and(|last| offset < *last));
             if passed {
-                wrong.push(found("lost-write", format!("{value} was acknowledged at {tp} and skipped")));
+                wrong.push(found(
+                    "lost-write",
+                    format!("{value} was acknowledged at {tp} and skipped"),
+                ));
             } else if history.polled_to_the_end.contains(tp) {
-                wrong.push(found("unseen", format!("{value} was acknowledged at {tp} and never polled")));
+                wrong.push(found(
+                    "unseen",
+                    format!("{value} was acknowledged at {tp} and never polled"),
+                ));
             }
         }
     }
 }
 
 fn seen_too_early(history: &History, wrong: &mut Vec<Found>) {
-    let aborted = history.all.iter().filter(|one| one.fate == Fate::Aborted).flat_map(|one| &one.steps);
+    let aborted = history
+        .all
+        .iter()
+        .filter(|one| one.fate == Fate::Aborted)
+        .flat_map(|one| &one.steps);
     let aborted: BTreeSet<Value> = aborted
         .filter_map(|step| match step {
             Step::Send(_, value, _) => Some(*value),
             _ => None,
         })
         .collect();
+
     for one in &history.all {
         let mut own = BTreeSet::new();
         for step in &one.steps {
@@ -95,11 +135,16 @@ fn seen_too_early(history: &History, wrong: &mut Vec<Found>) {
                 Step::Poll(tp, records) => {
                     for (offset, value) in records {
                         if aborted.contains(value) && !own.contains(value) {
-                            wrong
-                                .push(found("G1a", format!("{value}, aborted, was polled at {tp}@{offset}")));
+                            wrong.push(found(
+                                "G1a",
+                                format!("{value}, aborted, was polled at {tp}@{offset}"),
+                            ));
                         }
+
                         if own.contains(value) {
-                            let how = format!("{value} was polled at {tp}@{offset} by its own transaction");
+                            let how = format!(
+                                "{value} was polled at {tp}@{offset} by its own transaction"
+                            );
                             wrong.push(found("precommitted-read", how));
                         }
                     }
@@ -128,15 +173,28 @@ mod tests {
     #[test]
     fn a_write_that_was_never_polled_is_unseen() {
         let all = vec![done(0, vec![send(A, 1, 0)])];
-        assert_eq!(names(&History { all, polled_to_the_end: vec![A], ..History::default() }), ["unseen"]);
+        assert_eq!(
+            names(&History {
+                all,
+                polled_to_the_end: vec![A],
+                ..History::default()
+            }),
+            ["unseen"]
+        );
     }
 
     #[test]
     fn deleted_records_need_not_be_polled_and_later_ones_must() {
         let all = vec![done(0, vec![send(A, 1, 0)]), done(0, vec![send(A, 2, 1)])];
         let below = |offset| {
-            let (polled_to_the_end, deleted) = (vec![A], [(A, Offset(offset))].into());
-            names(&History { all: all.clone(), polled_to_the_end, deleted, repeats: false })
+            let polled_to_the_end = vec![A];
+            let deleted = [(A, Offset(offset))].into();
+            names(&History {
+                all: all.clone(),
+                polled_to_the_end,
+                deleted,
+                repeats: false,
+            })
         };
         assert!(below(2).is_empty());
         assert_eq!(below(1), ["unseen"]);
@@ -146,18 +204,32 @@ mod tests {
     fn a_value_at_two_offsets_is_a_duplicate_unless_retries_may_repeat_it() {
         let all = vec![done(1, vec![poll(A, &[(0, 1), (1, 1)])])];
         assert_eq!(wrong(all.clone()), ["duplicate"]);
-        assert!(names(&History { all, repeats: true, ..History::default() }).is_empty());
+
+        assert!(
+            names(&History {
+                all,
+                repeats: true,
+                ..History::default()
+            })
+            .is_empty()
+        );
     }
 
     #[test]
     fn two_values_at_one_offset_are_inconsistent() {
-        let history = vec![done(1, vec![poll(A, &[(0, 1)])]), done(2, vec![poll(A, &[(0, 2)])])];
+        let history = vec![
+            done(1, vec![poll(A, &[(0, 1)])]),
+            done(2, vec![poll(A, &[(0, 2)])]),
+        ];
         assert_eq!(wrong(history), ["inconsistent-offsets"]);
     }
 
     #[test]
     fn an_aborted_record_must_not_be_polled() {
-        let history = vec![by(0, Fate::Aborted, vec![send(A, 1, 0)]), done(1, vec![poll(A, &[(0, 1)])])];
+        let history = vec![
+            by(0, Fate::Aborted, vec![send(A, 1, 0)]),
+            done(1, vec![poll(A, &[(0, 1)])]),
+        ];
         assert_eq!(wrong(history), ["G1a"]);
     }
 

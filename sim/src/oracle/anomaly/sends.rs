@@ -8,8 +8,14 @@ use milena_types::Offset;
 use super::{Check, Fate, Found, History, Logs, Step, found};
 use crate::plan::PlanPartition;
 
-pub(super) const CHECK: Check =
-    Check { anomalies: &["nonmonotonic-send", "int-nonmonotonic-send", "int-send-skip"], find };
+pub(super) const CHECK: Check = Check {
+    anomalies: &[
+        "nonmonotonic-send",
+        "int-nonmonotonic-send",
+        "int-send-skip",
+    ],
+    find,
+};
 
 fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let mut wrong = Vec::new();
@@ -18,22 +24,37 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
         if one.fate == Fate::Aborted || !one.ordered {
             continue;
         }
+
         for step in &one.steps {
-            let Step::Send(tp, value, Some(offset)) = step else { continue };
+            let Step::Send(tp, value, Some(offset)) = step else {
+                continue;
+            };
+
             let before = last.insert((one.process, *tp), (*offset, number));
-            let Some((before, when)) = before else { continue };
+            let Some((before, when)) = before else {
+                continue;
+            };
+
             let within = when == number;
             if *offset < before {
-                let name = if within { "int-nonmonotonic-send" } else { "nonmonotonic-send" };
-                wrong
-                    .push(found(name, format!("{value} was sent to {tp} after {before} and is at {offset}")));
+                let name = if within {
+                    "int-nonmonotonic-send"
+                } else {
+                    "nonmonotonic-send"
+                };
+                wrong.push(found(
+                    name,
+                    format!("{value} was sent to {tp} after {before} and is at {offset}"),
+                ));
             } else if within && let Some(other) = logs.between(*tp, before.next(), *offset) {
-                let how =
-                    format!("{value} is at {tp}@{offset}, the one before at {before}, and {other} between");
+                let how = format!(
+                    "{value} is at {tp}@{offset}, the one before at {before}, and {other} between"
+                );
                 wrong.push(found("int-send-skip", how));
             }
         }
     }
+
     wrong
 }
 
@@ -51,12 +72,18 @@ mod tests {
 
     #[test]
     fn a_changed_order_within_a_transaction_is_found() {
-        assert_eq!(wrong(vec![done(0, vec![send(A, 1, 1), send(A, 2, 0)])]), ["int-nonmonotonic-send"]);
+        assert_eq!(
+            wrong(vec![done(0, vec![send(A, 1, 1), send(A, 2, 0)])]),
+            ["int-nonmonotonic-send"]
+        );
     }
 
     #[test]
     fn records_of_others_within_a_transaction_are_found() {
-        let history = vec![done(1, vec![send(A, 9, 1)]), done(0, vec![send(A, 1, 0), send(A, 2, 2)])];
+        let history = vec![
+            done(1, vec![send(A, 9, 1)]),
+            done(0, vec![send(A, 1, 0), send(A, 2, 2)]),
+        ];
         assert_eq!(wrong(history), ["int-send-skip"]);
     }
 }

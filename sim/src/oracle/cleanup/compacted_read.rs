@@ -39,6 +39,7 @@ impl CompactedRead {
             Some(before) => return Err(format!("@{offset} was #{before} and is #{number}")),
             None => {}
         }
+
         // there is one idempotent producer, so numbers rise with offsets
         let before = self.at.range(..offset).next_back();
         let behind = self.at.range(offset.next()..).next();
@@ -48,6 +49,7 @@ impl CompactedRead {
         if let Some((at, behind)) = behind.filter(|(_, behind)| **behind <= number) {
             return Err(format!("#{number}@{offset} comes before #{behind}@{at}"));
         }
+
         Ok(())
     }
 
@@ -55,16 +57,24 @@ impl CompactedRead {
         let mut least = from;
         for KeyedRecord { offset, reported } in records {
             if *offset < least || *offset >= to {
-                return Err(format!("@{offset} was returned instead of one from {least} to {to}"));
+                return Err(format!(
+                    "@{offset} was returned instead of one from {least} to {to}"
+                ));
             }
+
             least = offset.next();
-            let (number, key, is_tombstone) =
-                reported.clone().map_err(|what| format!("@{offset}: {what}"))?;
+            let (number, key, is_tombstone) = reported
+                .clone()
+                .map_err(|what| format!("@{offset}: {what}"))?;
             if self.sent.get(&number) != Some(&(key, is_tombstone)) {
-                return Err(format!("@{offset} is #{number} of key {key}, which was not sent"));
+                return Err(format!(
+                    "@{offset} is #{number} of key {key}, which was not sent"
+                ));
             }
+
             self.seen_at(*offset, number)?;
         }
+
         Ok(())
     }
 }
@@ -72,12 +82,19 @@ impl CompactedRead {
 impl Oracle for CompactedRead {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::KeyedSent { number, key, is_tombstone, .. } => {
+            Observation::KeyedSent {
+                number,
+                key,
+                is_tombstone,
+                ..
+            } => {
                 self.sent.insert(*number, (*key, *is_tombstone));
                 Ok(())
             }
             Observation::KeyedAcked { number, offset } => self.seen_at(*offset, *number),
-            Observation::KeyedFollowed { from, to, records } if to >= from => self.read(*from, *to, records),
+            Observation::KeyedFollowed { from, to, records } if to >= from => {
+                self.read(*from, *to, records)
+            }
             Observation::KeyedFollowed { from, to, .. } => {
                 Err(format!("a consumer at {from} was sent back to {to}"))
             }
@@ -94,8 +111,13 @@ mod tests {
 
     #[test]
     fn moved_reordered_and_invented_records_are_reported() {
-        let history =
-            [keyed_sent(0, 7, false), keyed_sent(1, 8, false), keyed_acked(0, 0), keyed_acked(1, 1)];
+        let history = [
+            keyed_sent(0, 7, false),
+            keyed_sent(1, 8, false),
+            keyed_acked(0, 0),
+            keyed_acked(1, 1),
+        ];
+
         let wrong = [
             vec![keyed(1, 0, 7, false)],
             vec![keyed(1, 1, 8, false), keyed(0, 0, 7, false)],
@@ -104,9 +126,14 @@ mod tests {
             vec![keyed(0, 0, 7, true)],
             vec![keyed(2, 5, 7, false)],
         ];
+
         for records in wrong {
             let mut history = history.to_vec();
-            history.push(Observation::KeyedFollowed { from: Offset::ZERO, to: Offset(3), records });
+            history.push(Observation::KeyedFollowed {
+                from: Offset::ZERO,
+                to: Offset(3),
+                records,
+            });
             assert_eq!(fires(&history), ["compacted-read"]);
         }
     }

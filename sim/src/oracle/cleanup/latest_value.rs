@@ -17,15 +17,29 @@ pub(crate) const RULE: Rule = Rule {
     id: "latest-value",
     promise: "Compaction keeps the newest record of every key, and tombstones for `delete.retention.ms`",
     guarantees: &["L16"],
-    observes: &["KeyedSent", "KeyedAcked", "KeyedFollowed", "KeyedRead", "Settled"],
+    observes: &[
+        "KeyedSent",
+        "KeyedAcked",
+        "KeyedFollowed",
+        "KeyedRead",
+        "Settled",
+    ],
     holds: WITHIN_PROMISES,
 };
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     // if clocks jump, the age of a tombstone is unknown
-    let jumps = plan.faults.iter().any(|fault| fault.kind.starts_with("clock"));
-    let retention = if jumps { 0 } else { retention_ms(plan).unwrap_or(0) };
+    let jumps = plan
+        .faults
+        .iter()
+        .any(|fault| fault.kind.starts_with("clock"));
+    let retention = if jumps {
+        0
+    } else {
+        retention_ms(plan).unwrap_or(0)
+    };
+
     Box::new(LatestValue {
         leaders: Leaders::new(plan),
         retention: Duration::from_millis(retention),
@@ -60,7 +74,11 @@ impl LatestValue {
         if let Some(key) = self.sent.get(&number) {
             let known = self.known.entry(*key).or_default();
             if known.iter().all(|one| one.number < number) {
-                known.push(Known { number, offset, since });
+                known.push(Known {
+                    number,
+                    offset,
+                    since,
+                });
             }
         }
     }
@@ -68,34 +86,52 @@ impl LatestValue {
     /// The newest record of `key` that was known before `asked` and is below `end`, the end of the log for this
     /// reader.
     fn newest(&self, key: u16, (asked, end): (u64, Offset)) -> Option<Known> {
-        let is_due =
-            |one: &&Known| one.since <= asked && (!self.leaders.may_be_old(asked) || one.offset < end);
+        let is_due = |one: &&Known| {
+            one.since <= asked && (!self.leaders.may_be_old(asked) || one.offset < end)
+        };
         self.known.get(&key)?.iter().rev().find(is_due).copied()
     }
 
     /// Whether a tombstone of `key`, `newest` or a newer one, may have been removed by `at`.
     fn may_be_gone(&self, key: u16, newest: Known, at: Duration) -> bool {
         let sent = self.tombstones.get(&key).into_iter().flatten();
-        sent.filter(|(number, _)| *number >= newest.number).any(|(_, sent)| *sent + self.retention <= at)
+        sent.filter(|(number, _)| *number >= newest.number)
+            .any(|(_, sent)| *sent + self.retention <= at)
     }
 
-    fn read(&mut self, asked: (u64, Offset), at: Duration, records: &[KeyedRecord]) -> Result<(), String> {
+    fn read(
+        &mut self,
+        asked: (u64, Offset),
+        at: Duration,
+        records: &[KeyedRecord],
+    ) -> Result<(), String> {
         let mut last: BTreeMap<u16, Offset> = BTreeMap::new();
         for KeyedRecord { offset, reported } in records {
             if let Ok((_, key, _)) = reported {
                 last.insert(*key, *offset);
             }
         }
+
         for key in self.known.keys() {
-            let Some(newest) = self.newest(*key, asked) else { continue };
+            let Some(newest) = self.newest(*key, asked) else {
+                continue;
+            };
+
             let found = last.get(key);
-            if found.is_none_or(|found| *found < newest.offset) && !self.may_be_gone(*key, newest, at) {
+            if found.is_none_or(|found| *found < newest.offset)
+                && !self.may_be_gone(*key, newest, at)
+            {
                 let Known { number, offset, .. } = newest;
-                let found =
-                    found.map_or_else(|| "nothing of it".to_owned(), |found| format!("only @{found}"));
-                return Err(format!("key {key}: #{number} was at {offset}, and there is {found}"));
+                let found = found.map_or_else(
+                    || "nothing of it".to_owned(),
+                    |found| format!("only @{found}"),
+                );
+                return Err(format!(
+                    "key {key}: #{number} was at {offset}, and there is {found}"
+                ));
             }
         }
+
         Ok(())
     }
 }
@@ -104,10 +140,18 @@ impl Oracle for LatestValue {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.leaders.take_in(seen, tick);
         match seen {
-            Observation::KeyedSent { number, key, is_tombstone, at } => {
+            Observation::KeyedSent {
+                number,
+                key,
+                is_tombstone,
+                at,
+            } => {
                 self.sent.insert(*number, *key);
                 if *is_tombstone {
-                    self.tombstones.entry(*key).or_default().push((*number, *at));
+                    self.tombstones
+                        .entry(*key)
+                        .or_default()
+                        .push((*number, *at));
                 }
             }
             Observation::KeyedAcked { number, offset } => self.learn(*number, *offset, tick),
@@ -115,6 +159,7 @@ impl Oracle for LatestValue {
                 if let Observation::KeyedRead { asked, at, end, .. } = seen {
                     self.read((*asked, *end), *at, records)?;
                 }
+
                 for KeyedRecord { offset, reported } in records {
                     if let Ok((number, ..)) = reported {
                         self.learn(*number, *offset, tick);
@@ -123,6 +168,7 @@ impl Oracle for LatestValue {
             }
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -133,26 +179,47 @@ mod tests {
     use crate::oracle::history::*;
 
     fn read(records: Vec<KeyedRecord>) -> Observation {
-        Observation::KeyedRead { asked: 100, at: Duration::ZERO, end: Offset(9), records }
+        Observation::KeyedRead {
+            asked: 100,
+            at: Duration::ZERO,
+            end: Offset(9),
+            records,
+        }
     }
 
     #[test]
     fn a_missing_or_old_newest_value_is_reported() {
-        let history =
-            [keyed_sent(0, 7, false), keyed_sent(1, 7, false), keyed_acked(0, 0), keyed_acked(1, 1)];
+        let history = [
+            keyed_sent(0, 7, false),
+            keyed_sent(1, 7, false),
+            keyed_acked(0, 0),
+            keyed_acked(1, 1),
+        ];
+
         for left in [vec![], vec![keyed(0, 0, 7, false)]] {
             let mut history = history.to_vec();
             history.push(read(left));
             assert_eq!(fires(&history), ["latest-value"]);
         }
+
         let mut history = history.to_vec();
         history.push(read(vec![keyed(1, 1, 7, false)]));
-        assert_eq!(fires(&history), Vec::<&str>::new(), "the older one may be removed");
+        assert_eq!(
+            fires(&history),
+            Vec::<&str>::new(),
+            "the older one may be removed"
+        );
     }
 
     #[test]
     fn a_tombstone_that_is_removed_too_early_is_reported() {
-        let history = [keyed_sent(0, 7, false), keyed_sent(1, 7, true), keyed_acked(0, 0), keyed_acked(1, 1)];
+        let history = [
+            keyed_sent(0, 7, false),
+            keyed_sent(1, 7, true),
+            keyed_acked(0, 0),
+            keyed_acked(1, 1),
+        ];
+
         let broken = |retention: u64| {
             let mut oracle = LatestValue {
                 leaders: Leaders::new(&plan()),
@@ -161,7 +228,9 @@ mod tests {
                 tombstones: BTreeMap::new(),
                 known: BTreeMap::new(),
             };
-            (1..).zip(&history).for_each(|(tick, seen)| oracle.observe(seen, tick).unwrap());
+            (1..)
+                .zip(&history)
+                .for_each(|(tick, seen)| oracle.observe(seen, tick).unwrap());
             oracle.observe(&read(vec![]), 101).is_err()
         };
         assert!(broken(1));
@@ -176,6 +245,7 @@ mod tests {
             end: Offset(end),
             records,
         };
+
         let history = |end, records| {
             [
                 keyed_sent(0, 7, false),
@@ -189,8 +259,14 @@ mod tests {
             fires_in(&cluster_plan(is_paused), &history(end, records)).contains(&"latest-value")
         };
         assert!(fires(false, 1, vec![keyed(0, 0, 7, false)]));
-        assert!(!fires(true, 1, vec![keyed(0, 0, 7, false)]), "its log ends there");
+        assert!(
+            !fires(true, 1, vec![keyed(0, 0, 7, false)]),
+            "its log ends there"
+        );
         assert!(fires(true, 1, vec![]), "its log has the first");
-        assert!(fires(true, 2, vec![keyed(0, 0, 7, false)]), "its log has the second");
+        assert!(
+            fires(true, 2, vec![keyed(0, 0, 7, false)]),
+            "its log has the second"
+        );
     }
 }

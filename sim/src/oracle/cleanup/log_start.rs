@@ -46,29 +46,44 @@ impl LogStart {
     fn known(&self, tp: PlanPartition, asked: u64) -> Offset {
         let reported = self.reported.get(&tp).map_or(&[][..], Vec::as_slice);
         let known = reported.partition_point(|(when, _)| *when <= asked);
-        known.checked_sub(1).map_or(Offset::ZERO, |last| reported[last].1)
+        known
+            .checked_sub(1)
+            .map_or(Offset::ZERO, |last| reported[last].1)
     }
 
-    fn starts(&mut self, tp: PlanPartition, asked: u64, offset: Offset, tick: u64) -> Result<(), String> {
+    fn starts(
+        &mut self,
+        tp: PlanPartition,
+        asked: u64,
+        offset: Offset,
+        tick: u64,
+    ) -> Result<(), String> {
         let before = self.known(tp, asked);
         if offset < before && !self.is_cluster {
             return Err(format!("{tp} started at {before} and later at {offset}"));
         }
+
         let may = self.trimmed.below(tp, offset);
         if offset > may {
-            return Err(format!("{tp} starts at {offset}, but deletion was requested below {may} only"));
+            return Err(format!(
+                "{tp} starts at {offset}, but deletion was requested below {may} only"
+            ));
         }
+
         let reported = self.reported.entry(tp).or_default();
         if reported.last().is_none_or(|(_, last)| *last < offset) {
             reported.push((tick, offset));
         }
+
         Ok(())
     }
 
     fn ends(&self, tp: PlanPartition, asked: u64, end: Offset) -> Result<(), String> {
         let start = self.known(tp, asked);
         if end < start {
-            return Err(format!("{tp} started at {start}, and its high watermark is {end}"));
+            return Err(format!(
+                "{tp} started at {start}, and its high watermark is {end}"
+            ));
         }
         Ok(())
     }
@@ -78,15 +93,21 @@ impl Oracle for LogStart {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.take_in(seen);
         self.leaders.take_in(seen, tick);
+
         match seen {
-            Observation::LogStart { tp, asked, offset, .. } => self.starts(*tp, *asked, *offset, tick),
+            Observation::LogStart {
+                tp, asked, offset, ..
+            } => self.starts(*tp, *asked, *offset, tick),
             Observation::Latest { tp, asked, offset } if !self.leaders.may_be_old(*asked) => {
                 self.ends(*tp, *asked, *offset)
             }
             // a new leader does not know its predecessor's high watermark at first (KIP-207)
-            Observation::Fetched { tp, asked, high_watermark, .. } if !self.is_cluster => {
-                self.ends(*tp, *asked, *high_watermark)
-            }
+            Observation::Fetched {
+                tp,
+                asked,
+                high_watermark,
+                ..
+            } if !self.is_cluster => self.ends(*tp, *asked, *high_watermark),
             _ => Ok(()),
         }
     }
@@ -98,17 +119,28 @@ mod tests {
     use crate::oracle::history::*;
 
     fn start(asked: u64, offset: i64) -> Observation {
-        Observation::LogStart { tp: TP, asked, offset: Offset(offset), at: Default::default() }
+        Observation::LogStart {
+            tp: TP,
+            asked,
+            offset: Offset(offset),
+            at: Default::default(),
+        }
     }
 
     fn ask(to: i64) -> Observation {
-        Observation::DeleteAsked { tp: TP, to: Offset(to) }
+        Observation::DeleteAsked {
+            tp: TP,
+            to: Offset(to),
+        }
     }
 
     #[test]
     fn a_start_that_goes_back_is_reported() {
         assert_eq!(fires(&[ask(5), start(9, 5), start(9, 4)]), ["log-start"]);
-        assert!(fires(&[ask(5), start(0, 5), start(0, 4)]).is_empty(), "requested before, answered later");
+        assert!(
+            fires(&[ask(5), start(0, 5), start(0, 4)]).is_empty(),
+            "requested before, answered later"
+        );
     }
 
     #[test]
@@ -120,7 +152,11 @@ mod tests {
 
     #[test]
     fn a_high_watermark_below_the_start_is_reported() {
-        let ends = |offset| Observation::Latest { tp: TP, asked: 9, offset: Offset(offset) };
+        let ends = |offset| Observation::Latest {
+            tp: TP,
+            asked: 9,
+            offset: Offset(offset),
+        };
         assert_eq!(fires(&[ask(5), start(0, 5), ends(4)]), ["log-start"]);
         assert!(fires(&[ask(5), start(0, 5), ends(5)]).is_empty());
     }

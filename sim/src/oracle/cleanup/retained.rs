@@ -24,19 +24,40 @@ pub(crate) const RULE: Rule = Rule {
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     // if clocks jump, the age of records is unknown
-    let is_steady = !plan.faults.iter().any(|fault| fault.kind.starts_with("clock"));
+    let is_steady = !plan
+        .faults
+        .iter()
+        .any(|fault| fault.kind.starts_with("clock"));
+
     // records at the end that a crash or a replaced leader lost were still there when retention deleted the first ones
     let is_whole = matches!(plan.last, Last::Nothing | Last::Stop)
         && !plan.may_have_two_leaders()
-        && plan.faults.iter().all(|fault| fault.data_loss() == DataLoss::Nothing && !fault.needs_restart());
+        && plan
+            .faults
+            .iter()
+            .all(|fault| fault.data_loss() == DataLoss::Nothing && !fault.needs_restart());
+
     let of = |key: &str, is_told: bool| {
-        let limit =
-            |topic: &crate::plan::Topic| topic.config.get::<i64>(key).ok().filter(|limit| *limit >= 0);
-        let limits = (0..).zip(&plan.topics).filter_map(|(index, topic)| Some((index, limit(topic)?)));
+        let limit = |topic: &crate::plan::Topic| {
+            topic
+                .config
+                .get::<i64>(key)
+                .ok()
+                .filter(|limit| *limit >= 0)
+        };
+        let limits = (0..)
+            .zip(&plan.topics)
+            .filter_map(|(index, topic)| Some((index, limit(topic)?)));
         limits.filter(|_| is_told).collect::<BTreeMap<u16, i64>>()
     };
-    let (ms, bytes) = (of("retention.ms", is_steady), of("retention.bytes", is_steady && is_whole));
-    Box::new(Retained { ms, bytes, young: BTreeMap::new(), asked: BTreeMap::new() })
+    let ms = of("retention.ms", is_steady);
+    let bytes = of("retention.bytes", is_steady && is_whole);
+    Box::new(Retained {
+        ms,
+        bytes,
+        young: BTreeMap::new(),
+        asked: BTreeMap::new(),
+    })
 }
 
 pub(super) struct Retained {
@@ -57,13 +78,22 @@ impl Retained {
 
     /// The log of `tp` starts at `start`, according to a reply at `at`.
     fn starts(&mut self, tp: PlanPartition, start: Offset, at: Duration) -> Result<(), String> {
-        let Some(limit) = self.ms.get(&tp.topic) else { return Ok(()) };
+        let Some(limit) = self.ms.get(&tp.topic) else {
+            return Ok(());
+        };
+
         let asked = self.asked(tp);
-        let Some(young) = self.young.get_mut(&tp) else { return Ok(()) };
+        let Some(young) = self.young.get_mut(&tp) else {
+            return Ok(());
+        };
+
         let left = young.split_off(&start);
         let gone = std::mem::replace(young, left);
         let now = EPOCH_MS + at.as_millis() as i64;
-        match gone.into_iter().find(|(offset, time)| *offset >= asked && time.get() + limit >= now) {
+        match gone
+            .into_iter()
+            .find(|(offset, time)| *offset >= asked && time.get() + limit >= now)
+        {
             Some((offset, time)) => {
                 let age = now - time.get();
                 Err(format!(
@@ -78,6 +108,7 @@ impl Retained {
         let (Some(limit), Some(first)) = (self.bytes.get(&tp.topic), batches.first()) else {
             return Ok(());
         };
+
         let left: i64 = batches.iter().map(|batch| i64::from(batch.bytes)).sum();
         if first.base > self.asked(tp) && left < *limit {
             return Err(format!(
@@ -124,35 +155,69 @@ mod tests {
     fn fires_with(key: &str, history: &[Observation]) -> Vec<&'static str> {
         let mut plan = plan();
         plan.topics[0].config = Args::new().with(key, 100);
-        (plan.faults, plan.last) = (Vec::new(), Last::Nothing);
+        plan.faults = Vec::new();
+        plan.last = Last::Nothing;
         fires_in(&plan, history)
     }
 
     /// A record at offset 0 that was created 1 s after the start of the run.
     fn read() -> Observation {
-        fetched(vec![ReadRecord { timestamp: Timestamp(EPOCH_MS + 1_000), ..at(0, record(0, 0)) }])
+        fetched(vec![ReadRecord {
+            timestamp: Timestamp(EPOCH_MS + 1_000),
+            ..at(0, record(0, 0))
+        }])
     }
 
     fn starts_at_1(after_ms: u64) -> Observation {
-        Observation::LogStart { tp: TP, asked: 0, offset: Offset(1), at: Duration::from_millis(after_ms) }
+        Observation::LogStart {
+            tp: TP,
+            asked: 0,
+            offset: Offset(1),
+            at: Duration::from_millis(after_ms),
+        }
     }
 
     #[test]
     fn a_record_that_is_deleted_too_early_is_reported() {
         assert_eq!(
-            fires_with("retention.ms", &[sent(record(0, 0)), read(), starts_at_1(1_100)]),
+            fires_with(
+                "retention.ms",
+                &[sent(record(0, 0)), read(), starts_at_1(1_100)]
+            ),
             ["retained"]
         );
-        assert!(fires_with("retention.ms", &[sent(record(0, 0)), read(), starts_at_1(1_101)]).is_empty());
+
         assert!(
-            fires_with("retention.ms", &[sent(record(0, 0)), delete_asked(1), read(), starts_at_1(1_050)])
-                .is_empty()
+            fires_with(
+                "retention.ms",
+                &[sent(record(0, 0)), read(), starts_at_1(1_101)]
+            )
+            .is_empty()
+        );
+
+        assert!(
+            fires_with(
+                "retention.ms",
+                &[
+                    sent(record(0, 0)),
+                    delete_asked(1),
+                    read(),
+                    starts_at_1(1_050)
+                ]
+            )
+            .is_empty()
         );
     }
 
     #[test]
     fn a_log_that_is_too_small_is_reported() {
-        let log = |bytes| Observation::Log { tp: TP, batches: vec![LogBatch { bytes, ..batch(5, 0, 5, 1) }] };
+        let log = |bytes| Observation::Log {
+            tp: TP,
+            batches: vec![LogBatch {
+                bytes,
+                ..batch(5, 0, 5, 1)
+            }],
+        };
         assert_eq!(fires_with("retention.bytes", &[log(99)]), ["retained"]);
         assert!(fires_with("retention.bytes", &[log(100)]).is_empty());
         assert!(fires_with("retention.bytes", &[delete_asked(5), log(99)]).is_empty());
@@ -160,13 +225,24 @@ mod tests {
 
     #[test]
     fn a_log_may_be_too_small_if_a_replaced_leader_has_truncated_it() {
-        let log = Observation::Log { tp: TP, batches: vec![LogBatch { bytes: 99, ..batch(5, 0, 5, 1) }] };
+        let log = Observation::Log {
+            tp: TP,
+            batches: vec![LogBatch {
+                bytes: 99,
+                ..batch(5, 0, 5, 1)
+            }],
+        };
+
         let judged = |fault: &str| {
-            let text =
-                format!("milena-plan form=2\nworld seed=1 nodes=3\ntopic retention.bytes=100\n{fault}");
+            let text = format!(
+                "milena-plan form=2\nworld seed=1 nodes=3\ntopic retention.bytes=100\n{fault}"
+            );
             watch(&text.parse().unwrap()).observe(&log, 1)
         };
         assert!(judged("").is_err());
-        assert_eq!(judged("fault at_us=1 kind=node-cut other=0 us=9000000 way=out"), Ok(()));
+        assert_eq!(
+            judged("fault at_us=1 kind=node-cut other=0 us=9000000 way=out"),
+            Ok(())
+        );
     }
 }

@@ -22,7 +22,10 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(CommittedOffset { groups: BTreeMap::new(), may_expire: plan.offsets_expire() })
+    Box::new(CommittedOffset {
+        groups: BTreeMap::new(),
+        may_expire: plan.offsets_expire(),
+    })
 }
 
 /// A commit.
@@ -48,52 +51,82 @@ impl CommittedOffset {
     ) -> Result<(), String> {
         let commits = self.groups.entry(group).or_default();
         let done_before = |than: u64| {
-            let done = commits.iter().filter(move |(_, commit)| commit.done.is_some_and(|done| done <= than));
+            let done = commits
+                .iter()
+                .filter(move |(_, commit)| commit.done.is_some_and(|done| done <= than));
             done.max_by_key(|(_, commit)| commit.sent)
         };
+
         let last = done_before(asked);
         let Some(offset) = offset else {
             return match last {
-                Some((last, _)) if !self.may_expire => {
-                    Err(format!("group r{group} has no offset, and {last} was committed"))
-                }
+                Some((last, _)) if !self.may_expire => Err(format!(
+                    "group r{group} has no offset, and {last} was committed"
+                )),
                 _ => Ok(()),
             };
         };
+
         let Some(commit) = commits.get(&offset) else {
-            return Err(format!("group r{group} has the offset {offset}, which was never committed"));
+            return Err(format!(
+                "group r{group} has the offset {offset}, which was never committed"
+            ));
         };
         if !is_whole {
-            return Err(format!("group r{group} has the offset {offset} with the text of another one"));
+            return Err(format!(
+                "group r{group} has the offset {offset} with the text of another one"
+            ));
         }
+
         if let (Some(done), Some((newer, last))) = (commit.done, last)
             && last.sent >= done
             && *newer != offset
         {
-            return Err(format!("group r{group} has the offset {offset}, and later {newer} was committed"));
+            return Err(format!(
+                "group r{group} has the offset {offset}, and later {newer} was committed"
+            ));
         }
-        commits.get_mut(&offset).expect("it was found").done.get_or_insert(tick);
+
+        commits
+            .get_mut(&offset)
+            .expect("it was found")
+            .done
+            .get_or_insert(tick);
         Ok(())
     }
 }
 
 impl Oracle for CommittedOffset {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        let Observation::Register { group, what } = seen else { return Ok(()) };
+        let Observation::Register { group, what } = seen else {
+            return Ok(());
+        };
+
         match what {
             OfRegister::Sent { offset } => {
-                let commit = Commit { sent: tick, done: None };
-                self.groups.entry(*group).or_default().insert(*offset, commit);
+                let commit = Commit {
+                    sent: tick,
+                    done: None,
+                };
+                self.groups
+                    .entry(*group)
+                    .or_default()
+                    .insert(*offset, commit);
             }
             OfRegister::Acked { offset } => {
                 if let Some(commit) = self.groups.entry(*group).or_default().get_mut(offset) {
                     commit.done.get_or_insert(tick);
                 }
             }
-            OfRegister::Fetched { asked, offset, is_whole } => {
+            OfRegister::Fetched {
+                asked,
+                offset,
+                is_whole,
+            } => {
                 return self.fetched(*group, (*asked, *offset, *is_whole), tick);
             }
         }
+
         Ok(())
     }
 }
@@ -108,16 +141,24 @@ mod tests {
     }
 
     fn sent(offset: i64) -> Observation {
-        of(OfRegister::Sent { offset: Offset(offset) })
+        of(OfRegister::Sent {
+            offset: Offset(offset),
+        })
     }
 
     fn acked(offset: i64) -> Observation {
-        of(OfRegister::Acked { offset: Offset(offset) })
+        of(OfRegister::Acked {
+            offset: Offset(offset),
+        })
     }
 
     /// A fetch that was sent after `asked` observations.
     fn fetched(asked: u64, offset: Option<i64>) -> Observation {
-        of(OfRegister::Fetched { asked, offset: offset.map(Offset), is_whole: true })
+        of(OfRegister::Fetched {
+            asked,
+            offset: offset.map(Offset),
+            is_whole: true,
+        })
     }
 
     #[test]
@@ -129,11 +170,29 @@ mod tests {
         assert!(is_wrong(&after(4, None)), "lost");
         assert!(is_wrong(&after(4, Some(1))), "overtaken");
         assert!(is_wrong(&after(4, Some(3))), "invented");
-        assert!(!is_wrong(&after(3, Some(1))), "fetched while the second commit was sent");
-        assert!(!is_wrong(&[sent(1), sent(2), acked(2), fetched(3, Some(1))]), "it had no answer");
-        let seen = [sent(1), fetched(1, Some(1)), sent(2), acked(2), fetched(4, Some(1))];
+        assert!(
+            !is_wrong(&after(3, Some(1))),
+            "fetched while the second commit was sent"
+        );
+        assert!(
+            !is_wrong(&[sent(1), sent(2), acked(2), fetched(3, Some(1))]),
+            "it had no answer"
+        );
+
+        let seen = [
+            sent(1),
+            fetched(1, Some(1)),
+            sent(2),
+            acked(2),
+            fetched(4, Some(1)),
+        ];
         assert!(is_wrong(&seen), "it had taken effect before");
-        let other = of(OfRegister::Fetched { asked: 2, offset: Some(Offset(1)), is_whole: false });
+
+        let other = of(OfRegister::Fetched {
+            asked: 2,
+            offset: Some(Offset(1)),
+            is_whole: false,
+        });
         assert!(is_wrong(&[sent(1), acked(1), other]), "with another text");
     }
 }

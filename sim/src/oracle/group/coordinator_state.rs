@@ -23,12 +23,20 @@ pub(super) struct CoordinatorState;
 
 impl Oracle for CoordinatorState {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Group { group, what: OfGroup::State { told, replayed } } = seen else {
+        let Observation::Group {
+            group,
+            what: OfGroup::State { told, replayed },
+        } = seen
+        else {
             return Ok(());
         };
-        match told == replayed {
-            true => Ok(()),
-            false => Err(format!("group {group} has another state than its records: {told:?}, {replayed:?}")),
+
+        if told == replayed {
+            Ok(())
+        } else {
+            Err(format!(
+                "group {group} has another state than its records: {told:?}, {replayed:?}"
+            ))
         }
     }
 }
@@ -44,11 +52,21 @@ mod tests {
     fn another_state_than_that_of_the_records_is_reported() {
         let state = |offset| {
             let offsets = [("t0-0".to_owned(), (Offset(offset), -1, String::new()))].into();
-            GroupState { offsets, ..GroupState::default() }
+            GroupState {
+                offsets,
+                ..GroupState::default()
+            }
         };
+
         let seen = |told, replayed| {
-            let what = OfGroup::State { told: state(told), replayed: state(replayed) };
-            fires(&[Observation::Group { group: "g0".to_owned(), what }])
+            let what = OfGroup::State {
+                told: state(told),
+                replayed: state(replayed),
+            };
+            fires(&[Observation::Group {
+                group: "g0".to_owned(),
+                what,
+            }])
         };
         assert_eq!(seen(1, 2), ["coordinator-state"]);
         assert!(seen(2, 2).is_empty());

@@ -21,7 +21,11 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(MemberPolls { assigned: BTreeMap::new(), gaps: Vec::new(), trimmed: Trimmed::new(plan) })
+    Box::new(MemberPolls {
+        assigned: BTreeMap::new(),
+        gaps: Vec::new(),
+        trimmed: Trimmed::new(plan),
+    })
 }
 
 pub(super) struct MemberPolls {
@@ -40,28 +44,43 @@ impl MemberPolls {
         records: &[(Offset, Option<RecordId>)],
     ) -> Result<(), String> {
         let Some(last) = self.assigned.get_mut(&(id, tp)) else {
-            return Err(format!("{id} got records of {tp}, which is not assigned to it"));
+            return Err(format!(
+                "{id} got records of {tp}, which is not assigned to it"
+            ));
         };
+
         for (offset, _) in records {
             match last.replace(*offset) {
                 Some(before) if *offset <= before => {
                     return Err(format!("{id} got {tp}@{before} and then {offset}"));
                 }
-                Some(before) if *offset > before.next() => self.gaps.push((id, tp, before, *offset)),
+                Some(before) if *offset > before.next() => {
+                    self.gaps.push((id, tp, before, *offset))
+                }
                 _ => {}
             }
         }
+
         Ok(())
     }
 
-    fn judge(&self, tp: PlanPartition, records: &[crate::observation::ReadRecord]) -> Result<(), String> {
+    fn judge(
+        &self,
+        tp: PlanPartition,
+        records: &[crate::observation::ReadRecord],
+    ) -> Result<(), String> {
         for (id, _, last, next) in self.gaps.iter().filter(|gap| gap.1 == tp) {
-            let is_left_out =
-                |offset: Offset| offset > *last && offset < *next && !self.trimmed.may_be_gone(tp, offset);
+            let is_left_out = |offset: Offset| {
+                offset > *last && offset < *next && !self.trimmed.may_be_gone(tp, offset)
+            };
             if let Some(record) = records.iter().find(|record| is_left_out(record.offset)) {
-                return Err(format!("{id} got {tp}@{last} and then {next}: {} was skipped", record.offset));
+                return Err(format!(
+                    "{id} got {tp}@{last} and then {next}: {} was skipped",
+                    record.offset
+                ));
             }
         }
+
         Ok(())
     }
 }
@@ -71,9 +90,12 @@ impl Oracle for MemberPolls {
         self.trimmed.take_in(seen);
         match seen {
             Observation::Member { id, what } => match what {
-                OfMember::Assigned(all) => self.assigned.extend(all.iter().map(|tp| ((*id, *tp), None))),
+                OfMember::Assigned(all) => self
+                    .assigned
+                    .extend(all.iter().map(|tp| ((*id, *tp), None))),
                 OfMember::Revoked(all) | OfMember::Lost(all) => {
-                    self.assigned.retain(|(process, tp), _| process != id || !all.contains(tp));
+                    self.assigned
+                        .retain(|(process, tp), _| process != id || !all.contains(tp));
                 }
                 OfMember::Got { tp, records, .. } => return self.got(*id, *tp, records),
                 OfMember::Processed { .. } | OfMember::Failed { .. } | OfMember::Closed { .. } => {}
@@ -81,6 +103,7 @@ impl Oracle for MemberPolls {
             Observation::ReadAll { tp, records, .. } => return self.judge(*tp, records),
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -90,15 +113,26 @@ mod tests {
     use super::*;
     use crate::oracle::history::*;
 
-    const ID: MemberId = MemberId { group: 0, process: 1, instance: 0 };
+    const ID: MemberId = MemberId {
+        group: 0,
+        process: 1,
+        instance: 0,
+    };
 
     fn member(what: OfMember) -> Observation {
         Observation::Member { id: ID, what }
     }
 
     fn got(offsets: &[i64]) -> Observation {
-        let records = offsets.iter().map(|offset| (Offset(*offset), None)).collect();
-        member(OfMember::Got { tp: TP, generation: None, records })
+        let records = offsets
+            .iter()
+            .map(|offset| (Offset(*offset), None))
+            .collect();
+        member(OfMember::Got {
+            tp: TP,
+            generation: None,
+            records,
+        })
     }
 
     #[test]
@@ -106,16 +140,31 @@ mod tests {
         let assigned = || member(OfMember::Assigned(vec![TP]));
         let is_wrong = |history: &[Observation]| fires(history).contains(&"member-polls");
         assert!(is_wrong(&[got(&[0])]), "not assigned");
-        assert!(is_wrong(&[assigned(), member(OfMember::Revoked(vec![TP])), got(&[0])]), "revoked");
+        assert!(
+            is_wrong(&[assigned(), member(OfMember::Revoked(vec![TP])), got(&[0])]),
+            "revoked"
+        );
         assert!(is_wrong(&[assigned(), got(&[0, 1]), got(&[1])]), "repeated");
-        assert!(!is_wrong(&[assigned(), got(&[0, 1]), assigned(), got(&[0])]), "another assignment");
+        assert!(
+            !is_wrong(&[assigned(), got(&[0, 1]), assigned(), got(&[0])]),
+            "another assignment"
+        );
+
         let read = || {
             let records = (0..3).map(|number| at(number, record(1, number as u64)));
-            [sent(record(1, 0)), sent(record(1, 1)), sent(record(1, 2)), read_all(records.collect())]
+            [
+                sent(record(1, 0)),
+                sent(record(1, 1)),
+                sent(record(1, 2)),
+                read_all(records.collect()),
+            ]
         };
         let skips = |offsets: &[i64]| [vec![assigned(), got(offsets)], read().to_vec()].concat();
         assert!(is_wrong(&skips(&[0, 2])), "skipped");
         assert!(!is_wrong(&skips(&[0, 1, 2])));
-        assert!(!is_wrong(&[vec![delete_asked(2)], skips(&[0, 2])].concat()), "deleted");
+        assert!(
+            !is_wrong(&[vec![delete_asked(2)], skips(&[0, 2])].concat()),
+            "deleted"
+        );
     }
 }

@@ -45,19 +45,36 @@ pub(super) struct MissedByGroup {
 impl MissedByGroup {
     fn judge(&self, group: &str, tp: PlanPartition) -> Result<(), String> {
         // a partition that may lose records is not shown
-        let Some(log) = self.logs.get(&tp) else { return Ok(()) };
+        let Some(log) = self.logs.get(&tp) else {
+            return Ok(());
+        };
+
         let nothing = Records::new();
-        let processed = self.processed.get(&(group.to_owned(), tp)).unwrap_or(&nothing);
-        for (offset, record) in log.iter().filter(|(offset, _)| !self.trimmed.may_be_gone(tp, **offset)) {
+        let processed = self
+            .processed
+            .get(&(group.to_owned(), tp))
+            .unwrap_or(&nothing);
+
+        for (offset, record) in log
+            .iter()
+            .filter(|(offset, _)| !self.trimmed.may_be_gone(tp, **offset))
+        {
             let name = record.map_or("a record".to_owned(), |record| record.to_string());
             match processed.get(offset) {
-                None => return Err(format!("group {group} never processed {name} at {tp}@{offset}")),
+                None => {
+                    return Err(format!(
+                        "group {group} never processed {name} at {tp}@{offset}"
+                    ));
+                }
                 Some(other) if other != record => {
-                    return Err(format!("group {group} got {other:?} at {tp}@{offset}, which is {name}"));
+                    return Err(format!(
+                        "group {group} got {other:?} at {tp}@{offset}, which is {name}"
+                    ));
                 }
                 Some(_) => {}
             }
         }
+
         Ok(())
     }
 }
@@ -66,24 +83,45 @@ impl Oracle for MissedByGroup {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         self.trimmed.take_in(seen);
         match seen {
-            Observation::Member { id, what: OfMember::Got { tp, records, .. } } => {
-                self.got.entry((*id, *tp)).or_default().extend(records.iter().copied());
+            Observation::Member {
+                id,
+                what: OfMember::Got { tp, records, .. },
+            } => {
+                self.got
+                    .entry((*id, *tp))
+                    .or_default()
+                    .extend(records.iter().copied());
             }
-            Observation::Member { id, what: OfMember::Processed { tp } } => {
+            Observation::Member {
+                id,
+                what: OfMember::Processed { tp },
+            } => {
                 let got = self.got.remove(&(*id, *tp)).unwrap_or_default();
-                self.processed.entry((Plan::group_id(id.group), *tp)).or_default().extend(got);
+                self.processed
+                    .entry((Plan::group_id(id.group), *tp))
+                    .or_default()
+                    .extend(got);
             }
             Observation::ReadAll { tp, records, .. } => {
                 let all = records.iter().map(|record| {
-                    (record.offset, record.payload.as_ref().ok().map(|payload| payload.record))
+                    (
+                        record.offset,
+                        record.payload.as_ref().ok().map(|payload| payload.record),
+                    )
                 });
                 self.logs.insert(*tp, all.collect());
             }
-            Observation::Group { group, what: OfGroup::AtEnd { partitions } } => {
-                partitions.iter().try_for_each(|tp| self.judge(group, *tp))?;
+            Observation::Group {
+                group,
+                what: OfGroup::AtEnd { partitions },
+            } => {
+                partitions
+                    .iter()
+                    .try_for_each(|tp| self.judge(group, *tp))?;
             }
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -93,34 +131,65 @@ mod tests {
     use super::*;
     use crate::oracle::history::*;
 
-    const ID: MemberId = MemberId { group: 0, process: 1, instance: 0 };
+    const ID: MemberId = MemberId {
+        group: 0,
+        process: 1,
+        instance: 0,
+    };
 
     fn got(offset: i64, record: RecordId) -> Observation {
         let records = vec![(Offset(offset), Some(record))];
-        Observation::Member { id: ID, what: OfMember::Got { tp: TP, generation: None, records } }
+        Observation::Member {
+            id: ID,
+            what: OfMember::Got {
+                tp: TP,
+                generation: None,
+                records,
+            },
+        }
     }
 
     /// A member processes the first of two records, then `middle` happens, and the group has committed the end.
     fn history(middle: &[Observation]) -> Vec<Observation> {
-        let (a, b) = (record(1, 0), record(1, 1));
-        let assigned = Observation::Member { id: ID, what: OfMember::Assigned(vec![TP]) };
+        let a = record(1, 0);
+        let b = record(1, 1);
+        let assigned = Observation::Member {
+            id: ID,
+            what: OfMember::Assigned(vec![TP]),
+        };
         let mut history = vec![sent(a), sent(b), assigned, got(0, a)];
-        history.push(Observation::Member { id: ID, what: OfMember::Processed { tp: TP } });
+        history.push(Observation::Member {
+            id: ID,
+            what: OfMember::Processed { tp: TP },
+        });
         history.extend(middle.iter().cloned());
         history.push(read_all(vec![at(0, a), at(1, b)]));
-        let what = OfGroup::AtEnd { partitions: vec![TP] };
-        history.push(Observation::Group { group: "g0".to_owned(), what });
+
+        let what = OfGroup::AtEnd {
+            partitions: vec![TP],
+        };
+        history.push(Observation::Group {
+            group: "g0".to_owned(),
+            what,
+        });
         history
     }
 
     #[test]
     fn records_that_no_member_processed_are_reported() {
-        let processed = Observation::Member { id: ID, what: OfMember::Processed { tp: TP } };
+        let processed = Observation::Member {
+            id: ID,
+            what: OfMember::Processed { tp: TP },
+        };
         let b = record(1, 1);
-        let is_wrong = |middle: &[Observation]| fires(&history(middle)).contains(&"missed-by-group");
+        let is_wrong =
+            |middle: &[Observation]| fires(&history(middle)).contains(&"missed-by-group");
         assert!(is_wrong(&[]), "never got");
         assert!(is_wrong(&[got(1, b)]), "got, and not processed");
-        assert!(is_wrong(&[got(1, record(1, 0)), processed.clone()]), "another record");
+        assert!(
+            is_wrong(&[got(1, record(1, 0)), processed.clone()]),
+            "another record"
+        );
         assert!(!is_wrong(&[got(1, b), processed]));
         assert!(!is_wrong(&[delete_asked(2)]), "deleted");
     }

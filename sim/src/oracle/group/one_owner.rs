@@ -38,17 +38,34 @@ fn is_same(one: MemberId, other: MemberId) -> bool {
 
 impl Oracle for OneOwner {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Member { id, what: OfMember::Got { tp, generation: Some(generation), .. } } = seen
+        let Observation::Member {
+            id,
+            what:
+                OfMember::Got {
+                    tp,
+                    generation: Some(generation),
+                    ..
+                },
+        } = seen
         else {
             return Ok(());
         };
+
         if self.may_restart {
             return Ok(());
         }
-        let owner = *self.owners.entry((id.group, *generation, *tp)).or_insert(*id);
-        match is_same(owner, *id) {
-            true => Ok(()),
-            false => Err(format!("in generation {generation}, {id} got records of {tp}, which {owner} has")),
+
+        let owner = *self
+            .owners
+            .entry((id.group, *generation, *tp))
+            .or_insert(*id);
+
+        if is_same(owner, *id) {
+            Ok(())
+        } else {
+            Err(format!(
+                "in generation {generation}, {id} got records of {tp}, which {owner} has"
+            ))
         }
     }
 }
@@ -59,8 +76,20 @@ mod tests {
     use crate::oracle::history::*;
 
     fn got(process: u32, instance: u16, generation: i32) -> Observation {
-        let what = OfMember::Got { tp: TP, generation: Some(generation), records: vec![] };
-        Observation::Member { id: MemberId { group: 0, process, instance }, what }
+        let what = OfMember::Got {
+            tp: TP,
+            generation: Some(generation),
+            records: vec![],
+        };
+
+        Observation::Member {
+            id: MemberId {
+                group: 0,
+                process,
+                instance,
+            },
+            what,
+        }
     }
 
     #[test]
@@ -68,6 +97,9 @@ mod tests {
         let all = |history: &[Observation]| fires(history).contains(&"one-owner");
         assert!(all(&[got(1, 0, 5), got(2, 0, 5)]));
         assert!(!all(&[got(1, 0, 5), got(2, 0, 6), got(1, 0, 5)]));
-        assert!(!all(&[got(1, 3, 5), got(2, 3, 5)]), "a static member restarts");
+        assert!(
+            !all(&[got(1, 3, 5), got(2, 3, 5)]),
+            "a static member restarts"
+        );
     }
 }

@@ -20,8 +20,15 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let partitions = plan.partitions().filter(|tp| tp.topic == 0).map(|tp| i32::from(tp.partition)).collect();
-    Box::new(Reconciliation { partitions, ..Reconciliation::default() })
+    let partitions = plan
+        .partitions()
+        .filter(|tp| tp.topic == 0)
+        .map(|tp| i32::from(tp.partition))
+        .collect();
+    Box::new(Reconciliation {
+        partitions,
+        ..Reconciliation::default()
+    })
 }
 
 #[derive(Default)]
@@ -37,7 +44,11 @@ struct Member {
 impl Member {
     /// Whether no heartbeat can make the coordinator believe that the member does not own `partition`.
     fn claims(&self, partition: &i32) -> bool {
-        self.owned.contains(partition) && self.under_way.iter().all(|(_, owned)| owned.contains(partition))
+        self.owned.contains(partition)
+            && self
+                .under_way
+                .iter()
+                .all(|(_, owned)| owned.contains(partition))
     }
 }
 
@@ -59,43 +70,79 @@ impl Reconciliation {
     fn check_owners(&mut self, id: &String, tick: u64) -> Result<(), String> {
         let own = &self.members[id];
         for (other_id, other) in self.members.iter().filter(|(other, _)| *other != id) {
-            for partition in own.owned.iter().filter(|one| own.claims(one) && other.claims(one)) {
-                self.shared.entry(([id.clone(), other_id.clone()], *partition)).or_insert(tick);
+            for partition in own
+                .owned
+                .iter()
+                .filter(|one| own.claims(one) && other.claims(one))
+            {
+                self.shared
+                    .entry(([id.clone(), other_id.clone()], *partition))
+                    .or_insert(tick);
             }
         }
+
         match self
             .shared
             .iter()
             .find(|((both, _), since)| both.iter().all(|id| self.members[id].asked > **since))
         {
-            Some((([one, other], partition), _)) => {
-                Err(format!("G1: members {one} and {other} both owned t0-{partition}"))
-            }
+            Some((([one, other], partition), _)) => Err(format!(
+                "G1: members {one} and {other} both owned t0-{partition}"
+            )),
             None => Ok(()),
         }
     }
 
     fn check_targets(&mut self, epoch: i32, members: &[DescribedMember]) -> Result<(), String> {
-        let mut targets: Vec<i32> = members.iter().flat_map(|member| &member.target).copied().collect();
+        let mut targets: Vec<i32> = members
+            .iter()
+            .flat_map(|member| &member.target)
+            .copied()
+            .collect();
         targets.sort_unstable();
+
         if targets == self.partitions {
             self.complete_since.get_or_insert(epoch);
         } else if !targets.is_empty() || self.complete_since.is_some_and(|since| since <= epoch) {
-            return Err(format!("G2: the target of epoch {epoch} has the partitions {targets:?}"));
+            return Err(format!(
+                "G2: the target of epoch {epoch} has the partitions {targets:?}"
+            ));
         }
+
         Ok(())
     }
 }
 
 impl Oracle for Reconciliation {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        let Observation::Group { what: OfGroup::Heartbeats(what), .. } = seen else { return Ok(()) };
-        let ensure = |holds: bool, rule: &str| if holds { Ok(()) } else { Err(format!("{rule}: {what:?}")) };
+        let Observation::Group {
+            what: OfGroup::Heartbeats(what),
+            ..
+        } = seen
+        else {
+            return Ok(());
+        };
+
+        let ensure = |holds: bool, rule: &str| {
+            if holds {
+                Ok(())
+            } else {
+                Err(format!("{rule}: {what:?}"))
+            }
+        };
+
         match what {
-            OfHeartbeats::Answered { member: id, asked, epoch, owned } => {
+            OfHeartbeats::Answered {
+                member: id,
+                asked,
+                epoch,
+                owned,
+            } => {
                 let member = self.member(id);
                 ensure(member.epoch <= *epoch, "G3: the epoch of a member fell")?;
-                (member.epoch, member.asked, member.owned) = (*epoch, *asked, owned.clone());
+                member.epoch = *epoch;
+                member.asked = *asked;
+                member.owned = owned.clone();
                 self.check_owners(id, tick)?;
             }
             OfHeartbeats::Revoked { member, owned } => self.member(member).owned.clone_from(owned),
@@ -116,18 +163,29 @@ impl Oracle for Reconciliation {
             OfHeartbeats::LateCommit { is_accepted, .. } => {
                 ensure(!is_accepted, "G5: a late commit took effect")?
             }
-            OfHeartbeats::Described { is_at_rest, epoch, assignment_epoch, members } => {
-                let is_ordered =
-                    assignment_epoch <= epoch && members.iter().all(|one| one.epoch <= *assignment_epoch);
+            OfHeartbeats::Described {
+                is_at_rest,
+                epoch,
+                assignment_epoch,
+                members,
+            } => {
+                let is_ordered = assignment_epoch <= epoch
+                    && members.iter().all(|one| one.epoch <= *assignment_epoch);
                 ensure(is_ordered, "G3: the epochs are out of order")?;
                 let has_arrived = assignment_epoch == epoch
-                    && members.iter().all(|one| one.epoch == *epoch && one.owned == one.target);
-                ensure(has_arrived || !is_at_rest, "G4: a group at rest has not reached its target")?;
+                    && members
+                        .iter()
+                        .all(|one| one.epoch == *epoch && one.owned == one.target);
+                ensure(
+                    has_arrived || !is_at_rest,
+                    "G4: a group at rest has not reached its target",
+                )?;
                 if assignment_epoch == epoch && !members.is_empty() {
                     self.check_targets(*epoch, members)?;
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -150,12 +208,22 @@ mod tests {
     }
 
     fn owns(member: &str, asked: u64, epoch: i32) -> OfHeartbeats {
-        OfHeartbeats::Answered { member: member.to_owned(), asked, epoch, owned: BTreeSet::from([0]) }
+        OfHeartbeats::Answered {
+            member: member.to_owned(),
+            asked,
+            epoch,
+            owned: BTreeSet::from([0]),
+        }
     }
 
     #[test]
     fn two_owners_are_reported_unless_one_was_removed() {
-        let history = [owns("a", 0, 2), owns("b", 0, 3), owns("b", 9, 3), owns("a", 9, 2)];
+        let history = [
+            owns("a", 0, 2),
+            owns("b", 0, 3),
+            owns("b", 9, 3),
+            owns("a", 9, 2),
+        ];
         assert!(broken(&history).contains(&"reconciliation") && !is_reported(&history[..3]));
     }
 
@@ -163,19 +231,37 @@ mod tests {
     fn lost_epochs_late_commits_and_inconsistent_groups_are_reported() {
         let member = || "a".to_owned();
         let described = |is_at_rest, epoch, members| {
-            let one = DescribedMember { epoch: 2, owned: BTreeSet::new(), target: BTreeSet::from([0]) };
-            OfHeartbeats::Described { is_at_rest, epoch, assignment_epoch: 2, members: vec![one; members] }
+            let one = DescribedMember {
+                epoch: 2,
+                owned: BTreeSet::new(),
+                target: BTreeSet::from([0]),
+            };
+            OfHeartbeats::Described {
+                is_at_rest,
+                epoch,
+                assignment_epoch: 2,
+                members: vec![one; members],
+            }
         };
+
         for wrong in [
             owns("a", 0, 1),
             OfHeartbeats::Fenced { member: member() },
-            OfHeartbeats::LateCommit { member: member(), partition: 0, is_accepted: true },
+            OfHeartbeats::LateCommit {
+                member: member(),
+                partition: 0,
+                is_accepted: true,
+            },
             described(false, 2, 2),
             described(false, 1, 0),
             described(true, 3, 0),
         ] {
             assert!(is_reported(&[owns("a", 0, 2), wrong.clone()]), "{wrong:?}");
         }
-        assert!(!is_reported(&[described(true, 2, 0), described(false, 3, 1)]));
+
+        assert!(!is_reported(&[
+            described(true, 2, 0),
+            described(false, 3, 1)
+        ]));
     }
 }

@@ -26,18 +26,26 @@ pub(crate) struct MetadataSound;
 impl Oracle for MetadataSound {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::Metadata { what: OfMetadata::State { end, problem: Some(problem) }, .. } => {
-                Err(format!("the metadata log below {end}: {problem}"))
-            }
-            Observation::Metadata { what: OfMetadata::LateChange { asked_on, committed }, .. }
-                if asked_on < committed =>
-            {
-                Err(format!(
-                    "C10: an AlterPartition of partition epoch {} was accepted in {}",
-                    asked_on.get(),
-                    committed.get()
-                ))
-            }
+            Observation::Metadata {
+                what:
+                    OfMetadata::State {
+                        end,
+                        problem: Some(problem),
+                    },
+                ..
+            } => Err(format!("the metadata log below {end}: {problem}")),
+            Observation::Metadata {
+                what:
+                    OfMetadata::LateChange {
+                        asked_on,
+                        committed,
+                    },
+                ..
+            } if asked_on < committed => Err(format!(
+                "C10: an AlterPartition of partition epoch {} was accepted in {}",
+                asked_on.get(),
+                committed.get()
+            )),
             _ => Ok(()),
         }
     }
@@ -54,17 +62,26 @@ mod tests {
     fn invalid_metadata_is_reported() {
         let state = |problem: Option<&str>| Observation::Metadata {
             process: "n1 1".to_owned(),
-            what: OfMetadata::State { end: Offset(9), problem: problem.map(str::to_owned) },
+            what: OfMetadata::State {
+                end: Offset(9),
+                problem: problem.map(str::to_owned),
+            },
         };
         assert!(fires(&[state(None)]).is_empty());
-        assert_eq!(fires(&[state(Some("C9: t-0 is led by 2, which is fenced"))]), ["metadata-sound"]);
+        assert_eq!(
+            fires(&[state(Some("C9: t-0 is led by 2, which is fenced"))]),
+            ["metadata-sound"]
+        );
     }
 
     #[test]
     fn an_outdated_change_that_is_accepted_is_reported() {
         let accepted = |asked_on| Observation::Metadata {
             process: "n1".to_owned(),
-            what: OfMetadata::LateChange { asked_on: PartitionEpoch(asked_on), committed: PartitionEpoch(4) },
+            what: OfMetadata::LateChange {
+                asked_on: PartitionEpoch(asked_on),
+                committed: PartitionEpoch(4),
+            },
         };
         assert!(fires(&[accepted(4)]).is_empty());
         assert_eq!(fires(&[accepted(3)]), ["metadata-sound"]);

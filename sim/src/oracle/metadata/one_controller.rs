@@ -28,13 +28,21 @@ pub(crate) struct OneController(BTreeMap<LeaderEpoch, String>);
 
 impl Oracle for OneController {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Metadata { process, what: OfMetadata::Leads { epoch } } = seen else {
+        let Observation::Metadata {
+            process,
+            what: OfMetadata::Leads { epoch },
+        } = seen
+        else {
             return Ok(());
         };
+
         let first = self.0.entry(*epoch).or_insert_with(|| process.clone());
-        match first == process {
-            true => Ok(()),
-            false => Err(format!("{first} led epoch {epoch} of the quorum, and {process} does too")),
+        if first == process {
+            Ok(())
+        } else {
+            Err(format!(
+                "{first} led epoch {epoch} of the quorum, and {process} does too"
+            ))
         }
     }
 }
@@ -48,7 +56,9 @@ mod tests {
     fn a_second_leader_of_an_epoch_is_reported() {
         let led = |epoch, process: &str| Observation::Metadata {
             process: process.to_owned(),
-            what: OfMetadata::Leads { epoch: LeaderEpoch(epoch) },
+            what: OfMetadata::Leads {
+                epoch: LeaderEpoch(epoch),
+            },
         };
         assert!(fires(&[led(3, "n1 1"), led(3, "n1 1"), led(4, "n2 1")]).is_empty());
         assert_eq!(fires(&[led(3, "n1 1"), led(3, "n2 1")]), ["one-controller"]);

@@ -35,16 +35,31 @@ struct Known {
 
 impl Oracle for QuorumBack {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Quorum { node, epoch, high_watermark } = seen else { return Ok(()) };
+        let Observation::Quorum {
+            node,
+            epoch,
+            high_watermark,
+        } = seen
+        else {
+            return Ok(());
+        };
+
         let known = self.by_node.entry(node.clone()).or_default();
         if let Some(before) = known.epoch.replace(*epoch).filter(|before| before > epoch) {
             return Err(format!("the quorum's epoch fell from {before} to {epoch}"));
         }
-        let Some(high_watermark) = high_watermark else { return Ok(()) };
-        match known.high_watermark.replace(*high_watermark).filter(|before| before > high_watermark) {
-            Some(before) => {
-                Err(format!("the quorum's high watermark fell from {before} to {high_watermark}"))
-            }
+        let Some(high_watermark) = high_watermark else {
+            return Ok(());
+        };
+
+        match known
+            .high_watermark
+            .replace(*high_watermark)
+            .filter(|before| before > high_watermark)
+        {
+            Some(before) => Err(format!(
+                "the quorum's high watermark fell from {before} to {high_watermark}"
+            )),
             None => Ok(()),
         }
     }
@@ -64,6 +79,9 @@ mod tests {
         };
         assert!(fires(&[quorum(1, Some(5)), quorum(2, None), quorum(2, Some(6))]).is_empty());
         assert_eq!(fires(&[quorum(2, None), quorum(1, None)]), ["quorum-back"]);
-        assert_eq!(fires(&[quorum(1, Some(5)), quorum(2, None), quorum(2, Some(4))]), ["quorum-back"]);
+        assert_eq!(
+            fires(&[quorum(1, Some(5)), quorum(2, None), quorum(2, Some(4))]),
+            ["quorum-back"]
+        );
     }
 }

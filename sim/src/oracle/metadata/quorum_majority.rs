@@ -27,7 +27,10 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let fetch_timeout = plan.longest("controller.quorum.fetch.timeout.ms", FETCH_TIMEOUT);
     // a leader resigns after one and a half timeouts, and its clock may be slow
-    Box::new(QuorumMajority { resigns_within: Some(fetch_timeout * 2), ..QuorumMajority::default() })
+    Box::new(QuorumMajority {
+        resigns_within: Some(fetch_timeout * 2),
+        ..QuorumMajority::default()
+    })
 }
 
 #[derive(Default)]
@@ -49,6 +52,7 @@ impl QuorumMajority {
                 ));
             }
         }
+
         let known = self.in_force.entry((since, voters.to_vec())).or_insert(end);
         *known = end.max(*known);
         Ok(())
@@ -57,17 +61,26 @@ impl QuorumMajority {
 
 impl Oracle for QuorumMajority {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Voter { node, what } = seen else { return Ok(()) };
+        let Observation::Voter { node, what } = seen else {
+            return Ok(());
+        };
+
         match what {
             OfVoter::Fetches { epoch, offset } => {
                 let known = self.fetched.entry((*node, *epoch)).or_insert(*offset);
                 *known = (*offset).max(*known);
             }
-            OfVoter::Committed { end, led, voters, since } => {
+            OfVoter::Committed {
+                end,
+                led,
+                voters,
+                since,
+            } => {
                 self.agree(voters, *since, *end)?;
                 let Some(epoch) = led else { return Ok(()) };
-                let has_it =
-                    |voter: &&NodeId| *voter == node || self.fetched.get(&(**voter, *epoch)) >= Some(end);
+                let has_it = |voter: &&NodeId| {
+                    *voter == node || self.fetched.get(&(**voter, *epoch)) >= Some(end)
+                };
                 let with: Vec<&NodeId> = voters.iter().filter(has_it).collect();
                 if with.len() * 2 <= voters.len() {
                     return Err(format!(
@@ -82,6 +95,7 @@ impl Oracle for QuorumMajority {
             }
             OfVoter::CutOff(_) | OfVoter::Said { .. } => {}
         }
+
         Ok(())
     }
 }
@@ -94,28 +108,62 @@ mod tests {
     const EPOCH: LeaderEpoch = LeaderEpoch(3);
 
     fn of(node: i32, what: OfVoter) -> Observation {
-        Observation::Voter { node: NodeId(node), what }
+        Observation::Voter {
+            node: NodeId(node),
+            what,
+        }
     }
 
-    fn committed(led: Option<LeaderEpoch>, voters: &[i32], (since, end): (i64, i64)) -> Observation {
+    fn committed(
+        led: Option<LeaderEpoch>,
+        voters: &[i32],
+        (since, end): (i64, i64),
+    ) -> Observation {
         let voters = voters.iter().copied().map(NodeId).collect();
-        of(1, OfVoter::Committed { end: Offset(end), led, voters, since: Offset(since) })
+        of(
+            1,
+            OfVoter::Committed {
+                end: Offset(end),
+                led,
+                voters,
+                since: Offset(since),
+            },
+        )
     }
 
     #[test]
     fn a_commit_without_a_majority_is_reported() {
-        let fetches = |node, offset| of(node, OfVoter::Fetches { epoch: EPOCH, offset: Offset(offset) });
+        let fetches = |node, offset| {
+            of(
+                node,
+                OfVoter::Fetches {
+                    epoch: EPOCH,
+                    offset: Offset(offset),
+                },
+            )
+        };
+
         let commit = |voters| committed(Some(EPOCH), voters, (5, 9));
         assert!(fires(&[fetches(2, 9), commit(&[1, 2, 3])]).is_empty());
-        assert_eq!(fires(&[fetches(2, 8), commit(&[1, 2, 3])]), ["quorum-majority"]);
-        assert_eq!(fires(&[fetches(2, 9), commit(&[2, 3])]), ["quorum-majority"], "the leader is no voter");
+        assert_eq!(
+            fires(&[fetches(2, 8), commit(&[1, 2, 3])]),
+            ["quorum-majority"]
+        );
+        assert_eq!(
+            fires(&[fetches(2, 9), commit(&[2, 3])]),
+            ["quorum-majority"],
+            "the leader is no voter"
+        );
     }
 
     #[test]
     fn different_voters_at_one_offset_are_reported() {
         let all = || committed(None, &[1, 2, 3], (-1, 7));
         assert!(fires(&[all(), committed(None, &[1, 2], (7, 9))]).is_empty());
-        assert_eq!(fires(&[all(), committed(None, &[1, 2], (6, 9))]), ["quorum-majority"]);
+        assert_eq!(
+            fires(&[all(), committed(None, &[1, 2], (6, 9))]),
+            ["quorum-majority"]
+        );
     }
 
     #[test]

@@ -32,24 +32,50 @@ pub(super) struct VoteKept {
 
 impl Oracle for VoteKept {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Voter { node, what: OfVoter::Said { start, ballot, saved, knows_leader } } = seen
+        let Observation::Voter {
+            node,
+            what:
+                OfVoter::Said {
+                    start,
+                    ballot,
+                    saved,
+                    knows_leader,
+                },
+        } = seen
         else {
             return Ok(());
         };
+
         let Ballot { epoch, vote } = *ballot;
         let has_vote = vote.is_none() || vote == saved.vote || *knows_leader;
         if saved.epoch < epoch || (saved.epoch == epoch && !has_vote) {
-            return Err(format!("node {node} says {ballot:?}, and its disk has {saved:?}"));
+            return Err(format!(
+                "node {node} says {ballot:?}, and its disk has {saved:?}"
+            ));
         }
+
         let highest = self.epochs.entry((*node, *start)).or_insert(epoch);
         *highest = epoch.max(*highest);
-        let before = self.epochs.range((*node, 0)..(*node, *start)).map(|(_, epoch)| *epoch).max();
+        let before = self
+            .epochs
+            .range((*node, 0)..(*node, *start))
+            .map(|(_, epoch)| *epoch)
+            .max();
         if let Some(before) = before.filter(|before| *before > epoch) {
-            return Err(format!("node {node} named epoch {before}, and names {epoch} after a restart"));
+            return Err(format!(
+                "node {node} named epoch {before}, and names {epoch} after a restart"
+            ));
         }
         let Some(vote) = vote else { return Ok(()) };
-        match self.votes.insert((*node, epoch), vote).filter(|first| *first != vote) {
-            Some(first) => Err(format!("node {node} voted for {first} and for {vote} in epoch {epoch}")),
+
+        match self
+            .votes
+            .insert((*node, epoch), vote)
+            .filter(|first| *first != vote)
+        {
+            Some(first) => Err(format!(
+                "node {node} voted for {first} and for {vote} in epoch {epoch}"
+            )),
             None => Ok(()),
         }
     }
@@ -61,17 +87,32 @@ mod tests {
     use crate::oracle::history::*;
 
     fn said(start: u64, said: (i32, Option<i32>), saved: (i32, Option<i32>)) -> Observation {
-        let of =
-            |(epoch, vote): (i32, Option<i32>)| Ballot { epoch: LeaderEpoch(epoch), vote: vote.map(NodeId) };
-        let what = OfVoter::Said { start, ballot: of(said), saved: of(saved), knows_leader: false };
-        Observation::Voter { node: NodeId(1), what }
+        let of = |(epoch, vote): (i32, Option<i32>)| Ballot {
+            epoch: LeaderEpoch(epoch),
+            vote: vote.map(NodeId),
+        };
+        let what = OfVoter::Said {
+            start,
+            ballot: of(said),
+            saved: of(saved),
+            knows_leader: false,
+        };
+        Observation::Voter {
+            node: NodeId(1),
+            what,
+        }
     }
 
     #[test]
     fn a_vote_that_is_not_on_disk_is_reported() {
         assert!(
-            fires(&[said(1, (4, Some(2)), (4, Some(2))), said(1, (3, Some(3)), (4, Some(2)))]).is_empty()
+            fires(&[
+                said(1, (4, Some(2)), (4, Some(2))),
+                said(1, (3, Some(3)), (4, Some(2)))
+            ])
+            .is_empty()
         );
+
         assert_eq!(fires(&[said(1, (4, Some(2)), (4, None))]), ["vote-kept"]);
         assert_eq!(fires(&[said(1, (4, None), (3, None))]), ["vote-kept"]);
     }
@@ -80,7 +121,13 @@ mod tests {
     fn a_restart_that_takes_something_back_is_reported() {
         let voted = || said(1, (4, Some(2)), (4, Some(2)));
         assert!(fires(&[voted(), said(2, (4, Some(2)), (4, Some(2)))]).is_empty());
-        assert_eq!(fires(&[voted(), said(2, (3, None), (3, None))]), ["vote-kept"]);
-        assert_eq!(fires(&[voted(), said(2, (4, Some(3)), (4, Some(3)))]), ["vote-kept"]);
+        assert_eq!(
+            fires(&[voted(), said(2, (3, None), (3, None))]),
+            ["vote-kept"]
+        );
+        assert_eq!(
+            fires(&[voted(), said(2, (4, Some(3)), (4, Some(3)))]),
+            ["vote-kept"]
+        );
     }
 }

@@ -29,22 +29,34 @@ pub(super) struct IdempotentDuplicate {
 
 impl IdempotentDuplicate {
     pub(super) fn new(plan: &Plan) -> IdempotentDuplicate {
-        IdempotentDuplicate { producers: idempotent(plan), at: BTreeMap::new() }
+        IdempotentDuplicate {
+            producers: idempotent(plan),
+            at: BTreeMap::new(),
+        }
     }
 
     fn check(&mut self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
         for record in records {
-            let Ok(payload) = &record.payload else { continue };
+            let Ok(payload) = &record.payload else {
+                continue;
+            };
             if !self.producers.contains(&payload.record.producer) {
                 continue;
             }
+
             let first = *self.at.entry(payload.record).or_insert((tp, record.offset));
+
             // two records at one offset are reported by another oracle
             if first.1 != record.offset || first.0 != tp {
-                let (one, other) = (first, record.offset);
-                return Err(format!("{} is at {}@{} and at {tp}@{other}", payload.record, one.0, one.1));
+                let one = first;
+                let other = record.offset;
+                return Err(format!(
+                    "{} is at {}@{} and at {tp}@{other}",
+                    payload.record, one.0, one.1
+                ));
             }
         }
+
         Ok(())
     }
 }
@@ -52,7 +64,9 @@ impl IdempotentDuplicate {
 /// The plan's idempotent producers.
 pub(super) fn idempotent(plan: &Plan) -> BTreeSet<u16> {
     let all = (0..).zip(&plan.producers);
-    all.filter(|(_, producer)| producer.mode == Mode::Idempotent).map(|(index, _)| index).collect()
+    all.filter(|(_, producer)| producer.mode == Mode::Idempotent)
+        .map(|(index, _)| index)
+        .collect()
 }
 
 impl Oracle for IdempotentDuplicate {
@@ -72,8 +86,12 @@ mod tests {
 
     #[test]
     fn a_second_copy_is_reported_for_idempotent_producers_only() {
-        let (a, b) = (record(0, 0), record(1, 0));
-        assert_eq!(fires(&[sent(a), fetched(vec![at(0, a), at(1, a)])]), ["idempotent-duplicate"]);
+        let a = record(0, 0);
+        let b = record(1, 0);
+        assert_eq!(
+            fires(&[sent(a), fetched(vec![at(0, a), at(1, a)])]),
+            ["idempotent-duplicate"]
+        );
         assert!(fires(&[sent(b), fetched(vec![at(0, b), at(1, b)])]).is_empty());
     }
 }

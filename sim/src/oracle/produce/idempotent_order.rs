@@ -35,7 +35,11 @@ pub(super) struct IdempotentOrder {
 
 impl IdempotentOrder {
     pub(super) fn new(plan: &Plan) -> IdempotentOrder {
-        IdempotentOrder { producers: idempotent(plan), failed: BTreeSet::new(), starts: BTreeMap::new() }
+        IdempotentOrder {
+            producers: idempotent(plan),
+            failed: BTreeSet::new(),
+            starts: BTreeMap::new(),
+        }
     }
 }
 
@@ -43,20 +47,34 @@ impl IdempotentOrder {
 /// batch has sequence 0, unless a record of its producer failed: a log without state for a producer accepts any
 /// sequence (KIP-98), and failed records leave a gap. If the first batches were deleted, the first remaining one
 /// may have any sequence.
-fn sequences(tp: PlanPartition, batches: &[LogBatch], failed: &BTreeSet<u16>) -> Result<(), String> {
+fn sequences(
+    tp: PlanPartition,
+    batches: &[LogBatch],
+    failed: &BTreeSet<u16>,
+) -> Result<(), String> {
     let mut next: BTreeMap<ProducerId, (ProducerEpoch, Sequence)> = BTreeMap::new();
-    let is_deleted = batches.first().is_some_and(|first| first.base > Offset::ZERO);
+    let is_deleted = batches
+        .first()
+        .is_some_and(|first| first.base > Offset::ZERO);
+
     for batch in batches.iter().filter(|batch| batch.producer_id.get() >= 0) {
-        let (id, epoch) = (batch.producer_id, batch.producer_epoch);
+        let id = batch.producer_id;
+        let epoch = batch.producer_epoch;
         let expected = match next.get(&id) {
             Some((last, _)) if epoch < *last => {
-                return Err(format!("{tp}@{}: producer {id} fell from epoch {last} to {epoch}", batch.base));
+                return Err(format!(
+                    "{tp}@{}: producer {id} fell from epoch {last} to {epoch}",
+                    batch.base
+                ));
             }
             Some((last, expected)) if epoch == *last => *expected,
             None if is_deleted => batch.base_sequence,
-            None if batch.senders.iter().any(|sender| failed.contains(sender)) => batch.base_sequence,
+            None if batch.senders.iter().any(|sender| failed.contains(sender)) => {
+                batch.base_sequence
+            }
             _ => Sequence(0),
         };
+
         if batch.base_sequence != expected {
             let found = batch.base_sequence;
             return Err(format!(
@@ -64,9 +82,11 @@ fn sequences(tp: PlanPartition, batches: &[LogBatch], failed: &BTreeSet<u16>) ->
                 batch.base
             ));
         }
+
         let count = i32::try_from(batch.next.since(batch.base)).unwrap_or(i32::MAX);
         next.insert(id, (epoch, expected.plus(count)));
     }
+
     Ok(())
 }
 
@@ -77,7 +97,9 @@ impl Oracle for IdempotentOrder {
                 self.failed.insert(record.producer);
                 Ok(())
             }
-            Observation::ReadAll { tp, records, start, .. } => {
+            Observation::ReadAll {
+                tp, records, start, ..
+            } => {
                 self.starts.insert(*tp, *start);
                 let counts = |record: RecordId| self.producers.contains(&record.producer);
                 first_appearances_in_order(*tp, records, counts, |_, _| false)
@@ -85,7 +107,10 @@ impl Oracle for IdempotentOrder {
             Observation::Log { tp, batches } => {
                 // below the log start, a former leader may keep records that were never committed
                 let start = self.starts.get(tp).copied().unwrap_or(Offset::ZERO);
-                let deleted = batches.iter().take_while(|batch| batch.next <= start).count();
+                let deleted = batches
+                    .iter()
+                    .take_while(|batch| batch.next <= start)
+                    .count();
                 sequences(*tp, &batches[deleted..], &self.failed)
             }
             _ => Ok(()),
@@ -100,30 +125,48 @@ mod tests {
 
     #[test]
     fn a_changed_order_is_reported() {
-        let (a, b) = (record(0, 0), record(0, 1));
-        assert_eq!(fires(&[sent(a), sent(b), read_all(vec![at(0, b), at(1, a)])]), ["idempotent-order"]);
+        let a = record(0, 0);
+        let b = record(0, 1);
+        assert_eq!(
+            fires(&[sent(a), sent(b), read_all(vec![at(0, b), at(1, a)])]),
+            ["idempotent-order"]
+        );
     }
 
     #[test]
     fn a_gap_in_the_sequences_is_reported() {
         let batches = vec![batch(0, 0, 0, 2), batch(2, 0, 3, 1)];
-        assert_eq!(fires(&[Observation::Log { tp: TP, batches }]), ["idempotent-order"]);
+        assert_eq!(
+            fires(&[Observation::Log { tp: TP, batches }]),
+            ["idempotent-order"]
+        );
     }
 
     #[test]
     fn a_gap_counts_only_after_the_log_start() {
         let from = |start| {
             let batches = vec![batch(0, 0, 0, 2), batch(2, 0, 3, 1)];
-            fires(&[read_from(start, Vec::new()), Observation::Log { tp: TP, batches }]).contains(&RULE.id)
+            fires(&[
+                read_from(start, Vec::new()),
+                Observation::Log { tp: TP, batches },
+            ])
+            .contains(&RULE.id)
         };
         assert_eq!((from(1), from(2)), (true, false));
     }
 
     #[test]
     fn a_log_begins_with_sequence_0_unless_a_record_failed() {
-        let late = Observation::Log { tp: TP, batches: vec![batch(0, 0, 3, 1)] };
+        let late = Observation::Log {
+            tp: TP,
+            batches: vec![batch(0, 0, 3, 1)],
+        };
         assert_eq!(fires(std::slice::from_ref(&late)), ["idempotent-order"]);
-        let failed = Observation::Failed { record: record(0, 0), reason: "timed out".into() };
+
+        let failed = Observation::Failed {
+            record: record(0, 0),
+            reason: "timed out".into(),
+        };
         assert!(fires(&[failed, late]).is_empty());
     }
 }

@@ -33,7 +33,10 @@ impl Order {
     pub(super) fn new(plan: &Plan) -> Order {
         let ordered = (0..).zip(&plan.producers);
         let ordered = ordered.filter(|(_, one)| one.mode != Mode::Idempotent && one.in_flight == 1);
-        Order { producers: ordered.map(|(index, _)| index).collect(), acknowledged: BTreeMap::new() }
+        Order {
+            producers: ordered.map(|(index, _)| index).collect(),
+            acknowledged: BTreeMap::new(),
+        }
     }
 
     /// Whether an earlier copy of `late` may have been deleted below `start`, in front of `early`, which was sent
@@ -42,7 +45,9 @@ impl Order {
     fn may_be_deleted(&self, late: RecordId, early: (RecordId, Offset), start: Offset) -> bool {
         let acknowledged = |record: RecordId| self.acknowledged.get(&record).copied().flatten();
         match (acknowledged(late), acknowledged(early.0)) {
-            (Some(before), Some(behind)) => early.1.get() - (behind.get() - before.get()) < start.get(),
+            (Some(before), Some(behind)) => {
+                early.1.get() - (behind.get() - before.get()) < start.get()
+            }
             _ => false,
         }
     }
@@ -59,15 +64,22 @@ pub(super) fn first_appearances_in_order(
     let mut met = BTreeSet::new();
     let mut last: BTreeMap<u16, (RecordId, Offset)> = BTreeMap::new();
     for record in records {
-        let Ok(payload) = &record.payload else { continue };
+        let Ok(payload) = &record.payload else {
+            continue;
+        };
+
         let id = payload.record;
         if !counts(id) || !met.insert(id) {
             continue;
         }
+
         match last.get(&id.producer) {
             Some(before) if before.0 > id => {
                 if !is_excused(id, *before) {
-                    return Err(format!("{id} is at {tp}@{}, after {}", record.offset, before.0));
+                    return Err(format!(
+                        "{id} is at {tp}@{}, after {}",
+                        record.offset, before.0
+                    ));
                 }
             }
             _ => {
@@ -75,6 +87,7 @@ pub(super) fn first_appearances_in_order(
             }
         }
     }
+
     Ok(())
 }
 
@@ -88,7 +101,8 @@ impl Oracle for Order {
             Observation::ReadAll { tp, records, .. } => {
                 let start = records.first().map_or(Offset::ZERO, |first| first.offset);
                 let counts = |record: RecordId| {
-                    self.producers.contains(&record.producer) && self.acknowledged.contains_key(&record)
+                    self.producers.contains(&record.producer)
+                        && self.acknowledged.contains_key(&record)
                 };
                 let is_excused = |late, early| self.may_be_deleted(late, early, start);
                 first_appearances_in_order(*tp, records, counts, is_excused)
@@ -105,27 +119,53 @@ mod tests {
     #[test]
     fn a_changed_order_is_reported_for_one_request_in_flight() {
         let swapped = |producer| {
-            let (a, b) = (record(producer, 0), record(producer, 1));
-            fires(&[sent(a), sent(b), acked(b, 0), acked(a, 1), read_all(vec![at(0, b), at(1, a)])])
+            let a = record(producer, 0);
+            let b = record(producer, 1);
+            fires(&[
+                sent(a),
+                sent(b),
+                acked(b, 0),
+                acked(a, 1),
+                read_all(vec![at(0, b), at(1, a)]),
+            ])
         };
         assert_eq!(swapped(1), ["order"]);
-        assert!(swapped(2).is_empty(), "several requests in flight may be reordered");
+        assert!(
+            swapped(2).is_empty(),
+            "several requests in flight may be reordered"
+        );
     }
 
     #[test]
     fn a_late_copy_is_allowed_if_the_first_was_deleted() {
-        let (a, b) = (record(1, 0), record(1, 1));
+        let a = record(1, 0);
+        let b = record(1, 1);
         let found = |acked_a, acked_b, found| {
-            fires(&[sent(a), sent(b), acked(a, acked_a), acked(b, acked_b), read_all(found)])
-                .contains(&"order")
+            fires(&[
+                sent(a),
+                sent(b),
+                acked(a, acked_a),
+                acked(b, acked_b),
+                read_all(found),
+            ])
+            .contains(&"order")
         };
-        assert!(!found(3, 5, vec![at(5, b), at(6, a)]), "a retry that came late");
+
+        assert!(
+            !found(3, 5, vec![at(5, b), at(6, a)]),
+            "a retry that came late"
+        );
         assert!(
             !found(9, 10, vec![at(6, b), at(9, a), at(10, b)]),
             "one batch, of which the first half was deleted"
         );
+
         assert!(
-            found(9, 10, vec![at(4, record(1, 9)), at(6, b), at(9, a), at(10, b)]),
+            found(
+                9,
+                10,
+                vec![at(4, record(1, 9)), at(6, b), at(9, a), at(10, b)]
+            ),
             "nothing was deleted"
         );
     }

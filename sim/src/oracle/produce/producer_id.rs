@@ -29,16 +29,23 @@ pub(super) struct ProducerIdShared {
 
 impl Oracle for ProducerIdShared {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Log { tp, batches } = seen else { return Ok(()) };
+        let Observation::Log { tp, batches } = seen else {
+            return Ok(());
+        };
+
         for batch in batches.iter().filter(|batch| batch.producer_id.get() >= 0) {
             for sender in &batch.senders {
                 let owner = *self.owner.entry(batch.producer_id).or_insert(*sender);
                 if owner != *sender {
-                    let (id, at) = (batch.producer_id, batch.base);
-                    return Err(format!("producer id {id} is p{owner}'s and, at {tp}@{at}, p{sender}'s"));
+                    let id = batch.producer_id;
+                    let at = batch.base;
+                    return Err(format!(
+                        "producer id {id} is p{owner}'s and, at {tp}@{at}, p{sender}'s"
+                    ));
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -53,6 +60,9 @@ mod tests {
         let mut other = batch(1, 0, 1, 1);
         other.senders = vec![2];
         let batches = vec![batch(0, 0, 0, 1), other];
-        assert_eq!(fires(&[Observation::Log { tp: TP, batches }]), ["producer-id-shared"]);
+        assert_eq!(
+            fires(&[Observation::Log { tp: TP, batches }]),
+            ["producer-id-shared"]
+        );
     }
 }

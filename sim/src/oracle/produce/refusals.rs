@@ -26,15 +26,18 @@ pub(super) struct Refusals;
 /// Whether the error would reject any batch.
 fn is_elsewhere(code: ErrorCode) -> bool {
     use ErrorCode::{KafkaStorageError, NotLeaderOrFollower, UnknownTopicOrPartition};
-    matches!(code, UnknownTopicOrPartition | NotLeaderOrFollower | KafkaStorageError)
+    matches!(
+        code,
+        UnknownTopicOrPartition | NotLeaderOrFollower | KafkaStorageError
+    )
 }
 
 impl Oracle for Refusals {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::Refused { fault, due, got } if got != due && !is_elsewhere(*got) => {
-                Err(format!("a batch with {fault} got {got}, but Kafka answers {due}"))
-            }
+            Observation::Refused { fault, due, got } if got != due && !is_elsewhere(*got) => Err(
+                format!("a batch with {fault} got {got}, but Kafka answers {due}"),
+            ),
             _ => Ok(()),
         }
     }
@@ -47,7 +50,11 @@ mod tests {
 
     #[test]
     fn a_wrong_reply_to_an_invalid_batch_is_reported() {
-        let refused = |got| Observation::Refused { fault: "crc", due: ErrorCode::CorruptMessage, got };
+        let refused = |got| Observation::Refused {
+            fault: "crc",
+            due: ErrorCode::CorruptMessage,
+            got,
+        };
         assert!(fires(&[refused(ErrorCode::CorruptMessage)]).is_empty());
         assert!(fires(&[refused(ErrorCode::KafkaStorageError)]).is_empty());
         assert_eq!(fires(&[refused(ErrorCode::InvalidRecord)]), ["refusals"]);

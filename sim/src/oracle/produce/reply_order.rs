@@ -24,9 +24,9 @@ pub(super) struct ReplyOrder;
 impl Oracle for ReplyOrder {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::Replied { asked, got } if asked != got => {
-                Err(format!("a reply to request {got} came instead of the one to {asked}"))
-            }
+            Observation::Replied { asked, got } if asked != got => Err(format!(
+                "a reply to request {got} came instead of the one to {asked}"
+            )),
             _ => Ok(()),
         }
     }
@@ -40,6 +40,9 @@ mod tests {
     #[test]
     fn reordered_replies_are_reported() {
         assert!(fires(&[Observation::Replied { asked: 3, got: 3 }]).is_empty());
-        assert_eq!(fires(&[Observation::Replied { asked: 3, got: 6 }]), ["reply-order"]);
+        assert_eq!(
+            fires(&[Observation::Replied { asked: 3, got: 6 }]),
+            ["reply-order"]
+        );
     }
 }

@@ -22,13 +22,23 @@ impl Broken {
 /// The nodes that must elect a leader and serve: a majority of `voters` that are alive and all reach each other. It
 /// is the largest one, then the one with the lowest numbers. `None` if there is no such majority.
 pub fn core(voters: &[usize], broken: &Broken) -> Option<BTreeSet<usize>> {
-    assert!(voters.len() <= 16, "all subsets are tried, which only works for small quorums");
+    assert!(
+        voters.len() <= 16,
+        "all subsets are tried, which only works for small quorums"
+    );
+
     let is_connected = |set: &BTreeSet<usize>| {
         set.iter().all(|one| !broken.dead.contains(one))
-            && set.iter().all(|one| set.iter().all(|other| broken.joined(*one, *other)))
+            && set
+                .iter()
+                .all(|one| set.iter().all(|other| broken.joined(*one, *other)))
     };
+
     let subsets = (0_u32..1 << voters.len()).map(|bits| {
-        let picked = voters.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+        let picked = voters
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| bits >> at & 1 == 1);
         picked.map(|(_, voter)| *voter).collect::<BTreeSet<usize>>()
     });
     let majorities = subsets.filter(|set| set.len() * 2 > voters.len() && is_connected(set));
@@ -38,7 +48,11 @@ pub fn core(voters: &[usize], broken: &Broken) -> Option<BTreeSet<usize>> {
 /// Whether a partition must accept records with acks=all: enough of its replicas with all committed records are in
 /// the core.
 pub fn must_take_records(core: &BTreeSet<usize>, eligible: &[usize], min_isr: usize) -> bool {
-    eligible.iter().filter(|replica| core.contains(replica)).count() >= min_isr.max(1)
+    eligible
+        .iter()
+        .filter(|replica| core.contains(replica))
+        .count()
+        >= min_isr.max(1)
 }
 
 #[cfg(test)]
@@ -46,7 +60,10 @@ mod tests {
     use super::*;
 
     fn broken(dead: &[usize], cut: &[(usize, usize)]) -> Broken {
-        Broken { dead: dead.iter().copied().collect(), cut: cut.iter().copied().collect() }
+        Broken {
+            dead: dead.iter().copied().collect(),
+            cut: cut.iter().copied().collect(),
+        }
     }
 
     fn found(dead: &[usize], cut: &[(usize, usize)]) -> Option<Vec<usize>> {
@@ -65,14 +82,22 @@ mod tests {
         assert_eq!(found(&[1, 3], &[]), None);
         assert_eq!(found(&[3], &[(1, 2)]), None);
         assert_eq!(core(&[1], &broken(&[1], &[])), None);
-        assert_eq!(core(&[1, 2], &broken(&[2], &[])), None, "half is not a majority");
+        assert_eq!(
+            core(&[1, 2], &broken(&[2], &[])),
+            None,
+            "half is not a majority"
+        );
     }
 
     #[test]
     fn a_link_in_one_direction_is_not_enough() {
         // node 1 hears no other node, and must not stop 2 and 3 (C7)
         assert_eq!(found(&[], &[(2, 1), (3, 1)]), Some(vec![2, 3]));
-        assert_eq!(found(&[], &[(1, 2)]), Some(vec![1, 3]), "the lowest of equally large ones");
+        assert_eq!(
+            found(&[], &[(1, 2)]),
+            Some(vec![1, 3]),
+            "the lowest of equally large ones"
+        );
     }
 
     #[test]

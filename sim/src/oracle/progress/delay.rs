@@ -43,7 +43,13 @@ mod tests {
     fn a_stall_that_no_fault_explains_is_reported() {
         let waited = |unexplained| {
             let [from, span, unexplained, limit] = [1, 12, unexplained, 2].map(Duration::from_secs);
-            Observation::Waited(Stall { what: Awaited::Record(TP), from, span, unexplained, limit })
+            Observation::Waited(Stall {
+                what: Awaited::Record(TP),
+                from,
+                span,
+                unexplained,
+                limit,
+            })
         };
         assert!(fires(&[waited(2)]).is_empty());
         assert_eq!(fires(&[waited(3)]), ["delay"]);

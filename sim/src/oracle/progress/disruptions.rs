@@ -67,7 +67,11 @@ pub(crate) struct Disruptions(Vec<Disruption>);
 impl Disruptions {
     /// Adds one that begins `now`. Returns its number for [`Disruptions::end`]; without that call it lasts forever.
     pub(crate) fn begin(&mut self, scope: Scope, now: Duration) -> usize {
-        self.0.push(Disruption { scope, from: now, until: None });
+        self.0.push(Disruption {
+            scope,
+            from: now,
+            until: None,
+        });
         self.0.len() - 1
     }
 
@@ -78,42 +82,65 @@ impl Disruptions {
     /// Adds one that begins `now` and lasts for `span`.
     pub(crate) fn add(&mut self, scope: Scope, now: Duration, span: Duration) {
         let until = Some(now + span);
-        match self.0.iter_mut().rfind(|known| known.scope == scope && known.until >= Some(now)) {
+        match self
+            .0
+            .iter_mut()
+            .rfind(|known| known.scope == scope && known.until >= Some(now))
+        {
             Some(known) => known.until = known.until.max(until),
-            None => self.0.push(Disruption { scope, from: now, until }),
+            None => self.0.push(Disruption {
+                scope,
+                from: now,
+                until,
+            }),
         }
     }
 
     /// The disruptions that overlap `wait`.
     fn during(&self, wait: &Wait) -> impl Iterator<Item = &Disruption> {
-        self.0.iter().filter(|one| one.from <= wait.to && one.until.is_none_or(|until| until >= wait.from))
+        self.0
+            .iter()
+            .filter(|one| one.from <= wait.to && one.until.is_none_or(|until| until >= wait.from))
     }
 
     /// When the last silence ended that was over at `time`.
     fn last_silence_before(&self, time: Duration) -> Option<Duration> {
         let silences = self.0.iter().filter(|one| one.scope == Scope::Silence);
-        silences.filter_map(|one| one.until).filter(|end| *end < time).max()
+        silences
+            .filter_map(|one| one.until)
+            .filter(|end| *end < time)
+            .max()
     }
 
     /// Measures `wait` against the disruptions.
     pub(crate) fn stall(&self, wait: &Wait) -> Stall {
-        let (mut explained_to, mut unexplained) = (wait.from, Duration::ZERO);
+        let mut explained_to = wait.from;
+        let mut unexplained = Duration::ZERO;
         for one in self.during(wait).filter(|one| one.scope.explains(wait)) {
             unexplained = unexplained.max(one.from.saturating_sub(explained_to));
             explained_to = explained_to.max(one.until.unwrap_or(wait.to));
         }
+
         unexplained = unexplained.max(wait.to.saturating_sub(explained_to));
         let mut limit = match wait.what {
             Awaited::Rebalance(timeout) | Awaited::StableOffset(_, timeout) => LIMIT + timeout,
             Awaited::Record(_) | Awaited::Commit | Awaited::Transaction => LIMIT,
         };
+
         if self.during(wait).any(|one| one.scope == Scope::Silence) {
             limit += wait.timeout.max(CONNECT) * LOST_REQUESTS;
         } else if let Some(end) = self.last_silence_before(wait.from) {
             // it may be queued behind a request that was lost then
             limit += (end + wait.timeout.max(CONNECT)).saturating_sub(wait.from);
         }
-        Stall { what: wait.what, from: wait.from, span: wait.to - wait.from, unexplained, limit }
+
+        Stall {
+            what: wait.what,
+            from: wait.from,
+            span: wait.to - wait.from,
+            unexplained,
+            limit,
+        }
     }
 }
 
@@ -128,7 +155,13 @@ mod tests {
 
     /// The unexplained part of a wait from 10 s to 30 s on machine 1, and its limit.
     fn measured(disruptions: &Disruptions, what: Awaited) -> (u64, u64) {
-        let wait = Wait { what, machine: 1, timeout: seconds(3), from: seconds(10), to: seconds(30) };
+        let wait = Wait {
+            what,
+            machine: 1,
+            timeout: seconds(3),
+            from: seconds(10),
+            to: seconds(30),
+        };
         let stall = disruptions.stall(&wait);
         (stall.unexplained.as_secs(), stall.limit.as_secs())
     }
@@ -140,6 +173,7 @@ mod tests {
         disruptions.add(Scope::All, seconds(8), seconds(4));
         disruptions.add(Scope::All, seconds(9), seconds(1));
         assert_eq!(measured(&disruptions, Awaited::Commit), (18, 2));
+
         let open = disruptions.begin(Scope::All, seconds(15));
         assert_eq!(measured(&disruptions, Awaited::Commit), (3, 2));
         disruptions.end(open, seconds(25));
@@ -161,7 +195,10 @@ mod tests {
         disruptions.begin(Scope::Machine(2), seconds(0));
         disruptions.begin(Scope::Groups, seconds(0));
         assert_eq!(measured(&disruptions, Awaited::Record(TP)), (20, 2));
-        assert_eq!(measured(&disruptions, Awaited::Rebalance(seconds(4))), (0, 6));
+        assert_eq!(
+            measured(&disruptions, Awaited::Rebalance(seconds(4))),
+            (0, 6)
+        );
         disruptions.add(Scope::Silence, seconds(12), seconds(1));
         assert_eq!(measured(&disruptions, Awaited::Record(TP)), (20, 8));
         disruptions.begin(Scope::Machine(1), seconds(14));

@@ -19,7 +19,9 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(Liveness { probes: plan.probe(0)..plan.probe(PROBES) })
+    Box::new(Liveness {
+        probes: plan.probe(0)..plan.probe(PROBES),
+    })
 }
 
 pub(super) struct Liveness {
@@ -32,7 +34,9 @@ impl Oracle for Liveness {
         match seen {
             Observation::Stuck { what } => Err(what.clone()),
             Observation::Failed { record, reason } if self.probes.contains(&record.producer) => {
-                Err(format!("a new record is not accepted after all faults were repaired: {reason}"))
+                Err(format!(
+                    "a new record is not accepted after all faults were repaired: {reason}"
+                ))
             }
             _ => Ok(()),
         }
@@ -46,14 +50,25 @@ mod tests {
 
     #[test]
     fn a_stuck_operation_is_reported() {
-        assert_eq!(fires(&[Observation::Stuck { what: "the node does not serve".into() }]), ["liveness"]);
+        assert_eq!(
+            fires(&[Observation::Stuck {
+                what: "the node does not serve".into()
+            }]),
+            ["liveness"]
+        );
     }
 
     #[test]
     fn only_records_after_the_repair_must_not_fail() {
-        let failed = |producer| Observation::Failed { record: record(producer, 0), reason: "fenced".into() };
+        let failed = |producer| Observation::Failed {
+            record: record(producer, 0),
+            reason: "fenced".into(),
+        };
         let probe = plan().probe(1);
-        assert_eq!(fires(&[sent(record(probe, 0)), failed(probe)]), ["liveness"]);
+        assert_eq!(
+            fires(&[sent(record(probe, 0)), failed(probe)]),
+            ["liveness"]
+        );
         assert!(fires(&[sent(record(0, 0)), failed(0)]).is_empty());
     }
 }

@@ -24,20 +24,41 @@ pub(super) struct AboveHighWatermark {
 
 impl Oracle for AboveHighWatermark {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Fetched { tp, records, high_watermark, broker, .. } = seen else { return Ok(()) };
-        let Some(last) = records.last() else { return Ok(()) };
+        let Observation::Fetched {
+            tp,
+            records,
+            high_watermark,
+            broker,
+            ..
+        } = seen
+        else {
+            return Ok(());
+        };
+
+        let Some(last) = records.last() else {
+            return Ok(());
+        };
+
         if last.offset >= *high_watermark {
-            return Err(format!("{tp}@{} was given with a high watermark of {high_watermark}", last.offset));
+            return Err(format!(
+                "{tp}@{} was given with a high watermark of {high_watermark}",
+                last.offset
+            ));
         }
+
         match broker {
             // the reply may have left before a power loss, a replaced disk, or a recovery that took a corrupted
             // batch for a torn tail
-            Some(_) if self.plan.may_lose_unsynced(tp.topic) || self.plan.damage() >= Damage::Corrupted => {
+            Some(_)
+                if self.plan.may_lose_unsynced(tp.topic)
+                    || self.plan.damage() >= Damage::Corrupted =>
+            {
                 Ok(())
             }
-            Some(broker) if last.offset >= *broker => {
-                Err(format!("{tp}@{} was given, and the broker's high watermark is {broker}", last.offset))
-            }
+            Some(broker) if last.offset >= *broker => Err(format!(
+                "{tp}@{} was given, and the broker's high watermark is {broker}",
+                last.offset
+            )),
             _ => Ok(()),
         }
     }
@@ -53,9 +74,19 @@ mod tests {
         let a = record(2, 0);
         for named in [true, false] {
             let mut early = fetched(vec![at(0, a)]);
-            if let Observation::Fetched { high_watermark, broker, .. } = &mut early {
-                *(if named { high_watermark } else { broker.as_mut().unwrap() }) = milena_types::Offset(0);
+            if let Observation::Fetched {
+                high_watermark,
+                broker,
+                ..
+            } = &mut early
+            {
+                *(if named {
+                    high_watermark
+                } else {
+                    broker.as_mut().unwrap()
+                }) = milena_types::Offset(0);
             }
+
             assert_eq!(fires(&[sent(a), early]), ["above-high-watermark"]);
         }
     }

@@ -23,7 +23,11 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(ByTime { trimmed: Trimmed::new(plan), leaders: Leaders::new(plan), partitions: BTreeMap::new() })
+    Box::new(ByTime {
+        trimmed: Trimmed::new(plan),
+        leaders: Leaders::new(plan),
+        partitions: BTreeMap::new(),
+    })
 }
 
 pub(super) struct ByTime {
@@ -43,12 +47,23 @@ struct Known {
 
 impl Known {
     fn learn(&mut self, records: &[ReadRecord], tick: u64) -> Result<(), String> {
-        for ReadRecord { offset, timestamp, .. } in records {
-            if let Some(reported) = self.reported.get(offset).filter(|reported| *reported != timestamp) {
-                return Err(format!("{offset} is of {timestamp:?}, and a search told {reported:?} of it"));
+        for ReadRecord {
+            offset, timestamp, ..
+        } in records
+        {
+            if let Some(reported) = self
+                .reported
+                .get(offset)
+                .filter(|reported| *reported != timestamp)
+            {
+                return Err(format!(
+                    "{offset} is of {timestamp:?}, and a search told {reported:?} of it"
+                ));
             }
+
             self.read.entry(*offset).or_insert((*timestamp, tick));
         }
+
         Ok(())
     }
 
@@ -63,18 +78,30 @@ impl Known {
     ) -> Result<(), String> {
         if let Some((reported, offset)) = found {
             if let Some((at, _)) = self.read.get(&offset).filter(|(at, _)| *at != reported) {
-                return Err(format!("{offset} is of {at:?}, and a search told {reported:?} of it"));
+                return Err(format!(
+                    "{offset} is of {at:?}, and a search told {reported:?} of it"
+                ));
             }
+
             if let Wanted::At(time) = wanted
                 && reported < time
             {
-                return Err(format!("{offset} of {reported:?} is older than the requested {time:?}"));
+                return Err(format!(
+                    "{offset} of {reported:?} is older than the requested {time:?}"
+                ));
             }
-            if let Some(before) = self.reported.insert(offset, reported).filter(|before| *before != reported)
+
+            if let Some(before) = self
+                .reported
+                .insert(offset, reported)
+                .filter(|before| *before != reported)
             {
-                return Err(format!("a search told {reported:?} of {offset}, and one before it {before:?}"));
+                return Err(format!(
+                    "a search told {reported:?} of {offset}, and one before it {before:?}"
+                ));
             }
         }
+
         let fits = |offset: Offset, at: Timestamp| match (wanted, found) {
             (Wanted::At(time), Some((_, first))) => at >= time && offset < first,
             (Wanted::At(time), None) => at >= time,
@@ -82,7 +109,12 @@ impl Known {
             // a record may have no timestamp
             (Wanted::Newest, None) => at > Timestamp::NONE,
         };
-        let mut known = self.read.range(gone..).filter(|(_, (_, since))| *since <= asked);
+
+        let mut known = self
+            .read
+            .range(gone..)
+            .filter(|(_, (_, since))| *since <= asked);
+
         match known.find(|(offset, (at, _))| fits(**offset, *at)) {
             Some((offset, (at, _))) => Err(format!(
                 "{wanted:?} was searched for, {offset} of {at:?} was there, and {found:?} was found"
@@ -96,17 +128,30 @@ impl Oracle for ByTime {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.take_in(seen);
         self.leaders.take_in(seen, tick);
+
         match seen {
             Observation::Fetched { tp, records, .. } | Observation::ReadAll { tp, records, .. } => {
                 let known = self.partitions.entry(*tp).or_default();
-                known.learn(records, tick).map_err(|problem| format!("{tp}: {problem}"))
+                known
+                    .learn(records, tick)
+                    .map_err(|problem| format!("{tp}: {problem}"))
             }
-            Observation::ByTime { tp, asked, wanted, found } => {
+            Observation::ByTime {
+                tp,
+                asked,
+                wanted,
+                found,
+            } => {
                 // a former leader may not know the record, but must not return anything false
-                let gone =
-                    if self.leaders.may_be_old(*asked) { Offset(i64::MAX) } else { self.trimmed.most(*tp) };
+                let gone = if self.leaders.may_be_old(*asked) {
+                    Offset(i64::MAX)
+                } else {
+                    self.trimmed.most(*tp)
+                };
                 let known = self.partitions.entry(*tp).or_default();
-                known.check(*asked, *wanted, *found, gone).map_err(|problem| format!("{tp}: {problem}"))
+                known
+                    .check(*asked, *wanted, *found, gone)
+                    .map_err(|problem| format!("{tp}: {problem}"))
             }
             _ => Ok(()),
         }
@@ -129,13 +174,21 @@ mod tests {
 
     fn search(asked: u64, wanted: Wanted, found: Option<(i64, i64)>) -> Observation {
         let found = found.map(|(at, offset)| (Timestamp(at), Offset(offset)));
-        Observation::ByTime { tp: TP, asked, wanted, found }
+        Observation::ByTime {
+            tp: TP,
+            asked,
+            wanted,
+            found,
+        }
     }
 
     /// The oracles that report an error, except those that need the records to be sent.
     fn fires_of(times: &[i64], searches: &[Observation]) -> Vec<&'static str> {
         let sends = (0..times.len() as u64).map(|number| sent(record(2, number)));
-        let history: Vec<Observation> = sends.chain([read(times)]).chain(searches.iter().cloned()).collect();
+        let history: Vec<Observation> = sends
+            .chain([read(times)])
+            .chain(searches.iter().cloned())
+            .collect();
         fires(&history)
     }
 
@@ -145,7 +198,10 @@ mod tests {
     fn a_skipped_record_is_reported() {
         let times = [10, 30, 20, 40];
         assert!(fires_of(&times, &[search(9, AT_20, Some((30, 1)))]).is_empty());
-        assert_eq!(fires_of(&times, &[search(9, AT_20, Some((20, 2)))]), ["by-time"]);
+        assert_eq!(
+            fires_of(&times, &[search(9, AT_20, Some((20, 2)))]),
+            ["by-time"]
+        );
         assert_eq!(fires_of(&times, &[search(9, AT_20, None)]), ["by-time"]);
         assert!(
             fires_of(&times, &[search(0, AT_20, None)]).is_empty(),
@@ -156,11 +212,23 @@ mod tests {
 
     #[test]
     fn a_too_old_record_and_a_wrong_timestamp_are_reported() {
-        assert_eq!(fires_of(&[10, 30], &[search(9, AT_20, Some((10, 0)))]), ["by-time"]);
-        assert_eq!(fires_of(&[30], &[search(9, AT_20, Some((31, 0)))]), ["by-time"]);
-        let (first, second) = (sent(record(2, 0)), sent(record(2, 1)));
+        assert_eq!(
+            fires_of(&[10, 30], &[search(9, AT_20, Some((10, 0)))]),
+            ["by-time"]
+        );
+        assert_eq!(
+            fires_of(&[30], &[search(9, AT_20, Some((31, 0)))]),
+            ["by-time"]
+        );
+
+        let first = sent(record(2, 0));
+        let second = sent(record(2, 1));
         let reported = search(9, AT_20, Some((29, 1)));
-        assert_eq!(fires(&[first, second, reported, read(&[30, 28])]), ["by-time"], "it is read later");
+        assert_eq!(
+            fires(&[first, second, reported, read(&[30, 28])]),
+            ["by-time"],
+            "it is read later"
+        );
     }
 
     #[test]
@@ -176,9 +244,17 @@ mod tests {
     fn a_former_leader_may_miss_a_record_but_not_return_a_false_one() {
         let plan = cluster_plan(true);
         let read = fetched(vec![at(0, record(1, 0))]);
-        let search = |found| Observation::ByTime { tp: TP, asked: 9, wanted: Wanted::Newest, found };
+        let search = |found| Observation::ByTime {
+            tp: TP,
+            asked: 9,
+            wanted: Wanted::Newest,
+            found,
+        };
         let fires = |found| fires_in(&plan, &[read.clone(), search(found)]).contains(&"by-time");
         assert!(!fires(None));
-        assert!(fires(Some((Timestamp(5), Offset(0)))), "the record that was read has no timestamp");
+        assert!(
+            fires(Some((Timestamp(5), Offset(0)))),
+            "the record that was read has no timestamp"
+        );
     }
 }

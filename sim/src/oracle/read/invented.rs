@@ -44,16 +44,24 @@ impl Invented {
             match &record.payload {
                 Err(problem) => return Err(format!("{at} holds {problem}")),
                 Ok(payload) if !self.sent.contains(&payload.record) => {
-                    return Err(format!("{at} holds {}, which was never sent", payload.record));
+                    return Err(format!(
+                        "{at} holds {}, which was never sent",
+                        payload.record
+                    ));
                 }
                 Ok(payload)
-                    if payload.tp != tp && !self.may_be_misdirected(payload.record, record.offset) =>
+                    if payload.tp != tp
+                        && !self.may_be_misdirected(payload.record, record.offset) =>
                 {
-                    return Err(format!("{at} holds {}, sent to {}", payload.record, payload.tp));
+                    return Err(format!(
+                        "{at} holds {}, sent to {}",
+                        payload.record, payload.tp
+                    ));
                 }
                 Ok(_) => {}
             }
         }
+
         Ok(())
     }
 }
@@ -65,7 +73,11 @@ impl Oracle for Invented {
                 self.sent.insert(payload.record);
                 Ok(())
             }
-            Observation::Acked { record, offset: Some(offset), .. } => {
+            Observation::Acked {
+                record,
+                offset: Some(offset),
+                ..
+            } => {
                 self.acked.insert(*record, *offset);
                 Ok(())
             }
@@ -90,7 +102,10 @@ mod tests {
     /// A record that is read from a partition to which it was not sent.
     fn misplaced(offset: i64, id: crate::observation::RecordId) -> ReadRecord {
         let mut misplaced = at(offset, id);
-        misplaced.payload.as_mut().unwrap().tp = PlanPartition { topic: 0, partition: 1 };
+        misplaced.payload.as_mut().unwrap().tp = PlanPartition {
+            topic: 0,
+            partition: 1,
+        };
         misplaced
     }
 
@@ -105,19 +120,41 @@ mod tests {
         let mut bent = at(0, a);
         bent.payload = Err("a value whose checksum does not match".into());
         assert_eq!(fires(&[sent(a), fetched(vec![bent])]), ["invented"]);
-        assert_eq!(fires(&[sent(a), fetched(vec![misplaced(0, a)])]), ["invented"]);
+        assert_eq!(
+            fires(&[sent(a), fetched(vec![misplaced(0, a)])]),
+            ["invented"]
+        );
     }
 
     #[test]
     fn a_misdirected_write_may_only_move_a_batch_to_the_same_offset() {
         let a = record(1, 0);
         let fires = |history: &[Observation]| fires(history).contains(&"invented");
-        assert!(!fires(&[sent(a), acked(a, 3), Observation::Misdirected, fetched(vec![misplaced(3, a)])]));
+        assert!(!fires(&[
+            sent(a),
+            acked(a, 3),
+            Observation::Misdirected,
+            fetched(vec![misplaced(3, a)])
+        ]));
+
         assert!(
-            !fires(&[sent(a), Observation::Misdirected, fetched(vec![misplaced(3, a)])]),
+            !fires(&[
+                sent(a),
+                Observation::Misdirected,
+                fetched(vec![misplaced(3, a)])
+            ]),
             "its offset is unknown"
         );
-        assert!(fires(&[sent(a), acked(a, 2), Observation::Misdirected, fetched(vec![misplaced(3, a)])]));
-        assert!(fires(&[Observation::Misdirected, fetched(vec![misplaced(3, a)])]), "it was never sent");
+
+        assert!(fires(&[
+            sent(a),
+            acked(a, 2),
+            Observation::Misdirected,
+            fetched(vec![misplaced(3, a)])
+        ]));
+        assert!(
+            fires(&[Observation::Misdirected, fetched(vec![misplaced(3, a)])]),
+            "it was never sent"
+        );
     }
 }

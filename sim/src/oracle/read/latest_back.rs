@@ -36,14 +36,23 @@ pub(super) struct LatestBack {
 }
 
 impl LatestBack {
-    fn take_in(&mut self, tp: PlanPartition, asked: u64, offset: Offset, tick: u64) -> Result<(), String> {
+    fn take_in(
+        &mut self,
+        tp: PlanPartition,
+        asked: u64,
+        offset: Offset,
+        tick: u64,
+    ) -> Result<(), String> {
         let reported = self.reported.get(&tp).map_or(&[][..], Vec::as_slice);
         let known = reported.partition_point(|(when, _)| *when <= asked);
-        if let Some((_, before)) =
-            known.checked_sub(1).map(|last| reported[last]).filter(|(_, end)| *end > offset)
+        if let Some((_, before)) = known
+            .checked_sub(1)
+            .map(|last| reported[last])
+            .filter(|(_, end)| *end > offset)
         {
             return Err(format!("{tp} ended at {before} and later at {offset}"));
         }
+
         self.learn(tp, offset, tick);
         Ok(())
     }
@@ -63,13 +72,18 @@ impl Oracle for LatestBack {
             Observation::Latest { asked, .. } if self.leaders.may_be_old(*asked) => Ok(()),
             Observation::Latest { tp, asked, offset } => self.take_in(*tp, *asked, *offset, tick),
             // after an election a fetch may return a lower high watermark, but ListOffsets may not (KIP-207)
-            Observation::Fetched { tp, high_watermark, .. } if self.is_cluster => {
+            Observation::Fetched {
+                tp, high_watermark, ..
+            } if self.is_cluster => {
                 self.learn(*tp, *high_watermark, tick);
                 Ok(())
             }
-            Observation::Fetched { tp, asked, high_watermark, .. } => {
-                self.take_in(*tp, *asked, *high_watermark, tick)
-            }
+            Observation::Fetched {
+                tp,
+                asked,
+                high_watermark,
+                ..
+            } => self.take_in(*tp, *asked, *high_watermark, tick),
             _ => Ok(()),
         }
     }
@@ -81,7 +95,11 @@ mod tests {
     use crate::oracle::history::*;
 
     fn latest(asked: u64, offset: i64) -> Observation {
-        Observation::Latest { tp: TP, asked, offset: Offset(offset) }
+        Observation::Latest {
+            tp: TP,
+            asked,
+            offset: Offset(offset),
+        }
     }
 
     #[test]
@@ -102,8 +120,10 @@ mod tests {
         let fires = |history: &[Observation]| fires_in(&plan, history).contains(&"latest-back");
         assert!(!fires(&[read.clone(), behind]));
         assert!(fires(&[read.clone(), latest(9, 1)]));
-        let silent =
-            |history: &[Observation]| fires_in(&cluster_plan(true), history).contains(&"latest-back");
+
+        let silent = |history: &[Observation]| {
+            fires_in(&cluster_plan(true), history).contains(&"latest-back")
+        };
         assert!(!silent(&[read.clone(), latest(9, 1)]));
         assert!(
             silent(&[read, Observation::Settled, latest(9, 1)]),

@@ -22,7 +22,17 @@ pub(super) struct Offsets;
 
 impl Oracle for Offsets {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Fetched { tp, from, records, next, .. } = seen else { return Ok(()) };
+        let Observation::Fetched {
+            tp,
+            from,
+            records,
+            next,
+            ..
+        } = seen
+        else {
+            return Ok(());
+        };
+
         let mut expected = *from;
         for record in records {
             if record.offset != expected {
@@ -33,11 +43,13 @@ impl Oracle for Offsets {
             }
             expected = expected.next();
         }
+
         if *next != expected {
             return Err(format!(
                 "a fetch of {tp}@{from} returned records below {expected} and continues at {next}"
             ));
         }
+
         Ok(())
     }
 }
@@ -48,7 +60,11 @@ mod tests {
 
     #[test]
     fn a_skipped_offset_is_reported() {
-        let (a, b) = (record(2, 0), record(2, 1));
-        assert_eq!(fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(2, b)])]), ["offsets"]);
+        let a = record(2, 0);
+        let b = record(2, 1);
+        assert_eq!(
+            fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(2, b)])]),
+            ["offsets"]
+        );
     }
 }

@@ -21,7 +21,10 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(RepeatableRead { trimmed: Trimmed::new(plan), read: BTreeMap::new() })
+    Box::new(RepeatableRead {
+        trimmed: Trimmed::new(plan),
+        read: BTreeMap::new(),
+    })
 }
 
 pub(super) struct RepeatableRead {
@@ -31,15 +34,27 @@ pub(super) struct RepeatableRead {
 }
 
 impl RepeatableRead {
-    fn take_in(&mut self, tp: PlanPartition, records: &[ReadRecord], tick: u64) -> Result<(), String> {
+    fn take_in(
+        &mut self,
+        tp: PlanPartition,
+        records: &[ReadRecord],
+        tick: u64,
+    ) -> Result<(), String> {
         let read = self.read.entry(tp).or_default();
         for record in records {
             let (before, _) = *read.entry(record.offset).or_insert((record.digest, tick));
             if before != record.digest {
-                let what = record.payload.as_ref().map_or_else(Clone::clone, |it| it.record.to_string());
-                return Err(format!("{tp}@{} was read before, with other bytes; now {what}", record.offset));
+                let what = record
+                    .payload
+                    .as_ref()
+                    .map_or_else(Clone::clone, |it| it.record.to_string());
+                return Err(format!(
+                    "{tp}@{} was read before, with other bytes; now {what}",
+                    record.offset
+                ));
             }
         }
+
         Ok(())
     }
 
@@ -47,7 +62,8 @@ impl RepeatableRead {
     /// read later.
     fn last_by(&self, tp: PlanPartition, asked: u64) -> Option<Offset> {
         let mut read = self.read.get(&tp)?.iter().rev();
-        read.find(|(_, (_, tick))| *tick <= asked).map(|(offset, _)| *offset)
+        read.find(|(_, (_, tick))| *tick <= asked)
+            .map(|(offset, _)| *offset)
     }
 }
 
@@ -56,7 +72,12 @@ impl Oracle for RepeatableRead {
         self.trimmed.take_in(seen);
         match seen {
             Observation::Fetched { tp, records, .. } => self.take_in(*tp, records, tick),
-            Observation::ReadAll { tp, asked, start, records } => {
+            Observation::ReadAll {
+                tp,
+                asked,
+                start,
+                records,
+            } => {
                 self.take_in(*tp, records, tick)?;
                 let there = records.last().map(|record| record.offset);
                 match self.last_by(*tp, *asked) {
@@ -70,7 +91,9 @@ impl Oracle for RepeatableRead {
                 let last = self.read.get(tp).and_then(|read| read.keys().next_back());
                 match last {
                     Some(last) if *from <= last.next() && !self.trimmed.may_be_gone(*tp, *from) => {
-                        Err(format!("{tp} was read up to {last}, but {from} is out of range"))
+                        Err(format!(
+                            "{tp} was read up to {last}, but {from} is out of range"
+                        ))
                     }
                     _ => Ok(()),
                 }
@@ -87,37 +110,74 @@ mod tests {
 
     #[test]
     fn another_record_at_an_offset_is_reported() {
-        let (a, b) = (record(2, 0), record(2, 1));
-        let history = [sent(a), sent(b), fetched(vec![at(0, a)]), fetched(vec![at(0, b)])];
+        let a = record(2, 0);
+        let b = record(2, 1);
+        let history = [
+            sent(a),
+            sent(b),
+            fetched(vec![at(0, a)]),
+            fetched(vec![at(0, b)]),
+        ];
         assert_eq!(fires(&history), ["repeatable-read"]);
     }
 
     #[test]
     fn a_read_may_end_before_records_that_others_read_later() {
-        let (a, b) = (record(2, 0), record(2, 1));
+        let a = record(2, 0);
+        let b = record(2, 1);
         let found = |asked| {
             let read = vec![at(0, a)];
-            let all = Observation::ReadAll { tp: TP, asked, start: Offset::ZERO, records: read };
-            fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(1, b)]), all]).contains(&"repeatable-read")
+            let all = Observation::ReadAll {
+                tp: TP,
+                asked,
+                start: Offset::ZERO,
+                records: read,
+            };
+            fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(1, b)]), all])
+                .contains(&"repeatable-read")
         };
         assert!(!found(2) && found(3), "others read b at 3");
     }
 
     #[test]
     fn a_missing_record_is_reported() {
-        let (a, b) = (record(2, 0), record(2, 1));
-        let history = [sent(a), sent(b), fetched(vec![at(0, a), at(1, b)]), read_all(vec![at(0, a)])];
+        let a = record(2, 0);
+        let b = record(2, 1);
+        let history = [
+            sent(a),
+            sent(b),
+            fetched(vec![at(0, a), at(1, b)]),
+            read_all(vec![at(0, a)]),
+        ];
         assert_eq!(fires(&history), ["repeatable-read"]);
-        let gone = Observation::OutOfRange { tp: TP, from: Offset(2) };
-        assert_eq!(fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(1, b)]), gone]), ["repeatable-read"]);
+
+        let gone = Observation::OutOfRange {
+            tp: TP,
+            from: Offset(2),
+        };
+        assert_eq!(
+            fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(1, b)]), gone]),
+            ["repeatable-read"]
+        );
     }
 
     #[test]
     fn only_deleted_offsets_may_be_out_of_range() {
-        let (a, b) = (record(2, 0), record(2, 1));
+        let a = record(2, 0);
+        let b = record(2, 1);
         let out = |from| {
-            let gone = Observation::OutOfRange { tp: TP, from: Offset(from) };
-            fires(&[sent(a), sent(b), fetched(vec![at(0, a), at(1, b)]), delete_asked(1), gone])
+            let gone = Observation::OutOfRange {
+                tp: TP,
+                from: Offset(from),
+            };
+
+            fires(&[
+                sent(a),
+                sent(b),
+                fetched(vec![at(0, a), at(1, b)]),
+                delete_asked(1),
+                gone,
+            ])
         };
         assert!(out(0).is_empty());
         assert_eq!(out(1), ["repeatable-read"]);

@@ -24,17 +24,27 @@ struct InSync;
 
 impl Oracle for InSync {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Standing { tp, high_watermark, counted, passed_over } = seen else { return Ok(()) };
+        let Observation::Standing {
+            tp,
+            high_watermark,
+            counted,
+            passed_over,
+        } = seen
+        else {
+            return Ok(());
+        };
+
         if let Some(short) = counted.iter().find(|one| one.log_end < *high_watermark) {
             return Err(format!(
                 "{tp} is committed below {high_watermark}, and the log of node {}, which is in the ISR or ELR, ends at {}",
                 short.node, short.log_end
             ));
         }
+
         match passed_over.first() {
-            Some(node) => {
-                Err(format!("{tp}: node {node} is in the ISR, and the leader does not wait for it"))
-            }
+            Some(node) => Err(format!(
+                "{tp}: node {node} is in the ISR, and the leader does not wait for it"
+            )),
             None => Ok(()),
         }
     }
@@ -52,7 +62,10 @@ mod tests {
         Observation::Standing {
             tp: TP,
             high_watermark: Offset(5),
-            counted: vec![Counted { node: 2, log_end: Offset(log_end) }],
+            counted: vec![Counted {
+                node: 2,
+                log_end: Offset(log_end),
+            }],
             passed_over: passed_over.to_vec(),
         }
     }

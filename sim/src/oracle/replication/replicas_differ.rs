@@ -22,19 +22,32 @@ pub(super) struct ReplicasDiffer;
 
 impl Oracle for ReplicasDiffer {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Replicas { tp, logs } = seen else { return Ok(()) };
+        let Observation::Replicas { tp, logs } = seen else {
+            return Ok(());
+        };
+
         for two in logs.windows(2) {
-            let ((one, its), (other, others)) = (&two[0], &two[1]);
+            let (one, its) = &two[0];
+            let (other, others) = &two[1];
+
             // only offsets that both have are compared
             let start = its.first().max(others.first()).map(|(offset, _)| *offset);
             let from = |log: &[(_, u64)]| {
-                log.iter().filter(|(at, _)| Some(*at) >= start).copied().collect::<Vec<_>>()
+                log.iter()
+                    .filter(|(at, _)| Some(*at) >= start)
+                    .copied()
+                    .collect::<Vec<_>>()
             };
-            let (its, others) = (from(its), from(others));
-            if let Some((its, others)) = its.iter().zip(&others).find(|(its, others)| its != others) {
-                return Err(format!("{tp}: {one} has {its:?} where {other} has {others:?}"));
+            let its = from(its);
+            let others = from(others);
+            if let Some((its, others)) = its.iter().zip(&others).find(|(its, others)| its != others)
+            {
+                return Err(format!(
+                    "{tp}: {one} has {its:?} where {other} has {others:?}"
+                ));
             }
         }
+
         Ok(())
     }
 }
@@ -47,16 +60,32 @@ mod tests {
     use crate::oracle::history::*;
 
     fn replicas(logs: [&[(i64, u64)]; 2]) -> Observation {
-        let log = |log: &[(i64, u64)]| log.iter().map(|(offset, bytes)| (Offset(*offset), *bytes)).collect();
-        let logs = (1..).zip(logs).map(|(node, of)| (format!("n{node}"), log(of))).collect();
+        let log = |log: &[(i64, u64)]| {
+            log.iter()
+                .map(|(offset, bytes)| (Offset(*offset), *bytes))
+                .collect()
+        };
+        let logs = (1..)
+            .zip(logs)
+            .map(|(node, of)| (format!("n{node}"), log(of)))
+            .collect();
         Observation::Replicas { tp: TP, logs }
     }
 
     #[test]
     fn a_different_batch_on_two_nodes_is_reported() {
         assert!(fires(&[replicas([&[(0, 7), (3, 8)], &[(0, 7), (3, 8)]])]).is_empty());
-        assert!(fires(&[replicas([&[(0, 7), (3, 8)], &[(3, 8), (4, 9)]])]).is_empty(), "one starts later");
-        assert_eq!(fires(&[replicas([&[(0, 7), (3, 8)], &[(0, 7), (3, 9)]])]), ["replicas-differ"]);
-        assert_eq!(fires(&[replicas([&[(0, 7), (3, 8)], &[(0, 7), (4, 8)]])]), ["replicas-differ"]);
+        assert!(
+            fires(&[replicas([&[(0, 7), (3, 8)], &[(3, 8), (4, 9)]])]).is_empty(),
+            "one starts later"
+        );
+        assert_eq!(
+            fires(&[replicas([&[(0, 7), (3, 8)], &[(0, 7), (3, 9)]])]),
+            ["replicas-differ"]
+        );
+        assert_eq!(
+            fires(&[replicas([&[(0, 7), (3, 8)], &[(0, 7), (4, 8)]])]),
+            ["replicas-differ"]
+        );
     }
 }

@@ -22,7 +22,11 @@ pub(crate) const RULE: Rule = Rule {
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let (at, somewhere) = Default::default();
-    Box::new(AcknowledgedLost { trimmed: Trimmed::new(plan), at, somewhere })
+    Box::new(AcknowledgedLost {
+        trimmed: Trimmed::new(plan),
+        at,
+        somewhere,
+    })
 }
 
 pub(super) struct AcknowledgedLost {
@@ -43,12 +47,25 @@ struct Acknowledged {
 impl AcknowledgedLost {
     /// Checks that no acknowledged offset has another record.
     fn check_read(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
-        let Some(acked) = self.at.get(&tp) else { return Ok(()) };
+        let Some(acked) = self.at.get(&tp) else {
+            return Ok(());
+        };
+
         for record in records {
-            let Some(expected) = acked.get(&record.offset) else { continue };
+            let Some(expected) = acked.get(&record.offset) else {
+                continue;
+            };
+
             // an unreadable value is checked by another oracle
-            if record.payload.as_ref().is_ok_and(|payload| payload.record != expected.record) {
-                let found = record.payload.as_ref().map(|payload| payload.record.to_string());
+            if record
+                .payload
+                .as_ref()
+                .is_ok_and(|payload| payload.record != expected.record)
+            {
+                let found = record
+                    .payload
+                    .as_ref()
+                    .map(|payload| payload.record.to_string());
                 return Err(format!(
                     "{} was acknowledged at {tp}@{}, where {} is now",
                     expected.record,
@@ -57,6 +74,7 @@ impl AcknowledgedLost {
                 ));
             }
         }
+
         Ok(())
     }
 
@@ -72,23 +90,36 @@ impl AcknowledgedLost {
         let there: BTreeSet<Offset> = records.iter().map(|record| record.offset).collect();
         let acked = self.at.get(&tp).into_iter().flatten();
         let deleted = self.trimmed.below(tp, start);
-        let due = |offset, acked: &Acknowledged| offset >= deleted && (acked.tick <= asked || offset < end);
-        let mut lost = acked.filter(|(offset, acked)| due(**offset, acked) && !there.contains(offset));
+        let due = |offset, acked: &Acknowledged| {
+            offset >= deleted && (acked.tick <= asked || offset < end)
+        };
+        let mut lost =
+            acked.filter(|(offset, acked)| due(**offset, acked) && !there.contains(offset));
         if let Some((offset, Acknowledged { record, .. })) = lost.next() {
             let more = lost.count();
             return Err(format!(
                 "{record} was acknowledged at {tp}@{offset} and is gone, with {more} more; the log ends at {end}"
             ));
         }
+
         if deleted > Offset::ZERO {
             // records without an offset may have been deleted
             return Ok(());
         }
-        let found: BTreeSet<RecordId> =
-            records.iter().filter_map(|record| Some(record.payload.as_ref().ok()?.record)).collect();
-        let mut somewhere = self.somewhere.iter().filter(|((at, _), tick)| *at == tp && **tick <= asked);
+
+        let found: BTreeSet<RecordId> = records
+            .iter()
+            .filter_map(|record| Some(record.payload.as_ref().ok()?.record))
+            .collect();
+        let mut somewhere = self
+            .somewhere
+            .iter()
+            .filter(|((at, _), tick)| *at == tp && **tick <= asked);
+
         match somewhere.find(|((_, record), _)| !found.contains(record)) {
-            Some(((_, record), _)) => Err(format!("{record} was acknowledged at {tp} and is nowhere in it")),
+            Some(((_, record), _)) => Err(format!(
+                "{record} was acknowledged at {tp} and is nowhere in it"
+            )),
             None => Ok(()),
         }
     }
@@ -98,21 +129,42 @@ impl Oracle for AcknowledgedLost {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.trimmed.take_in(seen);
         match seen {
-            Observation::Acked { record, tp, offset: Some(offset), .. } => {
+            Observation::Acked {
+                record,
+                tp,
+                offset: Some(offset),
+                ..
+            } => {
                 let known = self.at.entry(*tp).or_default();
-                let first = known.entry(*offset).or_insert(Acknowledged { record: *record, tick });
+                let first = known.entry(*offset).or_insert(Acknowledged {
+                    record: *record,
+                    tick,
+                });
                 if first.record != *record {
                     let before = first.record;
-                    return Err(format!("{before} and {record} were both acknowledged at {tp}@{offset}"));
+                    return Err(format!(
+                        "{before} and {record} were both acknowledged at {tp}@{offset}"
+                    ));
                 }
+
                 Ok(())
             }
-            Observation::Acked { record, tp, offset: None, .. } => {
+            Observation::Acked {
+                record,
+                tp,
+                offset: None,
+                ..
+            } => {
                 self.somewhere.entry((*tp, *record)).or_insert(tick);
                 Ok(())
             }
             Observation::Fetched { tp, records, .. } => self.check_read(*tp, records),
-            Observation::ReadAll { tp, asked, start, records } => {
+            Observation::ReadAll {
+                tp,
+                asked,
+                start,
+                records,
+            } => {
                 self.check_read(*tp, records)?;
                 self.check_all((*tp, *asked), *start, records)
             }
@@ -128,40 +180,93 @@ mod tests {
 
     #[test]
     fn a_lost_record_is_reported() {
-        let (a, b) = (record(1, 0), record(1, 1));
-        let history = [sent(a), sent(b), acked(a, 0), acked(b, 1), read_all(vec![at(0, a)])];
+        let a = record(1, 0);
+        let b = record(1, 1);
+        let history = [
+            sent(a),
+            sent(b),
+            acked(a, 0),
+            acked(b, 1),
+            read_all(vec![at(0, a)]),
+        ];
+
         // its partition serves nevertheless
         assert_eq!(fires(&history), ["acknowledged-lost", "cut-in-silence"]);
     }
 
     #[test]
     fn a_record_acknowledged_during_the_read_may_be_missing() {
-        let (a, b, c) = (record(1, 0), record(1, 1), record(1, 2));
+        let a = record(1, 0);
+        let b = record(1, 1);
+        let c = record(1, 2);
         let found = |asked, records| {
-            let read = Observation::ReadAll { tp: TP, asked, start: Offset::ZERO, records };
-            fires(&[sent(a), sent(b), sent(c), acked(a, 0), acked(b, 1), read]).contains(&"acknowledged-lost")
+            let read = Observation::ReadAll {
+                tp: TP,
+                asked,
+                start: Offset::ZERO,
+                records,
+            };
+            fires(&[sent(a), sent(b), sent(c), acked(a, 0), acked(b, 1), read])
+                .contains(&"acknowledged-lost")
         };
-        assert!(!found(4, vec![at(0, a)]), "it was acknowledged after the read began");
+
+        assert!(
+            !found(4, vec![at(0, a)]),
+            "it was acknowledged after the read began"
+        );
         assert!(found(5, vec![at(0, a)]), "it was acknowledged before");
-        assert!(found(4, vec![at(0, a), at(2, c)]), "the log has later records");
+        assert!(
+            found(4, vec![at(0, a), at(2, c)]),
+            "the log has later records"
+        );
     }
 
     #[test]
     fn only_deleted_records_may_be_missing() {
-        let (a, b) = (record(1, 0), record(1, 1));
+        let a = record(1, 0);
+        let b = record(1, 1);
         let history = |to, start| {
-            [sent(a), sent(b), acked(a, 0), acked(b, 1), delete_asked(to), read_from(start, vec![at(1, b)])]
+            [
+                sent(a),
+                sent(b),
+                acked(a, 0),
+                acked(b, 1),
+                delete_asked(to),
+                read_from(start, vec![at(1, b)]),
+            ]
         };
         assert!(fires(&history(1, 1)).is_empty());
-        assert_eq!(fires(&history(0, 1)), ["acknowledged-lost"], "no deletion was requested");
-        assert_eq!(fires(&history(1, 0)), ["acknowledged-lost"], "it is above the log start");
-        let all = [sent(a), sent(b), acked(a, 0), acked(b, 1), delete_asked(1), read_from(2, vec![])];
-        assert_eq!(fires(&all), ["acknowledged-lost"], "more is gone than was requested");
+        assert_eq!(
+            fires(&history(0, 1)),
+            ["acknowledged-lost"],
+            "no deletion was requested"
+        );
+        assert_eq!(
+            fires(&history(1, 0)),
+            ["acknowledged-lost"],
+            "it is above the log start"
+        );
+
+        let all = [
+            sent(a),
+            sent(b),
+            acked(a, 0),
+            acked(b, 1),
+            delete_asked(1),
+            read_from(2, vec![]),
+        ];
+
+        assert_eq!(
+            fires(&all),
+            ["acknowledged-lost"],
+            "more is gone than was requested"
+        );
     }
 
     #[test]
     fn a_replaced_record_is_reported() {
-        let (a, b) = (record(1, 0), record(2, 0));
+        let a = record(1, 0);
+        let b = record(2, 0);
         let history = [sent(a), sent(b), acked(a, 0), fetched(vec![at(0, b)])];
         assert_eq!(fires(&history), ["acknowledged-lost"]);
     }

@@ -24,7 +24,11 @@ pub(super) struct CleanStop;
 impl Oracle for CleanStop {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::CleanStop { dir, claims, durable } if claims != durable => Err(format!(
+            Observation::CleanStop {
+                dir,
+                claims,
+                durable,
+            } if claims != durable => Err(format!(
                 "a clean stop says that {dir} ends at {claims}, and its durable batches end at {durable}"
             )),
             _ => Ok(()),

@@ -18,7 +18,16 @@ pub(crate) const RULE: Rule = Rule {
     id: "cut-in-silence",
     promise: "Acknowledged records below the recovery point are there, or their partition answers with an error, even if files are corrupted",
     guarantees: &["L8", "L15"],
-    observes: &["DeleteAsked", "Rotted", "Acked", "Latest", "Fetched", "ReadAll", "Log", "Settled"],
+    observes: &[
+        "DeleteAsked",
+        "Rotted",
+        "Acked",
+        "Latest",
+        "Fetched",
+        "ReadAll",
+        "Log",
+        "Settled",
+    ],
     holds: UNLESS_DISKS_LOST,
 };
 
@@ -40,7 +49,11 @@ pub(super) struct CutInSilence {
 
 impl CutInSilence {
     pub(super) fn new(plan: &Plan) -> CutInSilence {
-        let excused = plan.partitions().filter(|tp| plan.may_lose_unsynced(tp.topic)).collect();
+        let excused = plan
+            .partitions()
+            .filter(|tp| plan.may_lose_unsynced(tp.topic))
+            .collect();
+
         CutInSilence {
             trimmed: Trimmed::new(plan),
             acked: BTreeMap::new(),
@@ -54,11 +67,16 @@ impl CutInSilence {
     /// The partition ends at `end`, according to a request that was `asked` for after these records were
     /// acknowledged.
     fn ends_at(&self, tp: PlanPartition, asked: u64, end: Offset) -> Result<(), String> {
-        let behind = self.acked.get(&tp).into_iter().flat_map(|acked| acked.range(end..));
+        let behind = self
+            .acked
+            .get(&tp)
+            .into_iter()
+            .flat_map(|acked| acked.range(end..));
+
         match behind.into_iter().find(|(_, (_, when))| *when <= asked) {
-            Some((offset, (record, _))) => {
-                Err(format!("{record} was acknowledged at {tp}@{offset}, but {tp} serves and ends at {end}"))
-            }
+            Some((offset, (record, _))) => Err(format!(
+                "{record} was acknowledged at {tp}@{offset}, but {tp} serves and ends at {end}"
+            )),
             None => Ok(()),
         }
     }
@@ -75,42 +93,76 @@ impl Oracle for CutInSilence {
         if self.is_excused(seen.tp()) {
             return Ok(());
         }
+
         match seen {
-            Observation::Rotted { tp: None, rot: Rot::Anywhere } => self.all_excused = true,
-            Observation::Rotted { tp: Some(tp), rot: Rot::Anywhere } => drop(self.excused.insert(*tp)),
-            Observation::Acked { record, tp, offset: Some(offset), .. } => {
-                self.acked.entry(*tp).or_default().insert(*offset, (*record, tick));
+            Observation::Rotted {
+                tp: None,
+                rot: Rot::Anywhere,
+            } => self.all_excused = true,
+            Observation::Rotted {
+                tp: Some(tp),
+                rot: Rot::Anywhere,
+            } => drop(self.excused.insert(*tp)),
+            Observation::Acked {
+                record,
+                tp,
+                offset: Some(offset),
+                ..
+            } => {
+                self.acked
+                    .entry(*tp)
+                    .or_default()
+                    .insert(*offset, (*record, tick));
             }
             Observation::Latest { asked, .. } if self.leaders.may_be_old(*asked) => {}
             Observation::Latest { tp, asked, offset } => self.ends_at(*tp, *asked, *offset)?,
             // a new leader may not know its predecessor's high watermark yet. ListOffsets waits for it (KIP-207), a
             // fetch does not
             Observation::Fetched { .. } if self.is_cluster => {}
-            Observation::Fetched { tp, asked, high_watermark, .. } => {
+            Observation::Fetched {
+                tp,
+                asked,
+                high_watermark,
+                ..
+            } => {
                 self.ends_at(*tp, *asked, *high_watermark)?;
             }
-            Observation::ReadAll { tp, asked, start, records } => {
+            Observation::ReadAll {
+                tp,
+                asked,
+                start,
+                records,
+            } => {
                 let end = records.last().map_or(*start, |last| last.offset.next());
                 // records may be deleted during the read, including all that were not read yet
                 self.ends_at(*tp, *asked, end.max(self.trimmed.below(*tp, *start)))?;
             }
             // the files must have them even if the partition does not serve
             Observation::Log { tp, batches } => {
-                let end = batches.iter().map(|batch| batch.next).max().unwrap_or(Offset::ZERO);
+                let end = batches
+                    .iter()
+                    .map(|batch| batch.next)
+                    .max()
+                    .unwrap_or(Offset::ZERO);
+
                 // after retention a partial batch of a failed append may be all that is left, and a follower may
                 // still have old segments while it restarts at its leader's log start
                 let has_records = batches.iter().any(|batch| batch.next > batch.base);
                 if (!has_records || self.is_cluster) && self.trimmed.is_retained(*tp) {
                     return Ok(());
                 }
+
                 // deleted records need not be in any file
                 let end = end.max(self.trimmed.asked(*tp));
                 self.ends_at(*tp, tick, end).map_err(|_| {
-                    format!("acknowledged records of {tp} are gone from its files, which end at {end}")
+                    format!(
+                        "acknowledged records of {tp} are gone from its files, which end at {end}"
+                    )
                 })?;
             }
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -128,42 +180,80 @@ mod tests {
     #[test]
     fn records_lost_below_the_recovery_point_are_reported() {
         let a = record(1, 0);
-        let ended = Observation::Latest { tp: TP, asked: 9, offset: Offset(0) };
+        let ended = Observation::Latest {
+            tp: TP,
+            asked: 9,
+            offset: Offset(0),
+        };
         let history = |rot| [sent(a), acked(a, 0), rotted(rot), ended.clone()];
         assert_eq!(fires(&history(Rot::Vouched)), ["cut-in-silence"]);
-        assert!(fires(&history(Rot::Anywhere)).is_empty(), "it may look like a torn tail");
+        assert!(
+            fires(&history(Rot::Anywhere)).is_empty(),
+            "it may look like a torn tail"
+        );
     }
 
     #[test]
     fn files_of_a_partition_out_of_service_are_checked() {
         let a = record(1, 0);
         let log = |batches| Observation::Log { tp: TP, batches };
-        assert_eq!(fires(&[sent(a), acked(a, 0), rotted(Rot::Vouched), log(vec![])]), ["cut-in-silence"]);
+        assert_eq!(
+            fires(&[sent(a), acked(a, 0), rotted(Rot::Vouched), log(vec![])]),
+            ["cut-in-silence"]
+        );
+
         assert!(
-            fires(&[sent(a), acked(a, 0), rotted(Rot::Vouched), log(vec![batch(0, 1, 0, 1)])]).is_empty()
+            fires(&[
+                sent(a),
+                acked(a, 0),
+                rotted(Rot::Vouched),
+                log(vec![batch(0, 1, 0, 1)])
+            ])
+            .is_empty()
         );
     }
 
     #[test]
     fn a_partial_append_after_retention_is_not_reported() {
         let judged = |topic: &str| {
-            let plan: Plan = format!("milena-plan form=2\nworld seed=1\n{topic}").parse().unwrap();
+            let plan: Plan = format!("milena-plan form=2\nworld seed=1\n{topic}")
+                .parse()
+                .unwrap();
             let mut rule = CutInSilence::new(&plan);
-            let torn = LogBatch { next: Offset(0), ..batch(0, 1, 0, 1) };
-            let history = [acked(record(1, 0), 0), Observation::Log { tp: TP, batches: vec![torn] }];
-            history.iter().zip(1..).try_for_each(|(seen, tick)| rule.observe(seen, tick))
+            let torn = LogBatch {
+                next: Offset(0),
+                ..batch(0, 1, 0, 1)
+            };
+
+            let history = [
+                acked(record(1, 0), 0),
+                Observation::Log {
+                    tp: TP,
+                    batches: vec![torn],
+                },
+            ];
+
+            history
+                .iter()
+                .zip(1..)
+                .try_for_each(|(seen, tick)| rule.observe(seen, tick))
         };
         assert_eq!(judged("topic retention.ms=100"), Ok(()));
-        assert!(judged("topic").is_err(), "without retention acknowledged records must stay");
+        assert!(
+            judged("topic").is_err(),
+            "without retention acknowledged records must stay"
+        );
     }
 
     #[test]
     fn records_deleted_during_the_read_are_not_reported() {
-        let (a, b) = (record(1, 0), record(1, 1));
+        let a = record(1, 0);
+        let b = record(1, 1);
         let read = || read_from(2, vec![at(0, a)]);
         let history = [sent(a), sent(b), acked(a, 0), acked(b, 1)];
         let missed = |more: &[Observation]| {
-            fires(&history.iter().chain(more).cloned().collect::<Vec<_>>()).contains(&"cut-in-silence")
+            fires(&history.iter().chain(more).cloned().collect::<Vec<_>>())
+                .contains(&"cut-in-silence")
         };
         assert!(!missed(&[delete_asked(2), read()]));
         assert!(missed(&[delete_asked(1), read()]), "less was requested");
@@ -173,7 +263,11 @@ mod tests {
     #[test]
     fn records_acknowledged_after_the_request_are_not_required() {
         let a = record(1, 0);
-        let ended = Observation::Latest { tp: TP, asked: 1, offset: Offset(0) };
+        let ended = Observation::Latest {
+            tp: TP,
+            asked: 1,
+            offset: Offset(0),
+        };
         assert!(fires(&[sent(a), acked(a, 0), ended]).is_empty());
     }
 }

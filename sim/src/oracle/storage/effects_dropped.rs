@@ -23,9 +23,9 @@ pub(super) struct EffectsDropped;
 impl Oracle for EffectsDropped {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::EffectsDropped { count } if *count > 0 => {
-                Err(format!("{count} disk operations were cancelled while their process ran"))
-            }
+            Observation::EffectsDropped { count } if *count > 0 => Err(format!(
+                "{count} disk operations were cancelled while their process ran"
+            )),
             _ => Ok(()),
         }
     }
@@ -38,7 +38,10 @@ mod tests {
 
     #[test]
     fn a_cancelled_operation_is_reported() {
-        assert_eq!(fires(&[Observation::EffectsDropped { count: 1 }]), ["effects-dropped"]);
+        assert_eq!(
+            fires(&[Observation::EffectsDropped { count: 1 }]),
+            ["effects-dropped"]
+        );
         assert!(fires(&[Observation::EffectsDropped { count: 0 }]).is_empty());
     }
 }

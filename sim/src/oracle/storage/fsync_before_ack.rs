@@ -27,7 +27,9 @@ pub(super) struct FsyncBeforeAck(BTreeSet<u16>, Trimmed);
 
 impl FsyncBeforeAck {
     pub(super) fn new(plan: &Plan) -> FsyncBeforeAck {
-        let topics = (0..).zip(&plan.topics).filter(|(_, topic)| topic.is_durable());
+        let topics = (0..)
+            .zip(&plan.topics)
+            .filter(|(_, topic)| topic.is_durable());
         FsyncBeforeAck(topics.map(|(index, _)| index).collect(), Trimmed::new(plan))
     }
 }
@@ -37,8 +39,17 @@ impl Oracle for FsyncBeforeAck {
         self.1.take_in(seen);
         match seen {
             // it may have been deleted before the acknowledgement arrived
-            Observation::Acked { tp, offset: Some(offset), .. } if self.1.may_be_gone(*tp, *offset) => Ok(()),
-            Observation::Acked { record, tp, durable: Err(missing), .. } if self.0.contains(&tp.topic) => {
+            Observation::Acked {
+                tp,
+                offset: Some(offset),
+                ..
+            } if self.1.may_be_gone(*tp, *offset) => Ok(()),
+            Observation::Acked {
+                record,
+                tp,
+                durable: Err(missing),
+                ..
+            } if self.0.contains(&tp.topic) => {
                 Err(format!("{record} was acknowledged at {tp} and {missing}"))
             }
             _ => Ok(()),
@@ -61,6 +72,9 @@ mod tests {
             offset: Some(Offset(0)),
             durable: Err("its segment has no durable name".into()),
         };
-        assert_eq!(fires(&[sent(a), early, read_all(vec![at(0, a)])]), ["fsync-before-ack"]);
+        assert_eq!(
+            fires(&[sent(a), early, read_all(vec![at(0, a)])]),
+            ["fsync-before-ack"]
+        );
     }
 }

@@ -22,7 +22,10 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(LeaderEpochs { trimmed: Trimmed::new(plan), reported: BTreeMap::new() })
+    Box::new(LeaderEpochs {
+        trimmed: Trimmed::new(plan),
+        reported: BTreeMap::new(),
+    })
 }
 
 pub(super) struct LeaderEpochs {
@@ -35,9 +38,13 @@ fn starts(batches: &[(Offset, LeaderEpoch)]) -> Vec<EpochStart> {
     let mut starts: Vec<EpochStart> = Vec::new();
     for (start, epoch) in batches {
         if starts.last().is_none_or(|last| last.epoch < *epoch) {
-            starts.push(EpochStart { epoch: *epoch, start: *start });
+            starts.push(EpochStart {
+                epoch: *epoch,
+                start: *start,
+            });
         }
     }
+
     starts
 }
 
@@ -53,36 +60,51 @@ fn check(
         .into_iter()
         .filter(|entry| deleted == Offset::ZERO || entry.start > deleted)
         .collect();
+
     match known {
         EpochsKnown::Cache(cache) => {
             let mut pairs = cache.iter().zip(batches);
-            match pairs.find(|((offset, said), (_, epoch))| *offset >= deleted && *said != Some(*epoch)) {
-                Some(((offset, said), (_, epoch))) => {
-                    Err(format!("the batch at {offset} has epoch {epoch}, and its partition says {said:?}"))
-                }
+            match pairs
+                .find(|((offset, said), (_, epoch))| *offset >= deleted && *said != Some(*epoch))
+            {
+                Some(((offset, said), (_, epoch))) => Err(format!(
+                    "the batch at {offset} has epoch {epoch}, and its partition says {said:?}"
+                )),
                 None => Ok(()),
             }
         }
         EpochsKnown::Checkpoint(entries) | EpochsKnown::CheckpointStopped(entries) => {
             // an epoch without a batch starts at the end of the log
-            let behind =
-                |entry: &&EpochStart| entry.start < end && (deleted == Offset::ZERO || entry.start > deleted);
+            let behind = |entry: &&EpochStart| {
+                entry.start < end && (deleted == Offset::ZERO || entry.start > deleted)
+            };
             let mut entries: Vec<EpochStart> = entries.iter().filter(behind).copied().collect();
             let is_whole = matches!(known, EpochsKnown::CheckpointStopped(_));
+
             // the last epoch may have had no batch when the file was written, and a later epoch may have started at
             // the same offset
             let is_past = |last: &EpochStart| {
-                of_batches.iter().any(|one| one.start == last.start && one.epoch > last.epoch)
+                of_batches
+                    .iter()
+                    .any(|one| one.start == last.start && one.epoch > last.epoch)
             };
             if !is_whole && entries.last().is_some_and(is_past) {
                 entries.pop();
             }
+
             // while the node serves, the file may lack epochs that are newer than its last write
-            let agrees = if is_whole { entries == of_batches } else { of_batches.starts_with(&entries) };
+            let agrees = if is_whole {
+                entries == of_batches
+            } else {
+                of_batches.starts_with(&entries)
+            };
             if agrees {
                 return Ok(());
             }
-            Err(format!("the checkpoint has {entries:?}, and the batches have {of_batches:?}"))
+
+            Err(format!(
+                "the checkpoint has {entries:?}, and the batches have {of_batches:?}"
+            ))
         }
     }
 }
@@ -94,16 +116,24 @@ impl Oracle for LeaderEpochs {
             // the current log start is unknown
             Observation::Epochs { tp, .. } if self.trimmed.is_retained(*tp) => Ok(()),
             Observation::EpochTold { tp, offset, epoch } => {
-                self.reported.entry(*tp).or_default().push((*offset, *epoch));
+                self.reported
+                    .entry(*tp)
+                    .or_default()
+                    .push((*offset, *epoch));
                 Ok(())
             }
-            Observation::Epochs { tp, known, batches, end } => {
-                check(known, batches, *end, self.trimmed.asked(*tp))
-                    .map_err(|problem| format!("{tp}: {problem}"))
-            }
+            Observation::Epochs {
+                tp,
+                known,
+                batches,
+                end,
+            } => check(known, batches, *end, self.trimmed.asked(*tp))
+                .map_err(|problem| format!("{tp}: {problem}")),
             Observation::Log { tp, batches } => {
                 for (offset, reported) in self.reported.get(tp).into_iter().flatten() {
-                    let batch = batches.iter().find(|batch| batch.base <= *offset && *offset < batch.next);
+                    let batch = batches
+                        .iter()
+                        .find(|batch| batch.base <= *offset && *offset < batch.next);
                     if let Some(batch) = batch.filter(|batch| batch.leader_epoch != *reported) {
                         let epoch = batch.leader_epoch;
                         return Err(format!(
@@ -111,6 +141,7 @@ impl Oracle for LeaderEpochs {
                         ));
                     }
                 }
+
                 Ok(())
             }
             _ => Ok(()),
@@ -124,14 +155,25 @@ mod tests {
     use crate::oracle::history::*;
 
     fn seen(known: EpochsKnown) -> Observation {
-        let batches =
-            vec![(Offset(0), LeaderEpoch(0)), (Offset(2), LeaderEpoch(3)), (Offset(4), LeaderEpoch(3))];
-        Observation::Epochs { tp: TP, known, batches, end: Offset(6) }
+        let batches = vec![
+            (Offset(0), LeaderEpoch(0)),
+            (Offset(2), LeaderEpoch(3)),
+            (Offset(4), LeaderEpoch(3)),
+        ];
+        Observation::Epochs {
+            tp: TP,
+            known,
+            batches,
+            end: Offset(6),
+        }
     }
 
     fn entries(of: &[(i32, i64)]) -> Vec<EpochStart> {
         of.iter()
-            .map(|(epoch, start)| EpochStart { epoch: LeaderEpoch(*epoch), start: Offset(*start) })
+            .map(|(epoch, start)| EpochStart {
+                epoch: LeaderEpoch(*epoch),
+                start: Offset(*start),
+            })
             .collect()
     }
 
@@ -139,7 +181,12 @@ mod tests {
     fn a_missing_epoch_in_the_cache_is_reported() {
         let cache = |of: [Option<i32>; 3]| {
             let said = of.map(|epoch| epoch.map(LeaderEpoch));
-            seen(EpochsKnown::Cache([Offset(0), Offset(2), Offset(4)].into_iter().zip(said).collect()))
+            seen(EpochsKnown::Cache(
+                [Offset(0), Offset(2), Offset(4)]
+                    .into_iter()
+                    .zip(said)
+                    .collect(),
+            ))
         };
         assert!(fires(&[cache([Some(0), Some(3), Some(3)])]).is_empty());
         assert_eq!(fires(&[cache([None, Some(3), Some(3)])]), ["leader-epochs"]);
@@ -147,24 +194,42 @@ mod tests {
 
     #[test]
     fn a_checkpoint_may_lag_but_not_be_wrong() {
-        let (complete, old, wrong) = (entries(&[(0, 0), (3, 2)]), entries(&[(0, 0)]), entries(&[(3, 2)]));
+        let complete = entries(&[(0, 0), (3, 2)]);
+        let old = entries(&[(0, 0)]);
+        let wrong = entries(&[(3, 2)]);
         let trailing = entries(&[(0, 0), (3, 2), (5, 6)]);
         for good in [&complete, &old, &trailing] {
             assert!(fires(&[seen(EpochsKnown::Checkpoint(good.clone()))]).is_empty());
         }
+
         assert!(fires(&[seen(EpochsKnown::CheckpointStopped(trailing))]).is_empty());
         let overtaken = entries(&[(0, 0), (2, 2)]);
         assert!(fires(&[seen(EpochsKnown::Checkpoint(overtaken.clone()))]).is_empty());
-        assert_eq!(fires(&[seen(EpochsKnown::CheckpointStopped(overtaken))]), ["leader-epochs"]);
-        assert_eq!(fires(&[seen(EpochsKnown::Checkpoint(wrong))]), ["leader-epochs"]);
-        assert_eq!(fires(&[seen(EpochsKnown::CheckpointStopped(old))]), ["leader-epochs"]);
+        assert_eq!(
+            fires(&[seen(EpochsKnown::CheckpointStopped(overtaken))]),
+            ["leader-epochs"]
+        );
+        assert_eq!(
+            fires(&[seen(EpochsKnown::Checkpoint(wrong))]),
+            ["leader-epochs"]
+        );
+        assert_eq!(
+            fires(&[seen(EpochsKnown::CheckpointStopped(old))]),
+            ["leader-epochs"]
+        );
     }
 
     #[test]
     fn list_offsets_returns_the_epoch_of_the_batch() {
-        let reported =
-            |epoch| Observation::EpochTold { tp: TP, offset: Offset(1), epoch: LeaderEpoch(epoch) };
-        let log = Observation::Log { tp: TP, batches: vec![batch(0, 1, 0, 2)] };
+        let reported = |epoch| Observation::EpochTold {
+            tp: TP,
+            offset: Offset(1),
+            epoch: LeaderEpoch(epoch),
+        };
+        let log = Observation::Log {
+            tp: TP,
+            batches: vec![batch(0, 1, 0, 2)],
+        };
         assert!(fires(&[reported(0), log.clone()]).is_empty());
         assert_eq!(fires(&[reported(-1), log]), ["leader-epochs"]);
     }

@@ -26,15 +26,19 @@ impl Oracle for LogShape {
         let (tp, batches) = match seen {
             Observation::Log { tp, batches } => (tp, batches),
             Observation::Damaged { tp, from, reason } => {
-                return Err(format!("a fetch of {tp}@{from} returned damaged bytes: {reason}"));
+                return Err(format!(
+                    "a fetch of {tp}@{from} returned damaged bytes: {reason}"
+                ));
             }
             _ => return Ok(()),
         };
+
         for batch in batches {
             if let Some(damage) = &batch.damage {
                 return Err(format!("{tp}@{}: {damage}", batch.base));
             }
         }
+
         for pair in batches.windows(2) {
             if pair[1].base != pair[0].next {
                 return Err(format!(
@@ -42,11 +46,17 @@ impl Oracle for LogShape {
                     pair[1].base, pair[0].next
                 ));
             }
+
             if pair[1].leader_epoch < pair[0].leader_epoch {
-                let (one, other) = (pair[0].leader_epoch, pair[1].leader_epoch);
-                return Err(format!("{tp}@{}: leader epoch {other} after {one}", pair[1].base));
+                let one = pair[0].leader_epoch;
+                let other = pair[1].leader_epoch;
+                return Err(format!(
+                    "{tp}@{}: leader epoch {other} after {one}",
+                    pair[1].base
+                ));
             }
         }
+
         Ok(())
     }
 }
@@ -64,13 +74,19 @@ mod tests {
         let mut gap = good();
         (gap[1].base, gap[1].next) = (gap[1].base.next(), gap[1].next.next());
         assert_eq!(history(gap), ["log-shape"]);
+
         let mut fallen = good();
         fallen[0].leader_epoch = milena_types::LeaderEpoch(1);
         assert_eq!(history(fallen), ["log-shape"]);
         let mut damaged = good();
         damaged[1].damage = Some("its checksum does not match".into());
         assert_eq!(history(damaged), ["log-shape"]);
-        let given = Observation::Damaged { tp: TP, from: milena_types::Offset(0), reason: "torn".into() };
+
+        let given = Observation::Damaged {
+            tp: TP,
+            from: milena_types::Offset(0),
+            reason: "torn".into(),
+        };
         assert_eq!(fires(&[given]), ["log-shape"]);
     }
 }

@@ -37,7 +37,9 @@ mod tests {
     #[test]
     fn a_node_that_does_not_start_is_reported() {
         assert_eq!(
-            fires(&[Observation::Unserved { what: "the node does not serve".into() }]),
+            fires(&[Observation::Unserved {
+                what: "the node does not serve".into()
+            }]),
             ["rest-served"]
         );
     }

@@ -24,7 +24,11 @@ pub(super) struct WitnessOverclaims;
 impl Oracle for WitnessOverclaims {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::Witness { dir, claims, durable } if claims > durable => Err(format!(
+            Observation::Witness {
+                dir,
+                claims,
+                durable,
+            } if claims > durable => Err(format!(
                 "the durable recovery point of {dir} is {claims}, and its durable batches end at {durable}"
             )),
             _ => Ok(()),

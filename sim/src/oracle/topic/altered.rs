@@ -26,11 +26,25 @@ pub(crate) const RULE: Rule = Rule {
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     let begin = |(index, topic): (u16, &crate::plan::Topic)| {
-        let initial = topic.config.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-        (Plan::topic_name(index), Topic { initial, alterations: Vec::new() })
+        let initial = topic
+            .config
+            .iter()
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .collect();
+
+        (
+            Plan::topic_name(index),
+            Topic {
+                initial,
+                alterations: Vec::new(),
+            },
+        )
     };
     let topics = (0..).zip(&plan.topics).map(begin).collect();
-    Box::new(Altered { brokers: Leaders::of_metadata(plan), topics })
+    Box::new(Altered {
+        brokers: Leaders::of_metadata(plan),
+        topics,
+    })
 }
 
 pub(super) struct Altered {
@@ -68,13 +82,17 @@ enum Fate {
 impl Topic {
     /// The alterations of exactly these keys that were not rejected.
     fn register<'a>(&'a self, keys: &'a Keys) -> impl Iterator<Item = &'a Alteration> {
-        let same = move |one: &&Alteration| one.fate != Fate::Refused && one.keys.keys().eq(keys.keys());
+        let same =
+            move |one: &&Alteration| one.fate != Fate::Refused && one.keys.keys().eq(keys.keys());
         self.alterations.iter().filter(same)
     }
 
     /// The initial values of the keys of `register`.
     fn initial(&self, register: &Keys) -> Keys {
-        register.keys().map(|key| (key.clone(), self.initial.get(key).cloned())).collect()
+        register
+            .keys()
+            .map(|key| (key.clone(), self.initial.get(key).cloned()))
+            .collect()
     }
 
     /// Whether the alteration done by tick `done` was replaced by one that must be visible to a request at tick
@@ -84,36 +102,56 @@ impl Topic {
             let was_done = matches!(later.fate, Fate::Done(by) if by <= asked);
             was_done || later.shown.is_some_and(|shown| shown <= asked)
         };
-        self.register(register).any(|later| later.sent > done && is_known(later))
+        self.register(register)
+            .any(|later| later.sent > done && is_known(later))
     }
 
     /// The value of each register in `own`.
     fn registers(&self, own: &BTreeMap<String, String>) -> Vec<(Keys, Keys)> {
-        let found =
-            |register: &Keys| register.keys().map(|key| (key.clone(), own.get(key).cloned())).collect();
-        self.alterations.iter().map(|one| (one.keys.clone(), found(&one.keys))).collect()
+        let found = |register: &Keys| {
+            register
+                .keys()
+                .map(|key| (key.clone(), own.get(key).cloned()))
+                .collect()
+        };
+        self.alterations
+            .iter()
+            .map(|one| (one.keys.clone(), found(&one.keys)))
+            .collect()
     }
 
     /// Checks that each register has a value that was set at some time.
     fn was_once(&self, own: &BTreeMap<String, String>) -> Result<(), String> {
         let never = self.registers(own).into_iter().find(|(register, found)| {
-            *found != self.initial(register) && !self.register(register).any(|one| one.keys == *found)
+            *found != self.initial(register)
+                && !self.register(register).any(|one| one.keys == *found)
         });
-        never.map_or(Ok(()), |(_, found)| Err(format!("{found:?} is shown, and no alteration has set it")))
+        never.map_or(Ok(()), |(_, found)| {
+            Err(format!("{found:?} is shown, and no alteration has set it"))
+        })
     }
 
-    fn shown(&mut self, asked: u64, own: &BTreeMap<String, String>, tick: u64) -> Result<(), String> {
+    fn shown(
+        &mut self,
+        asked: u64,
+        own: &BTreeMap<String, String>,
+        tick: u64,
+    ) -> Result<(), String> {
         for (register, found) in &self.registers(own) {
             let is_good = |one: &Alteration| match one.fate {
                 Fate::Done(by) => !self.is_replaced(register, by, asked),
                 _ => true,
             };
-            let same: Vec<&Alteration> = self.register(register).filter(|one| one.keys == *found).collect();
+            let same: Vec<&Alteration> = self
+                .register(register)
+                .filter(|one| one.keys == *found)
+                .collect();
             let is_initial = *found == self.initial(register);
             let is_still_initial = is_initial && !self.is_replaced(register, 0, asked);
             if !is_still_initial && !same.iter().any(|one| is_good(one)) {
                 return Err(self.wrong(register, found, asked));
             }
+
             // a value that only one alteration has set shows that this alteration took effect
             if let [one] = same[..]
                 && !is_initial
@@ -126,6 +164,7 @@ impl Topic {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -135,10 +174,15 @@ impl Topic {
     }
 
     fn wrong(&self, register: &Keys, found: &Keys, asked: u64) -> String {
-        let last =
-            self.register(register).filter(|one| matches!(one.fate, Fate::Done(by) if by <= asked)).last();
+        let last = self
+            .register(register)
+            .filter(|one| matches!(one.fate, Fate::Done(by) if by <= asked))
+            .last();
         let last = last.map_or("nothing was altered".to_owned(), |one| {
-            format!("alteration {} is the last one known to be done: {:?}", one.number, one.keys)
+            format!(
+                "alteration {} is the last one known to be done: {:?}",
+                one.number, one.keys
+            )
         });
         format!("{found:?} is shown, and {last}")
     }
@@ -147,11 +191,15 @@ impl Topic {
 impl Oracle for Altered {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.brokers.take_in(seen, tick);
-        let Observation::Config { topic: name, what } = seen else { return Ok(()) };
+        let Observation::Config { topic: name, what } = seen else {
+            return Ok(());
+        };
+
         let topic = self.topics.entry(name.clone()).or_default();
         match what {
             OfConfig::Asked { number, keys } => {
-                let (number, keys) = (*number, keys.clone());
+                let number = *number;
+                let keys = keys.clone();
                 topic.alterations.push(Alteration {
                     number,
                     keys,
@@ -170,12 +218,17 @@ impl Oracle for Altered {
             }
             OfConfig::Refused { number } => topic.find(*number).fate = Fate::Refused,
             OfConfig::Shown { asked, own } if self.brokers.may_be_old(*asked) => {
-                return topic.was_once(own).map_err(|what| format!("topic {name}: {what}"));
+                return topic
+                    .was_once(own)
+                    .map_err(|what| format!("topic {name}: {what}"));
             }
             OfConfig::Shown { asked, own } => {
-                return topic.shown(*asked, own, tick).map_err(|what| format!("topic {name}: {what}"));
+                return topic
+                    .shown(*asked, own, tick)
+                    .map_err(|what| format!("topic {name}: {what}"));
             }
         }
+
         Ok(())
     }
 }
@@ -186,14 +239,24 @@ mod tests {
     use crate::oracle::history::*;
 
     fn of(what: OfConfig) -> Observation {
-        Observation::Config { topic: "letters".to_owned(), what }
+        Observation::Config {
+            topic: "letters".to_owned(),
+            what,
+        }
     }
 
     /// Sets two keys together to `number`; 0 removes them from the topic.
     fn asked(number: u64) -> Observation {
-        let value = |unit: u64| (!number.is_multiple_of(100)).then(|| (number % 100 * unit).to_string());
-        let keys = [("retention.bytes".to_owned(), value(10)), ("retention.ms".to_owned(), value(1))];
-        of(OfConfig::Asked { number, keys: keys.into() })
+        let value =
+            |unit: u64| (!number.is_multiple_of(100)).then(|| (number % 100 * unit).to_string());
+        let keys = [
+            ("retention.bytes".to_owned(), value(10)),
+            ("retention.ms".to_owned(), value(1)),
+        ];
+        of(OfConfig::Asked {
+            number,
+            keys: keys.into(),
+        })
     }
 
     fn acked(number: u64) -> Observation {
@@ -208,7 +271,9 @@ mod tests {
     fn shown(at: u64, bytes: u64, ms: u64) -> Observation {
         let pairs = [("retention.bytes", bytes * 10), ("retention.ms", ms)];
         let own = pairs.into_iter().filter(|(_, value)| *value > 0);
-        let own = own.map(|(key, value)| (key.to_owned(), value.to_string())).collect();
+        let own = own
+            .map(|(key, value)| (key.to_owned(), value.to_string()))
+            .collect();
         of(OfConfig::Shown { asked: at, own })
     }
 
@@ -238,7 +303,14 @@ mod tests {
         plan.nodes = 3;
         let early = [asked(1), acked(1), Observation::Settled, shown(9, 0, 0)];
         assert_eq!(fires_in(&plan, &early), ["altered"]);
-        assert!(fires_in(&plan, &[asked(1), Observation::Settled, acked(1), shown(9, 0, 0)]).is_empty());
+
+        assert!(
+            fires_in(
+                &plan,
+                &[asked(1), Observation::Settled, acked(1), shown(9, 0, 0)]
+            )
+            .is_empty()
+        );
     }
 
     #[test]
@@ -251,7 +323,14 @@ mod tests {
             &[asked(1), acked(1), asked(2), acked(2), shown(4, 1, 2)],
             // a shown alteration stays visible
             &[asked(1), acked(1), shown(2, 1, 1), shown(3, 0, 0)],
-            &[asked(1), acked(1), asked(2), acked(2), shown(4, 2, 2), shown(5, 1, 1)],
+            &[
+                asked(1),
+                acked(1),
+                asked(2),
+                acked(2),
+                shown(4, 2, 2),
+                shown(5, 1, 1),
+            ],
             &[asked(1), asked(2), shown(2, 2, 1)],
             &[asked(1), refused(1), shown(2, 1, 1)],
             &[asked(1), acked(1), asked(100), acked(100), shown(4, 1, 1)],

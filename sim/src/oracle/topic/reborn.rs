@@ -47,20 +47,36 @@ impl Reborn {
     }
 
     fn lives(&self, id: TopicId, asked: u64, what: &str) -> Result<(), String> {
-        if self.is_deleted(id, asked) { Err(format!("topic {id} was deleted, and {what}")) } else { Ok(()) }
+        if self.is_deleted(id, asked) {
+            Err(format!("topic {id} was deleted, and {what}"))
+        } else {
+            Ok(())
+        }
     }
 
-    fn acked(&mut self, id: TopicId, record: RecordId, offset: Offset, tick: u64) -> Result<(), String> {
+    fn acked(
+        &mut self,
+        id: TopicId,
+        record: RecordId,
+        offset: Offset,
+        tick: u64,
+    ) -> Result<(), String> {
         let sent = self.sent.iter().filter(|(of, _)| *of == id).count();
         if offset.get() >= sent as i64 {
             return Err(format!(
                 "{record} was acknowledged at {offset} of topic {id}, to which {sent} were sent"
             ));
         }
-        match self.acked.entry(id).or_default().insert(offset, (record, tick)) {
-            Some((before, _)) if before != record => {
-                Err(format!("{before} and {record} were both acknowledged at {offset} of topic {id}"))
-            }
+
+        match self
+            .acked
+            .entry(id)
+            .or_default()
+            .insert(offset, (record, tick))
+        {
+            Some((before, _)) if before != record => Err(format!(
+                "{before} and {record} were both acknowledged at {offset} of topic {id}"
+            )),
             _ => Ok(()),
         }
     }
@@ -73,11 +89,15 @@ impl Reborn {
         end: Option<Offset>,
     ) -> Result<(), String> {
         for (offset, record) in records {
-            let record =
-                record.as_ref().map_err(|problem| format!("{offset} of topic {id} holds {problem}"))?;
+            let record = record
+                .as_ref()
+                .map_err(|problem| format!("{offset} of topic {id} holds {problem}"))?;
             if !self.sent.contains(&(id, *record)) {
-                return Err(format!("{offset} of topic {id} holds {record}, which was not sent to it"));
+                return Err(format!(
+                    "{offset} of topic {id} holds {record}, which was not sent to it"
+                ));
             }
+
             let acked = self.acked.get(&id).and_then(|acked| acked.get(offset));
             if let Some((expected, _)) = acked.filter(|(expected, _)| expected != record) {
                 return Err(format!(
@@ -85,12 +105,19 @@ impl Reborn {
                 ));
             }
         }
-        let Some(end) = end.filter(|_| !self.brokers.may_be_old(asked)) else { return Ok(()) };
+
+        let Some(end) = end.filter(|_| !self.brokers.may_be_old(asked)) else {
+            return Ok(());
+        };
+
         let acked = self.acked.get(&id).into_iter().flatten();
-        match acked.into_iter().find(|(offset, (_, when))| **offset >= end && *when <= asked) {
-            Some((offset, (record, _))) => {
-                Err(format!("{record} was acknowledged at {offset} of topic {id}, which ends at {end}"))
-            }
+        match acked
+            .into_iter()
+            .find(|(offset, (_, when))| **offset >= end && *when <= asked)
+        {
+            Some((offset, (record, _))) => Err(format!(
+                "{record} was acknowledged at {offset} of topic {id}, which ends at {end}"
+            )),
             None => Ok(()),
         }
     }
@@ -105,9 +132,9 @@ impl Reborn {
         let there: BTreeSet<Offset> = records.iter().map(|(offset, _)| *offset).collect();
         let mut acked = self.acked.get(&id).into_iter().flatten();
         match acked.find(|(offset, (_, when))| *when <= asked && !there.contains(offset)) {
-            Some((offset, (record, _))) => {
-                Err(format!("{record} was acknowledged at {offset} of topic {id} and is gone"))
-            }
+            Some((offset, (record, _))) => Err(format!(
+                "{record} was acknowledged at {offset} of topic {id} and is gone"
+            )),
             None => Ok(()),
         }
     }
@@ -119,12 +146,16 @@ impl Oracle for Reborn {
         let (id, asked, what) = match seen {
             Observation::Reborn { id, asked, what } => (*id, *asked, what),
             Observation::Topics { asked, topics } => {
-                let back = topics.iter().find(|shown| self.is_deleted(shown.id, *asked));
-                return back
-                    .map_or(Ok(()), |shown| Err(format!("topic {} was deleted and is back", shown.id)));
+                let back = topics
+                    .iter()
+                    .find(|shown| self.is_deleted(shown.id, *asked));
+                return back.map_or(Ok(()), |shown| {
+                    Err(format!("topic {} was deleted and is back", shown.id))
+                });
             }
             _ => return Ok(()),
         };
+
         match what {
             OfId::DeleteAsked => Ok(()),
             OfId::Deleted => {
@@ -141,18 +172,33 @@ impl Oracle for Reborn {
             {
                 Ok(())
             }
-            OfId::Refused(record, code) => {
-                Err(format!("{record} is next in topic {id} and was rejected with {code:?}"))
-            }
+            OfId::Refused(record, code) => Err(format!(
+                "{record} is next in topic {id} and was rejected with {code:?}"
+            )),
             OfId::Acked(record, offset) => {
                 self.lives(id, asked, "accepted a record")?;
                 self.acked(id, *record, *offset, tick)
             }
-            OfId::Read { records, end, is_all } => {
+            OfId::Read {
+                records,
+                end,
+                is_all,
+            } => {
                 self.lives(id, asked, "was read")?;
+
                 // after an election a fetch may return a lower high watermark, but ListOffsets may not (KIP-207)
-                self.read(id, asked, records, (*is_all || !self.is_cluster).then_some(*end))?;
-                if *is_all { self.is_whole(id, asked, records) } else { Ok(()) }
+                self.read(
+                    id,
+                    asked,
+                    records,
+                    (*is_all || !self.is_cluster).then_some(*end),
+                )?;
+
+                if *is_all {
+                    self.is_whole(id, asked, records)
+                } else {
+                    Ok(())
+                }
             }
         }
     }
@@ -169,12 +215,22 @@ mod tests {
     }
 
     fn of(number: u64, what: OfId) -> Observation {
-        Observation::Reborn { id: id(number), asked: 5, what }
+        Observation::Reborn {
+            id: id(number),
+            asked: 5,
+            what,
+        }
     }
 
     fn read(records: &[(i64, u64)], end: i64) -> OfId {
-        let records = records.iter().map(|(offset, number)| (Offset(*offset), Ok(record(9, *number))));
-        OfId::Read { records: records.collect(), end: Offset(end), is_all: false }
+        let records = records
+            .iter()
+            .map(|(offset, number)| (Offset(*offset), Ok(record(9, *number))));
+        OfId::Read {
+            records: records.collect(),
+            end: Offset(end),
+            is_all: false,
+        }
     }
 
     fn acked(number: u64, offset: i64) -> OfId {
@@ -201,11 +257,18 @@ mod tests {
     #[test]
     fn a_lost_acknowledged_record_is_reported() {
         let all = |records: &[(i64, u64)]| match read(records, 2) {
-            OfId::Read { records, end, .. } => {
-                Observation::Reborn { id: id(2), asked: 9, what: OfId::Read { records, end, is_all: true } }
-            }
+            OfId::Read { records, end, .. } => Observation::Reborn {
+                id: id(2),
+                asked: 9,
+                what: OfId::Read {
+                    records,
+                    end,
+                    is_all: true,
+                },
+            },
             other => panic!("{other:?}"),
         };
+
         let next = of(2, OfId::Sent(record(9, 2)));
         let history = |last| vec![next.clone(), of(2, acked(1, 0)), of(2, acked(2, 1)), last];
         assert!(lives(history(all(&[(0, 1), (1, 2)]))).is_empty());
@@ -219,10 +282,27 @@ mod tests {
 
     #[test]
     fn an_offset_of_the_deleted_topic_is_reported() {
-        assert_eq!(lives(vec![of(2, acked(1, 1))]), ["reborn"], "it continues where the deleted topic ended");
-        let early = Observation::Reborn { id: id(2), asked: 4, what: read(&[], 0) };
-        assert!(lives(vec![of(2, acked(1, 0)), early]).is_empty(), "requested before it was acknowledged");
-        let late = Observation::Reborn { id: id(2), asked: 9, what: read(&[], 0) };
+        assert_eq!(
+            lives(vec![of(2, acked(1, 1))]),
+            ["reborn"],
+            "it continues where the deleted topic ended"
+        );
+
+        let early = Observation::Reborn {
+            id: id(2),
+            asked: 4,
+            what: read(&[], 0),
+        };
+        assert!(
+            lives(vec![of(2, acked(1, 0)), early]).is_empty(),
+            "requested before it was acknowledged"
+        );
+
+        let late = Observation::Reborn {
+            id: id(2),
+            asked: 9,
+            what: read(&[], 0),
+        };
         assert_eq!(lives(vec![of(2, acked(1, 0)), late]), ["reborn"]);
     }
 
@@ -236,34 +316,73 @@ mod tests {
     fn a_replaced_leader_may_refuse_a_later_record_until_the_cluster_has_settled() {
         let mut plan = plan();
         plan.nodes = 3;
-        let refused = || of(2, OfId::Refused(record(9, 2), ErrorCode::OutOfOrderSequenceNumber));
+        let refused = || {
+            of(
+                2,
+                OfId::Refused(record(9, 2), ErrorCode::OutOfOrderSequenceNumber),
+            )
+        };
         let first = [of(2, OfId::Sent(record(9, 1))), of(2, acked(1, 0))];
         let after_first = |then: &[Observation]| fires_in(&plan, &[&first, then].concat());
         assert!(after_first(&[refused()]).is_empty());
         assert_eq!(after_first(&[Observation::Settled, refused()]), ["reborn"]);
-        assert_eq!(fires_in(&plan, &[refused()]), ["reborn"], "no leader can lack a record yet");
+        assert_eq!(
+            fires_in(&plan, &[refused()]),
+            ["reborn"],
+            "no leader can lack a record yet"
+        );
     }
 
     #[test]
     fn in_a_cluster_only_the_last_read_must_end_after_all_acknowledged_records() {
         let mut plan = plan();
         plan.nodes = 3;
+
         let ends_at_0 = |is_all| {
-            let what = OfId::Read { records: vec![(Offset(0), Ok(record(9, 1)))], end: Offset(0), is_all };
-            let read = Observation::Reborn { id: id(2), asked: 9, what };
+            let what = OfId::Read {
+                records: vec![(Offset(0), Ok(record(9, 1)))],
+                end: Offset(0),
+                is_all,
+            };
+            let read = Observation::Reborn {
+                id: id(2),
+                asked: 9,
+                what,
+            };
+
             fires_in(
                 &plan,
-                &[of(2, OfId::Sent(record(9, 1))), of(2, acked(1, 0)), Observation::Settled, read],
+                &[
+                    of(2, OfId::Sent(record(9, 1))),
+                    of(2, acked(1, 0)),
+                    Observation::Settled,
+                    read,
+                ],
             )
         };
-        assert_eq!((ends_at_0(false), ends_at_0(true)), (vec![], vec!["reborn"]));
+
+        assert_eq!(
+            (ends_at_0(false), ends_at_0(true)),
+            (vec![], vec!["reborn"])
+        );
     }
 
     #[test]
     fn a_deleted_topic_that_still_answers_is_reported() {
         assert_eq!(lives(vec![of(1, acked(0, 0))]), ["reborn"]);
         assert_eq!(lives(vec![of(1, read(&[], 0))]), ["reborn"]);
-        let shown = vec![Shown { topic: 3_000, id: id(1), partitions: 1 }];
-        assert_eq!(lives(vec![Observation::Topics { asked: 9, topics: shown }]), ["reborn"]);
+        let shown = vec![Shown {
+            topic: 3_000,
+            id: id(1),
+            partitions: 1,
+        }];
+
+        assert_eq!(
+            lives(vec![Observation::Topics {
+                asked: 9,
+                topics: shown
+            }]),
+            ["reborn"]
+        );
     }
 }

@@ -36,7 +36,11 @@ pub(super) struct TopicLost {
 impl TopicLost {
     /// After its deletion was requested, a topic may have another id.
     fn may_be_another(&mut self, topic: u16) {
-        if self.made.get(&topic).is_some_and(|before| self.doomed.contains(before)) {
+        if self
+            .made
+            .get(&topic)
+            .is_some_and(|before| self.doomed.contains(before))
+        {
             self.made.remove(&topic);
             self.since.remove(&topic);
             self.partitions.remove(&topic);
@@ -51,16 +55,24 @@ impl TopicLost {
     }
 
     fn shown(&mut self, shown: &Shown, tick: u64) -> Result<(), String> {
-        let Shown { topic, id, partitions } = *shown;
+        let Shown {
+            topic,
+            id,
+            partitions,
+        } = *shown;
         if self.doomed.contains(&id) {
             return Ok(());
         }
+
         self.may_be_another(topic);
         self.since.entry(topic).or_insert(tick);
         self.same(topic, id)?;
+
         match *self.partitions.entry(topic).or_insert(partitions) {
             before if before == partitions => Ok(()),
-            before => Err(format!("topic t{topic} had {before} partitions and has {partitions}")),
+            before => Err(format!(
+                "topic t{topic} had {before} partitions and has {partitions}"
+            )),
         }
     }
 }
@@ -68,7 +80,11 @@ impl TopicLost {
 impl Oracle for TopicLost {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         match seen {
-            Observation::Reborn { id, what: OfId::DeleteAsked, .. } => {
+            Observation::Reborn {
+                id,
+                what: OfId::DeleteAsked,
+                ..
+            } => {
                 self.doomed.insert(*id);
                 Ok(())
             }
@@ -81,10 +97,15 @@ impl Oracle for TopicLost {
                 let known = self.since.iter().filter(|(_, since)| **since <= *asked);
                 let known = known.filter(|(topic, _)| !self.doomed.contains(&self.made[topic]));
                 let gone = known.map(|(topic, _)| *topic);
-                let mut gone = gone.filter(|topic| !topics.iter().any(|shown| shown.topic == *topic));
+                let mut gone =
+                    gone.filter(|topic| !topics.iter().any(|shown| shown.topic == *topic));
                 if let Some(topic) = gone.next() {
-                    return Err(format!("topic t{topic} was made with id {} and is gone", self.made[&topic]));
+                    return Err(format!(
+                        "topic t{topic} was made with id {} and is gone",
+                        self.made[&topic]
+                    ));
                 }
+
                 topics.iter().try_for_each(|shown| self.shown(shown, tick))
             }
             _ => Ok(()),
@@ -100,20 +121,67 @@ mod tests {
     #[test]
     fn a_missing_or_replaced_topic_is_reported() {
         let id = |number| TopicId::from_entropy(number, number);
-        let made = Observation::TopicMade { topic: 0, id: id(1) };
+        let made = Observation::TopicMade {
+            topic: 0,
+            id: id(1),
+        };
         let topics = |topics| Observation::Topics { asked: 1, topics };
-        let shown = |topic, id, partitions| Shown { topic, id, partitions };
-        assert!(fires(&[made.clone(), topics(vec![shown(0, id(1), 1), shown(1, id(2), 1)])]).is_empty());
+        let shown = |topic, id, partitions| Shown {
+            topic,
+            id,
+            partitions,
+        };
+
+        assert!(
+            fires(&[
+                made.clone(),
+                topics(vec![shown(0, id(1), 1), shown(1, id(2), 1)])
+            ])
+            .is_empty()
+        );
+
         assert_eq!(fires(&[made.clone(), topics(vec![])]), ["topic-lost"]);
-        assert_eq!(fires(&[made.clone(), topics(vec![shown(0, id(3), 1)])]), ["topic-lost"]);
-        let twice = [topics(vec![shown(0, id(1), 2)]), topics(vec![shown(0, id(1), 1)])];
+        assert_eq!(
+            fires(&[made.clone(), topics(vec![shown(0, id(3), 1)])]),
+            ["topic-lost"]
+        );
+
+        let twice = [
+            topics(vec![shown(0, id(1), 2)]),
+            topics(vec![shown(0, id(1), 1)]),
+        ];
         assert_eq!(fires(&twice), ["topic-lost"]);
-        let doomed = Observation::Reborn { id: id(1), asked: 1, what: OfId::DeleteAsked };
+
+        let doomed = Observation::Reborn {
+            id: id(1),
+            asked: 1,
+            what: OfId::DeleteAsked,
+        };
         assert!(fires(&[made.clone(), doomed.clone(), topics(vec![])]).is_empty());
-        assert!(fires(&[made.clone(), doomed.clone(), topics(vec![shown(0, id(3), 1)])]).is_empty());
-        let other = Observation::Reborn { id: id(3), asked: 1, what: OfId::DeleteAsked };
-        assert_eq!(fires(&[made.clone(), other, topics(vec![])]), ["topic-lost"]);
-        let asked_before = Observation::Topics { asked: 0, topics: vec![] };
+
+        assert!(
+            fires(&[
+                made.clone(),
+                doomed.clone(),
+                topics(vec![shown(0, id(3), 1)])
+            ])
+            .is_empty()
+        );
+
+        let other = Observation::Reborn {
+            id: id(3),
+            asked: 1,
+            what: OfId::DeleteAsked,
+        };
+        assert_eq!(
+            fires(&[made.clone(), other, topics(vec![])]),
+            ["topic-lost"]
+        );
+
+        let asked_before = Observation::Topics {
+            asked: 0,
+            topics: vec![],
+        };
         assert!(fires(&[made, asked_before]).is_empty());
     }
 }

@@ -32,20 +32,32 @@ struct AbortedRead {
 
 impl Oracle for AbortedRead {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Transaction(event) = seen else { return Ok(()) };
+        let Observation::Transaction(event) = seen else {
+            return Ok(());
+        };
+
         match event {
-            OfTransaction::Sent { transaction, record, .. } => {
+            OfTransaction::Sent {
+                transaction,
+                record,
+                ..
+            } => {
                 self.transactions.insert(*record, *transaction);
             }
-            OfTransaction::Committing(transaction) => drop(self.may_be_committed.insert(*transaction)),
+            OfTransaction::Committing(transaction) => {
+                drop(self.may_be_committed.insert(*transaction))
+            }
             OfTransaction::Failed(transaction, why) => {
                 self.may_be_committed.remove(transaction);
                 if self.read.contains(transaction) {
-                    return Err(format!("transaction {transaction} was read, but its commit failed; {why}"));
+                    return Err(format!(
+                        "transaction {transaction} was read, but its commit failed; {why}"
+                    ));
                 }
             }
             _ => {}
         }
+
         for (tp, offset, record) in event.records() {
             let unknown = || format!("no producer sent the record at {tp}@{offset}");
             let transaction = self.transactions.get(&record).ok_or_else(unknown)?;
@@ -56,6 +68,7 @@ impl Oracle for AbortedRead {
             }
             self.read.insert(*transaction);
         }
+
         Ok(())
     }
 }
@@ -70,7 +83,13 @@ mod tests {
         let failed = || OfTransaction::Failed(1, "fenced".into());
         assert!(fires([sent(1, 10), Committing(1), read(&[10])]).is_empty());
         assert_eq!(fires([sent(1, 10), read(&[10])]), ["aborted-read"]);
-        assert_eq!(fires([sent(1, 10), Committing(1), failed(), read(&[10])]), ["aborted-read"]);
-        assert_eq!(fires([sent(1, 10), Committing(1), read(&[10]), failed()]), ["aborted-read"]);
+        assert_eq!(
+            fires([sent(1, 10), Committing(1), failed(), read(&[10])]),
+            ["aborted-read"]
+        );
+        assert_eq!(
+            fires([sent(1, 10), Committing(1), read(&[10]), failed()]),
+            ["aborted-read"]
+        );
     }
 }

@@ -33,11 +33,20 @@ struct AllOrNothing {
 impl AllOrNothing {
     fn check_end(&self, end: &OfTransaction, asked: u64) -> Result<(), String> {
         let found: BTreeSet<u64> = end.records().map(|(.., record)| record).collect();
-        let shown: BTreeSet<u64> = found.iter().filter_map(|record| Some(self.sent.get(record)?.0)).collect();
-        let (mut later_keys, mut replaced) = (BTreeSet::new(), BTreeSet::new());
+        let shown: BTreeSet<u64> = found
+            .iter()
+            .filter_map(|record| Some(self.sent.get(record)?.0))
+            .collect();
+
+        let mut later_keys = BTreeSet::new();
+        let mut replaced = BTreeSet::new();
         for (record, (transaction, tp, key)) in self.sent.iter().rev() {
             let is_committed = shown.contains(transaction)
-                || self.committed.get(transaction).is_some_and(|since| *since <= asked);
+                || self
+                    .committed
+                    .get(transaction)
+                    .is_some_and(|since| *since <= asked);
+
             if is_committed && key.is_some_and(|key| !later_keys.insert(key)) {
                 replaced.insert(*record);
             } else if is_committed && !found.contains(record) {
@@ -46,10 +55,23 @@ impl AllOrNothing {
                 ));
             }
         }
+
         // each replica compacts its own log, so an earlier leader may have removed what the last one still has
-        let kept = end.records().filter(|(.., record)| !replaced.contains(record));
-        let places: BTreeMap<_, u64> = kept.map(|(tp, offset, record)| ((tp, offset), record)).collect();
-        for CommittedRead { tp, from, next, records, .. } in &self.reads {
+        let kept = end
+            .records()
+            .filter(|(.., record)| !replaced.contains(record));
+        let places: BTreeMap<_, u64> = kept
+            .map(|(tp, offset, record)| ((tp, offset), record))
+            .collect();
+
+        for CommittedRead {
+            tp,
+            from,
+            next,
+            records,
+            ..
+        } in &self.reads
+        {
             let mut due = places.range((*tp, *from)..(*tp, *next));
             if let Some(((_, offset), record)) =
                 due.find(|((_, offset), record)| !records.contains(&(*offset, **record)))
@@ -59,29 +81,45 @@ impl AllOrNothing {
                 ));
             }
         }
+
         Ok(())
     }
 }
 
 impl Oracle for AllOrNothing {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        let Observation::Transaction(event) = seen else { return Ok(()) };
+        let Observation::Transaction(event) = seen else {
+            return Ok(());
+        };
+
         match event {
-            OfTransaction::Sent { transaction, record, tp, key, .. } => {
+            OfTransaction::Sent {
+                transaction,
+                record,
+                tp,
+                key,
+                ..
+            } => {
                 self.sent.insert(*record, (*transaction, *tp, *key));
             }
             OfTransaction::Committed(transaction) => {
                 self.committed.entry(*transaction).or_insert(tick);
             }
             OfTransaction::Read(read) => {
-                for (transaction, ..) in read.records.iter().filter_map(|(_, record)| self.sent.get(record)) {
+                for (transaction, ..) in read
+                    .records
+                    .iter()
+                    .filter_map(|(_, record)| self.sent.get(record))
+                {
                     self.committed.entry(*transaction).or_insert(tick);
                 }
+
                 self.reads.push(read.clone());
             }
             OfTransaction::End { asked, .. } => return self.check_end(event, *asked),
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -93,11 +131,15 @@ mod tests {
 
     #[test]
     fn torn_lost_and_skipped_transactions_are_reported() {
-        let after =
-            |rest: &[OfTransaction]| fires([&[sent(1, 10), sent(1, 11), Committing(1)], rest].concat());
+        let after = |rest: &[OfTransaction]| {
+            fires([&[sent(1, 10), sent(1, 11), Committing(1)], rest].concat())
+        };
         assert!(after(&[end(&[])]).is_empty() && after(&[end(&[10, 11])]).is_empty());
         assert_eq!(after(&[end(&[10])]), ["all-or-nothing"]);
-        assert_eq!(after(&[OfTransaction::Committed(1), end(&[])]), ["all-or-nothing"]);
+        assert_eq!(
+            after(&[OfTransaction::Committed(1), end(&[])]),
+            ["all-or-nothing"]
+        );
         assert_eq!(after(&[read(&[10]), end(&[10, 11])]), ["all-or-nothing"]);
     }
 
@@ -110,10 +152,23 @@ mod tests {
             key: Some(7),
             source: None,
         };
-        let before = [keyed(1, 10), Committing(1), OfTransaction::Committed(1), keyed(2, 11), Committing(2)];
+
+        let before = [
+            keyed(1, 10),
+            Committing(1),
+            OfTransaction::Committed(1),
+            keyed(2, 11),
+            Committing(2),
+        ];
         assert!(fires([&before[..], &[end(&[11])]].concat()).is_empty());
-        assert_eq!(fires([&before[..], &[end(&[])]].concat()), ["all-or-nothing"]);
+        assert_eq!(
+            fires([&before[..], &[end(&[])]].concat()),
+            ["all-or-nothing"]
+        );
         assert!(fires([&before[..], &[read(&[11]), end(&[10, 11])]].concat()).is_empty());
-        assert_eq!(fires([&before[..], &[read(&[]), end(&[10])]].concat()), ["all-or-nothing"]);
+        assert_eq!(
+            fires([&before[..], &[read(&[]), end(&[10])]].concat()),
+            ["all-or-nothing"]
+        );
     }
 }

@@ -36,23 +36,40 @@ struct ExactlyOnce {
 impl ExactlyOnce {
     fn place(&mut self, record: u64, offset: Offset) -> Result<(), String> {
         let first = *self.offsets.entry(record).or_insert(offset);
-        if first == offset { Ok(()) } else { Err(format!("#{record} has the offsets {first} and {offset}")) }
+        if first == offset {
+            Ok(())
+        } else {
+            Err(format!("#{record} has the offsets {first} and {offset}"))
+        }
     }
 }
 
 impl Oracle for ExactlyOnce {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        let Observation::Transaction(event) = seen else { return Ok(()) };
+        let Observation::Transaction(event) = seen else {
+            return Ok(());
+        };
+
         for (_, offset, record) in event.records() {
             self.place(record, offset)?;
-            let Some(source) = self.sources.get(&record) else { continue };
+            let Some(source) = self.sources.get(&record) else {
+                continue;
+            };
+
             let first = *self.results.entry(*source).or_insert(record);
             if first != record {
-                return Err(format!("#{source} was processed twice, into #{first} and #{record}"));
+                return Err(format!(
+                    "#{source} was processed twice, into #{first} and #{record}"
+                ));
             }
         }
+
         match event {
-            OfTransaction::Sent { record, source: Some(source), .. } => {
+            OfTransaction::Sent {
+                record,
+                source: Some(source),
+                ..
+            } => {
                 self.sources.insert(*record, *source);
             }
             OfTransaction::Appended(record, offset) => self.place(*record, *offset)?,
@@ -73,6 +90,7 @@ impl Oracle for ExactlyOnce {
             }
             _ => {}
         }
+
         Ok(())
     }
 }
@@ -92,16 +110,34 @@ mod tests {
 
     #[test]
     fn an_input_needs_exactly_one_result() {
-        let result =
-            |record| OfTransaction::Sent { transaction: record, record, tp: TP, key: None, source: Some(10) };
+        let result = |record| OfTransaction::Sent {
+            transaction: record,
+            record,
+            tp: TP,
+            key: None,
+            source: Some(10),
+        };
+
         let with = |results: &[u64]| {
             let end = OfTransaction::End {
                 asked: u64::MAX,
                 reads: vec![fetched(INPUT[0], &[10]), fetched(TP, results)],
             };
-            fires([sent(1, 10), Committing(1), result(20), Committing(20), result(21), Committing(21), end])
+
+            fires([
+                sent(1, 10),
+                Committing(1),
+                result(20),
+                Committing(20),
+                result(21),
+                Committing(21),
+                end,
+            ])
         };
         assert!(with(&[21]).is_empty());
-        assert_eq!((with(&[]), with(&[20, 21])), (vec!["exactly-once"], vec!["exactly-once"]));
+        assert_eq!(
+            (with(&[]), with(&[20, 21])),
+            (vec!["exactly-once"], vec!["exactly-once"])
+        );
     }
 }

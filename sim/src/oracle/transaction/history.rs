@@ -8,13 +8,30 @@ pub(crate) use crate::oracle::history::TP;
 use crate::plan::PlanPartition;
 
 pub(crate) fn sent(transaction: u64, record: u64) -> OfTransaction {
-    OfTransaction::Sent { transaction, record, tp: TP, key: None, source: None }
+    OfTransaction::Sent {
+        transaction,
+        record,
+        tp: TP,
+        key: None,
+        source: None,
+    }
 }
 
 pub(crate) fn fetched(tp: PlanPartition, records: &[u64]) -> CommittedRead {
-    let records = records.iter().map(|record| (Offset(*record as i64), *record)).collect();
+    let records = records
+        .iter()
+        .map(|record| (Offset(*record as i64), *record))
+        .collect();
+
     let next = Offset(100);
-    CommittedRead { tp, from: Offset::ZERO, next, stable: next, high_watermark: next, records }
+    CommittedRead {
+        tp,
+        from: Offset::ZERO,
+        next,
+        stable: next,
+        high_watermark: next,
+        records,
+    }
 }
 
 pub(crate) fn read(records: &[u64]) -> OfTransaction {
@@ -22,9 +39,17 @@ pub(crate) fn read(records: &[u64]) -> OfTransaction {
 }
 
 pub(crate) fn end(records: &[u64]) -> OfTransaction {
-    OfTransaction::End { asked: u64::MAX, reads: vec![fetched(TP, records)] }
+    OfTransaction::End {
+        asked: u64::MAX,
+        reads: vec![fetched(TP, records)],
+    }
 }
 
 pub(crate) fn fires(history: impl IntoIterator<Item = OfTransaction>) -> Vec<&'static str> {
-    crate::oracle::history::fires(&history.into_iter().map(Observation::Transaction).collect::<Vec<_>>())
+    crate::oracle::history::fires(
+        &history
+            .into_iter()
+            .map(Observation::Transaction)
+            .collect::<Vec<_>>(),
+    )
 }

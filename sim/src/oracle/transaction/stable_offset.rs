@@ -21,7 +21,10 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    Box::new(StableOffset { leaders: Leaders::new(plan), reported: BTreeMap::new() })
+    Box::new(StableOffset {
+        leaders: Leaders::new(plan),
+        reported: BTreeMap::new(),
+    })
 }
 
 struct StableOffset {
@@ -33,9 +36,19 @@ struct StableOffset {
 impl Oracle for StableOffset {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
         self.leaders.take_in(seen, tick);
-        let Observation::Transaction(event) = seen else { return Ok(()) };
+        let Observation::Transaction(event) = seen else {
+            return Ok(());
+        };
+
         let (tp, stable) = match event {
-            OfTransaction::Read(CommittedRead { tp, from, next, stable, high_watermark, .. }) => {
+            OfTransaction::Read(CommittedRead {
+                tp,
+                from,
+                next,
+                stable,
+                high_watermark,
+                ..
+            }) => {
                 if stable > high_watermark || next > stable.max(from) {
                     return Err(format!(
                         "{tp} was read up to {next}, with last stable offset {stable} and high watermark {high_watermark}"
@@ -44,13 +57,19 @@ impl Oracle for StableOffset {
                 (tp, stable)
             }
             OfTransaction::Stable { tp, asked, offset } => {
-                let before =
-                    self.reported.get(tp).and_then(|all| all.iter().rfind(|(since, _)| since <= asked));
+                let before = self
+                    .reported
+                    .get(tp)
+                    .and_then(|all| all.iter().rfind(|(since, _)| since <= asked));
+
                 if let Some((_, before)) =
                     before.filter(|(_, before)| before > offset && !self.leaders.may_be_old(*asked))
                 {
-                    return Err(format!("the last stable offset of {tp} was {before} and later {offset}"));
+                    return Err(format!(
+                        "the last stable offset of {tp} was {before} and later {offset}"
+                    ));
                 }
+
                 (tp, offset)
             }
             _ => return Ok(()),
@@ -59,6 +78,7 @@ impl Oracle for StableOffset {
         if reported.last().is_none_or(|(_, last)| last < stable) {
             reported.push((tick, *stable));
         }
+
         Ok(())
     }
 }
@@ -70,11 +90,22 @@ mod tests {
 
     #[test]
     fn a_falling_offset_and_a_read_above_it_are_reported() {
-        let stable = |asked, offset| OfTransaction::Stable { tp: TP, asked, offset: Offset(offset) };
-        assert!(fires([stable(0, 5), stable(0, 4)]).is_empty(), "the requests overlap");
+        let stable = |asked, offset| OfTransaction::Stable {
+            tp: TP,
+            asked,
+            offset: Offset(offset),
+        };
+        assert!(
+            fires([stable(0, 5), stable(0, 4)]).is_empty(),
+            "the requests overlap"
+        );
         assert_eq!(fires([stable(0, 5), stable(1, 4)]), ["stable-offset"]);
+
         assert_eq!(
-            fires([OfTransaction::Read(CommittedRead { stable: Offset(1), ..fetched(TP, &[]) })]),
+            fires([OfTransaction::Read(CommittedRead {
+                stable: Offset(1),
+                ..fetched(TP, &[])
+            })]),
             ["stable-offset"]
         );
     }

@@ -38,10 +38,12 @@ impl Words {
         if own {
             partition.clone_into(&mut self.subject);
         }
+
         // a string takes whatever is written
-        let _ = match own {
-            true => write!(self.text, " {what}"),
-            false => write!(self.text, ", {partition} {what}"),
+        let _ = if own {
+            write!(self.text, " {what}")
+        } else {
+            write!(self.text, ", {partition} {what}")
         };
     }
 
@@ -56,23 +58,40 @@ impl Names {
         if frame::decode_response_header(&mut frame, key, version).is_err() {
             return;
         }
+
         match key {
             ApiKey::Metadata => {
-                let Ok(reply) = decode_prefix::<MetadataResponse>(&mut frame, version) else { return };
+                let Ok(reply) = decode_prefix::<MetadataResponse>(&mut frame, version) else {
+                    return;
+                };
+
                 for topic in reply.topics {
-                    self.0.extend(topic.name.map(|name| (topic.topic_id, name.to_string())));
+                    self.0
+                        .extend(topic.name.map(|name| (topic.topic_id, name.to_string())));
                 }
             }
             ApiKey::CreateTopics => {
-                let Ok(reply) = decode_prefix::<CreateTopicsResponse>(&mut frame, version) else { return };
-                self.0.extend(reply.topics.into_iter().map(|topic| (topic.topic_id, topic.name.to_string())));
+                let Ok(reply) = decode_prefix::<CreateTopicsResponse>(&mut frame, version) else {
+                    return;
+                };
+
+                self.0.extend(
+                    reply
+                        .topics
+                        .into_iter()
+                        .map(|topic| (topic.topic_id, topic.name.to_string())),
+                );
             }
             _ => {}
         }
     }
 
     fn partition(&self, name: &str, id: Uuid, index: i32) -> String {
-        let name = if name.is_empty() { self.0.get(&id).map_or("?", String::as_str) } else { name };
+        let name = if name.is_empty() {
+            self.0.get(&id).map_or("?", String::as_str)
+        } else {
+            name
+        };
         format!("{name}-{index}")
     }
 
@@ -84,18 +103,31 @@ impl Names {
         let Some(key) = ApiKey::from_wire(header.api_key) else {
             return (format!("API {}", header.api_key), String::new());
         };
+
         let mut words = Words::default();
+
         // a request that cannot be decoded, because the connection ended in it, only has its name
         let _ = self.describe_request(key, header.api_version, frame, &mut words);
-        let (version, number) = (header.api_version, header.correlation_id);
-        (format!("{key} v{version} #{number}{}", words.text), words.subject)
+        let version = header.api_version;
+        let number = header.correlation_id;
+        (
+            format!("{key} v{version} #{number}{}", words.text),
+            words.subject,
+        )
     }
 
-    fn describe_request(&self, key: ApiKey, version: i16, mut body: Bytes, words: &mut Words) -> Option<()> {
+    fn describe_request(
+        &self,
+        key: ApiKey,
+        version: i16,
+        mut body: Bytes,
+        words: &mut Words,
+    ) -> Option<()> {
         match key {
             ApiKey::Produce => {
                 let request: ProduceRequest = decode_prefix(&mut body, version).ok()?;
                 words.add(format_args!("acks={}", request.acks));
+
                 for topic in request.topic_data {
                     for data in topic.partition_data {
                         let partition = self.partition(&topic.name, topic.topic_id, data.index);
@@ -107,7 +139,8 @@ impl Names {
                 let request: FetchRequest = decode_prefix(&mut body, version).ok()?;
                 for topic in request.topics {
                     for part in topic.partitions {
-                        let partition = self.partition(&topic.topic, topic.topic_id, part.partition);
+                        let partition =
+                            self.partition(&topic.topic, topic.topic_id, part.partition);
                         words.about(&partition, format_args!("from {}", part.fetch_offset));
                     }
                 }
@@ -116,7 +149,8 @@ impl Names {
                 let request: ListOffsetsRequest = decode_prefix(&mut body, version).ok()?;
                 for topic in request.topics {
                     for part in topic.partitions {
-                        let partition = self.partition(&topic.name, Uuid::ZERO, part.partition_index);
+                        let partition =
+                            self.partition(&topic.name, Uuid::ZERO, part.partition_index);
                         words.about(&partition, spec(part.timestamp));
                     }
                 }
@@ -124,11 +158,15 @@ impl Names {
             ApiKey::CreateTopics => {
                 let request: CreateTopicsRequest = decode_prefix(&mut body, version).ok()?;
                 for topic in request.topics {
-                    words.add(format_args!("{} with {} partitions", topic.name, topic.num_partitions));
+                    words.add(format_args!(
+                        "{} with {} partitions",
+                        topic.name, topic.num_partitions
+                    ));
                 }
             }
             _ => {}
         }
+
         Some(())
     }
 
@@ -141,18 +179,33 @@ impl Names {
         let Some(number) = correlation(&frame) else {
             return ("an incomplete reply".to_owned(), String::new());
         };
+
         let Some((key, version)) = asked(number) else {
-            return (format!("a reply to #{number}, which was never sent"), String::new());
+            return (
+                format!("a reply to #{number}, which was never sent"),
+                String::new(),
+            );
         };
+
         let mut words = Words::default();
         if frame::decode_response_header(&mut frame, key, version).is_ok() {
             // as above
             let _ = self.describe_reply(key, version, frame, &mut words);
         }
-        (format!("{key} v{version} #{number}{}", words.text), words.subject)
+
+        (
+            format!("{key} v{version} #{number}{}", words.text),
+            words.subject,
+        )
     }
 
-    fn describe_reply(&self, key: ApiKey, version: i16, mut body: Bytes, words: &mut Words) -> Option<()> {
+    fn describe_reply(
+        &self,
+        key: ApiKey,
+        version: i16,
+        mut body: Bytes,
+        words: &mut Words,
+    ) -> Option<()> {
         match key {
             ApiKey::Produce => {
                 let reply: ProduceResponse = decode_prefix(&mut body, version).ok()?;
@@ -161,7 +214,10 @@ impl Names {
                         let partition = self.partition(&topic.name, topic.topic_id, part.index);
                         words.about(
                             &partition,
-                            outcome(part.error_code, format_args!("base offset {}", part.base_offset)),
+                            outcome(
+                                part.error_code,
+                                format_args!("base offset {}", part.base_offset),
+                            ),
                         );
                     }
                 }
@@ -170,10 +226,12 @@ impl Names {
                 let reply: FetchResponse = decode_prefix(&mut body, version).ok()?;
                 for topic in reply.responses {
                     for part in topic.partitions {
-                        let partition = self.partition(&topic.topic, topic.topic_id, part.partition_index);
+                        let partition =
+                            self.partition(&topic.topic, topic.topic_id, part.partition_index);
                         let bytes = part.records.map_or(0, |records| records.len());
                         let reported =
-                            format_args!("high watermark {}, {bytes} bytes", part.high_watermark).to_string();
+                            format_args!("high watermark {}, {bytes} bytes", part.high_watermark)
+                                .to_string();
                         words.about(&partition, outcome(part.error_code, reported));
                     }
                 }
@@ -182,24 +240,33 @@ impl Names {
                 let reply: ListOffsetsResponse = decode_prefix(&mut body, version).ok()?;
                 for topic in reply.topics {
                     for part in topic.partitions {
-                        let partition = self.partition(&topic.name, Uuid::ZERO, part.partition_index);
+                        let partition =
+                            self.partition(&topic.name, Uuid::ZERO, part.partition_index);
                         words.about(&partition, outcome(part.error_code, part.offset));
                     }
                 }
             }
             ApiKey::InitProducerId => {
                 let reply: InitProducerIdResponse = decode_prefix(&mut body, version).ok()?;
-                let reported = format!("producer {} epoch {}", reply.producer_id, reply.producer_epoch);
+                let reported = format!(
+                    "producer {} epoch {}",
+                    reply.producer_id, reply.producer_epoch
+                );
                 words.add(outcome(reply.error_code, reported));
             }
             ApiKey::CreateTopics => {
                 let reply: CreateTopicsResponse = decode_prefix(&mut body, version).ok()?;
                 for topic in reply.topics {
-                    words.add(format_args!("{}: {}", topic.name, outcome(topic.error_code, "made")));
+                    words.add(format_args!(
+                        "{}: {}",
+                        topic.name,
+                        outcome(topic.error_code, "made")
+                    ));
                 }
             }
             _ => {}
         }
+
         Some(())
     }
 }
@@ -207,9 +274,8 @@ impl Names {
 fn outcome(code: i16, good: impl std::fmt::Display) -> String {
     match code {
         0 => good.to_string(),
-        code => {
-            ErrorCode::from_wire(code).map_or_else(|| format!("error {code}"), |code| code.name().to_owned())
-        }
+        code => ErrorCode::from_wire(code)
+            .map_or_else(|| format!("error {code}"), |code| code.name().to_owned()),
     }
 }
 

@@ -53,13 +53,21 @@ impl Members {
 
     /// The machines of all members that have run.
     pub(crate) fn machines(&self) -> Vec<(MemberKey, Node)> {
-        self.with(|state| state.machines.iter().map(|(key, node)| (*key, node.clone())).collect())
+        self.with(|state| {
+            state
+                .machines
+                .iter()
+                .map(|(key, node)| (*key, node.clone()))
+                .collect()
+        })
     }
 
     /// The members of `group` that run.
     pub(crate) fn running(&self, group: u16) -> BTreeSet<u16> {
         let all = self.machines().into_iter();
-        all.filter(|(key, node)| key.group == group && node.is_up()).map(|(key, _)| key.member).collect()
+        all.filter(|(key, node)| key.group == group && node.is_up())
+            .map(|(key, _)| key.member)
+            .collect()
     }
 
     /// Tells all members to stop.
@@ -92,7 +100,12 @@ impl Members {
 
     /// Whether the group has read everything of `tp` below `offset`.
     pub(crate) fn has_reached(&self, group: u16, tp: PlanPartition, offset: Offset) -> bool {
-        self.with(|state| state.reached.get(&(group, tp)).is_some_and(|reached| *reached >= offset))
+        self.with(|state| {
+            state
+                .reached
+                .get(&(group, tp))
+                .is_some_and(|reached| *reached >= offset)
+        })
     }
 
     /// The assignment of a member has changed.

@@ -56,7 +56,10 @@ impl RunContext {
 
     /// The same context on client machine `index`.
     pub(crate) fn on(&self, index: u16) -> RunContext {
-        RunContext { client: i64::from(index), ..self.clone() }
+        RunContext {
+            client: i64::from(index),
+            ..self.clone()
+        }
     }
 }
 
@@ -159,7 +162,8 @@ impl Progress {
     /// Whether these producers have stopped and all their records have a result.
     pub(crate) fn all_answered(&self, producers: &[u16]) -> bool {
         let done = |state: &mut State, one: &u16| {
-            state.producers_ended.contains(one) && state.unanswered.get(one).is_none_or(|left| *left == 0)
+            state.producers_ended.contains(one)
+                && state.unanswered.get(one).is_none_or(|left| *left == 0)
         };
         self.with(|state| producers.iter().all(|one| done(state, one)))
     }
@@ -167,19 +171,34 @@ impl Progress {
     /// Consumer `reader` has read everything below `offset`.
     pub(crate) fn reached(&self, reader: u16, tp: PlanPartition, offset: Offset) {
         self.with(|state| {
-            let (reached, steps) = state.reached.entry((reader, tp)).or_insert((Offset::ZERO, 0));
+            let (reached, steps) = state
+                .reached
+                .entry((reader, tp))
+                .or_insert((Offset::ZERO, 0));
+
             if offset > *reached {
-                (*reached, *steps) = (offset, *steps + 1);
+                *reached = offset;
+                *steps = *steps + 1;
             }
         });
     }
 
     pub(crate) fn has_reached(&self, reader: u16, tp: PlanPartition, offset: Offset) -> bool {
-        self.with(|state| state.reached.get(&(reader, tp)).is_some_and(|(reached, _)| *reached >= offset))
+        self.with(|state| {
+            state
+                .reached
+                .get(&(reader, tp))
+                .is_some_and(|(reached, _)| *reached >= offset)
+        })
     }
 
     /// How often `reader` advanced in `tp`.
     pub(crate) fn steps(&self, reader: u16, tp: PlanPartition) -> u32 {
-        self.with(|state| state.reached.get(&(reader, tp)).map_or(0, |(_, steps)| *steps))
+        self.with(|state| {
+            state
+                .reached
+                .get(&(reader, tp))
+                .map_or(0, |(_, steps)| *steps)
+        })
     }
 }

@@ -74,14 +74,24 @@ impl RunContext {
 
     /// Notes that something explains the waits in `scope` from now on, for `span`.
     pub(crate) fn disrupt(&self, scope: Scope, span: Duration) {
-        self.stalls.lock().disruptions.add(scope, self.cluster.world.now(), span);
+        self.stalls
+            .lock()
+            .disruptions
+            .add(scope, self.cluster.world.now(), span);
     }
 
     /// Performs `fault`, and notes which waits it explains.
     pub(crate) async fn inject(&self, fault: &Fault) {
-        let (world, impact) = (&self.cluster.world, fault.impact());
+        let world = &self.cluster.world;
+        let impact = fault.impact();
         let begin = |scope| self.stalls.lock().disruptions.begin(scope, world.now());
-        let end = |number, after| self.stalls.lock().disruptions.end(number, world.now() + after);
+        let end = |number, after| {
+            self.stalls
+                .lock()
+                .disruptions
+                .end(number, world.now() + after)
+        };
+
         match impact {
             Impact::Brief(span) => self.disrupt(Scope::All, span),
             Impact::Clock => drop(begin(Scope::Timeouts)),
@@ -109,6 +119,7 @@ impl RunContext {
                 return *slow = (slow.0 - 1, slow.1.max(world.now() + after));
             }
         }
+
         fault.act(&self.cluster).await;
     }
 
@@ -116,26 +127,43 @@ impl RunContext {
     /// request.
     pub(crate) fn waited(&self, machine: &Node, what: Awaited, from: Duration, timeout: Duration) {
         let mut state = self.stalls.lock();
-        let Some(from) = state.began.map(|began| began.max(from)) else { return };
-        let wait = Wait { what, machine: machine.index(), timeout, from, to: self.cluster.world.now() };
+        let Some(from) = state.began.map(|began| began.max(from)) else {
+            return;
+        };
+
+        let wait = Wait {
+            what,
+            machine: machine.index(),
+            timeout,
+            from,
+            to: self.cluster.world.now(),
+        };
+
         let counter = match what {
             Awaited::Record(_) => "bounded during an outage: a record",
             Awaited::Commit => "bounded during an outage: a commit",
             Awaited::Rebalance(_) => "bounded during an outage: a rebalance",
-            Awaited::Transaction | Awaited::StableOffset(..) => "bounded during an outage: a transaction",
+            Awaited::Transaction | Awaited::StableOffset(..) => {
+                "bounded during an outage: a transaction"
+            }
         };
+
         let is_long = wait.to - from >= REPORTED_FROM.min(state.longest);
         let is_wanted = state.has_outage && !state.went_on.contains(counter);
         if !(is_long || is_wanted) || state.broken.contains(&wait.machine) {
             return;
         }
+
         let stall = state.disruptions.stall(&wait);
         state.longest = state.longest.max(stall.span);
         let is_first = is_wanted && !stall.unexplained.is_zero() && state.went_on.insert(counter);
         drop(state);
+
         if is_first {
-            self.judge.observe(machine, &Observation::Did { what: counter });
+            self.judge
+                .observe(machine, &Observation::Did { what: counter });
         }
+
         self.judge.observe(machine, &Observation::Waited(stall));
     }
 
@@ -154,7 +182,13 @@ impl RunContext {
         if is_acknowledged {
             *last = self.cluster.world.now();
         }
+
         drop(state);
-        self.waited(&self.cluster.client(self.client), Awaited::Record(tp), from, timeout);
+        self.waited(
+            &self.cluster.client(self.client),
+            Awaited::Record(tp),
+            from,
+            timeout,
+        );
     }
 }

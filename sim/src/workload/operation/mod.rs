@@ -67,7 +67,10 @@ pub const OPERATIONS: &[&Operation] = &[
 ];
 
 fn operation(name: &str) -> Option<&'static Operation> {
-    OPERATIONS.iter().find(|operation| operation.name == name).copied()
+    OPERATIONS
+        .iter()
+        .find(|operation| operation.name == name)
+        .copied()
 }
 
 impl Act {
@@ -78,14 +81,20 @@ impl Act {
     }
 
     pub(crate) fn from_args(mut args: Args) -> Result<Act, PlanError> {
-        let (at_us, client, name): (u64, u16, String) =
-            (args.take("at_us")?, args.take("client")?, args.take("kind")?);
+        let at_us: u64 = args.take("at_us")?;
+        let client: u16 = args.take("client")?;
+        let name: String = args.take("kind")?;
         let operation = operation(&name).ok_or_else(|| {
             let names = OPERATIONS.iter().map(|operation| operation.name);
             PlanError::new(format!("unknown operation `{name}`")).among(&name, names)
         })?;
         args.check(operation.numbers, operation.words)?;
-        Ok(Act { at_us, client, kind: name, args })
+        Ok(Act {
+            at_us,
+            client,
+            kind: name,
+            args,
+        })
     }
 }
 
@@ -106,9 +115,14 @@ pub struct Work<'a> {
 impl Work<'_> {
     /// Adds an operation at a random time on a random client machine.
     pub fn add(&mut self, kind: &str, args: Args) {
-        let (at_us, client) =
-            (self.random.below(self.duration_us), self.random.below(u64::from(self.clients)));
-        self.acts.push(Act { at_us, client: client as u16, kind: kind.to_owned(), args });
+        let at_us = self.random.below(self.duration_us);
+        let client = self.random.below(u64::from(self.clients));
+        self.acts.push(Act {
+            at_us,
+            client: client as u16,
+            kind: kind.to_owned(),
+            args,
+        });
     }
 
     /// How often it happens, at least once.
@@ -131,11 +145,16 @@ mod tests {
     fn every_operation_has_a_unique_name_and_a_floor() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/floors.toml");
         let floors = Settings::read(&std::fs::read_to_string(path).unwrap()).unwrap();
+
         let mut names: Vec<&str> = OPERATIONS.iter().map(|operation| operation.name).collect();
         for name in &names {
             let floor = floors.number("runs-per-1000", &format!("did: {name}"));
-            assert!(floor.is_some_and(|floor| floor > 0), "no floor for `did: {name}`");
+            assert!(
+                floor.is_some_and(|floor| floor > 0),
+                "no floor for `did: {name}`"
+            );
         }
+
         let count = names.len();
         names.sort_unstable();
         names.dedup();

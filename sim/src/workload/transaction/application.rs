@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use milena_client::{
-    Assignor, CommittedOffset, Consumer, ConsumerConfig, ProducerConfig, Transaction, TransactionConfig,
-    TransactionError, TransactionalProducer,
+    Assignor, CommittedOffset, Consumer, ConsumerConfig, ProducerConfig, Transaction,
+    TransactionConfig, TransactionError, TransactionalProducer,
 };
 use milena_world::{Node, start};
 
@@ -35,6 +35,7 @@ pub(crate) struct Application {
 pub(crate) fn config(id: &str, timeout: Duration) -> TransactionConfig {
     let mut config = TransactionConfig::new(id);
     config.timeout = timeout;
+
     config.producer = ProducerConfig {
         batch_bytes: 300,
         request_timeout: REQUEST / 2,
@@ -42,42 +43,67 @@ pub(crate) fn config(id: &str, timeout: Duration) -> TransactionConfig {
         retry_backoff_max: Duration::from_millis(300),
         ..ProducerConfig::default()
     };
+
     config
 }
 
 /// The machines of all applications so far.
 pub(crate) fn machines(context: &RunContext) -> impl Iterator<Item = Node> + use<> {
-    context.cluster.world.nodes().into_iter().filter(|node| node.name().starts_with(MACHINE))
+    context
+        .cluster
+        .world
+        .nodes()
+        .into_iter()
+        .filter(|node| node.name().starts_with(MACHINE))
 }
 
 impl Application {
     /// Starts it on a new machine. It runs until it is killed or fenced.
     pub(crate) fn boot(self, context: &RunContext) -> Node {
-        let machine = context.cluster.world.node(&format!("{MACHINE}{}", machines(context).count()));
-        let (context, own) = (context.clone(), machine.clone());
-        machine.boot(start(move |runtime| self.clone().run(Actor::on(&context, &runtime, own.clone()))));
+        let machine = context
+            .cluster
+            .world
+            .node(&format!("{MACHINE}{}", machines(context).count()));
+        let context = context.clone();
+        let own = machine.clone();
+        machine.boot(start(move |runtime| {
+            self.clone().run(Actor::on(&context, &runtime, own.clone()))
+        }));
         machine
     }
 
     async fn run(self, actor: Actor) {
         let mut producer = loop {
-            match actor.timed(TransactionalProducer::init(&actor.client, self.config.clone())).await {
+            match actor
+                .timed(TransactionalProducer::init(
+                    &actor.client,
+                    self.config.clone(),
+                ))
+                .await
+            {
                 Ok(producer) => break producer,
                 Err(_) => actor.runtime.sleep(AGAIN).await,
             }
         };
+
         let mut consumer = self.processes.then(|| consumer(&actor));
         while self.processes || !actor.is_over() {
             let transaction = match actor.timed(producer.begin()).await {
                 Ok(transaction) => transaction,
-                Err(TransactionError::Fenced { .. }) => return actor.did("transactional-producer: fenced"),
+                Err(TransactionError::Fenced { .. }) => {
+                    return actor.did("transactional-producer: fenced");
+                }
                 Err(_) => {
                     actor.runtime.sleep(AGAIN).await;
                     continue;
                 }
             };
+
             let number = actor.begin(&self.config.id);
-            match self.transact(&actor, transaction, number, consumer.as_mut()).await {
+            match self
+                .transact(&actor, transaction, number, consumer.as_mut())
+                .await
+            {
                 Ok(()) => {}
                 Err(TransactionError::InDoubt(_)) => actor.did("transactional-producer: in doubt"),
                 Err(error) => {
@@ -88,6 +114,7 @@ impl Application {
                     actor.runtime.sleep(AGAIN).await;
                 }
             }
+
             if actor.one_in(2) {
                 actor.pause(self.pause_us * 2).await;
             }
@@ -109,6 +136,7 @@ impl Application {
                 }
             }
         }
+
         actor.pause(self.pause_us).await;
         match actor.runtime.random_below(10) {
             0 => drop(transaction),
@@ -117,9 +145,14 @@ impl Application {
                 actor.report(OfTransaction::Committing(number));
                 actor.timed(transaction.commit()).await?;
                 actor.report(OfTransaction::Committed(number));
-                actor.did(if self.processes { "transactional-producer: processed" } else { PRODUCER });
+                actor.did(if self.processes {
+                    "transactional-producer: processed"
+                } else {
+                    PRODUCER
+                });
             }
         }
+
         Ok(())
     }
 }
@@ -134,21 +167,40 @@ async fn process(
     let mut next = Some(transaction.consume(consumer).await?);
     while let Some(batch) = next.take() {
         for record in &batch.records {
-            transaction.send(actor.record(number, OUTPUT, Some(number_of(record))).1).await?;
+            transaction
+                .send(actor.record(number, OUTPUT, Some(number_of(record))).1)
+                .await?;
         }
-        if let Some((member, last)) =
-            consumer.group_metadata().zip(batch.records.last()).filter(|_| actor.one_in(10))
+
+        if let Some((member, last)) = consumer
+            .group_metadata()
+            .zip(batch.records.last())
+            .filter(|_| actor.one_in(10))
         {
             // otherwise only a commit that fails would leave the group with offsets to abort
-            let offsets = [(batch.partition.clone(), CommittedOffset::new(last.offset.next()))].into();
+            let offsets = [(
+                batch.partition.clone(),
+                CommittedOffset::new(last.offset.next()),
+            )]
+            .into();
             transaction.send_offsets(&member, &offsets).await?;
             return Err(TransactionError::Cancelled);
         }
+
         if actor.one_in(2) {
-            next = actor.runtime.timeout(AGAIN, transaction.consume(consumer)).await.ok().transpose()?;
+            next = actor
+                .runtime
+                .timeout(AGAIN, transaction.consume(consumer))
+                .await
+                .ok()
+                .transpose()?;
         }
     }
-    transaction.send(actor.record(number, KEYED, None).1).await.map(drop)
+
+    transaction
+        .send(actor.record(number, KEYED, None).1)
+        .await
+        .map(drop)
 }
 
 fn consumer(actor: &Actor) -> Consumer {
@@ -157,11 +209,17 @@ fn consumer(actor: &Actor) -> Consumer {
         session_timeout: SESSION,
         heartbeat_interval: SESSION / 4,
         max_poll_interval: SESSION * 3,
-        assignors: vec![if is_eager { Assignor::Range } else { Assignor::CooperativeSticky }],
+        assignors: vec![if is_eager {
+            Assignor::Range
+        } else {
+            Assignor::CooperativeSticky
+        }],
         max_batch_records: 20,
         ..ConsumerConfig::transactional(GROUP)
     };
     let consumer = Consumer::new(&actor.client, config);
-    consumer.subscribe([INPUT[0].topic_name()]).expect("the settings are valid");
+    consumer
+        .subscribe([INPUT[0].topic_name()])
+        .expect("the settings are valid");
     consumer
 }

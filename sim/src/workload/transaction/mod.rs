@@ -7,7 +7,9 @@ pub(crate) mod wire;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_client::{Client, ClientError, FetchOptions, Isolation, NewTopic, ProducerRecord, Record};
+use milena_client::{
+    Client, ClientError, FetchOptions, Isolation, NewTopic, ProducerRecord, Record,
+};
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset, TopicPartition};
 use milena_world::Node;
@@ -44,15 +46,25 @@ impl Actor {
     pub(crate) fn on(context: &RunContext, runtime: &Runtime, machine: Node) -> Actor {
         let client = client(context, runtime, "transactions", REQUEST);
         let number = context.cluster.world.serial() * KEYS;
-        Actor { context: context.clone(), runtime: runtime.clone(), client, machine, number }
+        Actor {
+            context: context.clone(),
+            runtime: runtime.clone(),
+            client,
+            machine,
+            number,
+        }
     }
 
     pub(crate) fn report(&self, what: OfTransaction) {
-        self.context.judge.observe(&self.machine, &Observation::Transaction(what));
+        self.context
+            .judge
+            .observe(&self.machine, &Observation::Transaction(what));
     }
 
     pub(crate) fn did(&self, what: &'static str) {
-        self.context.judge.observe(&self.machine, &Observation::Did { what });
+        self.context
+            .judge
+            .observe(&self.machine, &Observation::Did { what });
     }
 
     /// Reports that it has waited for `what` from `from` until now.
@@ -79,7 +91,9 @@ impl Actor {
 
     /// Sleeps for up to `us` microseconds.
     pub(crate) async fn pause(&self, us: u64) {
-        self.runtime.sleep(Duration::from_micros(self.runtime.random_below(us + 1))).await;
+        self.runtime
+            .sleep(Duration::from_micros(self.runtime.random_below(us + 1)))
+            .await;
     }
 
     /// The partitions of the records of a transaction.
@@ -104,9 +118,22 @@ impl Actor {
     ) -> (u64, ProducerRecord) {
         let record = self.context.judge.tick();
         let key = (tp == KEYED).then(|| self.number + self.runtime.random_below(KEYS));
-        self.report(OfTransaction::Sent { transaction, record, tp, key, source });
+        self.report(OfTransaction::Sent {
+            transaction,
+            record,
+            tp,
+            key,
+            source,
+        });
+
         let plain = ProducerRecord::new(tp.topic(), record.to_string()).partition(tp.index());
-        (record, ProducerRecord { key: key.map(|key| Bytes::from(key.to_string())), ..plain })
+        (
+            record,
+            ProducerRecord {
+                key: key.map(|key| Bytes::from(key.to_string())),
+                ..plain
+            },
+        )
     }
 
     /// Fetches with `read_committed`.
@@ -122,24 +149,44 @@ impl Actor {
             max_bytes,
             isolation: Isolation::ReadCommitted,
         };
-        let fetched = self.client.fetch(&tp.topic(), tp.index(), from, &options).await?;
+        let fetched = self
+            .client
+            .fetch(&tp.topic(), tp.index(), from, &options)
+            .await?;
+
         Ok(CommittedRead {
             tp,
             from,
             next: fetched.next_offset,
             stable: fetched.last_stable_offset.offset(),
             high_watermark: fetched.high_watermark.offset(),
-            records: fetched.records.iter().map(|record| (record.offset, number_of(record))).collect(),
+            records: fetched
+                .records
+                .iter()
+                .map(|record| (record.offset, number_of(record)))
+                .collect(),
         })
     }
 
     /// Creates the topic whose last partition is `last`, however long it takes.
     pub(crate) async fn create(&self, last: PlanPartition, configs: &[(&str, String)]) {
-        let mut new = NewTopic::new(&last.topic_name(), i32::from(last.partition) + 1, BROKERS_CHOICE);
-        new.configs = configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
+        let mut new = NewTopic::new(
+            &last.topic_name(),
+            i32::from(last.partition) + 1,
+            BROKERS_CHOICE,
+        );
+        new.configs = configs
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), value.clone()))
+            .collect();
+
         loop {
             let made = self.client.create_topics(std::slice::from_ref(&new)).await;
-            match made.ok().and_then(|mut made| made.pop()).map(|made| made.result) {
+            match made
+                .ok()
+                .and_then(|mut made| made.pop())
+                .map(|made| made.result)
+            {
                 Some(Ok(_)) => return,
                 Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
                 _ => self.runtime.sleep(AGAIN).await,
@@ -151,10 +198,15 @@ impl Actor {
 /// The number of a record, or one that no record has.
 fn number_of(record: &Record) -> u64 {
     let text = std::str::from_utf8(record.value.as_deref().unwrap_or_default());
-    text.ok().and_then(|text| text.parse().ok()).unwrap_or(u64::MAX)
+    text.ok()
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(u64::MAX)
 }
 
 /// A partition as the client names it.
 pub(crate) fn named(tp: PlanPartition) -> TopicPartition {
-    TopicPartition { topic: tp.topic(), partition: tp.index() }
+    TopicPartition {
+        topic: tp.topic(),
+        partition: tp.index(),
+    }
 }

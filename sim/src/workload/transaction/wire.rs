@@ -2,7 +2,9 @@
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence};
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::{Records, Str};
 
 use super::{AGAIN, Actor};
@@ -31,20 +33,36 @@ pub(crate) struct Batch {
 
 impl Sender {
     /// Reports a new record, and builds its batch.
-    pub(crate) fn batch(&self, actor: &Actor, transaction: u64, tp: PlanPartition, sequence: i32) -> Batch {
+    pub(crate) fn batch(
+        &self,
+        actor: &Actor,
+        transaction: u64,
+        tp: PlanPartition,
+        sequence: i32,
+    ) -> Batch {
         let (record, content) = actor.record(transaction, tp, None);
         let mut batch = BatchBuilder::new(Compression::None)
-            .producer(ProducerId(self.id), ProducerEpoch(self.epoch), Sequence(sequence))
+            .producer(
+                ProducerId(self.id),
+                ProducerEpoch(self.epoch),
+                Sequence(sequence),
+            )
             .transactional(self.transactional_id.is_some());
+
         batch.append(
             actor.runtime.clock.wall(),
             content.key.as_deref(),
             content.value.as_deref(),
             &content.headers,
         );
+
         let records = Some(Records::from(batch.build(Offset::ZERO)));
-        let partition_data =
-            vec![PartitionProduceData { index: tp.index().get(), records, ..Default::default() }];
+        let partition_data = vec![PartitionProduceData {
+            index: tp.index().get(),
+            records,
+            ..Default::default()
+        }];
+
         let request = ProduceRequest {
             transactional_id: self.transactional_id.clone(),
             acks: -1,
@@ -55,7 +73,13 @@ impl Sender {
             }],
             ..Default::default()
         };
-        Batch { record, tp, version: if self.raises_epoch { 12 } else { 11 }, request }
+
+        Batch {
+            record,
+            tp,
+            version: if self.raises_epoch { 12 } else { 11 },
+            request,
+        }
     }
 }
 
@@ -63,14 +87,21 @@ impl Batch {
     /// Sends it once. `None` without an answer.
     pub(crate) async fn send(&self, actor: &Actor) -> Option<ErrorCode> {
         // without time, the leader appends the batch and does not wait for its followers
-        let request =
-            ProduceRequest { timeout_ms: if actor.one_in(6) { 0 } else { 1_000 }, ..self.request.clone() };
+        let request = ProduceRequest {
+            timeout_ms: if actor.one_in(6) { 0 } else { 1_000 },
+            ..self.request.clone()
+        };
+
         let connection = leader(&actor.context, &actor.client, self.tp).await?;
         let reply = connection.call_at(self.version, &request).await.ok()?;
         let answer = reply.responses.first()?.partition_responses.first()?;
         if answer.error_code == 0 {
-            actor.report(OfTransaction::Appended(self.record, Offset(answer.base_offset)));
+            actor.report(OfTransaction::Appended(
+                self.record,
+                Offset(answer.base_offset),
+            ));
         }
+
         ErrorCode::from_wire(answer.error_code)
     }
 
@@ -82,16 +113,22 @@ impl Batch {
         while !actor.is_over() {
             match self.send(actor).await {
                 Some(ErrorCode::None) => return Some(()),
-                Some(ErrorCode::RequestTimedOut) => actor.did("sent a batch again that had timed out"),
-                Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) if !may_be_old => {
+                Some(ErrorCode::RequestTimedOut) => {
+                    actor.did("sent a batch again that had timed out")
+                }
+                Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId)
+                    if !may_be_old =>
+                {
                     actor.report(OfTransaction::OutOfSequence(self.record));
                     break;
                 }
                 Some(code) if !code.is_retriable() => break,
                 _ => {}
             }
+
             actor.runtime.sleep(AGAIN).await;
         }
+
         None
     }
 }

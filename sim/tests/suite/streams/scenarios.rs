@@ -4,26 +4,38 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use milena_client::{
-    Client, FetchOptions, HostPort, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex, Producer,
-    ProducerConfig, ProducerRecord, Record, Timestamp, TopicName, TransactionConfig, TransactionalProducer,
+    Client, FetchOptions, HostPort, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex,
+    Producer, ProducerConfig, ProducerRecord, Record, Timestamp, TopicName, TransactionConfig,
+    TransactionalProducer,
 };
 use milena_streams::{
-    BoxError, Builder, Clock, JoinWindows, Lookup, Materialized, Processor, ProcessorContext, Reset, Role,
-    Schedule, Serde, Status, StreamRecord, Streams, StreamsConfig, StreamsError, Timer, Topology,
+    BoxError, Builder, Clock, JoinWindows, Lookup, Materialized, Processor, ProcessorContext,
+    Reset, Role, Schedule, Serde, Status, StreamRecord, Streams, StreamsConfig, StreamsError,
+    Timer, Topology,
 };
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Panics if a scenario fails. The instances keep their state below `directory`.
 pub async fn all(client: Client, directory: String) {
-    let lab = |name| Lab { client: client.clone(), directory: directory.clone(), name };
+    let lab = |name| Lab {
+        client: client.clone(),
+        directory: directory.clone(),
+        name,
+    };
     Box::pin(wrong_topics_are_named_at_the_start(lab("wrong"))).await;
     Box::pin(a_restart_keeps_the_state_and_a_reset_drops_it(lab("reset"))).await;
     Box::pin(a_query_finds_the_instance_with_the_key(lab("query"))).await;
     Box::pin(a_store_answers_queries_while_it_is_restored(lab("restore"))).await;
     Box::pin(a_standby_takes_over_without_a_restore(lab("standby"))).await;
-    Box::pin(bad_records_stop_the_instance_or_become_dead_letters(lab("bad"))).await;
-    Box::pin(inputs_are_merged_by_time_and_global_tables_come_first(lab("order"))).await;
+    Box::pin(bad_records_stop_the_instance_or_become_dead_letters(lab(
+        "bad",
+    )))
+    .await;
+    Box::pin(inputs_are_merged_by_time_and_global_tables_come_first(lab(
+        "order",
+    )))
+    .await;
     Box::pin(a_pause_holds_back_records_and_punctuation(lab("pause"))).await;
 }
 
@@ -60,13 +72,20 @@ impl Lab {
     ) -> Result<Streams, StreamsError> {
         let mut config = StreamsConfig::default();
         config.set("processing.guarantee", "exactly_once_v2")?;
-        (config.state_dir, config.endpoint) =
-            (format!("{}/{instance}", self.directory), Some(endpoint(instance)));
-        settings.iter().try_for_each(|(key, value)| config.set(key, value))?;
+        config.state_dir = format!("{}/{instance}", self.directory);
+        config.endpoint = Some(endpoint(instance));
+        settings
+            .iter()
+            .try_for_each(|(key, value)| config.set(key, value))?;
         Streams::start(&self.client, topology.clone(), config).await
     }
 
-    async fn start(&self, instance: u16, topology: &Topology, settings: &[(&str, &str)]) -> Streams {
+    async fn start(
+        &self,
+        instance: u16,
+        topology: &Topology,
+        settings: &[(&str, &str)],
+    ) -> Streams {
         self.try_start(instance, topology, settings).await.unwrap()
     }
 
@@ -74,9 +93,17 @@ impl Lab {
     async fn send(&self, topic: &str, records: &[(&str, &str, i64)]) {
         let producer = Producer::new(&self.client, ProducerConfig::default());
         for (key, value, time) in records {
-            let record = ProducerRecord::new(self.topic(topic), value.to_string()).key(key.to_string());
-            producer.send(ProducerRecord { timestamp: Some(Timestamp(*time)), ..record }).await.unwrap();
+            let record =
+                ProducerRecord::new(self.topic(topic), value.to_string()).key(key.to_string());
+            producer
+                .send(ProducerRecord {
+                    timestamp: Some(Timestamp(*time)),
+                    ..record
+                })
+                .await
+                .unwrap();
         }
+
         producer.flush_all().await.unwrap();
     }
 
@@ -87,8 +114,11 @@ impl Lab {
             max_wait: Duration::ZERO,
             ..FetchOptions::default()
         };
-        let (mut reader, mut records) =
-            (self.client.reader(&self.topic(topic), PartitionIndex(0), Offset::ZERO), Vec::new());
+
+        let mut reader = self
+            .client
+            .reader(&self.topic(topic), PartitionIndex(0), Offset::ZERO);
+        let mut records = Vec::new();
         loop {
             let fetched = reader.next(&options).await.unwrap();
             records.extend(fetched.records);
@@ -99,7 +129,11 @@ impl Lab {
     }
 
     async fn values(&self, topic: &str) -> Vec<String> {
-        self.records(topic).await.iter().map(|record| text(record.value.as_deref())).collect()
+        self.records(topic)
+            .await
+            .iter()
+            .map(|record| text(record.value.as_deref()))
+            .collect()
     }
 
     async fn until<T: PartialEq<E> + Debug, E: Debug, F: Future<Output = T>>(
@@ -107,12 +141,15 @@ impl Lab {
         expected: E,
         look: impl Fn() -> F,
     ) {
-        let (runtime, start) = (self.client.runtime(), self.client.runtime().clock.now());
+        let runtime = self.client.runtime();
+        let start = self.client.runtime().clock.now();
+
         loop {
             let seen = look().await;
             if seen == expected {
                 return;
             }
+
             assert!(
                 runtime.clock.now().since(start) < PATIENCE,
                 "{}: {seen:?} instead of {expected:?}",
@@ -130,13 +167,19 @@ impl Lab {
             .group_by(|_, word| word.clone())
             .named("words")
             .count(Materialized::named("counts").without_cache());
-        counts.to_stream().map_values(|count| count.to_string()).to(self.topic("out").as_str());
+        counts
+            .to_stream()
+            .map_values(|count| count.to_string())
+            .to(self.topic("out").as_str());
         builder.build().unwrap()
     }
 }
 
 fn endpoint(instance: u16) -> HostPort {
-    HostPort { host: "instance".to_owned(), port: instance }
+    HostPort {
+        host: "instance".to_owned(),
+        port: instance,
+    }
 }
 
 fn text(bytes: Option<&[u8]>) -> String {
@@ -150,7 +193,12 @@ async fn count_of(streams: &Streams, word: &str) -> Lookup<i64> {
 
 /// How many partitions of `counts` the instance has in this role.
 fn stores(streams: &Streams, role: Role) -> usize {
-    streams.stores("counts").unwrap().iter().filter(|store| store.role == role).count()
+    streams
+        .stores("counts")
+        .unwrap()
+        .iter()
+        .filter(|store| store.role == role)
+        .count()
 }
 
 async fn wrong_topics_are_named_at_the_start(lab: Lab) {
@@ -158,22 +206,45 @@ async fn wrong_topics_are_named_at_the_start(lab: Lab) {
         let builder = Builder::new(lab.name);
         let read = |topic| builder.stream(topic, Serde::string(), Serde::string());
         read("wrong-a")
-            .join(&read("wrong-b"), JoinWindows::of(Duration::ZERO), |a, _| a.clone())
+            .join(&read("wrong-b"), JoinWindows::of(Duration::ZERO), |a, _| {
+                a.clone()
+            })
             .to("wrong-out");
         builder.build().unwrap()
     };
+
     lab.create(&[("a", 2)]).await;
-    let error = lab.try_start(1, &topology, &[]).await.err().unwrap().to_string();
-    assert!(error.ends_with("create them first: wrong-b, wrong-out"), "{error}");
+    let error = lab
+        .try_start(1, &topology, &[])
+        .await
+        .err()
+        .unwrap()
+        .to_string();
+    assert!(
+        error.ends_with("create them first: wrong-b, wrong-out"),
+        "{error}"
+    );
     lab.create(&[("b", 3), ("out", 1)]).await;
-    let error = lab.try_start(1, &topology, &[]).await.err().unwrap().to_string();
+
+    let error = lab
+        .try_start(1, &topology, &[])
+        .await
+        .err()
+        .unwrap()
+        .to_string();
     assert!(error.contains("wrong-a has 2, wrong-b has 3"), "{error}");
 }
 
 async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     lab.send("in", &[("", "a", 1), ("", "a", 2)]).await;
-    let streams = lab.start(1, &lab.counter(), &[("repartition.purge.interval.ms", "200")]).await;
+    let streams = lab
+        .start(
+            1,
+            &lab.counter(),
+            &[("repartition.purge.interval.ms", "200")],
+        )
+        .await;
     lab.until(["1", "2"], || lab.values("out")).await;
     let repartitioned = lab.topic("words-repartition");
     let first = || {
@@ -184,24 +255,53 @@ async fn a_restart_keeps_the_state_and_a_reset_drops_it(lab: Lab) {
             Isolation::ReadUncommitted,
         )
     };
-    lab.until(true, || async { first().await.unwrap().offset >= Offset(2) }).await;
+    lab.until(true, || async {
+        first().await.unwrap().offset >= Offset(2)
+    })
+    .await;
     assert!(
-        lab.try_start(1, &lab.counter(), &[]).await.err().unwrap().to_string().contains("its own state.dir")
+        lab.try_start(1, &lab.counter(), &[])
+            .await
+            .err()
+            .unwrap()
+            .to_string()
+            .contains("its own state.dir")
     );
     streams.close_for_restart().await.unwrap();
-    assert!(Reset::plan(&lab.client, lab.name).await.unwrap_err().to_string().contains("still has members"));
+    assert!(
+        Reset::plan(&lab.client, lab.name)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("still has members")
+    );
 
     lab.send("in", &[("", "a", 3)]).await;
-    let streams = lab.start(1, &lab.counter(), &[("processing.guarantee", "at_least_once")]).await;
+    let streams = lab
+        .start(
+            1,
+            &lab.counter(),
+            &[("processing.guarantee", "at_least_once")],
+        )
+        .await;
     lab.until(["1", "2", "3"], || lab.values("out")).await;
     streams.close().await.unwrap();
-    assert_eq!((streams.metrics().restored, streams.status()), (0, Status::Stopped));
+    assert_eq!(
+        (streams.metrics().restored, streams.status()),
+        (0, Status::Stopped)
+    );
 
     let reset = Reset::plan(&lab.client, lab.name).await.unwrap();
-    assert_eq!(reset.internal_topics, [lab.topic("counts-changelog"), repartitioned.clone()]);
+    assert_eq!(
+        reset.internal_topics,
+        [lab.topic("counts-changelog"), repartitioned.clone()]
+    );
     reset.apply(&lab.client).await.unwrap();
-    let streams = lab.start(1, &lab.counter(), &[("auto.offset.reset", "latest")]).await;
-    lab.until(["1", "2", "3", "1", "2", "3"], || lab.values("out")).await;
+    let streams = lab
+        .start(1, &lab.counter(), &[("auto.offset.reset", "latest")])
+        .await;
+    lab.until(["1", "2", "3", "1", "2", "3"], || lab.values("out"))
+        .await;
     streams.close().await.unwrap();
 }
 
@@ -211,17 +311,49 @@ async fn a_query_finds_the_instance_with_the_key(lab: Lab) {
     let first = lab.start(1, &lab.counter(), &[]).await;
     lab.until(["1", "2"], || lab.values("out")).await;
     let both = [first, lab.start(2, &lab.counter(), &[]).await];
+
     // the coordinator balances all tasks, so one instance may have both partitions of the store
-    lab.until([2, 2], || async { both.each_ref().map(|streams| streams.metrics().tasks.len()) }).await;
-    lab.until(2, || async { both.iter().map(|streams| stores(streams, Role::Active)).sum::<usize>() }).await;
-    let owner = usize::from(matches!(count_of(&both[0], "a").await, Lookup::Elsewhere(_)));
-    lab.until(Lookup::Local { value: Some(2), role: Role::Active }, || count_of(&both[owner], "a")).await;
+    lab.until([2, 2], || async {
+        both.each_ref().map(|streams| streams.metrics().tasks.len())
+    })
+    .await;
+    lab.until(2, || async {
+        both.iter()
+            .map(|streams| stores(streams, Role::Active))
+            .sum::<usize>()
+    })
+    .await;
+
+    let owner = usize::from(matches!(
+        count_of(&both[0], "a").await,
+        Lookup::Elsewhere(_)
+    ));
+
+    lab.until(
+        Lookup::Local {
+            value: Some(2),
+            role: Role::Active,
+        },
+        || count_of(&both[owner], "a"),
+    )
+    .await;
+
     let Lookup::Elsewhere(holders) = count_of(&both[1 - owner], "a").await else {
         panic!("both have the key")
     };
+
     assert_eq!(holders.active, Some(endpoint(owner as u16 + 1)));
     both[owner].close().await.unwrap();
-    lab.until(Lookup::Local { value: Some(2), role: Role::Active }, || count_of(&both[1 - owner], "a")).await;
+
+    lab.until(
+        Lookup::Local {
+            value: Some(2),
+            role: Role::Active,
+        },
+        || count_of(&both[1 - owner], "a"),
+    )
+    .await;
+
     both[1 - owner].close().await.unwrap();
 }
 
@@ -231,28 +363,66 @@ async fn a_store_answers_queries_while_it_is_restored(lab: Lab) {
     let first = lab.start(1, &lab.counter(), &[]).await;
     lab.until(["1", "2"], || lab.values("out")).await;
     first.close().await.unwrap();
+
     // a restore cannot end while its changelog has an open transaction
-    let mut producer =
-        TransactionalProducer::init(&lab.client, TransactionConfig::new("open")).await.unwrap();
+    let mut producer = TransactionalProducer::init(&lab.client, TransactionConfig::new("open"))
+        .await
+        .unwrap();
     let mut transaction = producer.begin().await.unwrap();
-    transaction.send(ProducerRecord::new(lab.topic("counts-changelog"), "aborted").key("a")).await.unwrap();
+    transaction
+        .send(ProducerRecord::new(lab.topic("counts-changelog"), "aborted").key("a"))
+        .await
+        .unwrap();
     transaction.flush().await.unwrap();
+
     let second = lab.start(2, &lab.counter(), &[]).await;
-    lab.until(Lookup::Local { value: Some(2), role: Role::Restoring }, || count_of(&second, "a")).await;
+    lab.until(
+        Lookup::Local {
+            value: Some(2),
+            role: Role::Restoring,
+        },
+        || count_of(&second, "a"),
+    )
+    .await;
+
     transaction.abort().await.unwrap();
-    lab.until(Lookup::Local { value: Some(2), role: Role::Active }, || count_of(&second, "a")).await;
+    lab.until(
+        Lookup::Local {
+            value: Some(2),
+            role: Role::Active,
+        },
+        || count_of(&second, "a"),
+    )
+    .await;
+
     second.close().await.unwrap();
 }
 
 async fn a_standby_takes_over_without_a_restore(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     let settings = [("num.standby.replicas", "1")];
-    let both = [lab.start(1, &lab.counter(), &settings).await, lab.start(2, &lab.counter(), &settings).await];
+    let both = [
+        lab.start(1, &lab.counter(), &settings).await,
+        lab.start(2, &lab.counter(), &settings).await,
+    ];
     let having = |role| both.iter().position(|streams| stores(streams, role) == 1);
-    lab.until(true, || async { having(Role::Active).and(having(Role::Standby)).is_some() }).await;
+    lab.until(true, || async {
+        having(Role::Active).and(having(Role::Standby)).is_some()
+    })
+    .await;
     lab.send("in", &[("", "a", 1), ("", "a", 2)]).await;
-    let (active, standby) = (having(Role::Active).unwrap(), having(Role::Standby).unwrap());
-    lab.until(Lookup::Local { value: Some(2), role: Role::Standby }, || count_of(&both[standby], "a")).await;
+    let active = having(Role::Active).unwrap();
+
+    let standby = having(Role::Standby).unwrap();
+    lab.until(
+        Lookup::Local {
+            value: Some(2),
+            role: Role::Standby,
+        },
+        || count_of(&both[standby], "a"),
+    )
+    .await;
+
     let holders = both[active].holders("counts", 0).await.unwrap();
     assert_eq!(holders.standbys, [endpoint(standby as u16 + 1)]);
     let restored = both[standby].metrics().restored;
@@ -265,17 +435,47 @@ async fn a_standby_takes_over_without_a_restore(lab: Lab) {
 
 async fn bad_records_stop_the_instance_or_become_dead_letters(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1), ("dead", 1)]).await;
-    lab.send("in", &[("k", "1", 1), ("k", "one", 2), ("k", "5000", 3), ("k", "0", 4), ("k", "2", 5)]).await;
+    lab.send(
+        "in",
+        &[
+            ("k", "1", 1),
+            ("k", "one", 2),
+            ("k", "5000", 3),
+            ("k", "0", 4),
+            ("k", "2", 5),
+        ],
+    )
+    .await;
+
     let topology = {
         let builder = Builder::new(lab.name);
         let lengths = builder.stream("bad-in", Serde::string(), Serde::<usize>::json());
         lengths
-            .try_map_values(|len| if len > 0 { Ok("x".repeat(len)) } else { Err("empty".into()) })
+            .try_map_values(|len| {
+                if len > 0 {
+                    Ok("x".repeat(len))
+                } else {
+                    Err("empty".into())
+                }
+            })
             .to("bad-out");
+
         builder.build().unwrap()
     };
-    let error = lab.start(1, &topology, &[]).await.until_stopped().await.unwrap_err().to_string();
-    assert!(error.contains("topic bad-in, partition 0, offset 1"), "{error}");
+
+    let error = lab
+        .start(1, &topology, &[])
+        .await
+        .until_stopped()
+        .await
+        .unwrap_err()
+        .to_string();
+
+    assert!(
+        error.contains("topic bad-in, partition 0, offset 1"),
+        "{error}"
+    );
+
     let settings = [
         ("deserialization.exception.handler", "continue"),
         ("processing.exception.handler", "continue"),
@@ -286,6 +486,7 @@ async fn bad_records_stop_the_instance_or_become_dead_letters(lab: Lab) {
     let streams = lab.start(1, &topology, &settings).await;
     lab.until(["x", "xx"], || lab.values("out")).await;
     lab.until(["one", "", "0"], || lab.values("dead")).await;
+
     let offset = |letter: &Record| {
         text(
             letter
@@ -297,22 +498,36 @@ async fn bad_records_stop_the_instance_or_become_dead_letters(lab: Lab) {
                 .as_deref(),
         )
     };
-    assert_eq!(Vec::from_iter(lab.records("dead").await.iter().map(offset)), ["1", "2", "3"]);
+
+    assert_eq!(
+        Vec::from_iter(lab.records("dead").await.iter().map(offset)),
+        ["1", "2", "3"]
+    );
     streams.close().await.unwrap();
+
     let records = streams.metrics().records;
     assert_eq!(
-        (records.deserialization_errors, records.serialization_errors, records.processing_errors),
+        (
+            records.deserialization_errors,
+            records.serialization_errors,
+            records.processing_errors
+        ),
         (1, 1, 1)
     );
 }
 
 async fn inputs_are_merged_by_time_and_global_tables_come_first(lab: Lab) {
-    lab.create(&[("in", 1), ("prices", 1), ("names", 3), ("out", 1)]).await;
+    lab.create(&[("in", 1), ("prices", 1), ("names", 3), ("out", 1)])
+        .await;
     lab.send("in", &[("a", "a", 20), ("a", "b", 40)]).await;
-    lab.send("prices", &[("a", "1", 10), ("a", "2", 30), ("a", "3", 50)]).await;
-    lab.send("names", &[("a", "apple", 90), ("b", "bean", 90)]).await;
+    lab.send("prices", &[("a", "1", 10), ("a", "2", 30), ("a", "3", 50)])
+        .await;
+    lab.send("names", &[("a", "apple", 90), ("b", "bean", 90)])
+        .await;
+
     let topology = {
-        let (builder, text) = (Builder::new(lab.name), Serde::string);
+        let builder = Builder::new(lab.name);
+        let text = Serde::string;
         let prices = builder.table("order-prices", text(), text(), "prices");
         let names = builder.global_table("order-names", text(), text(), "names");
         let priced = builder
@@ -325,16 +540,26 @@ async fn inputs_are_merged_by_time_and_global_tables_come_first(lab: Lab) {
                 |(_, price), name| format!("{name} {price}"),
             )
             .to("order-out");
+
         builder.build().unwrap()
     };
     let streams = lab.start(1, &topology, &[]).await;
     lab.until(["apple 1", "bean 2"], || lab.values("out")).await;
     lab.send("names", &[("a", "apricot", 95)]).await;
-    let (names, key) = (topology.key_value_view::<String, String>("names").unwrap(), "a".to_owned());
-    let renamed = Lookup::Local { value: Some("apricot".to_owned()), role: Role::Global };
-    lab.until(renamed, || async { streams.get(&names, &key).await.unwrap() }).await;
+
+    let names = topology.key_value_view::<String, String>("names").unwrap();
+    let key = "a".to_owned();
+    let renamed = Lookup::Local {
+        value: Some("apricot".to_owned()),
+        role: Role::Global,
+    };
+    lab.until(renamed, || async {
+        streams.get(&names, &key).await.unwrap()
+    })
+    .await;
     lab.send("in", &[("a", "a", 60)]).await;
-    lab.until(["apple 1", "bean 2", "apricot 3"], || lab.values("out")).await;
+    lab.until(["apple 1", "bean 2", "apricot 3"], || lab.values("out"))
+        .await;
     streams.close().await.unwrap();
 }
 
@@ -373,22 +598,32 @@ async fn a_pause_holds_back_records_and_punctuation(lab: Lab) {
     lab.create(&[("in", 1), ("out", 1)]).await;
     let topology = {
         let builder = Builder::new(lab.name);
-        builder.stream("pause-in", Serde::string(), Serde::string()).process(&[], || Ticker).to("pause-out");
+        builder
+            .stream("pause-in", Serde::string(), Serde::string())
+            .process(&[], || Ticker)
+            .to("pause-out");
         builder.build().unwrap()
     };
     let streams = lab.start(1, &topology, &[]).await;
     streams.pause();
     lab.send("in", &[("k", "record", 1)]).await;
-    lab.until(Status::Paused, || async { streams.status() }).await;
-    lab.until([Some(1)], || async { Vec::from_iter(streams.metrics().tasks.values().map(|task| task.lag)) })
+    lab.until(Status::Paused, || async { streams.status() })
         .await;
+    lab.until([Some(1)], || async {
+        Vec::from_iter(streams.metrics().tasks.values().map(|task| task.lag))
+    })
+    .await;
     lab.client.runtime().sleep(Duration::from_secs(1)).await;
     assert_eq!(lab.values("out").await, [""; 0]);
     streams.resume();
+
     let count = |value| {
         let values = lab.values("out");
         async move { values.await.iter().filter(|seen| *seen == value).count() }
     };
-    lab.until(true, || async { count("tick").await >= 3 && count("record").await == 1 }).await;
+    lab.until(true, || async {
+        count("tick").await >= 3 && count("record").await == 1
+    })
+    .await;
     streams.close().await.unwrap();
 }

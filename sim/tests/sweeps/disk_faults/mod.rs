@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use milena_sim::plan::Plan;
 use milena_sim::run::{How, execute};
-use milena_world::{Data, DiskEffect, DiskFault, DiskOp, DiskStats, Event, FileKind, RunResult, When};
+use milena_world::{
+    Data, DiskEffect, DiskFault, DiskOp, DiskStats, Event, FileKind, RunResult, When,
+};
 use transactions::StartFault;
 
 /// When the fault happens, in microseconds. By then there are closed segments, and clients are active.
@@ -34,8 +36,11 @@ struct Row {
 fn rows() -> Vec<Row> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/disk-faults.md");
     let text = fs::read_to_string(path).expect("the table is a text");
-    let cells = |line: &str| -> Vec<String> { line.split('|').map(|cell| cell.trim().to_owned()).collect() };
-    let is_row = |cells: &Vec<String>| cells.len() == 6 && ["running", "start"].contains(&cells[1].as_str());
+    let cells = |line: &str| -> Vec<String> {
+        line.split('|').map(|cell| cell.trim().to_owned()).collect()
+    };
+    let is_row =
+        |cells: &Vec<String>| cells.len() == 6 && ["running", "start"].contains(&cells[1].as_str());
     let rows = text.lines().map(cells).filter(is_row);
     rows.map(|cells| Row {
         at_start: cells[1] == "start",
@@ -47,7 +52,12 @@ fn rows() -> Vec<Row> {
 
 fn plan(row: &Row) -> Plan {
     let is_about_cleaning = row.fault.contains("file=clean");
-    let backoff = if is_about_cleaning { "log.cleaner.backoff.ms=100" } else { "" };
+    let backoff = if is_about_cleaning {
+        "log.cleaner.backoff.ms=100"
+    } else {
+        ""
+    };
+
     let mut text = format!(
         "milena-plan form=2\n\
          world seed=7 safety_ms=5000\n\
@@ -58,27 +68,42 @@ fn plan(row: &Row) -> Plan {
          reader kind=reread pause_us=20000\n"
     );
     let mut line = |line: String| writeln!(text, "{line}").expect("a text grows");
+
     // Writes to the metadata log and creates a directory immediately; but if the fault affects recovery points,
     // only after these were written, since a new log also has checkpoints and a directory.
     let is_for_points = !row.at_start
-        && (row.fault.contains("file=checkpoint") || row.fault.contains("file=directory op=sync-dir"));
-    let made_us = FAULT_US + if is_for_points { 2 * POINTS_MS * 1_000 } else { 1_000 };
-    line(format!("act at_us={made_us} client=0 kind=create-topic number=3 partitions=1"));
+        && (row.fault.contains("file=checkpoint")
+            || row.fault.contains("file=directory op=sync-dir"));
+    let made_us = FAULT_US
+        + if is_for_points {
+            2 * POINTS_MS * 1_000
+        } else {
+            1_000
+        };
+    line(format!(
+        "act at_us={made_us} client=0 kind=create-topic number=3 partitions=1"
+    ));
     if is_about_cleaning {
         line(COMPACTION.to_owned());
     }
+
     if row.at_start {
         line(format!("fault at_us={KILL_US} kind=kill down_us=300000"));
     }
+
     let is_misdirected = row.fault.starts_with("misdirect");
+
     // misdirect an append in the middle of a segment: without the last one, the file would only be shorter
     let at_us = FAULT_US + if is_misdirected { 20_000 } else { 0 };
     line(format!("fault at_us={at_us} kind={}", row.fault));
+
     if is_misdirected {
         // before the cache is evicted, reads return what was written
         line(format!("fault at_us={} kind=evict", at_us + 400_000));
     }
-    text.parse().unwrap_or_else(|error| panic!("{}: {error}", row.fault))
+
+    text.parse()
+        .unwrap_or_else(|error| panic!("{}: {error}", row.fault))
 }
 
 /// How often the fault had an effect.
@@ -95,15 +120,29 @@ fn struck(fault: &str, disk: &DiskStats) -> u64 {
 
 /// The effect before the disk was repaired, in the words of the table.
 fn followed(trace: &[Event]) -> &'static str {
-    let first = |kind| trace.iter().find(|event| event.kind == kind).expect("it came").at_ns;
+    let first = |kind| {
+        trace
+            .iter()
+            .find(|event| event.kind == kind)
+            .expect("it came")
+            .at_ns
+    };
     let during_ns = first("fault")..first("heal");
-    let during = || trace.iter().filter(|event| during_ns.contains(&event.at_ns));
+    let during = || {
+        trace
+            .iter()
+            .filter(|event| during_ns.contains(&event.at_ns))
+    };
+
     // every start warns of the open listeners
-    let is_warning =
-        |event: &&Event| matches!(&event.data, Data::Logged(module) if module != "milena_node::security");
+    let is_warning = |event: &&Event| matches!(&event.data, Data::Logged(module) if module != "milena_node::security");
     let logged = || during().filter(is_warning);
     let says = |what: &str| logged().any(|event| event.detail.contains(what));
-    match during().find(|event| event.kind == "ended").map(|event| &*event.detail) {
+
+    match during()
+        .find(|event| event.kind == "ended")
+        .map(|event| &*event.detail)
+    {
         Some(end) if end.contains("is damaged at offset") => return "needs-copy",
         Some(end) if end.starts_with("start: ") => return "start-fails",
         Some(end) if end.contains("the log directory ") => return "directory-fails",
@@ -111,6 +150,7 @@ fn followed(trace: &[Event]) -> &'static str {
         Some(end) => panic!("unknown reason for the end of the node: {end}"),
         None => {}
     }
+
     match () {
         () if says("the log has damaged records, which are not served") => "refused",
         () if says("no space left: an append was rejected") => "read-only",
@@ -130,7 +170,12 @@ fn followed(trace: &[Event]) -> &'static str {
             "replaced"
         }
         // whether a write is pending when a machine dies depends on chance, so its remains do not count
-        () if logged().any(|event| !event.detail.contains("truncated the incomplete end of the log")) => {
+        () if logged().any(|event| {
+            !event
+                .detail
+                .contains("truncated the incomplete end of the log")
+        }) =>
+        {
             "retried"
         }
         () => "unnoticed",
@@ -140,18 +185,32 @@ fn followed(trace: &[Event]) -> &'static str {
 /// Runs the plan of a row. Transaction files have their own run, since clients of plans have no transactions yet.
 fn run(row: &Row) -> RunResult {
     if row.fault.contains("file=txn-index") {
-        assert!(row.at_start, "{}: these files are read when a log is opened", row.fault);
+        assert!(
+            row.at_start,
+            "{}: these files are read when a log is opened",
+            row.fault
+        );
         return transactions::run(transaction_fault(&row.fault));
     }
-    let how = How { record: true, log: Some(tracing::Level::WARN), ..How::default() };
+
+    let how = How {
+        record: true,
+        log: Some(tracing::Level::WARN),
+        ..How::default()
+    };
     execute(plan(row), &how).result
 }
 
 fn transaction_fault(fault: &str) -> StartFault {
-    let word = |key: &str| fault.split(' ').find_map(|word| word.strip_prefix(key)?.strip_prefix('='));
+    let word = |key: &str| {
+        fault
+            .split(' ')
+            .find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
+    };
     if let Some(which) = word("which") {
         return StartFault::Rot(which.parse().expect("a number"));
     }
+
     let op = match word("op") {
         Some("read") => DiskOp::Read,
         Some("write") => DiskOp::Write,
@@ -164,7 +223,10 @@ fn transaction_fault(fault: &str) -> StartFault {
         Some("slow") => DiskEffect::Slow(Duration::from_millis(500)),
         other => panic!("{fault}: {other:?}"),
     };
-    StartFault::Fault(DiskFault { when: When::Next(1), ..DiskFault::once(op, effect).of(FileKind::TxnIndex) })
+    StartFault::Fault(DiskFault {
+        when: When::Next(1),
+        ..DiskFault::once(op, effect).of(FileKind::TxnIndex)
+    })
 }
 
 #[test]
@@ -172,15 +234,24 @@ fn each_fault_has_the_effect_in_the_table() {
     let mut wrong = String::new();
     let rows = rows();
     assert!(rows.len() > 20, "the table has its rows");
+
     for row in rows {
         let result = run(&row);
-        let (found, struck) = (followed(&result.trace), struck(&row.fault, &result.disk));
+        let found = followed(&result.trace);
+        let struck = struck(&row.fault, &result.disk);
         if result.failure.is_some() || struck == 0 || found != row.expected {
-            let (time, failure) = (if row.at_start { "start" } else { "running" }, &result.failure);
-            let Row { fault, expected, .. } = &row;
-            writeln!(wrong, "{time} | {fault}: {found}, not {expected}; struck {struck} times; {failure:?}")
-                .expect("a text grows");
+            let time = if row.at_start { "start" } else { "running" };
+            let failure = &result.failure;
+            let Row {
+                fault, expected, ..
+            } = &row;
+            writeln!(
+                wrong,
+                "{time} | {fault}: {found}, not {expected}; struck {struck} times; {failure:?}"
+            )
+            .expect("a text grows");
         }
     }
+
     assert!(wrong.is_empty(), "\n{wrong}");
 }

@@ -14,7 +14,9 @@ use milena_sim::logs::keep_logs;
 use milena_types::{
     LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicName,
 };
-use milena_world::{DiskControl, DiskFault, FileKind, Node, Options, RunResult, World, run_with, start};
+use milena_world::{
+    DiskControl, DiskFault, FileKind, Node, Options, RunResult, World, run_with, start,
+};
 
 /// The time limit of each step.
 const LIMIT: Duration = Duration::from_secs(600);
@@ -43,8 +45,10 @@ pub fn run(fault: StartFault) -> RunResult {
     let options = Options::new(7, LIMIT).recorded();
     run_with(options, move |world| async move {
         let _kept = keep_logs(&world, tracing::Level::WARN);
-        let (node, clients) = (world.node("n1"), world.node("c"));
+        let node = world.node("n1");
+        let clients = world.node("c");
         clients.boot_idle();
+
         let disk = node.disk("data");
         boot(&world, &node);
         world.sleep(SETTLED).await;
@@ -53,7 +57,10 @@ pub fn run(fault: StartFault) -> RunResult {
             let client = client.clone();
             async move { client.create_topics(&[NewTopic::new("t0", 1, 1)]).await }
         });
-        made.await.expect("the client runs").expect("the topic is made");
+        made.await
+            .expect("the client runs")
+            .expect("the topic is made");
+
         for round in 0..2 {
             world.sleep(SETTLED).await;
             node.kill();
@@ -63,21 +70,27 @@ pub fn run(fault: StartFault) -> RunResult {
             }
             boot(&world, &node);
         }
+
         world.sleep(SETTLED).await;
         world.note("heal", "");
         disk.clear_faults();
         node.kill();
         boot(&world, &node);
         world.sleep(SETTLED).await;
-        for (isolation, records) in
-            [(Isolation::ReadUncommitted, 2 * SEGMENTS * (OFFSETS - 1)), (Isolation::ReadCommitted, 0)]
-        {
+
+        for (isolation, records) in [
+            (Isolation::ReadUncommitted, 2 * SEGMENTS * (OFFSETS - 1)),
+            (Isolation::ReadCommitted, 0),
+        ] {
             let client = client.clone();
             let read = clients.run(|_| async move { read_all(&client, isolation).await });
             let read = read.await.expect("the client runs");
             if read != (2 * SEGMENTS * OFFSETS, records) {
                 let (end, records) = read;
-                world.fail("transactions", format!("{isolation:?} read {records} records, up to {end}"));
+                world.fail(
+                    "transactions",
+                    format!("{isolation:?} read {records} records, up to {end}"),
+                );
             }
         }
     })
@@ -89,9 +102,13 @@ fn inject(world: &World, disk: &DiskControl, fault: StartFault) {
         StartFault::Fault(fault) => disk.inject(fault),
         StartFault::Rot(which) => {
             let files = disk.files().into_iter();
-            let indexes: Vec<String> =
-                files.filter(|path| FileKind::of(path) == Some(FileKind::TxnIndex)).collect();
-            assert!(!indexes.is_empty(), "the start before created transaction indexes");
+            let indexes: Vec<String> = files
+                .filter(|path| FileKind::of(path) == Some(FileKind::TxnIndex))
+                .collect();
+            assert!(
+                !indexes.is_empty(),
+                "the start before created transaction indexes"
+            );
             disk.flip_random_bit(&indexes[which % indexes.len()]);
         }
     }
@@ -105,7 +122,8 @@ fn boot(world: &World, node: &Node) {
     let (config, _) = ServerConfig::new(settings).expect("a node takes them");
     let world = world.clone();
     node.boot(start(move |runtime: Runtime| {
-        let (world, config) = (world.clone(), config.clone());
+        let world = world.clone();
+        let config = config.clone();
         async move {
             match milena_node::Node::start(&runtime, config).await {
                 Ok(node) => {
@@ -119,18 +137,31 @@ fn boot(world: &World, node: &Node) {
 }
 
 fn client(clients: &Node) -> Client {
-    let config = ClientConfig { allow_auto_create_topics: false, ..ClientConfig::default() };
-    let bootstrap = vec![HostPort { host: "n1".to_owned(), port: 9092 }];
+    let config = ClientConfig {
+        allow_auto_create_topics: false,
+        ..ClientConfig::default()
+    };
+    let bootstrap = vec![HostPort {
+        host: "n1".to_owned(),
+        port: 9092,
+    }];
     Client::new(&clients.runtime().expect("it is up"), bootstrap, config)
 }
 
 /// Writes segments from `base` on, each with an aborted transaction. Indexes are missing, so that opening the log
 /// creates them.
 fn write_segments(disk: &DiskControl, base: i64) {
-    let known = disk.contents(&format!("{DIR}/leader-epoch-checkpoint")).unwrap_or_default();
+    let known = disk
+        .contents(&format!("{DIR}/leader-epoch-checkpoint"))
+        .unwrap_or_default();
     let text = String::from_utf8_lossy(&known).into_owned();
-    let epoch = text.lines().skip(2).last().and_then(|line| line.split(' ').next()?.parse().ok());
+    let epoch = text
+        .lines()
+        .skip(2)
+        .last()
+        .and_then(|line| line.split(' ').next()?.parse().ok());
     let epoch = LeaderEpoch(epoch.unwrap_or(0));
+
     for number in 0..SEGMENTS {
         let base = base + number * OFFSETS;
         let producer = ProducerId(1_000 + base);
@@ -141,26 +172,42 @@ fn write_segments(disk: &DiskControl, base: i64) {
         for _ in 1..OFFSETS {
             records.append(Timestamp(1), None, Some(b"never to be read"), &[]);
         }
-        let marker = EndMarker { committed: false, coordinator_epoch: 0 };
+
+        let marker = EndMarker {
+            committed: false,
+            coordinator_epoch: 0,
+        };
         let mut end = BatchBuilder::new(Compression::None)
             .producer(producer, ProducerEpoch(0), Sequence(-1))
             .transactional(true)
             .leader_epoch(epoch);
         end.append_control(Timestamp(1), marker.kind(), &marker.value());
+
         let mut bytes: Vec<u8> = records.build(Offset(base)).to_vec();
         let end: Bytes = end.build(Offset(base + OFFSETS - 1));
         bytes.extend_from_slice(&end);
-        disk.write_durable(&format!("{DIR}/{}", segment_file(Offset(base), SegmentFile::Log)), &bytes);
+        disk.write_durable(
+            &format!("{DIR}/{}", segment_file(Offset(base), SegmentFile::Log)),
+            &bytes,
+        );
     }
 }
 
 /// Reads to the end of the log. Returns its offset and the number of records.
 async fn read_all(client: &Client, isolation: Isolation) -> (i64, i64) {
     let topic = TopicName::new("t0").expect("legal");
-    let options = FetchOptions { isolation, ..FetchOptions::default() };
-    let (mut position, mut records) = (Offset::ZERO, 0);
+    let options = FetchOptions {
+        isolation,
+        ..FetchOptions::default()
+    };
+
+    let mut position = Offset::ZERO;
+    let mut records = 0;
     loop {
-        match client.fetch(&topic, PartitionIndex(0), position, &options).await {
+        match client
+            .fetch(&topic, PartitionIndex(0), position, &options)
+            .await
+        {
             Ok(fetched) if fetched.next_offset > position => {
                 position = fetched.next_offset;
                 records += fetched.records.len() as i64;

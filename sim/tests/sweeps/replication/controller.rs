@@ -9,8 +9,8 @@ use milena_broker::{ControllerPort, NoController};
 use milena_config::ServerConfig;
 use milena_machine::{Decide, Now};
 use milena_metadata::{
-    CommittedReply, ConfigRules, Image, Metadata, Partition, Reply, Request, RequestInput, Requester,
-    Settings, TopicConfigEntry,
+    CommittedReply, ConfigRules, Image, Metadata, Partition, Reply, Request, RequestInput,
+    Requester, Settings, TopicConfigEntry,
 };
 use milena_runtime::{BoxFuture, Runtime};
 use milena_types::{Instant, NodeId, Offset, PartitionIndex, Timestamp};
@@ -76,9 +76,21 @@ impl TestController {
             rules: Arc::new(AnyConfig),
             security: Default::default(),
         };
-        let (batches, cut_off) = (Vec::new(), BTreeSet::new());
-        let inner = Inner { metadata: None, settings, batches, entropy: 1, cut_off };
-        TestController { world: world.clone(), inner: Arc::new(Mutex::new(inner)) }
+
+        let batches = Vec::new();
+        let cut_off = BTreeSet::new();
+        let inner = Inner {
+            metadata: None,
+            settings,
+            batches,
+            entropy: 1,
+            cut_off,
+        };
+
+        TestController {
+            world: world.clone(),
+            inner: Arc::new(Mutex::new(inner)),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -87,7 +99,10 @@ impl TestController {
 
     fn now(&self) -> Now {
         let now = self.world.now();
-        Now { monotonic: Instant(now.as_nanos() as u64), wall: Timestamp(now.as_millis() as i64) }
+        Now {
+            monotonic: Instant(now.as_nanos() as u64),
+            wall: Timestamp(now.as_millis() as i64),
+        }
     }
 
     /// Becomes active once the first member knows the first offset of its metadata log, which is the same for all.
@@ -97,6 +112,7 @@ impl TestController {
         if inner.metadata.is_some() {
             return;
         }
+
         let mut metadata = Metadata::new(inner.settings.clone(), Image::new());
         metadata.skip_to(first);
         let outcome = metadata.activate(now, None);
@@ -108,7 +124,12 @@ impl TestController {
     pub fn succeed(&self) {
         let now = self.now();
         let mut inner = self.lock();
-        let image = inner.metadata.as_ref().expect("a controller is active").image().clone();
+        let image = inner
+            .metadata
+            .as_ref()
+            .expect("a controller is active")
+            .image()
+            .clone();
         let mut metadata = Metadata::new(inner.settings.clone(), image);
         let outcome = metadata.activate(now, None);
         inner.metadata = Some(metadata);
@@ -123,7 +144,10 @@ impl TestController {
     pub fn partition(&self, topic: &str, index: i32) -> Option<Partition> {
         let inner = self.lock();
         let image = inner.metadata.as_ref()?.image();
-        image.topic(topic)?.partition(PartitionIndex(index)).cloned()
+        image
+            .topic(topic)?
+            .partition(PartitionIndex(index))
+            .cloned()
     }
 
     /// Sets whether `node` can reach the controller.
@@ -141,8 +165,14 @@ impl TestController {
         let now = self.now();
         let mut inner = self.lock();
         let inner = &mut *inner;
-        let Some(metadata) = &mut inner.metadata else { return };
-        if metadata.next_deadline().is_some_and(|deadline| deadline <= now.monotonic) {
+        let Some(metadata) = &mut inner.metadata else {
+            return;
+        };
+
+        if metadata
+            .next_deadline()
+            .is_some_and(|deadline| deadline <= now.monotonic)
+        {
             let records = metadata.expire(now).records;
             inner.log(records);
         }
@@ -153,16 +183,43 @@ impl TestController {
         let mut inner = self.lock();
         let inner = &mut *inner;
         let mut draw = || {
-            inner.entropy = inner.entropy.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
+            inner.entropy = inner
+                .entropy
+                .wrapping_mul(6364136223846793005)
+                .wrapping_add(1442695040888963407);
             inner.entropy
         };
         let entropy = (0..request.entropy_needed()).map(|_| draw()).collect();
-        let metadata = inner.metadata.as_mut().expect("members ask once they have begun");
-        let outcome =
-            metadata.decide(0, RequestInput { request, requester: None, entropy, quorum: None }, now);
-        let reply: Reply = outcome.replies.into_iter().next().expect("each is answered at once").1;
+        let metadata = inner
+            .metadata
+            .as_mut()
+            .expect("members ask once they have begun");
+
+        let outcome = metadata.decide(
+            0,
+            RequestInput {
+                request,
+                requester: None,
+                entropy,
+                quorum: None,
+            },
+            now,
+        );
+
+        let reply: Reply = outcome
+            .replies
+            .into_iter()
+            .next()
+            .expect("each is answered at once")
+            .1;
         inner.log(outcome.records);
-        let visible_at = inner.metadata.as_ref().expect("it is there").image().next_offset();
+
+        let visible_at = inner
+            .metadata
+            .as_ref()
+            .expect("it is there")
+            .image()
+            .next_offset();
         CommittedReply { reply, visible_at }
     }
 }
@@ -172,7 +229,11 @@ impl Inner {
         if records.is_empty() {
             return;
         }
-        let metadata = self.metadata.as_mut().expect("an active controller decides");
+
+        let metadata = self
+            .metadata
+            .as_mut()
+            .expect("an active controller decides");
         let base = metadata.image().next_offset();
         metadata.apply_batch(&records, base);
         assert_eq!(metadata.image().check(), Ok(()));
@@ -189,17 +250,25 @@ pub struct ControllerLink {
 
 impl ControllerPort for ControllerLink {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
-        let (controller, node, runtime) = (self.controller.clone(), self.node, self.runtime.clone());
+        let controller = self.controller.clone();
+        let node = self.node;
+        let runtime = self.runtime.clone();
         Box::pin(async move {
             let lag = || Duration::from_micros(200 + runtime.random_below(5_000));
             runtime.sleep(lag()).await;
             if controller.lock().cut_off.contains(&node) || runtime.random_below(100) == 0 {
                 return Err(NoController);
             }
+
             let answered = controller.decide(request);
             runtime.sleep(lag()).await;
+
             // decided, but the reply is lost
-            if runtime.random_below(50) == 0 { Err(NoController) } else { Ok(answered) }
+            if runtime.random_below(50) == 0 {
+                Err(NoController)
+            } else {
+                Ok(answered)
+            }
         })
     }
 
@@ -213,7 +282,10 @@ impl ControllerPort for ControllerLink {
     }
 
     /// This controller has no quorum.
-    fn pass_on(&self, _: milena_rpc::Request) -> BoxFuture<'static, Result<milena_rpc::Reply, NoController>> {
+    fn pass_on(
+        &self,
+        _: milena_rpc::Request,
+    ) -> BoxFuture<'static, Result<milena_rpc::Reply, NoController>> {
         Box::pin(std::future::ready(Err(NoController)))
     }
 }

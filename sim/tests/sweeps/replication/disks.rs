@@ -18,21 +18,32 @@ async fn strike_disk(cluster: &Cluster) {
     let random = cluster.world.random(Salt::Faults);
     let member = random.pick(&cluster.members);
     let disk = member.node.disk(DATA);
+
     let often = Ratio::new(1, 3);
     let fault = match random.below(7) {
         0 => Some(DiskFault::rate(DiskOp::Read, DiskEffect::Eio, often)),
         1 => Some(DiskFault::rate(DiskOp::Read, DiskEffect::Short, often)),
         2 => Some(DiskFault::rate(DiskOp::Write, DiskEffect::Enospc, often)),
-        3 => Some(DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(Duration::from_millis(300)), often)),
+        3 => Some(DiskFault::rate(
+            DiskOp::Sync,
+            DiskEffect::Slow(Duration::from_millis(300)),
+            often,
+        )),
         4 => Some(DiskFault::once(DiskOp::Sync, DiskEffect::Eio)),
         5 => Some(DiskFault::once(DiskOp::Write, DiskEffect::Eio)),
         _ => None,
     };
+
     match fault {
         Some(fault) => disk.inject(fault.under(LOGS)),
         None => disk.stall(),
     }
-    cluster.world.sleep(Duration::from_millis(200 + random.below(1_500))).await;
+
+    cluster
+        .world
+        .sleep(Duration::from_millis(200 + random.below(1_500)))
+        .await;
+
     // meanwhile another member leads, and different records are truncated
     let other = random.pick(&cluster.members);
     match random.below(4) {
@@ -40,17 +51,26 @@ async fn strike_disk(cluster: &Cluster) {
         1 => other.node.power_loss(),
         _ => {}
     }
-    cluster.world.sleep(Duration::from_millis(200 + random.below(2_000))).await;
+
+    cluster
+        .world
+        .sleep(Duration::from_millis(200 + random.below(2_000)))
+        .await;
     disk.clear_faults();
     disk.unstall();
     cluster.heal();
-    cluster.world.sleep(Duration::from_millis(random.below(3_000))).await;
+    cluster
+        .world
+        .sleep(Duration::from_millis(random.below(3_000)))
+        .await;
 }
 
 /// Restarts a broker that ended because of a disk fault.
 fn begin_again(cluster: &Cluster) {
-    let (members, world) = (cluster.members.clone(), cluster.world.clone());
+    let members = cluster.members.clone();
+    let world = cluster.world.clone();
     members.iter().for_each(|member| member.may_end());
+
     cluster.clients.spawn("supervisor", async move {
         loop {
             world.sleep(Duration::from_millis(100)).await;
@@ -73,6 +93,7 @@ fn under_bad_disks(seed: u64) -> RunResult {
         if seed.is_multiple_of(2) {
             cluster.produce_unreliably();
         }
+
         for _ in 0..8 {
             strike_disk(&cluster).await;
         }

@@ -10,7 +10,9 @@ use milena_batch::{BatchBuilder, Compression};
 use milena_broker::BrokerService;
 use milena_rpc::{Call, Reply, Request, Service};
 use milena_runtime::{BoxFuture, Runtime};
-use milena_types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use milena_types::{
+    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp,
+};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 use milena_wire::messages::fetch_response::{
     EpochEndOffset, FetchResponse, FetchableTopicResponse, PartitionData,
@@ -43,19 +45,22 @@ impl Service for FaultyLeader {
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
         Box::pin(async move {
             // half of the time, so that followers make some progress
-            let is_faulty = *self.is_faulty.lock().expect("unpoisoned") && self.runtime.random_below(2) == 0;
+            let is_faulty =
+                *self.is_faulty.lock().expect("unpoisoned") && self.runtime.random_below(2) == 0;
             if is_faulty && request.key == ApiKey::Fetch {
                 let fetch: FetchRequest = request.decode().expect("a follower's");
                 if fetch.replica_id >= 0 || fetch.replica_state.replica_id >= 0 {
                     return Call::ready(Reply::of(&request, &self.answer(&fetch)));
                 }
             }
+
             if is_faulty && request.key == ApiKey::ListOffsets {
                 let asked: ListOffsetsRequest = request.decode().expect("a follower's");
                 if asked.replica_id >= 0 {
                     return Call::ready(Reply::of(&request, &self.bounds(&asked)));
                 }
             }
+
             self.honest.call(request).await
         })
     }
@@ -102,13 +107,23 @@ impl FaultyLeader {
     }
 
     fn answer(&self, fetch: &FetchRequest) -> FetchResponse {
-        let topic = |topic: &milena_wire::messages::fetch_request::FetchTopic| FetchableTopicResponse {
-            topic: topic.topic.clone(),
-            topic_id: topic.topic_id,
-            partitions: topic.partitions.iter().map(|asked| self.partition(asked)).collect(),
-            ..Default::default()
+        let topic =
+            |topic: &milena_wire::messages::fetch_request::FetchTopic| FetchableTopicResponse {
+                topic: topic.topic.clone(),
+                topic_id: topic.topic_id,
+                partitions: topic
+                    .partitions
+                    .iter()
+                    .map(|asked| self.partition(asked))
+                    .collect(),
+                ..Default::default()
+            };
+
+        let error_code = if self.below(20) == 0 {
+            self.below(200) as i16 - 50
+        } else {
+            0
         };
-        let error_code = if self.below(20) == 0 { self.below(200) as i16 - 50 } else { 0 };
         FetchResponse {
             error_code,
             responses: fetch.topics.iter().map(topic).collect(),
@@ -117,7 +132,8 @@ impl FaultyLeader {
     }
 
     fn partition(&self, asked: &FetchPartition) -> PartitionData {
-        let (from, epoch) = (asked.fetch_offset, asked.current_leader_epoch);
+        let from = asked.fetch_offset;
+        let epoch = asked.current_leader_epoch;
         let diverging_epoch = match self.below(6) {
             0 => EpochEndOffset {
                 epoch: self.epoch(epoch),
@@ -126,6 +142,7 @@ impl FaultyLeader {
             },
             _ => EpochEndOffset::default(),
         };
+
         PartitionData {
             partition_index: asked.partition,
             error_code: self.error_code(),
@@ -140,30 +157,46 @@ impl FaultyLeader {
 
     fn records(&self, from: i64, epoch: i32) -> Bytes {
         let mut bytes = Vec::new();
-        let mut base = if self.below(2) == 0 { from } else { self.offset(from) };
+        let mut base = if self.below(2) == 0 {
+            from
+        } else {
+            self.offset(from)
+        };
+
         for _ in 0..self.below(4) {
-            let mut batch = BatchBuilder::new(Compression::None).leader_epoch(LeaderEpoch(self.epoch(epoch)));
+            let mut batch =
+                BatchBuilder::new(Compression::None).leader_epoch(LeaderEpoch(self.epoch(epoch)));
             if self.below(3) == 0 {
                 let sequence = Sequence(self.below(1 << 31) as i32);
-                batch = batch.producer(ProducerId(self.below(3) as i64), ProducerEpoch(0), sequence);
+                batch =
+                    batch.producer(ProducerId(self.below(3) as i64), ProducerEpoch(0), sequence);
             }
+
             let count = 1 + self.below(5);
             for _ in 0..count {
                 batch.append(Timestamp(self.offset(1_000)), None, Some(b"a lie"), &[]);
             }
+
             // the checksum does not cover the offset
             let at = bytes.len();
             bytes.extend_from_slice(&batch.build(Offset::ZERO));
             bytes[at..at + size_of::<i64>()].copy_from_slice(&base.to_be_bytes());
-            base = if self.below(3) == 0 { self.offset(base) } else { base.wrapping_add(count as i64) };
+            base = if self.below(3) == 0 {
+                self.offset(base)
+            } else {
+                base.wrapping_add(count as i64)
+            };
         }
+
         if !bytes.is_empty() && self.below(3) == 0 {
             let at = self.below(bytes.len() as u64) as usize;
             bytes[at] ^= 1 << self.below(8);
         }
+
         if self.below(5) == 0 {
             bytes.truncate(self.below(bytes.len() as u64 + 1) as usize);
         }
+
         bytes.into()
     }
 
@@ -182,7 +215,11 @@ impl FaultyLeader {
                 .collect(),
             ..Default::default()
         });
-        ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
+
+        ListOffsetsResponse {
+            topics: topics.collect(),
+            ..Default::default()
+        }
     }
 }
 
@@ -193,22 +230,32 @@ fn random_answers_of_a_leader_do_not_harm_other_partitions() {
         "a follower cut its log",
         "a follower restarted its log at its leader's start",
     ];
+
     seeds(10, &marks, |seed| {
         run(seed, LIMIT, move |world: World| async move {
             let cluster = Cluster::start(&world, "").await;
             for partition in 0..PARTITIONS {
                 cluster.write(partition, 20, 5).await;
             }
+
             let faulty = &cluster.members[0];
             *faulty.is_faulty.lock().expect("unpoisoned") = true;
             world.sleep(Duration::from_secs(20)).await;
             *faulty.is_faulty.lock().expect("unpoisoned") = false;
+
             // without the faulty leader, the other members serve their partitions
             faulty.node.kill();
             world.sleep(Duration::from_secs(5)).await;
+
             for index in 0..PARTITIONS {
-                let partition = cluster.controller.partition(super::TOPIC, index).expect("it is there");
-                let followed = partition.replicas.iter().position(|replica| *replica == faulty.id);
+                let partition = cluster
+                    .controller
+                    .partition(super::TOPIC, index)
+                    .expect("it is there");
+                let followed = partition
+                    .replicas
+                    .iter()
+                    .position(|replica| *replica == faulty.id);
                 if followed != Some(0) && partition.leader.is_some() {
                     cluster.write(index, 5, 5).await;
                 }

@@ -16,25 +16,47 @@ impl Cluster {
         let client = self.client();
         let elected = self.clients.run(|_| async move {
             let topic = TopicName::new(TOPIC).expect("a name");
-            let partition = TopicPartition { topic, partition: PartitionIndex(0) };
+            let partition = TopicPartition {
+                topic,
+                partition: PartitionIndex(0),
+            };
             client.elect_leaders(Some(&[partition]), true).await
         });
-        elected.await.expect("it runs").expect("a leader can be elected");
+
+        elected
+            .await
+            .expect("it runs")
+            .expect("a leader can be elected");
     }
 
     async fn delete_topic(&self) {
         let client = self.client();
-        let deleted = self
-            .clients
-            .run(|_| async move { client.delete_topics(&[TopicName::new(TOPIC).expect("a name")]).await });
-        assert!(deleted.await.expect("it runs").expect("an answer")[0].result.is_ok());
+        let deleted = self.clients.run(|_| async move {
+            client
+                .delete_topics(&[TopicName::new(TOPIC).expect("a name")])
+                .await
+        });
+        assert!(
+            deleted.await.expect("it runs").expect("an answer")[0]
+                .result
+                .is_ok()
+        );
     }
 
     /// The high watermark checkpoint of each member.
     fn high_watermarks(&self) -> Vec<String> {
-        let file = |member: &super::Member| member.node.disk(DATA).contents("replication-offset-checkpoint");
-        let text = |bytes: Option<_>| String::from_utf8(bytes.expect("it was written")).expect("text");
-        self.members.iter().map(|member| text(file(member))).collect()
+        let file = |member: &super::Member| {
+            member
+                .node
+                .disk(DATA)
+                .contents("replication-offset-checkpoint")
+        };
+        let text =
+            |bytes: Option<_>| String::from_utf8(bytes.expect("it was written")).expect("text");
+        self.members
+            .iter()
+            .map(|member| text(file(member)))
+            .collect()
     }
 }
 
@@ -42,25 +64,34 @@ impl Cluster {
 /// got into the ISR.
 #[test]
 fn a_follower_whose_log_starts_after_the_leaders_end_starts_again() {
-    seeds(4, &["a follower gave up its log, which starts behind its leader's end"], |seed| {
-        run(seed, LIMIT, move |world: World| async move {
-            let cluster = Cluster::start(&world, "").await;
-            let (last, others) = cluster.members.split_last().expect("three of them");
-            cluster.write(0, 20, 5).await;
-            last.node.power_loss();
-            world.sleep(Duration::from_secs(5)).await;
-            cluster.write(0, 40, 5).await;
-            cluster.delete_records(0, 50).await;
-            others.iter().for_each(|member| member.node.power_loss());
-            last.boot();
-            world.sleep(Duration::from_secs(5)).await;
-            cluster.elect_uncleanly().await;
-            cluster.heal();
-            cluster.until("the member with more records than its leader", Cluster::all_in_sync).await;
-            cluster.write(0, 60, 5).await;
-            cluster.settle().await;
-        })
-    });
+    seeds(
+        4,
+        &["a follower gave up its log, which starts behind its leader's end"],
+        |seed| {
+            run(seed, LIMIT, move |world: World| async move {
+                let cluster = Cluster::start(&world, "").await;
+                let (last, others) = cluster.members.split_last().expect("three of them");
+                cluster.write(0, 20, 5).await;
+                last.node.power_loss();
+                world.sleep(Duration::from_secs(5)).await;
+                cluster.write(0, 40, 5).await;
+                cluster.delete_records(0, 50).await;
+                others.iter().for_each(|member| member.node.power_loss());
+                last.boot();
+                world.sleep(Duration::from_secs(5)).await;
+                cluster.elect_uncleanly().await;
+                cluster.heal();
+                cluster
+                    .until(
+                        "the member with more records than its leader",
+                        Cluster::all_in_sync,
+                    )
+                    .await;
+                cluster.write(0, 60, 5).await;
+                cluster.settle().await;
+            })
+        },
+    );
 }
 
 /// After a crash it would be used for the new topic, and consumers would read uncommitted records.
@@ -70,11 +101,16 @@ fn a_recreated_topic_does_not_use_the_old_high_watermark() {
         run(seed, LIMIT, |world: World| async move {
             let cluster = Cluster::start(&world, "").await;
             cluster.write(0, 60, 5).await;
+
             // checkpoints are written every second
             world.sleep(Duration::from_secs(2)).await;
             let says = |offset: i64| {
                 let line = format!("{TOPIC} 0 {offset}\n");
-                cluster.high_watermarks().iter().filter(|text| text.contains(&line)).count()
+                cluster
+                    .high_watermarks()
+                    .iter()
+                    .filter(|text| text.contains(&line))
+                    .count()
             };
             assert_eq!(says(60), 3);
             cluster.delete_topic().await;
@@ -94,9 +130,14 @@ fn a_member_with_a_missing_log_does_not_lead() {
         run(seed, LIMIT, move |world: World| async move {
             let cluster = Cluster::start(&world, "").await;
             cluster.write(0, 60, 5).await;
+
             // until the recovery point covers the records
             world.sleep(Duration::from_secs(3)).await;
-            cluster.members.iter().for_each(|member| member.node.power_loss());
+            cluster
+                .members
+                .iter()
+                .for_each(|member| member.node.power_loss());
+
             let last = cluster.members.last().expect("three of them");
             last.node.boot_idle();
             let renamed = last.node.run(|runtime| async move {
@@ -107,6 +148,7 @@ fn a_member_with_a_missing_log_does_not_lead() {
             renamed.await.expect("it runs").expect("the disk is whole");
             last.node.kill();
             last.boot();
+
             // longer than the others' sessions, so that it could become leader
             world.sleep(Duration::from_secs(5)).await;
             cluster.heal();

@@ -87,7 +87,8 @@ impl Member {
 
     pub fn boot(&self) {
         let member = self.clone();
-        self.node.boot(start(move |runtime| member.clone().live(runtime)));
+        self.node
+            .boot(start(move |runtime| member.clone().live(runtime)));
     }
 
     /// Allows it to end, because its disk will fail.
@@ -101,26 +102,47 @@ impl Member {
     }
 
     async fn live(self, runtime: Runtime) {
-        let listener = runtime.network.listen(&self.host, PORT).await.expect("its own port");
+        let listener = runtime
+            .network
+            .listen(&self.host, PORT)
+            .await
+            .expect("its own port");
         let metalog = self.metalog(&runtime).await;
-        let first =
-            metalog.high_watermark().map(HighWatermark::offset).expect("a sole voter commits its epoch");
+        let first = metalog
+            .high_watermark()
+            .map(HighWatermark::offset)
+            .expect("a sole voter commits its epoch");
         self.controller.begin(first);
+
         let mut known = 0;
         self.feed(&metalog, &mut known).await;
         let disk = runtime.storage.mount(DATA).await.expect("its disk");
-        let points = RecoveryPoints::load(&runtime, &disk).await.expect("its recovery points");
-        let role = Role { metadata: true, partitions: true };
+        let points = RecoveryPoints::load(&runtime, &disk)
+            .await
+            .expect("its recovery points");
+        let role = Role {
+            metadata: true,
+            partitions: true,
+        };
         let directory = LogDirectory::open(&runtime, self.directory, role, disk, points).await;
-        let directories = LogDirectories::new(&runtime, vec![directory.expect("its directory")], Vec::new());
-        let (feeding, feeder) = (metalog.clone(), self.clone());
+        let directories = LogDirectories::new(
+            &runtime,
+            vec![directory.expect("its directory")],
+            Vec::new(),
+        );
+
+        let feeding = metalog.clone();
+        let feeder = self.clone();
         let clock = runtime.clone();
         runtime.spawn(Lane::Control, "feed", async move {
             loop {
-                clock.sleep(Duration::from_millis(1 + clock.random_below(20))).await;
+                clock
+                    .sleep(Duration::from_millis(1 + clock.random_below(20)))
+                    .await;
                 feeder.feed(&feeding, &mut known).await;
             }
         });
+
         let config = BrokerConfig {
             server: self.config.clone(),
             cluster_id: CLUSTER.to_owned(),
@@ -129,18 +151,29 @@ impl Member {
             shutdown_patience: Duration::from_secs(5),
             checkpoint_interval: Duration::from_secs(1),
         };
-        let way =
-            ControllerLink { controller: self.controller.clone(), node: self.id, runtime: runtime.clone() };
+
+        let way = ControllerLink {
+            controller: self.controller.clone(),
+            node: self.id,
+            runtime: runtime.clone(),
+        };
         let broker = Broker::start(&runtime, config, directories, Arc::new(way), &metalog).await;
         let broker = match broker {
             Ok(broker) => broker,
             Err(reason) => return self.ended(&reason).await,
         };
         self.world.note("serves", self.id);
-        let limits = Limits { memory: RequestMemory::new(64 << 20), ..Limits::default() };
+
+        let limits = Limits {
+            memory: RequestMemory::new(64 << 20),
+            ..Limits::default()
+        };
         let honest = BrokerService(broker.clone());
-        let service =
-            Arc::new(FaultyLeader { honest, runtime: runtime.clone(), is_faulty: self.is_faulty.clone() });
+        let service = Arc::new(FaultyLeader {
+            honest,
+            runtime: runtime.clone(),
+            is_faulty: self.is_faulty.clone(),
+        });
         let _server = milena_rpc::serve(&runtime, "PLAINTEXT", listener, service, limits);
         let reason = broker.failed().await;
         self.ended(&reason).await;
@@ -149,8 +182,11 @@ impl Member {
     /// The process is gone once the test is told; until then it must not be served.
     async fn ended(&self, reason: &str) {
         if !self.end.lock().expect("unpoisoned").0 {
-            return self.world.fail("member", format!("member {} ended: {reason}", self.id));
+            return self
+                .world
+                .fail("member", format!("member {} ended: {reason}", self.id));
         }
+
         sometimes!("a broker ended as its disk failed");
         self.end.lock().expect("unpoisoned").1 = true;
         std::future::pending().await
@@ -159,10 +195,26 @@ impl Member {
     /// Creates its own empty metadata log.
     async fn metalog(&self, runtime: &Runtime) -> MetaLog {
         let path = format!("/metadata-{}", self.node.incarnation());
-        let disk = runtime.storage.mount(&path).await.expect("a disk for metadata");
-        let key = ReplicaKey { id: self.id, directory: Uuid::from_entropy(8, self.id.get() as u64) };
-        let endpoint = Endpoint { name: "CONTROLLER".to_owned(), host: "localhost".to_owned(), port: 9093 };
-        let voter = Voter { key, endpoints: vec![endpoint], kraft_versions: (0, 1) };
+        let disk = runtime
+            .storage
+            .mount(&path)
+            .await
+            .expect("a disk for metadata");
+        let key = ReplicaKey {
+            id: self.id,
+            directory: Uuid::from_entropy(8, self.id.get() as u64),
+        };
+        let endpoint = Endpoint {
+            name: "CONTROLLER".to_owned(),
+            host: "localhost".to_owned(),
+            port: 9093,
+        };
+        let voter = Voter {
+            key,
+            endpoints: vec![endpoint],
+            kraft_versions: (0, 1),
+        };
+
         let format = MetaFormat {
             node_id: self.id,
             cluster_id: CLUSTER.to_owned(),
@@ -170,8 +222,13 @@ impl Member {
             voters: vec![voter],
             bootstrap_records: Vec::new(),
         };
-        milena_metalog::format(runtime, &disk, format).await.expect("a new disk");
-        let points = RecoveryPoints::load(runtime, &disk).await.expect("nothing in it");
+        milena_metalog::format(runtime, &disk, format)
+            .await
+            .expect("a new disk");
+
+        let points = RecoveryPoints::load(runtime, &disk)
+            .await
+            .expect("nothing in it");
         let committer = Committer::start(runtime, Lane::Control, disk.clone());
         let config = MetaLogConfig::new(self.id, key.directory);
         let metalog = MetaLog::start(runtime, &disk, &points, committer, config).await;
@@ -180,6 +237,7 @@ impl Member {
         while metalog.high_watermark().is_none() {
             runtime.sleep(Duration::from_millis(1)).await;
         }
+
         metalog
     }
 
@@ -188,9 +246,15 @@ impl Member {
         let epoch = metalog.leadership().epoch;
         for (base, records) in self.controller.batches(*known) {
             let last = base.plus(records.len() as i64 - 1);
-            let appended: Offset = metalog.append(epoch, records).await.expect("a sole voter appends");
+            let appended: Offset = metalog
+                .append(epoch, records)
+                .await
+                .expect("a sole voter appends");
             assert_eq!(appended, last, "each log has it at the same offset");
-            metalog.committed_to(appended).await.expect("a sole voter commits");
+            metalog
+                .committed_to(appended)
+                .await
+                .expect("a sole voter commits");
             *known += 1;
         }
     }

@@ -17,7 +17,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_client::{
-    Acks, Client, ClientConfig, FetchOptions, HostPort, NewTopic, Producer, ProducerConfig, ProducerRecord,
+    Acks, Client, ClientConfig, FetchOptions, HostPort, NewTopic, Producer, ProducerConfig,
+    ProducerRecord,
 };
 use milena_types::{Offset, PartitionIndex, TopicName};
 
@@ -45,10 +46,13 @@ impl Cluster {
 
     async fn start_with(world: &World, knobs: &str, min_insync_replicas: &str) -> Cluster {
         let controller = TestController::open(world, CLUSTER, &config(1, knobs));
-        let members: Vec<Member> =
-            (1..=3).map(|id| Member::new(world, &controller, config(id, knobs))).collect();
+        let members: Vec<Member> = (1..=3)
+            .map(|id| Member::new(world, &controller, config(id, knobs)))
+            .collect();
         members.iter().for_each(Member::boot);
-        let (expiring, clock) = (controller.clone(), world.clone());
+
+        let expiring = controller.clone();
+        let clock = world.clone();
         let clients = world.node("clients");
         clients.boot_idle();
         clients.spawn("controller-time", async move {
@@ -57,15 +61,24 @@ impl Cluster {
                 expiring.expire();
             }
         });
-        let cluster =
-            Cluster { world: world.clone(), controller, members, clients, acknowledged: Arc::default() };
+
+        let cluster = Cluster {
+            world: world.clone(),
+            controller,
+            members,
+            clients,
+            acknowledged: Arc::default(),
+        };
         cluster.create_topic(min_insync_replicas).await;
         cluster
     }
 
     fn client(&self) -> Client {
         let runtime = self.clients.runtime().expect("it runs");
-        let bootstrap = (1..=3).map(|id| HostPort { host: format!("member{id}"), port: PORT });
+        let bootstrap = (1..=3).map(|id| HostPort {
+            host: format!("member{id}"),
+            port: PORT,
+        });
         let config = ClientConfig {
             request_timeout: Duration::from_secs(5),
             connect_timeout: Duration::from_secs(2),
@@ -83,15 +96,22 @@ impl Cluster {
 
     async fn make_topic(&self, min_insync_replicas: &str) {
         let mut topic = NewTopic::new(TOPIC, PARTITIONS, 3);
+
         // small segments, so that truncation affects several
         let configs = [
             ("min.insync.replicas", min_insync_replicas),
             ("internal.segment.bytes", "4000"),
             ("index.interval.bytes", "500"),
         ];
-        topic.configs.extend(configs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        topic
+            .configs
+            .extend(configs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+
         let client = self.client();
-        let made = self.clients.run(|_| async move { client.create_topics(&[topic]).await }).await;
+        let made = self
+            .clients
+            .run(|_| async move { client.create_topics(&[topic]).await })
+            .await;
         let made = made.expect("it runs").expect("an answer");
         assert!(made[0].result.is_ok(), "{made:?}");
     }
@@ -100,42 +120,59 @@ impl Cluster {
     fn produce(&self, count: u64) -> Arc<Mutex<u64>> {
         let left = Arc::new(Mutex::new(PARTITIONS as u64));
         for partition in 0..PARTITIONS {
-            let (client, acknowledged, left) = (self.client(), self.acknowledged.clone(), left.clone());
+            let client = self.client();
+            let acknowledged = self.acknowledged.clone();
+            let left = left.clone();
             let world = self.world.clone();
             self.clients.spawn("producer", async move {
-                let config = ProducerConfig { linger: Duration::ZERO, ..ProducerConfig::default() };
+                let config = ProducerConfig {
+                    linger: Duration::ZERO,
+                    ..ProducerConfig::default()
+                };
                 let config = ProducerConfig {
                     delivery_timeout: Duration::from_secs(300),
                     max_block: Duration::from_secs(300),
                     ..config
                 };
                 let producer = Producer::new(&client, config);
+
                 for number in 0..count {
                     let value = format!("{partition}:{number}");
                     let topic = TopicName::new(TOPIC).expect("a name");
-                    let record = ProducerRecord::new(topic, value).partition(PartitionIndex(partition));
+                    let record =
+                        ProducerRecord::new(topic, value).partition(PartitionIndex(partition));
                     let delivery = match producer.send(record).await {
                         Ok(delivery) => delivery,
                         Err(error) => {
-                            return world.fail("producer", format!("{partition}:{number}: {error}"));
+                            return world
+                                .fail("producer", format!("{partition}:{number}: {error}"));
                         }
                     };
                     if let Err(error) = delivery.await {
                         return world.fail("producer", format!("{partition}:{number}: {error}"));
                     }
-                    acknowledged.lock().expect("unpoisoned").entry(partition).or_default().push(number);
+
+                    acknowledged
+                        .lock()
+                        .expect("unpoisoned")
+                        .entry(partition)
+                        .or_default()
+                        .push(number);
                     world.sleep(Duration::from_millis(20)).await;
                 }
+
                 *left.lock().expect("unpoisoned") -= 1;
             });
         }
+
         left
     }
 
     /// Writes with acks=1, so that logs differ after a leader is lost. These records may be lost.
     fn produce_unreliably(&self) {
         for partition in 0..PARTITIONS {
-            let (client, world) = (self.client(), self.world.clone());
+            let client = self.client();
+            let world = self.world.clone();
             self.clients.spawn("noise", async move {
                 let config = ProducerConfig {
                     acks: Acks::Leader,
@@ -145,11 +182,17 @@ impl Cluster {
                     ..ProducerConfig::default()
                 };
                 let producer = Producer::new(&client, config);
+
                 for number in 0..800 {
                     let topic = TopicName::new(TOPIC).expect("a name");
                     let record = ProducerRecord::new(topic, format!("noise:{number}"));
+
                     // the result does not matter
-                    drop(producer.send(record.partition(PartitionIndex(partition))).await);
+                    drop(
+                        producer
+                            .send(record.partition(PartitionIndex(partition)))
+                            .await,
+                    );
                     world.sleep(Duration::from_millis(7)).await;
                 }
             });
@@ -162,15 +205,24 @@ impl Cluster {
         let mut files: Vec<String> = disk.files();
         files.retain(|path| path.starts_with(&dir) && path.ends_with(".log"));
         files.sort();
-        files.iter().flat_map(|path| disk.contents(path).expect("it is listed")).collect()
+        files
+            .iter()
+            .flat_map(|path| disk.contents(path).expect("it is listed"))
+            .collect()
     }
 
     fn is_in_sync_everywhere(&self) -> bool {
         (0..PARTITIONS).all(|index| {
-            let in_sync =
-                self.controller.partition(TOPIC, index).is_some_and(|partition| partition.isr.len() == 3);
+            let in_sync = self
+                .controller
+                .partition(TOPIC, index)
+                .is_some_and(|partition| partition.isr.len() == 3);
             let first = self.log(&self.members[0], index);
-            in_sync && self.members.iter().all(|member| self.log(member, index) == first)
+            in_sync
+                && self
+                    .members
+                    .iter()
+                    .all(|member| self.log(member, index) == first)
         })
     }
 
@@ -183,6 +235,7 @@ impl Cluster {
             }
             member.node.resume();
         }
+
         self.world.heal_all();
     }
 
@@ -194,25 +247,49 @@ impl Cluster {
             }
             self.world.sleep(Duration::from_millis(100)).await;
         }
-        let partitions: Vec<_> =
-            (0..PARTITIONS).map(|index| self.controller.partition(TOPIC, index)).collect();
-        let lengths: Vec<Vec<usize>> = (0..PARTITIONS)
-            .map(|index| self.members.iter().map(|member| self.log(member, index).len()).collect())
+
+        let partitions: Vec<_> = (0..PARTITIONS)
+            .map(|index| self.controller.partition(TOPIC, index))
             .collect();
-        self.world.fail("whole", format!("{lengths:?} {partitions:?}"));
+
+        let lengths: Vec<Vec<usize>> = (0..PARTITIONS)
+            .map(|index| {
+                self.members
+                    .iter()
+                    .map(|member| self.log(member, index).len())
+                    .collect()
+            })
+            .collect();
+        self.world
+            .fail("whole", format!("{lengths:?} {partitions:?}"));
     }
 
     /// L8, I1: every acknowledged number is read once and in order.
     async fn read_back(&self) {
         for partition in 0..PARTITIONS {
             let client = self.client();
-            let read = self.clients.run(|_| async move { read_all(&client, partition).await }).await;
+            let read = self
+                .clients
+                .run(|_| async move { read_all(&client, partition).await })
+                .await;
             let read = read.expect("it runs");
-            let acknowledged = self.acknowledged.lock().expect("unpoisoned").get(&partition).cloned();
+            let acknowledged = self
+                .acknowledged
+                .lock()
+                .expect("unpoisoned")
+                .get(&partition)
+                .cloned();
             let acknowledged = acknowledged.unwrap_or_default();
-            assert!(read.is_sorted_by(|one, next| one < next), "I1: partition {partition}: {read:?}");
+            assert!(
+                read.is_sorted_by(|one, next| one < next),
+                "I1: partition {partition}: {read:?}"
+            );
+
             for number in &acknowledged {
-                assert!(read.binary_search(number).is_ok(), "L8: {partition}:{number} is lost: {read:?}");
+                assert!(
+                    read.binary_search(number).is_ok(),
+                    "L8: {partition}:{number} is lost: {read:?}"
+                );
             }
         }
     }
@@ -223,17 +300,24 @@ async fn read_all(client: &Client, partition: i32) -> Vec<u64> {
     let mut reader = client.reader(&topic, PartitionIndex(partition), Offset::ZERO);
     let mut numbers = Vec::new();
     loop {
-        let options = FetchOptions { max_wait: Duration::from_millis(10), ..FetchOptions::default() };
+        let options = FetchOptions {
+            max_wait: Duration::from_millis(10),
+            ..FetchOptions::default()
+        };
+
         let fetched = reader.next(&options).await.expect("there is a leader");
         for record in &fetched.records {
-            let value = String::from_utf8(record.value.clone().expect("a value").to_vec()).expect("text");
+            let value =
+                String::from_utf8(record.value.clone().expect("a value").to_vec()).expect("text");
             let (of, number) = value.split_once(':').expect("two numbers");
             if of == "noise" {
                 continue;
             }
+
             assert_eq!(of, partition.to_string());
             numbers.push(number.parse().expect("a number"));
         }
+
         if fetched.records.is_empty() && fetched.next_offset >= fetched.high_watermark.offset() {
             return numbers;
         }
@@ -244,25 +328,36 @@ async fn read_all(client: &Client, partition: i32) -> Vec<u64> {
 async fn inject_fault(cluster: &Cluster) {
     let random = cluster.world.random(Salt::Faults);
     let pause = Duration::from_millis(200 + random.below(4_000));
+
     if random.below(8) == 0 {
-        cluster.members.iter().for_each(|member| member.node.power_loss());
+        cluster
+            .members
+            .iter()
+            .for_each(|member| member.node.power_loss());
     } else {
         for _ in 0..1 + random.below(2) {
             let member = random.pick(&cluster.members);
             let others = cluster.members.iter().filter(|other| other.id != member.id);
             let others: Vec<Node> = others.map(|other| other.node.clone()).collect();
+
             match random.below(5) {
                 0 => member.node.kill(),
                 1 => member.node.power_loss(),
                 2 => member.node.pause(),
-                3 => cluster.world.partition(std::slice::from_ref(&member.node), &others),
+                3 => cluster
+                    .world
+                    .partition(std::slice::from_ref(&member.node), &others),
                 _ => cluster.controller.cut_off(member.id, true),
             }
         }
     }
+
     cluster.world.sleep(pause).await;
     cluster.heal();
-    cluster.world.sleep(Duration::from_millis(random.below(3_000))).await;
+    cluster
+        .world
+        .sleep(Duration::from_millis(random.below(3_000)))
+        .await;
 }
 
 fn under_faults(seed: u64, faults: usize) -> RunResult {
@@ -272,6 +367,7 @@ fn under_faults(seed: u64, faults: usize) -> RunResult {
         if seed.is_multiple_of(2) {
             cluster.produce_unreliably();
         }
+
         for _ in 0..faults {
             inject_fault(&cluster).await;
         }
@@ -304,8 +400,17 @@ fn no_acknowledged_record_is_lost_under_faults() {
         }
         result.expect();
     }
-    for mark in ["an ISR shrank", "an ISR grew", "a leader became a follower", "a follower cut its log"] {
-        assert!(marks.get(mark).is_some_and(|hits| *hits > 0), "{mark}: {marks:?}");
+
+    for mark in [
+        "an ISR shrank",
+        "an ISR grew",
+        "a leader became a follower",
+        "a follower cut its log",
+    ] {
+        assert!(
+            marks.get(mark).is_some_and(|hits| *hits > 0),
+            "{mark}: {marks:?}"
+        );
     }
 }
 
@@ -318,12 +423,22 @@ fn with_a_duplicate_id(seed: u64) -> RunResult {
         let duplicate = Member::duplicate(&world, &cluster.controller, config(3, ""));
         duplicate.may_end();
         duplicate.boot();
+
         let random = world.random(Salt::Faults);
-        world.sleep(Duration::from_millis(random.below(1_000))).await;
-        let [others @ .., third] = &cluster.members[..] else { unreachable!("three members") };
+        world
+            .sleep(Duration::from_millis(random.below(1_000)))
+            .await;
+
+        let [others @ .., third] = &cluster.members[..] else {
+            unreachable!("three members")
+        };
+
         third.node.pause();
+
         // shorter than its session
-        world.sleep(Duration::from_millis(500 + random.below(1_000))).await;
+        world
+            .sleep(Duration::from_millis(500 + random.below(1_000)))
+            .await;
         duplicate.node.kill();
         others.iter().for_each(|member| member.node.power_loss());
         third.node.resume();
@@ -336,7 +451,12 @@ fn with_a_duplicate_id(seed: u64) -> RunResult {
 fn a_broker_with_a_duplicate_id_is_not_registered() {
     for seed in 0..SEEDS {
         let result = with_a_duplicate_id(seed);
-        assert!(result.marks.contains_key("a second broker wanted the id of one that is alive"), "{seed}");
+        assert!(
+            result
+                .marks
+                .contains_key("a second broker wanted the id of one that is alive"),
+            "{seed}"
+        );
         result.expect();
     }
 }
@@ -347,13 +467,22 @@ fn with_a_log_that_is_gone(seed: u64) -> RunResult {
         let cluster = Cluster::start(&world, "").await;
         let left = cluster.produce(300);
         let random = world.random(Salt::Faults);
-        world.sleep(Duration::from_millis(random.below(2_000))).await;
-        cluster.members.iter().for_each(|member| member.node.power_loss());
+        world
+            .sleep(Duration::from_millis(random.below(2_000)))
+            .await;
+        cluster
+            .members
+            .iter()
+            .for_each(|member| member.node.power_loss());
+
         let emptied = random.pick(&cluster.members);
         emptied.node.disk(DATA).replace();
         emptied.boot();
+
         // longer than the others' sessions, so that it could become leader
-        world.sleep(Duration::from_millis(3_000 + random.below(3_000))).await;
+        world
+            .sleep(Duration::from_millis(3_000 + random.below(3_000)))
+            .await;
         settle_and_check(&cluster, &left).await;
     })
 }
@@ -363,9 +492,14 @@ fn a_broker_that_lost_its_log_does_not_lead() {
     let mut gone = 0;
     for seed in 0..SEEDS {
         let result = with_a_log_that_is_gone(seed);
-        gone += result.marks.get("a log that the metadata lists was missing").copied().unwrap_or_default();
+        gone += result
+            .marks
+            .get("a log that the metadata lists was missing")
+            .copied()
+            .unwrap_or_default();
         result.expect();
     }
+
     assert!(gone > 0, "no log was gone");
 }
 
@@ -376,20 +510,36 @@ fn without_one_after_a_power_loss(seed: u64) -> RunResult {
         let cluster = Cluster::start_with(&world, "", "1").await;
         let left = cluster.produce(100);
         let random = world.random(Salt::Faults);
-        world.sleep(Duration::from_millis(random.below(1_500))).await;
-        cluster.members.iter().for_each(|member| member.node.power_loss());
+        world
+            .sleep(Duration::from_millis(random.below(1_500)))
+            .await;
+        cluster
+            .members
+            .iter()
+            .for_each(|member| member.node.power_loss());
+
         if seed.is_multiple_of(2) {
             // the new controller knows nothing of the other members
             cluster.controller.succeed();
-            world.sleep(Duration::from_millis(random.below(1_000))).await;
+            world
+                .sleep(Duration::from_millis(random.below(1_000)))
+                .await;
         } else {
-            world.sleep(Duration::from_millis(4_000 + random.below(3_000))).await;
+            world
+                .sleep(Duration::from_millis(4_000 + random.below(3_000)))
+                .await;
         }
+
         let away = random.pick(&cluster.members).id;
-        cluster.members.iter().filter(|member| member.id != away).for_each(Member::boot);
+        cluster
+            .members
+            .iter()
+            .filter(|member| member.id != away)
+            .for_each(Member::boot);
         while *left.lock().expect("unpoisoned") > 0 {
             world.sleep(Duration::from_millis(100)).await;
         }
+
         settle_and_check(&cluster, &left).await;
     })
 }
@@ -399,9 +549,14 @@ fn partitions_get_a_leader_without_a_member_that_stays_down() {
     let mut waited = 0;
     for seed in 0..SEEDS {
         let result = without_one_after_a_power_loss(seed);
-        waited += u64::from(result.marks.contains_key("a crashed broker's registration waited for others"));
+        waited += u64::from(
+            result
+                .marks
+                .contains_key("a crashed broker's registration waited for others"),
+        );
         result.expect();
     }
+
     assert_eq!(waited, SEEDS / 2);
 }
 

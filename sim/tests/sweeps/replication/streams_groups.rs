@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use milena_client::{GroupState, InternalTopic, StreamsMember, StreamsMemberConfig, Subtopology, Tasks};
+use milena_client::{
+    GroupState, InternalTopic, StreamsMember, StreamsMemberConfig, Subtopology, Tasks,
+};
 
 use super::*;
 
@@ -22,17 +24,34 @@ struct Told {
 }
 
 fn start_member(cluster: &Cluster, process: &'static str, told: Arc<Mutex<Told>>) {
-    let (mut first, mut second) = (Subtopology::default(), Subtopology::default());
+    let mut first = Subtopology::default();
+    let mut second = Subtopology::default();
     first.sources.insert(TOPIC.to_owned());
     first.repartition_sinks.insert("keyed".to_owned());
-    second.repartition_sources.insert("keyed".to_owned(), InternalTopic::default());
-    second.changelogs.insert("counts".to_owned(), InternalTopic::default());
-    let config = StreamsMemberConfig::new(GROUP, process, [("0".into(), first), ("1".into(), second)].into());
-    let (client, world) = (cluster.client(), cluster.world.clone());
+    second
+        .repartition_sources
+        .insert("keyed".to_owned(), InternalTopic::default());
+    second
+        .changelogs
+        .insert("counts".to_owned(), InternalTopic::default());
+
+    let config = StreamsMemberConfig::new(
+        GROUP,
+        process,
+        [("0".into(), first), ("1".into(), second)].into(),
+    );
+
+    let client = cluster.client();
+    let world = cluster.world.clone();
     cluster.clients.spawn("streams-member", async move {
-        let (mut member, mut running) = (StreamsMember::new(&client, config), Tasks::default());
+        let mut member = StreamsMember::new(&client, config);
+        let mut running = Tasks::default();
         loop {
-            let answer = member.heartbeat(&running).await.expect("a member is never fenced");
+            let answer = member
+                .heartbeat(&running)
+                .await
+                .expect("a member is never fenced");
+
             // it starts new tasks at once, and takes its time to stop the others
             running.active.extend(answer.tasks.active.iter().cloned());
             record(&told, process, &running);
@@ -48,16 +67,31 @@ fn record(told: &Mutex<Told>, process: &'static str, running: &Tasks) {
     if told.tasks.insert(process, running.clone()).as_ref() != Some(running) {
         told.changes += 1;
     }
+
     let mut active = BTreeSet::new();
-    assert!(told.tasks.values().flat_map(|of| &of.active).all(|task| active.insert(task)), "G1: {told:?}");
+    assert!(
+        told.tasks
+            .values()
+            .flat_map(|of| &of.active)
+            .all(|task| active.insert(task)),
+        "G1: {told:?}"
+    );
 }
 
 /// The epoch of the group, which must be stable.
 async fn stable_epoch(cluster: &Cluster) -> Option<i32> {
     cluster.world.sleep(SETTLING).await;
     let client = cluster.client();
-    let all = cluster.clients.run(|_| async move { client.describe_groups(&[GROUP]).await }).await;
-    let group = all.expect("it runs").expect("an answer").remove(GROUP).expect("a result").expect("a group");
+    let all = cluster
+        .clients
+        .run(|_| async move { client.describe_groups(&[GROUP]).await })
+        .await;
+    let group = all
+        .expect("it runs")
+        .expect("an answer")
+        .remove(GROUP)
+        .expect("a result")
+        .expect("a group");
     assert_eq!(group.state, GroupState::Stable);
     group.epoch
 }
@@ -66,16 +100,30 @@ async fn stable_epoch(cluster: &Cluster) -> Option<i32> {
 fn a_streams_group_forms_under_faults_and_keeps_its_tasks_when_all_brokers_restart() {
     for seed in 0..SEEDS / 3 {
         let result = run(seed, LIMIT, |world| async move {
-            let (cluster, told) = (Cluster::start(&world, SETTINGS).await, Arc::default());
+            let cluster = Cluster::start(&world, SETTINGS).await;
+            let told = Arc::default();
             for process in ["a", "b", "c"] {
                 start_member(&cluster, process, Arc::clone(&told));
-                world.sleep(Duration::from_millis(world.random(Salt::Faults).below(500))).await;
+                world
+                    .sleep(Duration::from_millis(world.random(Salt::Faults).below(500)))
+                    .await;
                 inject_fault(&cluster).await;
             }
             let now = || told.lock().expect("unpoisoned").clone();
-            let (epoch, before): (_, Told) = (stable_epoch(&cluster).await, now());
-            assert!(before.tasks.values().all(|tasks| tasks.active.len() == 2), "{before:?}");
-            assert_eq!(before.tasks.values().map(|tasks| tasks.standby.len()).sum::<usize>(), 3);
+            let epoch = stable_epoch(&cluster).await;
+            let before: Told = now();
+            assert!(
+                before.tasks.values().all(|tasks| tasks.active.len() == 2),
+                "{before:?}"
+            );
+            assert_eq!(
+                before
+                    .tasks
+                    .values()
+                    .map(|tasks| tasks.standby.len())
+                    .sum::<usize>(),
+                3
+            );
 
             // while a broker stays down, no later change of the metadata corrects what a coordinator has loaded
             for member in &cluster.members {
@@ -84,7 +132,10 @@ fn a_streams_group_forms_under_faults_and_keeps_its_tasks_when_all_brokers_resta
                 cluster.heal();
                 world.sleep(SETTLING / 3).await;
             }
-            cluster.members.iter().for_each(|member| member.node.power_loss());
+            cluster
+                .members
+                .iter()
+                .for_each(|member| member.node.power_loss());
             world.sleep(Duration::from_secs(1)).await;
             cluster.heal();
             assert_eq!((stable_epoch(&cluster).await, now()), (epoch, before));

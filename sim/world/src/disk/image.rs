@@ -6,21 +6,26 @@ use crate::volume::model::{Ino, Inode, ROOT, Volume};
 
 impl Volume {
     fn durable_ino(&self, path: &str) -> Option<Ino> {
-        path.split('/').filter(|name| !name.is_empty()).try_fold(ROOT, |at, name| {
-            match self.inodes.get(&at)? {
+        path.split('/')
+            .filter(|name| !name.is_empty())
+            .try_fold(ROOT, |at, name| match self.inodes.get(&at)? {
                 Inode::Dir(dir) => dir.durable.get(name).copied(),
                 Inode::File(_) => None,
-            }
-        })
+            })
     }
 }
 
 impl DiskControl {
     /// The durable names in directory `dir`, sorted; none if the directory itself is not durable.
     pub fn durable_names(&self, dir: &str) -> Vec<String> {
-        self.look(|volume| match volume.durable_ino(dir).and_then(|ino| volume.inodes.get(&ino)) {
-            Some(Inode::Dir(dir)) => dir.durable.keys().cloned().collect(),
-            _ => Vec::new(),
+        self.look(|volume| {
+            match volume
+                .durable_ino(dir)
+                .and_then(|ino| volume.inodes.get(&ino))
+            {
+                Some(Inode::Dir(dir)) => dir.durable.keys().cloned().collect(),
+                _ => Vec::new(),
+            }
         })
     }
 

@@ -33,7 +33,9 @@ impl State {
     pub(crate) fn volume_made(&mut self, node: usize, path: &str) -> &mut Volume {
         if !self.nodes[node].volumes.contains_key(path) {
             let generation = self.serial();
-            self.nodes[node].volumes.insert(path.to_owned(), Volume::new(generation));
+            self.nodes[node]
+                .volumes
+                .insert(path.to_owned(), Volume::new(generation));
         }
         self.nodes[node].volumes.get_mut(path).expect("just made")
     }
@@ -63,6 +65,7 @@ impl State {
                 stats.lost_names,
             ]);
         }
+
         *self.stream(Salt::Crash, node) = random;
         self.note(node, "crash", &seen, || {
             format!("kept, lost, torn, names kept, names lost so far: {seen:?}")
@@ -72,7 +75,11 @@ impl State {
 
 impl DiskControl {
     pub(crate) fn new(world: World, node: usize, path: &str) -> DiskControl {
-        DiskControl { world, node, path: path.to_owned() }
+        DiskControl {
+            world,
+            node,
+            path: path.to_owned(),
+        }
     }
 
     fn with<T>(
@@ -85,6 +92,7 @@ impl DiskControl {
         let mut random = state.stream(Salt::Faults, self.node).clone();
         let value = act(state.volume_made(self.node, &self.path), &mut random);
         *state.stream(Salt::Faults, self.node) = random;
+
         let text = format!("{} {detail}", self.path);
         state.note(self.node, kind, &[digest(text.as_bytes())], || text);
         value
@@ -103,7 +111,9 @@ impl DiskControl {
     /// Removes one fault that equals `fault`, if there is one.
     pub fn withdraw(&self, fault: &DiskFault) {
         let text = format!("{fault:?}");
-        self.with("disk-ease", &text, |volume, _| volume.faults.withdraw(fault));
+        self.with("disk-ease", &text, |volume, _| {
+            volume.faults.withdraw(fault)
+        });
     }
 
     /// Counts an event that the disk itself does not notice.
@@ -152,7 +162,9 @@ impl DiskControl {
     pub fn flip_bit(&self, path: &str, bit: u64) -> bool {
         let text = format!("{path} bit {bit}");
         self.with("disk-rot", &text, |volume, _| {
-            volume.resolve(path).is_ok_and(|ino| volume.flip_bit(ino, bit))
+            volume
+                .resolve(path)
+                .is_ok_and(|ino| volume.flip_bit(ino, bit))
         })
     }
 
@@ -179,6 +191,7 @@ impl DiskControl {
             if volume.root_syncs > seen {
                 return Poll::Ready(volume.root_syncs);
             }
+
             volume.root_watchers.push(cx.waker().clone());
             Poll::Pending
         })
@@ -200,6 +213,7 @@ impl DiskControl {
             if begun >= *goal.get_or_insert(begun + times) {
                 return Poll::Ready(());
             }
+
             volume.op_watchers.push(cx.waker().clone());
             Poll::Pending
         })
@@ -222,10 +236,12 @@ impl DiskControl {
         let mut state = self.world.lock();
         let generation = state.serial();
         let old = state.volume_made(self.node, &self.path);
-        let (stats, waiting) = (old.stats.clone(), std::mem::take(&mut old.waiting));
+        let stats = old.stats.clone();
+        let waiting = std::mem::take(&mut old.waiting);
         *old = Volume::new(generation);
         old.stats = stats;
         old.stats.replaced += 1;
+
         let text = self.path.clone();
         state.note(self.node, "disk-new", &[generation], || text);
         drop(state);
@@ -242,16 +258,21 @@ impl DiskControl {
                 // an existing directory is fine
                 let _ = volume.create_dir(&path[..end]);
             }
-            let ino = volume.open(path, Open::Write).expect("a planted file has a path for a file");
+
+            let ino = volume
+                .open(path, Open::Write)
+                .expect("a planted file has a path for a file");
             volume.set_len(ino, 0).expect("an open file can be cut");
             volume
                 .write(ino, 0, &Bytes::copy_from_slice(content), None)
                 .expect("a planted file fits the disk");
             volume.synced(ino, u64::MAX);
+
             for end in std::iter::once(0).chain(path.match_indices('/').map(|(end, _)| end)) {
                 let dir = volume.resolve(&path[..end]).expect("made above");
                 volume.dir_synced(dir, u64::MAX);
             }
+
             volume.created = true;
             volume.close(ino);
         });
@@ -271,13 +292,19 @@ impl DiskControl {
     pub fn files(&self) -> Vec<String> {
         fn walk(volume: &Volume, dir: &str, found: &mut Vec<String>) {
             for entry in volume.list(dir).unwrap_or_default() {
-                let path = if dir.is_empty() { entry.name } else { format!("{dir}/{}", entry.name) };
+                let path = if dir.is_empty() {
+                    entry.name
+                } else {
+                    format!("{dir}/{}", entry.name)
+                };
+
                 match entry.kind {
                     milena_runtime::EntryKind::Directory => walk(volume, &path, found),
                     _ => found.push(path),
                 }
             }
         }
+
         let mut found = Vec::new();
         self.look(|volume| walk(volume, "", &mut found));
         found

@@ -45,7 +45,14 @@ struct Operation<'a> {
 
 impl<'a> Operation<'a> {
     fn new(op: DiskOp, path: &'a str, numbers: [u64; 2]) -> Operation<'a> {
-        Operation { op, path, numbers, begun: None, known_effects: None, files: &[] }
+        Operation {
+            op,
+            path,
+            numbers,
+            begun: None,
+            known_effects: None,
+            files: &[],
+        }
     }
 }
 
@@ -70,7 +77,9 @@ impl State {
     fn volume(&mut self, access: &Access) -> io::Result<&mut Volume> {
         let alive = self.alive(access.port.node, access.port.incarnation) && !self.over;
         let volume = self.nodes[access.port.node].volumes.get_mut(&access.disk);
-        volume.filter(|volume| alive && volume.generation == access.generation).ok_or_else(|| errno(EIO))
+        volume
+            .filter(|volume| alive && volume.generation == access.generation)
+            .ok_or_else(|| errno(EIO))
     }
 }
 
@@ -85,8 +94,12 @@ impl Drop for UnderWay<'_> {
         let mut state = self.access.port.world.lock();
         let node = self.access.port.node;
         let lands = state.stream(Salt::Crash, node).chance(Ratio::new(1, 2));
-        let Ok(volume) = state.volume(self.access) else { return };
+        let Ok(volume) = state.volume(self.access) else {
+            return;
+        };
+
         volume.stats.abandoned += 1;
+
         // the kernel finishes a write even if its future was dropped
         if let Some(begun) = self.write.and_then(|id| volume.begun.remove(&id))
             && lands
@@ -99,7 +112,10 @@ impl Drop for UnderWay<'_> {
                 at += piece.len() as u64;
             }
         }
-        state.note(node, "abandoned", &[u64::from(lands)], || "a side effect's future was dropped".into());
+
+        state.note(node, "abandoned", &[u64::from(lands)], || {
+            "a side effect's future was dropped".into()
+        });
     }
 }
 
@@ -110,48 +126,84 @@ impl Access {
         operation: Operation<'_>,
         act: impl FnOnce(&mut Volume, &mut Call) -> Outcome<T>,
     ) -> io::Result<T> {
-        let (op, path) = (operation.op, operation.path);
+        let op = operation.op;
+        let path = operation.path;
         let (effects, began, wait_ns, write) = self.begin(operation)?;
         let event = last_event();
-        let effect = !matches!(op, DiskOp::Read | DiskOp::List | DiskOp::Open | DiskOp::Mount);
-        let under_way = effect.then(|| UnderWay { access: self, write });
+        let effect = !matches!(
+            op,
+            DiskOp::Read | DiskOp::List | DiskOp::Open | DiskOp::Mount
+        );
+        let under_way = effect.then(|| UnderWay {
+            access: self,
+            write,
+        });
         Delay::after(wait_ns).await;
-        Unstalled { access: self, waited: false }.await;
+        Unstalled {
+            access: self,
+            waited: false,
+        }
+        .await;
         std::mem::forget(under_way);
+
         let mut state = self.port.world.lock();
         let random = state.stream(Salt::Faults, self.port.node).clone();
-        let mut call = Call { effects, began, random };
+        let mut call = Call {
+            effects,
+            began,
+            random,
+        };
         let volume = state.volume(self)?;
         if let Some(id) = write {
             volume.begun.remove(&id);
         }
+
         let (result, number) = act(volume, &mut call);
         *state.stream(Salt::Faults, self.port.node) = call.random;
+
         let error = result.as_ref().err().map(|error| error.kind());
         let kind = error.map_or(0, |error| error as u64 + 1);
-        state.note(self.port.node, "disk-done", &[digest(path.as_bytes()), number, kind], || match error {
-            None => format!("{op:?} {path} gave {number:x}"),
-            Some(error) => format!("{op:?} {path} failed: {error}"),
-        });
+        state.note(
+            self.port.node,
+            "disk-done",
+            &[digest(path.as_bytes()), number, kind],
+            || match error {
+                None => format!("{op:?} {path} gave {number:x}"),
+                Some(error) => format!("{op:?} {path} failed: {error}"),
+            },
+        );
+
         state.trace.caused_by(event);
         result
     }
 
     fn begin(&self, operation: Operation<'_>) -> io::Result<(FaultEffects, u64, u64, Option<u64>)> {
-        let Operation { op, path, numbers, begun, known_effects, files } = operation;
+        let Operation {
+            op,
+            path,
+            numbers,
+            begun,
+            known_effects,
+            files,
+        } = operation;
+
         let mut state = self.port.world.lock();
         let node = self.port.node;
         let id = state.serial();
+
         let mut random = state.stream(Salt::Faults, node).clone();
         let volume = state.volume(self)?;
-        let mut effects = known_effects.unwrap_or_else(|| volume.faults.effects(op, path, &mut random));
+        let mut effects =
+            known_effects.unwrap_or_else(|| volume.faults.effects(op, path, &mut random));
         if known_effects.is_none() {
             let may_create = op == DiskOp::Open && numbers[0] != Open::Read as u64;
             volume.follow_script(op, path, may_create, &mut effects);
         }
+
         volume.begun_ops[op as usize] += 1;
         volume.op_watchers.drain(..).for_each(Waker::wake);
-        let (began, range) = (volume.next_seq(), volume.profile.range(op));
+        let began = volume.next_seq();
+        let range = volume.profile.range(op);
         let flow_ns = volume.flow_ns(op);
         let pieces = begun.as_ref().map(|begun| begun.pieces.clone());
         let write = begun.map(|begun| {
@@ -159,14 +211,34 @@ impl Access {
             id
         });
         *state.stream(Salt::Faults, node) = random;
+
         let took_ns = state.draw_between(Salt::Disk, node, range);
-        let wait_ns = took_ns.saturating_add(effects.slow_ns).saturating_add(flow_ns);
-        let hashed = [digest(path.as_bytes()), op as u64, numbers[0], numbers[1], effects.bits()];
-        state.note(node, "disk", &hashed, || format!("{op:?} {path} {} {:x}", numbers[0], numbers[1]));
+        let wait_ns = took_ns
+            .saturating_add(effects.slow_ns)
+            .saturating_add(flow_ns);
+
+        let hashed = [
+            digest(path.as_bytes()),
+            op as u64,
+            numbers[0],
+            numbers[1],
+            effects.bits(),
+        ];
+        state.note(node, "disk", &hashed, || {
+            format!("{op:?} {path} {} {:x}", numbers[0], numbers[1])
+        });
+
         state.trace.carries(|| match pieces {
             Some(pieces) => Data::Bytes(pieces.concat().into()),
-            None => Data::Files(files.iter().flatten().map(|file| file.path.clone()).collect()),
+            None => Data::Files(
+                files
+                    .iter()
+                    .flatten()
+                    .map(|file| file.path.clone())
+                    .collect(),
+            ),
         });
+
         Ok((effects, began, wait_ns, write))
     }
 }
@@ -174,7 +246,14 @@ impl Access {
 impl Volume {
     /// How long the device takes to write the data of a sync.
     fn flow_ns(&self, op: DiskOp) -> u64 {
-        let Some(rate) = self.profile.sync_bytes_per_second.filter(|_| op == DiskOp::Sync) else { return 0 };
+        let Some(rate) = self
+            .profile
+            .sync_bytes_per_second
+            .filter(|_| op == DiskOp::Sync)
+        else {
+            return 0;
+        };
+
         let dirty: usize = self.inodes.values().map(Inode::unsynced_bytes).sum();
         u64::try_from(dirty as u128 * 1_000_000_000 / u128::from(rate.max(1))).unwrap_or(u64::MAX)
     }
@@ -211,7 +290,11 @@ struct SimDisk {
 
 /// The disk at `path` as the process of `port` sees it, without the lock that a mount takes.
 pub(crate) fn without_lock(port: Port, path: &str, generation: u64) -> Arc<dyn Disk> {
-    let access = Arc::new(Access { port, disk: path.to_owned(), generation });
+    let access = Arc::new(Access {
+        port,
+        disk: path.to_owned(),
+        generation,
+    });
     // No real mount has this number.
     Arc::new(SimDisk { access, mount: 0 })
 }
@@ -234,8 +317,13 @@ impl Storage for Port {
                 let mut state = self.world.lock();
                 let disk = state.found_at(self.node, path);
                 let generation = state.volume_made(self.node, &disk).generation;
-                Arc::new(Access { port: self.clone(), disk, generation })
+                Arc::new(Access {
+                    port: self.clone(),
+                    disk,
+                    generation,
+                })
             };
+
             let mount = self.world.lock().serial();
             access
                 .operate(
@@ -248,12 +336,14 @@ impl Storage for Port {
                         if volume.mounted.is_some() {
                             return plain(Err(io::ErrorKind::ResourceBusy.into()));
                         }
+
                         volume.mounted = Some(mount);
                         volume.created = true;
                         plain(Ok(()))
                     },
                 )
                 .await?;
+
             Ok(Arc::new(SimDisk { access, mount }) as Arc<dyn Disk>)
         })
     }
@@ -262,7 +352,10 @@ impl Storage for Port {
         Box::pin(async move {
             let mut world = self.world.lock();
             let found = world.found_at(self.node, path);
-            let volume = world.nodes[self.node].volumes.get(&found).filter(|volume| volume.created);
+            let volume = world.nodes[self.node]
+                .volumes
+                .get(&found)
+                .filter(|volume| volume.created);
             volume.map(|volume| volume.list("")).transpose()
         })
     }
@@ -277,17 +370,20 @@ impl SimDisk {
         number: u64,
         act: impl FnOnce(&mut Volume, &mut Call) -> Outcome<T> + Send + 'a,
     ) -> BoxFuture<'a, io::Result<T>> {
-        Box::pin(self.access.operate(Operation::new(op, path, [number, 0]), move |volume, call| {
-            if call.effects.eio {
-                volume.stats.eio_names += 1;
-                return plain(Err(errno(EIO)));
-            }
-            if call.effects.enospc {
-                volume.stats.enospc += 1;
-                return plain(Err(errno(ENOSPC)));
-            }
-            act(volume, call)
-        }))
+        Box::pin(self.access.operate(
+            Operation::new(op, path, [number, 0]),
+            move |volume, call| {
+                if call.effects.eio {
+                    volume.stats.eio_names += 1;
+                    return plain(Err(errno(EIO)));
+                }
+                if call.effects.enospc {
+                    volume.stats.enospc += 1;
+                    return plain(Err(errno(ENOSPC)));
+                }
+                act(volume, call)
+            },
+        ))
     }
 
     fn sync_one(
@@ -301,6 +397,7 @@ impl SimDisk {
             volume.stats.lies += 1;
             return Ok(());
         }
+
         if effects.eio {
             volume.stats.eio_syncs += 1;
             if effects.drops_all {
@@ -309,6 +406,7 @@ impl SimDisk {
             volume.sync_failed(file.ino, call.began, &mut call.random);
             return Err(errno(EIO));
         }
+
         volume.synced(file.ino, call.began);
         Ok(())
     }
@@ -327,9 +425,15 @@ impl SimDisk {
         };
         let effects_of_each = targets.iter().map(&mut effects).collect();
         *state.stream(Salt::Faults, self.access.port.node) = random;
-        if let Ok(Volume { script: Some(script), .. }) = state.volume(&self.access) {
+
+        if let Ok(Volume {
+            script: Some(script),
+            ..
+        }) = state.volume(&self.access)
+        {
             script.sync_calls.push(targets.len());
         }
+
         effects_of_each
     }
 }
@@ -343,12 +447,18 @@ impl Disk for SimDisk {
                 (opened, number)
             });
             let ino = open.await?;
-            Ok(Arc::new(SimFile { access: self.access.clone(), ino, path: path.to_owned() }) as Arc<dyn File>)
+            Ok(Arc::new(SimFile {
+                access: self.access.clone(),
+                ino,
+                path: path.to_owned(),
+            }) as Arc<dyn File>)
         })
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, path, 1, move |volume, _| plain(volume.create_dir(path)))
+        self.names(DiskOp::Name, path, 1, move |volume, _| {
+            plain(volume.create_dir(path))
+        })
     }
 
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<Vec<Entry>>> {
@@ -360,15 +470,24 @@ impl Disk for SimDisk {
     }
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, from, digest(to.as_bytes()), move |volume, _| plain(volume.rename(from, to)))
+        self.names(
+            DiskOp::Name,
+            from,
+            digest(to.as_bytes()),
+            move |volume, _| plain(volume.rename(from, to)),
+        )
     }
 
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, path, 2, move |volume, _| plain(volume.remove(path)))
+        self.names(DiskOp::Name, path, 2, move |volume, _| {
+            plain(volume.remove(path))
+        })
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.names(DiskOp::Name, path, 3, move |volume, _| plain(volume.remove_dir(path)))
+        self.names(DiskOp::Name, path, 3, move |volume, _| {
+            plain(volume.remove_dir(path))
+        })
     }
 
     fn sync_dir<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<()>> {
@@ -380,10 +499,12 @@ impl Disk for SimDisk {
             if volume.file(ino).is_some() {
                 return plain(Err(io::ErrorKind::NotADirectory.into()));
             }
+
             volume.stats.dir_syncs += 1;
             if let Some(script) = &mut volume.script {
                 script.synced_dirs.push(dir.to_owned());
             }
+
             volume.dir_synced(ino, call.began);
             plain(Ok(()))
         })
@@ -393,27 +514,48 @@ impl Disk for SimDisk {
         Box::pin(async move {
             let of_this = |file: &'a Arc<dyn File>| {
                 let file = file.as_any().downcast_ref::<SimFile>()?;
-                (file.access.disk == self.access.disk && file.access.port.node == self.access.port.node)
+                (file.access.disk == self.access.disk
+                    && file.access.port.node == self.access.port.node)
                     .then_some(file)
             };
             let targets: Vec<Option<&SimFile>> = files.iter().map(of_this).collect();
-            let inos: Vec<u8> = targets.iter().flatten().flat_map(|file| file.ino.to_le_bytes()).collect();
+            let inos: Vec<u8> = targets
+                .iter()
+                .flatten()
+                .flat_map(|file| file.ino.to_le_bytes())
+                .collect();
             let numbers = [files.len() as u64, digest(&inos)];
             let effects_of_each = self.effects_of_each(&targets);
-            let slow_ns = effects_of_each.iter().map(|effects| effects.slow_ns).max().unwrap_or(0);
-            let known_effects = Some(FaultEffects { slow_ns, ..FaultEffects::default() });
-            let operation =
-                Operation { known_effects, files: &targets, ..Operation::new(DiskOp::Sync, "", numbers) };
+            let slow_ns = effects_of_each
+                .iter()
+                .map(|effects| effects.slow_ns)
+                .max()
+                .unwrap_or(0);
+            let known_effects = Some(FaultEffects {
+                slow_ns,
+                ..FaultEffects::default()
+            });
+            let operation = Operation {
+                known_effects,
+                files: &targets,
+                ..Operation::new(DiskOp::Sync, "", numbers)
+            };
+
             let synced = self.access.operate(operation, |volume, call| {
                 let sync = |(file, effects): (&Option<&SimFile>, &FaultEffects)| match file {
                     Some(file) => SimDisk::sync_one(volume, call, file, *effects),
                     None => Err(io::ErrorKind::InvalidInput.into()),
                 };
-                let results: Vec<io::Result<()>> = targets.iter().zip(&effects_of_each).map(sync).collect();
-                let number = results.iter().fold(1, |bits, result| bits << 1 | u64::from(result.is_ok()));
+                let results: Vec<io::Result<()>> =
+                    targets.iter().zip(&effects_of_each).map(sync).collect();
+                let number = results
+                    .iter()
+                    .fold(1, |bits, result| bits << 1 | u64::from(result.is_ok()));
                 (Ok(results), number)
             });
-            synced.await.unwrap_or_else(|_| files.iter().map(|_| Err(errno(EIO))).collect())
+            synced
+                .await
+                .unwrap_or_else(|_| files.iter().map(|_| Err(errno(EIO))).collect())
         })
     }
 
@@ -421,7 +563,9 @@ impl Disk for SimDisk {
         Box::pin(async move {
             let mut state = self.access.port.world.lock();
             let space = state.volume(&self.access)?.space();
-            state.note(self.access.port.node, "disk-free", &[space.free], || space.free.to_string());
+            state.note(self.access.port.node, "disk-free", &[space.free], || {
+                space.free.to_string()
+            });
             Ok(space)
         })
     }
@@ -459,7 +603,9 @@ impl SimFile {
         let mut random = state.stream(Salt::Faults, node).clone();
         let volume = state.volume(&self.access)?;
         let effects = volume.faults.effects(DiskOp::Read, &self.path, &mut random);
-        let result = self.read(volume, &effects, &mut random, offset, max).map(Bytes::copy_from_slice);
+        let result = self
+            .read(volume, &effects, &mut random, offset, max)
+            .map(Bytes::copy_from_slice);
         *state.stream(Salt::Faults, node) = random;
         result
     }
@@ -477,6 +623,7 @@ impl SimFile {
             volume.stats.eio_reads += 1;
             return Err(errno(EIO));
         }
+
         let len = volume.file(self.ino).ok_or_else(|| errno(EIO))?.cache.len();
         let from = usize::try_from(offset).unwrap_or(usize::MAX).min(len);
         let mut take = max.min(len - from);
@@ -484,15 +631,23 @@ impl SimFile {
             take = random.between(1, take as u64 - 1) as usize;
             volume.stats.short_reads += 1;
         }
+
         if let Some(script) = &mut volume.script {
             script.bytes_read += take as u64;
         }
+
         let file = volume.file(self.ino).ok_or_else(|| errno(EIO))?;
         Ok(&file.cache[from..from + take])
     }
 
     /// Writes all pieces, or a part of them if there is an error.
-    fn write(&self, volume: &mut Volume, call: &mut Call, offset: u64, pieces: &[Bytes]) -> io::Result<()> {
+    fn write(
+        &self,
+        volume: &mut Volume,
+        call: &mut Call,
+        offset: u64,
+        pieces: &[Bytes],
+    ) -> io::Result<()> {
         volume.stats.writes += 1;
         let failure = match call.effects {
             FaultEffects { eio: true, .. } => Some(EIO),
@@ -500,8 +655,17 @@ impl SimFile {
             _ => None,
         };
         let total: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
-        let mut left = if failure.is_some() { call.random.between(0, total) } else { total };
-        let lands = if call.effects.misdirect { volume.victim(&mut call.random) } else { None };
+        let mut left = if failure.is_some() {
+            call.random.between(0, total)
+        } else {
+            total
+        };
+        let lands = if call.effects.misdirect {
+            volume.victim(&mut call.random)
+        } else {
+            None
+        };
+
         let mut at = offset;
         for piece in pieces {
             let part = piece.slice(..piece.len().min(usize::try_from(left).unwrap_or(usize::MAX)));
@@ -509,9 +673,11 @@ impl SimFile {
                 volume.stats.enospc += u64::from(error.raw_os_error() == Some(ENOSPC));
                 return Err(error);
             }
+
             left -= part.len() as u64;
             at += part.len() as u64;
         }
+
         match failure {
             Some(code) => {
                 volume.stats.eio_writes += u64::from(code == EIO);
@@ -535,22 +701,34 @@ impl SimFile {
         if let (Err(error), Some(free)) = (&written, volume.free())
             && error.raw_os_error() == Some(ENOSPC)
         {
-            let len = volume.file(self.ino).map_or(0, |file| file.cache.len() as u64);
+            let len = volume
+                .file(self.ino)
+                .map_or(0, |file| file.cache.len() as u64);
             let fits = (len + free).saturating_sub(at).min(piece.len() as u64);
             let part = piece.slice(..random.between(0, fits) as usize);
             volume.write(self.ino, at, &part, None)?;
         }
+
         written
     }
 }
 
 impl File for SimFile {
-    fn read_at<'a>(&'a self, offset: u64, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<usize>> {
+    fn read_at<'a>(
+        &'a self,
+        offset: u64,
+        buffer: &'a mut [u8],
+    ) -> BoxFuture<'a, io::Result<usize>> {
         let numbers = [offset, buffer.len() as u64];
         Box::pin(self.access.operate(
             Operation::new(DiskOp::Read, &self.path, numbers),
-            move |volume, call| match self.read(volume, &call.effects, &mut call.random, offset, buffer.len())
-            {
+            move |volume, call| match self.read(
+                volume,
+                &call.effects,
+                &mut call.random,
+                offset,
+                buffer.len(),
+            ) {
                 Ok(read) => {
                     buffer[..read.len()].copy_from_slice(read);
                     (Ok(read.len()), digest(read))
@@ -561,11 +739,21 @@ impl File for SimFile {
     }
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
-        let content = pieces.iter().fold(0, |sum, piece| crate::trace::mix(sum, digest(piece)));
-        let begun = Some(PendingWrite { ino: self.ino, at: offset, pieces: pieces.to_vec() });
-        let operation = Operation { begun, ..Operation::new(DiskOp::Write, &self.path, [offset, content]) };
-        let write =
-            move |volume: &mut Volume, call: &mut Call| plain(self.write(volume, call, offset, pieces));
+        let content = pieces
+            .iter()
+            .fold(0, |sum, piece| crate::trace::mix(sum, digest(piece)));
+        let begun = Some(PendingWrite {
+            ino: self.ino,
+            at: offset,
+            pieces: pieces.to_vec(),
+        });
+        let operation = Operation {
+            begun,
+            ..Operation::new(DiskOp::Write, &self.path, [offset, content])
+        };
+        let write = move |volume: &mut Volume, call: &mut Call| {
+            plain(self.write(volume, call, offset, pieces))
+        };
         Box::pin(self.access.operate(operation, write))
     }
 
@@ -590,8 +778,11 @@ impl File for SimFile {
             if volume.is_failure_due() {
                 return Err(errno(EIO));
             }
+
             let len = volume.file(self.ino).ok_or_else(|| errno(EIO))?.cache.len() as u64;
-            state.note(self.access.port.node, "disk-len", &[len], || format!("{} {len}", self.path));
+            state.note(self.access.port.node, "disk-len", &[len], || {
+                format!("{} {len}", self.path)
+            });
             Ok(len)
         })
     }

@@ -59,23 +59,38 @@ where
         let value = runtime.block_on(async move {
             let handle = Handle::current();
             let tasks = handle.create_node().name("world").build();
-            let current = Current { time: TimeHandle::current(), tasks, handle };
+            let current = Current {
+                time: TimeHandle::current(),
+                tasks,
+                handle,
+            };
             CURRENT.with(|slot| *slot.borrow_mut() = Some(current));
             let value = make().await;
+
             // madsim never frees what is in its queue when it stops, so finished tasks get a last turn
             let mut turns = 0;
             while LIVE_TASKS.with(Cell::get) > 0 && turns < DRAIN_TURNS_MAX {
                 turns += 1;
                 madsim::task::yield_now().await;
             }
+
             value
         });
+
         // madsim leaks a runtime if a handle outlives it
         CURRENT.with(|slot| slot.borrow_mut().take());
         value
     };
-    let thread = std::thread::Builder::new().name(name).stack_size(8 << 20).spawn(body);
-    match thread.expect("a run starts on a thread of its own, outside any other run").join() {
+
+    let thread = std::thread::Builder::new()
+        .name(name)
+        .stack_size(8 << 20)
+        .spawn(body);
+
+    match thread
+        .expect("a run starts on a thread of its own, outside any other run")
+        .join()
+    {
         Ok(value) => value,
         Err(panic) => std::panic::resume_unwind(panic),
     }
@@ -87,7 +102,9 @@ fn with_current<T>(f: impl FnOnce(&Current) -> T) -> Option<T> {
 
 /// Nanoseconds of virtual time since the run began. After the run it is the time of its end.
 pub(crate) fn now_ns() -> u64 {
-    with_current(|current| nanos(current.time.elapsed())).or_else(stepped::now_ns).unwrap_or(u64::MAX)
+    with_current(|current| nanos(current.time.elapsed()))
+        .or_else(stepped::now_ns)
+        .unwrap_or(u64::MAX)
 }
 
 /// `span` in nanoseconds, saturating.
@@ -130,7 +147,10 @@ struct TimerWaker {
 
 impl TimerWaker {
     fn take(&self) -> Option<Waker> {
-        self.waker.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.waker
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take()
     }
 }
 
@@ -154,7 +174,10 @@ pub(crate) struct Delay {
 impl Delay {
     /// Ready once virtual time has reached `at_ns`.
     pub(crate) fn until(at_ns: u64) -> Delay {
-        Delay { at_ns, timer_waker: None }
+        Delay {
+            at_ns,
+            timer_waker: None,
+        }
     }
 
     /// Ready `span_ns` from now.
@@ -173,6 +196,7 @@ impl Delay {
             let at = current.time.now_instant() + Duration::from_nanos(left);
             let mut sleep: Pin<Box<Sleep>> = Box::pin(current.time.sleep_until(at));
             sleep.as_mut().reset(at);
+
             let waker = Waker::from(timer_waker.clone());
             let polled = sleep.as_mut().poll(&mut Context::from_waker(&waker));
             assert!(polled.is_pending(), "a timer in the future is pending");
@@ -187,9 +211,13 @@ impl Future for Delay {
         if now_ns() >= self.at_ns {
             return Poll::Ready(());
         }
+
         match &self.timer_waker {
             Some(timer_waker) => {
-                *timer_waker.waker.lock().unwrap_or_else(PoisonError::into_inner) = Some(cx.waker().clone());
+                *timer_waker
+                    .waker
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner) = Some(cx.waker().clone());
             }
             None => {
                 let timer_waker = Arc::new(TimerWaker {
@@ -200,13 +228,17 @@ impl Future for Delay {
                 self.timer_waker = Some(timer_waker);
             }
         }
+
         Poll::Pending
     }
 }
 
 impl Drop for Delay {
     fn drop(&mut self) {
-        let Some(timer_waker) = self.timer_waker.take() else { return };
+        let Some(timer_waker) = self.timer_waker.take() else {
+            return;
+        };
+
         timer_waker.take();
         if !timer_waker.rung.swap(true, Ordering::Relaxed) {
             LIVE_TIMERS.with(|live| live.set(live.get().saturating_sub(1)));

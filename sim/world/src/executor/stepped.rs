@@ -69,10 +69,13 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> Option<T> {
         while let Some(job) = next_job() {
             if !Arc::ptr_eq(&job, &own) {
                 job.run();
-            } else if let Poll::Ready(value) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            } else if let Poll::Ready(value) =
+                future.as_mut().poll(&mut Context::from_waker(&waker))
+            {
                 return Some(value);
             }
         }
+
         if !fire_next_timers(u64::MAX) {
             break;
         }
@@ -85,7 +88,11 @@ pub(super) fn now_ns() -> Option<u64> {
 }
 
 pub(super) fn spawn(future: BoxFuture<'static, ()>) {
-    Arc::new(Job { future: Mutex::new(Some(future)), is_ready: AtomicBool::new(false) }).wake();
+    Arc::new(Job {
+        future: Mutex::new(Some(future)),
+        is_ready: AtomicBool::new(false),
+    })
+    .wake();
 }
 
 pub(super) fn set_timer(at_ns: u64, waker: Waker) {
@@ -98,7 +105,9 @@ fn fire_next_timers(end_ns: u64) -> bool {
         let first = timers.first_entry()?;
         (*first.key() <= end_ns).then(|| first.remove_entry())
     });
-    let Some((at_ns, wakers)) = due else { return false };
+    let Some((at_ns, wakers)) = due else {
+        return false;
+    };
 
     NOW_NS.set(Some(at_ns));
     wakers.into_iter().for_each(Waker::wake);
@@ -127,9 +136,16 @@ struct Job {
 impl Job {
     fn run(self: Arc<Self>) {
         let waker = Waker::from(self.clone());
-        let mut slot = self.future.lock().expect("the world catches the panics of its tasks");
+        let mut slot = self
+            .future
+            .lock()
+            .expect("the world catches the panics of its tasks");
+
         if let Some(future) = slot.as_mut()
-            && future.as_mut().poll(&mut Context::from_waker(&waker)).is_ready()
+            && future
+                .as_mut()
+                .poll(&mut Context::from_waker(&waker))
+                .is_ready()
         {
             *slot = None;
         }

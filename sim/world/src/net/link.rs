@@ -9,24 +9,44 @@ use crate::world::World;
 impl World {
     /// Changes the link from `from` to `to`.
     pub fn link(&self, from: &Node, to: &Node, change: impl FnOnce(&mut Link)) {
-        let (from, to) = (from.index(), to.index());
+        let from = from.index();
+        let to = to.index();
         let mut state = self.lock();
         let before = state.net.link(from, to);
         let mut link = before.clone();
         change(&mut link);
-        let text = format!("{} to {}: {link:?}", state.nodes[from].name, state.nodes[to].name);
+
+        let text = format!(
+            "{} to {}: {link:?}",
+            state.nodes[from].name, state.nodes[to].name
+        );
         state.net.stats.link_changes += 1;
+
         let healed = before.blocked && !link.blocked;
         state.net.links.insert((from, to), link);
-        state.note(DRIVER, "link", &[from as u64, to as u64, digest(text.as_bytes())], || text);
-        let woken = if healed { state.network_heals(from, to) } else { Vec::new() };
+        state.note(
+            DRIVER,
+            "link",
+            &[from as u64, to as u64, digest(text.as_bytes())],
+            || text,
+        );
+
+        let woken = if healed {
+            state.network_heals(from, to)
+        } else {
+            Vec::new()
+        };
         drop(state);
         woken.into_iter().for_each(std::task::Waker::wake);
     }
 
     /// Whether nothing passes from `from` to `to`.
     pub fn is_blocked(&self, from: &Node, to: &Node) -> bool {
-        self.lock().net.links.get(&(from.index(), to.index())).is_some_and(|link| link.blocked)
+        self.lock()
+            .net
+            .links
+            .get(&(from.index(), to.index()))
+            .is_some_and(|link| link.blocked)
     }
 
     /// Blocks all links between `these` and `those` in both directions.
@@ -44,7 +64,12 @@ impl World {
         let nodes = self.nodes();
         for from in &nodes {
             for to in &nodes {
-                if self.lock().net.links.contains_key(&(from.index(), to.index())) {
+                if self
+                    .lock()
+                    .net
+                    .links
+                    .contains_key(&(from.index(), to.index()))
+                {
                     self.link(from, to, |link| *link = Link::default());
                 }
             }

@@ -32,12 +32,14 @@ struct SimListener {
 
 impl SimListener {
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Connection>> {
-        let (node, key) = (self.port.node, (self.port.node, self.addr.port()));
+        let node = self.port.node;
+        let key = (self.port.node, self.addr.port());
         let world = self.port.world.clone();
         let mut state = world.lock();
         if !state.alive(node, self.port.incarnation) || !state.net.listening.contains_key(&key) {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
+
         let front = state.net.listening[&key].backlog.front().copied();
         if let Some((conn, _)) = front.filter(|(_, from)| *from <= now_ns()) {
             let error = state.nodes[node].faults.accept_error;
@@ -45,6 +47,7 @@ impl SimListener {
                 state.net.stats.accept_errors += 1;
                 return Poll::Ready(Err(io::Error::from_raw_os_error(EMFILE)));
             }
+
             let listening = state.net.listening.get_mut(&key).expect("looked up above");
             listening.backlog.pop_front();
             if !state.net.conns.contains_key(&conn) {
@@ -52,21 +55,26 @@ impl SimListener {
                 drop(state);
                 return self.poll_accept(cx);
             }
+
             state.note(node, "accept", &[conn], || conn.to_string());
             return Poll::Ready(Ok(connection(&mut state, &self.port, conn, 1)));
         }
+
         let listening = state.net.listening.get_mut(&key).expect("looked up above");
         listening.waiting = Some(cx.waker().clone());
         drop(state);
+
         if let Some((_, at)) = front {
             if self.timer.as_ref().is_none_or(|(set, _)| *set != at) {
                 self.timer = Some((at, Delay::until(at)));
             }
+
             let (_, delay) = self.timer.as_mut().expect("just set");
             if Pin::new(delay).poll(cx).is_ready() {
                 cx.waker().wake_by_ref();
             }
         }
+
         Poll::Pending
     }
 }
@@ -88,12 +96,27 @@ impl Drop for SimListener {
         if !state.alive(self.port.node, self.port.incarnation) || state.over {
             return;
         }
-        let Some(listening) = state.net.listening.remove(&(self.port.node, self.addr.port())) else { return };
-        state.note(self.port.node, "unlisten", &[u64::from(self.addr.port())], || self.addr.to_string());
+
+        let Some(listening) = state
+            .net
+            .listening
+            .remove(&(self.port.node, self.addr.port()))
+        else {
+            return;
+        };
+
+        state.note(
+            self.port.node,
+            "unlisten",
+            &[u64::from(self.addr.port())],
+            || self.addr.to_string(),
+        );
+
         let mut woken = Vec::new();
         for (conn, _) in listening.backlog {
             woken.extend(state.close_end(conn, 1));
         }
+
         drop(state);
         woken.into_iter().for_each(Waker::wake);
     }
@@ -112,6 +135,7 @@ impl State {
         if !self.nodes[node].powered {
             return Answer::Silence;
         }
+
         let faults = self.nodes[node].faults.clone();
         let refused = self.draw_chance(Salt::Network, node, faults.refuse);
         let Some(listening) = self.net.listening.get(&(node, to)).filter(|_| !refused) else {
@@ -120,25 +144,44 @@ impl State {
         if listening.backlog.len() >= faults.backlog {
             return Answer::Silence;
         }
+
         let seen_from = now_ns() + self.draw_between(Salt::Network, node, faults.accept_delay_ns);
         let id = self.serial();
         let local = SocketAddr::new(ip(port.node), self.net.free_port(port.node));
         let remote = SocketAddr::new(ip(node), to);
         let machine = |node: usize| self.nodes[node].machine;
-        let ends = [End::new(port.node, machine(port.node), local), End::new(node, machine(node), remote)];
-        self.net.conns.insert(id, Conn { ends, pipes: [Pipe::default(), Pipe::default()] });
+        let ends = [
+            End::new(port.node, machine(port.node), local),
+            End::new(node, machine(node), remote),
+        ];
+
+        self.net.conns.insert(
+            id,
+            Conn {
+                ends,
+                pipes: [Pipe::default(), Pipe::default()],
+            },
+        );
+
         if self.is_exact {
             self.net.opened.entry(to).or_default().push(id);
         }
+
         self.net.stats.connects += 1;
         self.note(node, "syn", &[id, port.node as u64, u64::from(to)], || {
             format!("{id} from {local} to {remote}")
         });
-        let listening = self.net.listening.get_mut(&(node, to)).expect("looked up above");
+
+        let listening = self
+            .net
+            .listening
+            .get_mut(&(node, to))
+            .expect("looked up above");
         listening.backlog.push_back((id, seen_from));
         if let Some(waiting) = listening.waiting.take() {
             waiting.wake();
         }
+
         Answer::Made(id)
     }
 }
@@ -146,14 +189,27 @@ impl State {
 impl Port {
     fn alive(&self) -> io::Result<()> {
         let alive = self.world.lock().alive(self.node, self.incarnation);
-        if alive { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }
+        if alive {
+            Ok(())
+        } else {
+            Err(io::ErrorKind::BrokenPipe.into())
+        }
     }
 
     /// Tries to connect once; `None` if there is no answer.
-    async fn try_connect(&self, node: usize, to: u16, deadline: u64) -> io::Result<Option<Connection>> {
-        let Some(syn) = self.world.lock().arrival(self.node, node, 0) else { return Ok(None) };
+    async fn try_connect(
+        &self,
+        node: usize,
+        to: u16,
+        deadline: u64,
+    ) -> io::Result<Option<Connection>> {
+        let Some(syn) = self.world.lock().arrival(self.node, node, 0) else {
+            return Ok(None);
+        };
+
         Delay::until(syn).await;
         self.alive()?;
+
         let answer = {
             let mut state = self.world.lock();
             match state.syn_arrives(self, node, to) {
@@ -166,6 +222,7 @@ impl Port {
         if let Err(false) = answer {
             return Ok(None);
         }
+
         let mut again = SYN_AGAIN_NS;
         let back = loop {
             // the other kernel repeats its answer as long as the link is blocked
@@ -178,12 +235,15 @@ impl Port {
             again *= 2;
         };
         Delay::until(back).await;
+
         match answer {
             Ok(connection) => Ok(Some(connection)),
             Err(_) => {
                 let mut state = self.world.lock();
                 state.net.stats.refused += 1;
-                state.note(self.node, "refused", &[node as u64, u64::from(to)], || format!("port {to}"));
+                state.note(self.node, "refused", &[node as u64, u64::from(to)], || {
+                    format!("port {to}")
+                });
                 Err(io::ErrorKind::ConnectionRefused.into())
             }
         }
@@ -191,7 +251,11 @@ impl Port {
 }
 
 impl Network for Port {
-    fn listen<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+    fn listen<'a>(
+        &'a self,
+        host: &'a str,
+        port: u16,
+    ) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             self.alive()?;
             let mut state = self.world.lock();
@@ -199,15 +263,28 @@ impl Network for Port {
             if !any && state.resolve(self.node, host) != Some(self.node) {
                 return Err(io::ErrorKind::AddrNotAvailable.into());
             }
-            let port = if port == 0 { state.net.free_port(self.node) } else { port };
+
+            let port = if port == 0 {
+                state.net.free_port(self.node)
+            } else {
+                port
+            };
             if state.net.listening.contains_key(&(self.node, port)) {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
+
             let addr = SocketAddr::new(ip(self.node), port);
             state.note(self.node, "listen", &[u64::from(port)], || addr.to_string());
-            let listening = Listening { backlog: VecDeque::new(), waiting: None };
+            let listening = Listening {
+                backlog: VecDeque::new(),
+                waiting: None,
+            };
             state.net.listening.insert((self.node, port), listening);
-            Ok(Box::new(SimListener { port: self.clone(), addr, timer: None }) as Box<dyn Listener>)
+            Ok(Box::new(SimListener {
+                port: self.clone(),
+                addr,
+                timer: None,
+            }) as Box<dyn Listener>)
         })
     }
 
@@ -223,17 +300,22 @@ impl Network for Port {
             let unknown = || io::Error::other(format!("no address is known for host {host}"));
             let node = node.ok_or_else(unknown)?;
             let deadline = now_ns().saturating_add(CONNECT_TIMEOUT_NS);
+
             let mut again = SYN_AGAIN_NS;
             loop {
                 if let Some(connection) = self.try_connect(node, port, deadline).await? {
                     return Ok(connection);
                 }
+
                 if now_ns() >= deadline {
                     let mut state = self.world.lock();
                     state.net.stats.connect_timeouts += 1;
-                    state.note(self.node, "unanswered", &[node as u64], || format!("{host}:{port}"));
+                    state.note(self.node, "unanswered", &[node as u64], || {
+                        format!("{host}:{port}")
+                    });
                     return Err(io::ErrorKind::TimedOut.into());
                 }
+
                 Delay::until(now_ns().saturating_add(again).min(deadline)).await;
                 again *= 2;
             }
@@ -252,7 +334,9 @@ impl Network for Port {
             self.alive()?;
             match self.world.lock().resolve(self.node, host) {
                 Some(node) => Ok(vec![ip(node)]),
-                None => Err(io::Error::other(format!("no address is known for host {host}"))),
+                None => Err(io::Error::other(format!(
+                    "no address is known for host {host}"
+                ))),
             }
         })
     }

@@ -33,7 +33,8 @@ impl World {
     /// Delays one of the connections between `from` and `to`, selected by `which`: what `from` sends on it arrives
     /// at `until` or later. False if there is none.
     pub fn hold_connection(&self, from: &Node, to: &Node, which: u64, until: Duration) -> bool {
-        self.lock().network_holds(from.index(), to.index(), which, nanos(until))
+        self.lock()
+            .network_holds(from.index(), to.index(), which, nanos(until))
     }
 
     /// Resets every connection between `one` and `other`, and returns their number.

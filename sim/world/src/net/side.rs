@@ -23,15 +23,29 @@ pub struct Side {
 
 impl Side {
     pub(crate) fn all(world: &World, port: u16) -> Vec<Side> {
-        let ids = world.lock().net.opened.get(&port).cloned().unwrap_or_default();
-        ids.into_iter().map(|id| Side { world: world.clone(), id }).collect()
+        let ids = world
+            .lock()
+            .net
+            .opened
+            .get(&port)
+            .cloned()
+            .unwrap_or_default();
+
+        ids.into_iter()
+            .map(|id| Side {
+                world: world.clone(),
+                id,
+            })
+            .collect()
     }
 
     /// Sends `bytes` to the server, even if they exceed the window.
     pub fn push(&self, bytes: &[u8]) {
         // The server would take an empty segment for the end of the stream.
         if !bytes.is_empty() {
-            self.world.lock().send(self.id, CLIENT, Bytes::copy_from_slice(bytes));
+            self.world
+                .lock()
+                .send(self.id, CLIENT, Bytes::copy_from_slice(bytes));
         }
     }
 
@@ -78,7 +92,9 @@ impl Side {
     /// Resets the connection for both ends. Does nothing if both are closed.
     pub fn reset(&self) {
         let mut state = self.world.lock();
-        let Some(conn) = state.net.conns.get_mut(&self.id) else { return };
+        let Some(conn) = state.net.conns.get_mut(&self.id) else {
+            return;
+        };
         conn.reset(CLIENT, now_ns());
         conn.reset(SERVER, now_ns());
         let woken = conn.wakers();
@@ -95,7 +111,13 @@ impl Side {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut Conn) -> T) -> T {
-        act(self.world.lock().net.conns.get_mut(&self.id).expect("an end of the connection is open"))
+        act(self
+            .world
+            .lock()
+            .net
+            .conns
+            .get_mut(&self.id)
+            .expect("an end of the connection is open"))
     }
 
     /// Changes the pipe of `writer`, which then looks again whether it has room.

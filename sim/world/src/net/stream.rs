@@ -32,16 +32,30 @@ struct Half {
 
 /// The connection that the process at `side` of `conn` gets.
 pub(super) fn connection(state: &mut State, port: &Port, conn: u64, side: usize) -> Connection {
-    let pair = state.net.conns.get_mut(&conn).expect("a connection is kept while an end is not closed");
+    let pair = state
+        .net
+        .conns
+        .get_mut(&conn)
+        .expect("a connection is kept while an end is not closed");
     pair.ends[side].halves = 2;
     pair.ends[side].accepted = true;
-    let half = || Half { port: port.clone(), conn, side, timer: None };
+
+    let half = || Half {
+        port: port.clone(),
+        conn,
+        side,
+        timer: None,
+    };
+
     Connection {
         local: pair.ends[side].addr,
         peer: pair.ends[1 - side].addr,
         security: ConnectionSecurity::PLAINTEXT,
         read: Box::new(Reader(half())),
-        write: Box::new(Writer { half: half(), chunk: None }),
+        write: Box::new(Writer {
+            half: half(),
+            chunk: None,
+        }),
     }
 }
 
@@ -52,6 +66,7 @@ impl Half {
         if self.timer.as_ref().is_none_or(|(set, _)| *set != at) {
             self.timer = Some((at, Delay::until(at)));
         }
+
         let (_, delay) = self.timer.as_mut().expect("just set");
         if Pin::new(delay).poll(cx).is_ready() {
             cx.waker().wake_by_ref();
@@ -74,14 +89,18 @@ impl Half {
         if conn.pipes[self.side].fin.is_some() || conn.ends[self.side].closed {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
+
         let pipe = &conn.pipes[self.side];
         let room = pipe.window.unwrap_or(window).saturating_sub(pipe.held);
         if room > 0 {
             return Poll::Ready(Ok(room));
         }
+
         conn.pipes[self.side].writer = Some(cx.waker().clone());
         let end = &conn.ends[self.side];
-        let gives_up = end.stuck_since.map(|since| since.saturating_add(GIVE_UP_NS));
+        let gives_up = end
+            .stuck_since
+            .map(|since| since.saturating_add(GIVE_UP_NS));
         let at = end.reset_at.into_iter().chain(gives_up).min();
         state.net.stats.window_full += 1;
         drop(state);
@@ -90,7 +109,12 @@ impl Half {
     }
 
     fn outgoing<'s>(&self, state: &'s mut State) -> &'s mut Pipe {
-        &mut state.net.conns.get_mut(&self.conn).expect("a writer has found room in it").pipes[self.side]
+        &mut state
+            .net
+            .conns
+            .get_mut(&self.conn)
+            .expect("a writer has found room in it")
+            .pipes[self.side]
     }
 
     fn partial(&self, state: &mut State, len: usize) -> usize {
@@ -108,10 +132,16 @@ impl Drop for Half {
         if !state.alive(self.port.node, self.port.incarnation) || state.over {
             return; // the kernel has closed it, or the machine is off
         }
-        let Some(conn) = state.net.conns.get_mut(&self.conn) else { return };
+        let Some(conn) = state.net.conns.get_mut(&self.conn) else {
+            return;
+        };
+
         conn.ends[self.side].halves -= 1;
-        let woken =
-            if conn.ends[self.side].halves == 0 { state.close_end(self.conn, self.side) } else { Vec::new() };
+        let woken = if conn.ends[self.side].halves == 0 {
+            state.close_end(self.conn, self.side)
+        } else {
+            Vec::new()
+        };
         drop(state);
         woken.into_iter().for_each(Waker::wake);
     }
@@ -128,7 +158,8 @@ impl AsyncRead for Reader {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let half = &mut self.0;
-        let (id, side) = (half.conn, half.side);
+        let id = half.conn;
+        let side = half.side;
         let world = half.port.world.clone();
         let mut state = world.lock();
         let alive = state.alive(half.port.node, half.port.incarnation);
@@ -139,11 +170,18 @@ impl AsyncRead for Reader {
         if buffer.remaining() == 0 {
             return Poll::Ready(Ok(()));
         }
+
         let arrived = |at: &Option<u64>| at.is_some_and(|at| at <= now_ns());
         let incoming = &conn.pipes[1 - side];
         if let Some((_, segment)) = incoming.segments.front().filter(|(at, _)| arrived(at)) {
-            let available = if is_exact { incoming.arrived() } else { segment.len() };
-            let most = available.min(buffer.remaining()).min(incoming.read_max.unwrap_or(usize::MAX));
+            let available = if is_exact {
+                incoming.arrived()
+            } else {
+                segment.len()
+            };
+            let most = available
+                .min(buffer.remaining())
+                .min(incoming.read_max.unwrap_or(usize::MAX));
             let len = half.partial(&mut state, most);
 
             let conn = state.net.conns.get_mut(&id).expect("looked up above");
@@ -158,6 +196,7 @@ impl AsyncRead for Reader {
             writer.into_iter().for_each(Waker::wake);
             return Poll::Ready(Ok(()));
         }
+
         if let Some(broken) = conn.broken(side) {
             conn.pipes[1 - side].segments.clear();
             state.note_io(id, side, "recv-error", [broken as u64, 0]);
@@ -166,11 +205,13 @@ impl AsyncRead for Reader {
             state.net.stats.gave_up += 1 - reset;
             return Poll::Ready(Err(broken.into()));
         }
+
         let incoming = &mut conn.pipes[1 - side];
         if incoming.segments.is_empty() && incoming.fin.as_ref().is_some_and(arrived) {
             state.note_io(id, side, "recv-end", [0, 0]);
             return Poll::Ready(Ok(()));
         }
+
         incoming.reader = Some(cx.waker().clone());
         let again = conn.look_again(side);
         drop(state);
@@ -186,7 +227,11 @@ struct Writer {
 }
 
 impl AsyncWrite for Writer {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        data: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(cx, &[io::IoSlice::new(data)])
     }
 
@@ -204,6 +249,7 @@ impl AsyncWrite for Writer {
         if total == 0 {
             return Poll::Ready(Ok(0));
         }
+
         let world = self.half.port.world.clone();
         let mut state = world.lock();
         let len = self.half.partial(&mut state, total.min(room));
@@ -211,6 +257,7 @@ impl AsyncWrite for Writer {
         for piece in pieces {
             data.extend_from_slice(&piece[..piece.len().min(len - data.len())]);
         }
+
         self.half.outgoing(&mut state).writes += 1;
         state.send(self.half.conn, self.half.side, data.into());
         Poll::Ready(Ok(len))
@@ -247,35 +294,52 @@ impl WriteHalf for Writer {
         if len == 0 {
             return Poll::Ready(Ok(0));
         }
+
         let room = match self.half.poll_room(cx) {
             Poll::Ready(Ok(room)) => room,
             Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
             Poll::Pending => return Poll::Pending,
         };
         let world = self.half.port.world.clone();
+
         // other tasks run between two pieces of a file, which may change while it is sent
         if self.chunk.is_none() {
-            let wait_ns = world.lock().draw_delay_ns(Salt::Disk, self.half.port.node, FILE_CHUNK_NS);
+            let wait_ns =
+                world
+                    .lock()
+                    .draw_delay_ns(Salt::Disk, self.half.port.node, FILE_CHUNK_NS);
             self.chunk = Some(Delay::after(wait_ns));
         }
-        if self.chunk.as_mut().is_some_and(|delay| Pin::new(delay).poll(cx).is_pending()) {
+
+        if self
+            .chunk
+            .as_mut()
+            .is_some_and(|delay| Pin::new(delay).poll(cx).is_pending())
+        {
             return Poll::Pending;
         }
+
         self.chunk = None;
         let Some(file) = file.as_any().downcast_ref::<SimFile>() else {
-            return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidInput, "not a file of this world")));
+            return Poll::Ready(Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "not a file of this world",
+            )));
         };
+
         let mut state = world.lock();
         let data = match file.chunk(&mut state, offset, len.min(room).min(SEND_FILE_CHUNK)) {
             Ok(data) => data,
             Err(error) => return Poll::Ready(Err(error)),
         };
+
         let sent = data.len();
         if sent > 0 {
             state.net.stats.file_bytes += sent as u64;
             self.half.outgoing(&mut state).file_sends += 1;
             state.send(self.half.conn, self.half.side, data);
         }
+
         Poll::Ready(Ok(sent))
     }
 

@@ -39,7 +39,14 @@ impl World {
             next.map_or(Poll::Pending, Poll::Ready)
         })
         .await;
+
         let machine = |side: usize| Node::new(self.clone(), machines[side]);
-        Frame { connection, from: machine(side), to: machine(1 - side), is_request: side == 0, bytes }
+        Frame {
+            connection,
+            from: machine(side),
+            to: machine(1 - side),
+            is_request: side == 0,
+            bytes,
+        }
     }
 }

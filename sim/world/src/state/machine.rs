@@ -87,6 +87,7 @@ impl State {
             sum.pauses += stats.pauses;
             sum.clock_faults += stats.clock_faults;
         }
+
         sum
     }
 
@@ -96,15 +97,19 @@ impl State {
         let machine = &mut self.nodes[node];
         machine.up = false;
         machine.paused = false;
+
         // wake them, so that they notice that they are gone
         machine.parked.drain(..).for_each(Waker::wake);
         let mut cut = 0;
         for volume in machine.volumes.values_mut() {
             cut += volume.process_died(&mut chance);
         }
+
         let tasks = std::mem::take(&mut machine.tasks).into_values().collect();
         *self.stream(Salt::Crash, node) = chance;
-        self.note(node, "died", &[cut], || format!("{cut} bytes written of writes under way"));
+        self.note(node, "died", &[cut], || {
+            format!("{cut} bytes written of writes under way")
+        });
         tasks
     }
 }

@@ -59,10 +59,15 @@ impl Marks {
         if !self.buggify || self.stopped.contains(&name) {
             return false;
         }
+
         let seed = self.seed;
         let site = self.sites.entry(name).or_insert_with(|| {
             let mut stream = Stream::new(seed, Salt::Buggify, name);
-            Site { armed: stream.chance(ARMED), fired: 0, stream }
+            Site {
+                armed: stream.chance(ARMED),
+                fired: 0,
+                stream,
+            }
         });
         let fires = site.armed && site.stream.chance(FIRES);
         site.fired += u64::from(fires);
@@ -71,7 +76,11 @@ impl Marks {
 
     /// The marks and the sites that fired, with their counts.
     pub(crate) fn take(&mut self) -> (BTreeMap<&'static str, u64>, BTreeMap<&'static str, u64>) {
-        let fired = self.sites.iter().map(|(name, site)| (*name, site.fired)).collect();
+        let fired = self
+            .sites
+            .iter()
+            .map(|(name, site)| (*name, site.fired))
+            .collect();
         (std::mem::take(&mut self.passed), fired)
     }
 }

@@ -73,7 +73,8 @@ impl State {
         detail: impl FnOnce() -> String,
     ) {
         if !self.over {
-            self.trace.note(now_ns(), &self.nodes[node].name, kind, numbers, detail);
+            self.trace
+                .note(now_ns(), &self.nodes[node].name, kind, numbers, detail);
         }
     }
 
@@ -93,24 +94,40 @@ impl State {
         if self.streams.len() <= node {
             self.streams.resize_with(node + 1, Default::default);
         }
-        let (seed, name) = (self.options.seed, &self.nodes[node].name);
+        let seed = self.options.seed;
+        let name = &self.nodes[node].name;
         self.streams[node][salt as usize].get_or_insert_with(|| Stream::new(seed, salt, name))
     }
 
     /// Draws a number and notes it.
-    pub(crate) fn draw(&mut self, salt: Salt, node: usize, draw: impl FnOnce(&mut Stream) -> u64) -> u64 {
+    pub(crate) fn draw(
+        &mut self,
+        salt: Salt,
+        node: usize,
+        draw: impl FnOnce(&mut Stream) -> u64,
+    ) -> u64 {
         let drawn = draw(self.stream(salt, node));
-        self.note(node, "draw", &[salt as u64, drawn], || format!("{} {drawn}", salt.name()));
+        self.note(node, "draw", &[salt as u64, drawn], || {
+            format!("{} {drawn}", salt.name())
+        });
         drawn
     }
 
     pub(crate) fn draw_between(&mut self, salt: Salt, node: usize, (low, high): (u64, u64)) -> u64 {
-        if low >= high { low } else { self.draw(salt, node, |stream| stream.between(low, high)) }
+        if low >= high {
+            low
+        } else {
+            self.draw(salt, node, |stream| stream.between(low, high))
+        }
     }
 
     /// How long something takes that is instant in a stepped world.
     pub(crate) fn draw_delay_ns(&mut self, salt: Salt, node: usize, range_ns: (u64, u64)) -> u64 {
-        if self.is_exact { 0 } else { self.draw_between(salt, node, range_ns) }
+        if self.is_exact {
+            0
+        } else {
+            self.draw_between(salt, node, range_ns)
+        }
     }
 
     pub(crate) fn draw_chance(&mut self, salt: Salt, node: usize, ratio: Ratio) -> bool {

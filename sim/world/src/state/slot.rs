@@ -37,7 +37,8 @@ impl Slot {
     pub(crate) fn finish(&self, completed: bool) {
         let mut slot = self.lock();
         slot.done.get_or_insert(completed);
-        let (joiner, turn) = (slot.joiner.take(), slot.turn.take());
+        let joiner = slot.joiner.take();
+        let turn = slot.turn.take();
         drop(slot);
         joiner.into_iter().chain(turn).for_each(Waker::wake);
     }

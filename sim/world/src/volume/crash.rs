@@ -51,7 +51,9 @@ impl Volume {
     }
 
     pub(crate) fn take_dirty(&mut self, ino: Ino, upto: u64) -> Vec<Dirty> {
-        let Some(file) = self.file_mut(ino) else { return Vec::new() };
+        let Some(file) = self.file_mut(ino) else {
+            return Vec::new();
+        };
         let split = file.dirty.partition_point(|dirty| dirty.seq < upto);
         let later = file.dirty.split_off(split);
         std::mem::replace(&mut file.dirty, later)
@@ -59,7 +61,11 @@ impl Volume {
 
     fn make_durable(&mut self, ino: Ino, change: Change) {
         match change {
-            Change::Write { data, lands: Some((victim, at)), .. } => {
+            Change::Write {
+                data,
+                lands: Some((victim, at)),
+                ..
+            } => {
                 self.stats.misdirected += 1;
                 if let Some(file) = self.file_mut(victim) {
                     // sectors beyond the end of a file do not belong to it
@@ -69,7 +75,11 @@ impl Volume {
                     }
                 }
             }
-            Change::Write { at, data, lands: None } => {
+            Change::Write {
+                at,
+                data,
+                lands: None,
+            } => {
                 if let Some(file) = self.file_mut(ino) {
                     put(&mut file.durable, at, &data);
                 }
@@ -94,18 +104,23 @@ impl Volume {
                 covered.insert(op.seq);
             }
         }
+
         if dir == ROOT && !covered.is_empty() {
             self.root_syncs += 1;
             self.root_watchers.drain(..).for_each(Waker::wake);
         }
+
         self.make_names_durable(|op_seq| covered.contains(&op_seq));
         self.sweep();
     }
 
     /// Makes the pending changes of names that `covered` selects durable, in their order.
     pub(crate) fn make_names_durable(&mut self, covered: impl Fn(u64) -> bool) {
-        let (now, later) = std::mem::take(&mut self.name_ops).into_iter().partition(|op| covered(op.seq));
+        let (now, later) = std::mem::take(&mut self.name_ops)
+            .into_iter()
+            .partition(|op| covered(op.seq));
         self.name_ops = later;
+
         let now: Vec<super::model::NameOp> = now;
         for op in now {
             match op.change {
@@ -140,6 +155,7 @@ impl Volume {
             if left > 0 && left < total {
                 self.stats.cut_writes += 1;
             }
+
             let mut at = begun.at;
             for piece in begun.pieces {
                 let part = piece.slice(..piece.len().min(left));
@@ -151,13 +167,16 @@ impl Volume {
                 at += part.len() as u64;
             }
         }
+
         self.mounted = None;
         self.waiting.clear();
+
         for inode in self.inodes.values_mut() {
             if let Inode::File(file) = inode {
                 file.opens = 0;
             }
         }
+
         self.sweep();
         written
     }
@@ -169,6 +188,7 @@ impl Volume {
         self.crash_files(random);
         self.crash_unordered_names(random);
         self.crash_names(random);
+
         for inode in self.inodes.values_mut() {
             match inode {
                 Inode::File(file) => file.cache = file.durable.clone(),
@@ -183,25 +203,33 @@ impl Volume {
         let inos: Vec<Ino> = self.inodes.keys().copied().collect();
         for ino in inos {
             unsynced.extend(
-                self.take_dirty(ino, u64::MAX).into_iter().map(|dirty| (dirty.seq, ino, dirty.change)),
+                self.take_dirty(ino, u64::MAX)
+                    .into_iter()
+                    .map(|dirty| (dirty.seq, ino, dirty.change)),
             );
         }
+
         unsynced.sort_by_key(|(seq, _, _)| *seq);
         if unsynced.is_empty() {
             return;
         }
+
         self.stats.crashes_with_unsynced_writes += 1;
         let survival = match random.below(6) {
             0 => Survival::Nothing,
-            1 => Survival::Prefix(random.between(unsynced[0].0, unsynced[unsynced.len() - 1].0 + 1)),
+            1 => {
+                Survival::Prefix(random.between(unsynced[0].0, unsynced[unsynced.len() - 1].0 + 1))
+            }
             _ => Survival::Scatter,
         };
+
         let survival = match self.loss {
             None => survival,
             Some(Loss::All) => Survival::Nothing,
             Some(Loss::Torn) => Survival::Scatter,
             Some(Loss::Nothing) => Survival::Prefix(u64::MAX),
         };
+
         let mut moods: BTreeMap<Ino, FileSurvival> = BTreeMap::new();
         for (seq, ino, change) in unsynced {
             match survival {
@@ -211,14 +239,16 @@ impl Volume {
                     self.make_durable(ino, change);
                 }
                 Survival::Prefix(_) => self.stats.lost_writes += 1,
-                Survival::Scatter => match moods.entry(ino).or_insert_with(|| self.file_mood(random)) {
-                    FileSurvival::Nothing => self.stats.lost_writes += 1,
-                    FileSurvival::All => {
-                        self.stats.kept_writes += 1;
-                        self.make_durable(ino, change);
+                Survival::Scatter => {
+                    match moods.entry(ino).or_insert_with(|| self.file_mood(random)) {
+                        FileSurvival::Nothing => self.stats.lost_writes += 1,
+                        FileSurvival::All => {
+                            self.stats.kept_writes += 1;
+                            self.make_durable(ino, change);
+                        }
+                        FileSurvival::Scatter => self.scatter(ino, change, random),
                     }
-                    FileSurvival::Scatter => self.scatter(ino, change, random),
-                },
+                }
             }
         }
     }
@@ -229,6 +259,7 @@ impl Volume {
         if self.loss.is_some() {
             return FileSurvival::Scatter;
         }
+
         match random.below(6) {
             0 => FileSurvival::Nothing,
             1 | 2 => FileSurvival::All,
@@ -240,17 +271,35 @@ impl Volume {
     fn scatter(&mut self, ino: Ino, change: Change, random: &mut Stream) {
         match (random.below(3), change) {
             (0, _) => self.stats.lost_writes += 1,
-            (2, Change::Write { at, data, lands: None }) => {
-                let (mut kept, mut done) = (0, 0);
+            (
+                2,
+                Change::Write {
+                    at,
+                    data,
+                    lands: None,
+                },
+            ) => {
+                let mut kept = 0;
+                let mut done = 0;
                 while done < data.len() {
                     let len = (SECTOR - (at + done) % SECTOR).min(data.len() - done);
                     if random.chance(Ratio::new(1, 2)) {
                         let sector = data.slice(done..done + len);
-                        self.make_durable(ino, Change::Write { at: at + done, data: sector, lands: None });
+                        self.make_durable(
+                            ino,
+                            Change::Write {
+                                at: at + done,
+                                data: sector,
+                                lands: None,
+                            },
+                        );
+
                         kept += len;
                     }
+
                     done += len;
                 }
+
                 match kept {
                     0 => self.stats.lost_writes += 1,
                     n if n == data.len() => self.stats.kept_writes += 1,
@@ -270,6 +319,7 @@ impl Volume {
         if self.name_ops.is_empty() {
             return;
         }
+
         self.stats.crashes_with_unsynced_names += 1;
         let mut left: BTreeMap<Ino, u64> = BTreeMap::new();
         for op in &self.name_ops {
@@ -277,9 +327,14 @@ impl Volume {
                 *left.entry(dir).or_default() += 1;
             }
         }
+
         for count in left.values_mut() {
             // a journal is usually committed as a whole
-            let survival = if self.loss.is_some() { None } else { Some(random.below(4)) };
+            let survival = if self.loss.is_some() {
+                None
+            } else {
+                Some(random.below(4))
+            };
             let kept = match survival {
                 Some(0) => 0,
                 Some(1) => *count,
@@ -291,17 +346,21 @@ impl Volume {
                 _ => kept,
             };
         }
+
         let mut kept = BTreeSet::new();
         for op in &self.name_ops {
             let dirs = BTreeSet::from(op.change.dirs());
             if dirs.iter().all(|dir| left[dir] > 0) {
                 kept.insert(op.seq);
-                dirs.iter().for_each(|dir| *left.get_mut(dir).expect("counted above") -= 1);
+                dirs.iter()
+                    .for_each(|dir| *left.get_mut(dir).expect("counted above") -= 1);
             } else {
                 // later changes in these directories must not survive without this one
-                dirs.iter().for_each(|dir| *left.get_mut(dir).expect("counted above") = 0);
+                dirs.iter()
+                    .for_each(|dir| *left.get_mut(dir).expect("counted above") = 0);
             }
         }
+
         self.stats.kept_names += kept.len() as u64;
         self.stats.lost_names += (self.name_ops.len() - kept.len()) as u64;
         self.make_names_durable(|seq| kept.contains(&seq));
@@ -322,7 +381,10 @@ impl Volume {
 
     /// Flips bit `bit` of file `ino`, on the disk and in the cache. False if there is none.
     pub(crate) fn flip_bit(&mut self, ino: Ino, bit: u64) -> bool {
-        let Some(file) = self.file_mut(ino) else { return false };
+        let Some(file) = self.file_mut(ino) else {
+            return false;
+        };
+
         let mut flipped = false;
         for bytes in [&mut file.cache, &mut file.durable] {
             if let Some(byte) = bytes.get_mut((bit / 8) as usize) {
@@ -330,6 +392,7 @@ impl Volume {
                 flipped = true;
             }
         }
+
         self.stats.rotten_bits += u64::from(flipped);
         flipped
     }
@@ -344,8 +407,12 @@ impl Volume {
         if files.is_empty() {
             return None;
         }
+
         let (ino, len) = files[random.below(files.len() as u64) as usize];
         assert_ne!(ino, ROOT, "the root is a directory");
-        Some((ino, random.below(len.div_ceil(SECTOR) as u64) as usize * SECTOR))
+        Some((
+            ino,
+            random.below(len.div_ceil(SECTOR) as u64) as usize * SECTOR,
+        ))
     }
 }

@@ -80,22 +80,40 @@ pub struct DiskFault {
 impl DiskFault {
     /// `effect` for each `op` with probability `rate`.
     pub fn rate(op: DiskOp, effect: DiskEffect, rate: Ratio) -> DiskFault {
-        DiskFault { op, effect, under: String::new(), kind: None, when: When::Rate(rate) }
+        DiskFault {
+            op,
+            effect,
+            under: String::new(),
+            kind: None,
+            when: When::Rate(rate),
+        }
     }
 
     /// `effect` for the next `op` only.
     pub fn once(op: DiskOp, effect: DiskEffect) -> DiskFault {
-        DiskFault { op, effect, under: String::new(), kind: None, when: When::Next(1) }
+        DiskFault {
+            op,
+            effect,
+            under: String::new(),
+            kind: None,
+            when: When::Next(1),
+        }
     }
 
     /// The same for paths that start with `prefix`.
     pub fn under(self, prefix: &str) -> DiskFault {
-        DiskFault { under: prefix.to_owned(), ..self }
+        DiskFault {
+            under: prefix.to_owned(),
+            ..self
+        }
     }
 
     /// The same for files of one kind.
     pub fn of(self, kind: FileKind) -> DiskFault {
-        DiskFault { kind: Some(kind), ..self }
+        DiskFault {
+            kind: Some(kind),
+            ..self
+        }
     }
 
     /// Whether it affects `op` on `path`.
@@ -122,7 +140,9 @@ impl FaultEffects {
     /// All effects as a number, for the trace.
     pub(crate) fn bits(&self) -> u64 {
         let flags = [self.eio, self.enospc, self.short, self.misdirect, self.lie];
-        flags.iter().fold(self.slow_ns, |bits, flag| bits << 1 | u64::from(*flag))
+        flags
+            .iter()
+            .fold(self.slow_ns, |bits, flag| bits << 1 | u64::from(*flag))
     }
 }
 
@@ -158,6 +178,7 @@ impl Faults {
             if !fault.matches(op, path) {
                 continue;
             }
+
             let effects_of_each = match &mut fault.when {
                 When::Rate(rate) => random.chance(*rate),
                 When::Next(left) => {
@@ -166,17 +187,21 @@ impl Faults {
                     effects_of_each
                 }
             };
+
             if effects_of_each {
                 match fault.effect {
                     DiskEffect::Eio => effects.eio = true,
                     DiskEffect::Enospc => effects.enospc = true,
                     DiskEffect::Short => effects.short = true,
-                    DiskEffect::Slow(by) => effects.slow_ns = effects.slow_ns.saturating_add(nanos(by)),
+                    DiskEffect::Slow(by) => {
+                        effects.slow_ns = effects.slow_ns.saturating_add(nanos(by))
+                    }
                     DiskEffect::Misdirect => effects.misdirect = true,
                     DiskEffect::Lie => effects.lie = true,
                 }
             }
         }
+
         self.0.retain(|fault| fault.when != When::Next(0));
         effects
     }
@@ -337,8 +362,15 @@ mod tests {
         assert!(!faults.effects(DiskOp::Write, "b/x", &mut random).eio);
         assert!(!faults.effects(DiskOp::Read, "a/x", &mut random).eio);
         assert!(faults.effects(DiskOp::Write, "a/x", &mut random).eio);
-        assert!(!faults.effects(DiskOp::Write, "a/x", &mut random).eio, "once");
-        faults.inject(DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(Duration::from_nanos(7)), Ratio::ONE));
+        assert!(
+            !faults.effects(DiskOp::Write, "a/x", &mut random).eio,
+            "once"
+        );
+        faults.inject(DiskFault::rate(
+            DiskOp::Sync,
+            DiskEffect::Slow(Duration::from_nanos(7)),
+            Ratio::ONE,
+        ));
         assert_eq!(faults.effects(DiskOp::Sync, "a", &mut random).slow_ns, 7);
         faults.clear();
         assert_eq!(faults.effects(DiskOp::Sync, "a", &mut random).bits(), 0);

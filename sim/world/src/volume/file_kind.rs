@@ -54,7 +54,10 @@ impl FileKind {
 
     /// The kind with this name.
     pub fn named(name: &str) -> Option<FileKind> {
-        FileKind::ALL.iter().find(|(known, _)| *known == name).map(|(_, kind)| *kind)
+        FileKind::ALL
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, kind)| *kind)
     }
 
     /// The kind of `path`, relative to its disk; `None` for other files.
@@ -63,6 +66,7 @@ impl FileKind {
         if path.starts_with(CLUSTER_METADATA) || name == "quorum-state" {
             return Some(FileKind::Metadata);
         }
+
         // files that are about to replace another have a second extension
         let has = |ending: &str| name.ends_with(ending) || name.contains(&format!("{ending}."));
         if name.ends_with(".cleaned") {
@@ -98,26 +102,59 @@ mod tests {
     fn kafka_files_have_their_kind() {
         let kinds = [
             ("t0-1/00000000000000000000.log", Some(FileKind::Segment)),
-            ("t0-1/00000000000000000000.log.cleaned", Some(FileKind::Cleaned)),
-            ("t0-1/00000000000000000000.log.swap", Some(FileKind::Segment)),
+            (
+                "t0-1/00000000000000000000.log.cleaned",
+                Some(FileKind::Cleaned),
+            ),
+            (
+                "t0-1/00000000000000000000.log.swap",
+                Some(FileKind::Segment),
+            ),
             ("t0-1/00000000000000000000.timeindex", Some(FileKind::Index)),
-            ("t0-1/00000000000000000007.snapshot", Some(FileKind::Snapshot)),
-            ("t0-1/00000000000000000007.txnindex.cleaned", Some(FileKind::Cleaned)),
-            ("t0-1/00000000000000000007.txnindex.swap", Some(FileKind::TxnIndex)),
-            ("cleaner-offset-checkpoint.tmp", Some(FileKind::CleanerCheckpoint)),
+            (
+                "t0-1/00000000000000000007.snapshot",
+                Some(FileKind::Snapshot),
+            ),
+            (
+                "t0-1/00000000000000000007.txnindex.cleaned",
+                Some(FileKind::Cleaned),
+            ),
+            (
+                "t0-1/00000000000000000007.txnindex.swap",
+                Some(FileKind::TxnIndex),
+            ),
+            (
+                "cleaner-offset-checkpoint.tmp",
+                Some(FileKind::CleanerCheckpoint),
+            ),
             ("t0-1/leader-epoch-checkpoint", Some(FileKind::Checkpoint)),
-            ("recovery-point-offset-checkpoint.tmp", Some(FileKind::Checkpoint)),
+            (
+                "recovery-point-offset-checkpoint.tmp",
+                Some(FileKind::Checkpoint),
+            ),
             ("t0-1/partition.metadata", Some(FileKind::Checkpoint)),
             ("meta.properties", Some(FileKind::Checkpoint)),
             ("t0-1", Some(FileKind::Directory)),
             ("", Some(FileKind::Directory)),
-            ("__cluster_metadata-0/00000000000000000000.log", Some(FileKind::Metadata)),
-            ("__cluster_metadata-0/quorum-state", Some(FileKind::Metadata)),
+            (
+                "__cluster_metadata-0/00000000000000000000.log",
+                Some(FileKind::Metadata),
+            ),
+            (
+                "__cluster_metadata-0/quorum-state",
+                Some(FileKind::Metadata),
+            ),
             (".lock", None),
         ];
         for (path, kind) in kinds {
             assert_eq!(FileKind::of(path), kind, "{path}");
         }
-        assert!(FileKind::ALL.iter().map(|(name, _)| *name).eq(FileKind::NAMES.iter().copied()));
+
+        assert!(
+            FileKind::ALL
+                .iter()
+                .map(|(name, _)| *name)
+                .eq(FileKind::NAMES.iter().copied())
+        );
     }
 }

@@ -73,9 +73,20 @@ pub(crate) struct NameOp {
 }
 
 pub(crate) enum NameChange {
-    Link { dir: Ino, name: String, ino: Ino },
-    Unlink { dir: Ino, name: String },
-    Rename { from: (Ino, String), to: (Ino, String), ino: Ino },
+    Link {
+        dir: Ino,
+        name: String,
+        ino: Ino,
+    },
+    Unlink {
+        dir: Ino,
+        name: String,
+    },
+    Rename {
+        from: (Ino, String),
+        to: (Ino, String),
+        ino: Ino,
+    },
 }
 
 impl NameChange {
@@ -215,8 +226,13 @@ impl Volume {
     pub(crate) fn resolve(&self, path: &str) -> io::Result<Ino> {
         let mut at = ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {
-            at = *self.dir(at)?.live.get(name).ok_or(io::ErrorKind::NotFound)?;
+            at = *self
+                .dir(at)?
+                .live
+                .get(name)
+                .ok_or(io::ErrorKind::NotFound)?;
         }
+
         Ok(at)
     }
 
@@ -226,6 +242,7 @@ impl Volume {
         if name.is_empty() || name == "." || name == ".." || name.len() > 255 {
             return Err(io::ErrorKind::InvalidInput.into());
         }
+
         let dir = self.resolve(dir)?;
         self.dir(dir)?;
         Ok((dir, name))
@@ -246,6 +263,7 @@ impl Volume {
                 self.orphans.extend(replaced);
             }
         }
+
         let seq = self.seq();
         self.name_ops.push(NameOp { seq, change });
     }
@@ -254,7 +272,11 @@ impl Volume {
         let ino = self.next_ino;
         self.next_ino += 1;
         self.inodes.insert(ino, inode);
-        self.change_names(NameChange::Link { dir, name: name.to_owned(), ino });
+        self.change_names(NameChange::Link {
+            dir,
+            name: name.to_owned(),
+            ino,
+        });
         ino
     }
 
@@ -265,7 +287,9 @@ impl Volume {
             (Some(_), Open::New) => return Err(io::ErrorKind::AlreadyExists.into()),
             (Some(ino), _) => ino,
             (None, Open::Read) => return Err(io::ErrorKind::NotFound.into()),
-            (None, Open::Write | Open::New) => self.create(dir, name, Inode::File(FileData::default())),
+            (None, Open::Write | Open::New) => {
+                self.create(dir, name, Inode::File(FileData::default()))
+            }
         };
         self.file_mut(ino).ok_or(io::ErrorKind::IsADirectory)?.opens += 1;
         Ok(ino)
@@ -292,18 +316,42 @@ impl Volume {
 
     pub(crate) fn list(&self, path: &str) -> io::Result<Vec<Entry>> {
         let dir = self.dir(self.resolve(path)?)?;
-        let kind = |ino| if self.file(ino).is_some() { EntryKind::File } else { EntryKind::Directory };
-        Ok(dir.live.iter().map(|(name, ino)| Entry { name: name.clone(), kind: kind(*ino) }).collect())
+        let kind = |ino| {
+            if self.file(ino).is_some() {
+                EntryKind::File
+            } else {
+                EntryKind::Directory
+            }
+        };
+
+        Ok(dir
+            .live
+            .iter()
+            .map(|(name, ino)| Entry {
+                name: name.clone(),
+                kind: kind(*ino),
+            })
+            .collect())
     }
 
     pub(crate) fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         let (from_dir, from_name) = self.parent(from)?;
         let (to_dir, to_name) = self.parent(to)?;
-        let ino = *self.dir(from_dir)?.live.get(from_name).ok_or(io::ErrorKind::NotFound)?;
+        let ino = *self
+            .dir(from_dir)?
+            .live
+            .get(from_name)
+            .ok_or(io::ErrorKind::NotFound)?;
+
         let moves_dir = self.file(ino).is_none();
-        if moves_dir && to.trim_end_matches('/').starts_with(&format!("{}/", from.trim_end_matches('/'))) {
+        if moves_dir
+            && to
+                .trim_end_matches('/')
+                .starts_with(&format!("{}/", from.trim_end_matches('/')))
+        {
             return Err(io::ErrorKind::InvalidInput.into());
         }
+
         match self.dir(to_dir)?.live.get(to_name).copied() {
             Some(there) if there == ino => return Ok(()),
             Some(there) => match (&self.inodes[&there], moves_dir) {
@@ -316,26 +364,43 @@ impl Volume {
             },
             None => {}
         }
-        let (from, to) = ((from_dir, from_name.to_owned()), (to_dir, to_name.to_owned()));
+
+        let from = (from_dir, from_name.to_owned());
+        let to = (to_dir, to_name.to_owned());
         self.change_names(NameChange::Rename { from, to, ino });
         Ok(())
     }
 
     pub(crate) fn remove(&mut self, path: &str) -> io::Result<()> {
         let (dir, name) = self.parent(path)?;
-        let ino = *self.dir(dir)?.live.get(name).ok_or(io::ErrorKind::NotFound)?;
+        let ino = *self
+            .dir(dir)?
+            .live
+            .get(name)
+            .ok_or(io::ErrorKind::NotFound)?;
         self.file(ino).ok_or(io::ErrorKind::IsADirectory)?;
-        self.change_names(NameChange::Unlink { dir, name: name.to_owned() });
+        self.change_names(NameChange::Unlink {
+            dir,
+            name: name.to_owned(),
+        });
         Ok(())
     }
 
     pub(crate) fn remove_dir(&mut self, path: &str) -> io::Result<()> {
         let (dir, name) = self.parent(path)?;
-        let ino = *self.dir(dir)?.live.get(name).ok_or(io::ErrorKind::NotFound)?;
+        let ino = *self
+            .dir(dir)?
+            .live
+            .get(name)
+            .ok_or(io::ErrorKind::NotFound)?;
         if !self.dir(ino)?.live.is_empty() {
             return Err(io::ErrorKind::DirectoryNotEmpty.into());
         }
-        self.change_names(NameChange::Unlink { dir, name: name.to_owned() });
+
+        self.change_names(NameChange::Unlink {
+            dir,
+            name: name.to_owned(),
+        });
         Ok(())
     }
 
@@ -347,17 +412,29 @@ impl Volume {
         data: &Bytes,
         lands: Option<(Ino, usize)>,
     ) -> io::Result<()> {
-        let end =
-            at.checked_add(data.len() as u64).filter(|end| *end <= FILE_MAX).ok_or_else(|| errno(EFBIG))?;
+        let end = at
+            .checked_add(data.len() as u64)
+            .filter(|end| *end <= FILE_MAX)
+            .ok_or_else(|| errno(EFBIG))?;
         let seq = self.seq();
         let grows = end.saturating_sub(self.file(ino).map_or(0, |file| file.cache.len() as u64));
         if self.free().is_some_and(|free| grows > free) {
             return Err(errno(ENOSPC));
         }
+
         let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;
         let at = at as usize;
         put(&mut file.cache, at, data);
-        file.dirty.push(Dirty { seq, change: Change::Write { at, data: data.clone(), lands } });
+
+        file.dirty.push(Dirty {
+            seq,
+            change: Change::Write {
+                at,
+                data: data.clone(),
+                lands,
+            },
+        });
+
         Ok(())
     }
 
@@ -365,10 +442,14 @@ impl Volume {
         if len > FILE_MAX {
             return Err(errno(EFBIG));
         }
+
         let seq = self.seq();
         let file = self.file_mut(ino).ok_or_else(|| errno(EIO))?;
         file.cache.resize(len as usize, 0);
-        file.dirty.push(Dirty { seq, change: Change::Len(len as usize) });
+        file.dirty.push(Dirty {
+            seq,
+            change: Change::Len(len as usize),
+        });
         Ok(())
     }
 
@@ -383,13 +464,17 @@ impl Volume {
 
     /// Free bytes, if there is a limit.
     pub(crate) fn free(&self) -> Option<u64> {
-        self.capacity.map(|capacity| capacity.saturating_sub(self.used()))
+        self.capacity
+            .map(|capacity| capacity.saturating_sub(self.used()))
     }
 
     /// The space that a node sees.
     pub(crate) fn space(&self) -> Space {
         let reported = |bytes: Option<u64>| bytes.unwrap_or(FREE_UNLIMITED);
-        Space { free: reported(self.free()), total: reported(self.capacity) }
+        Space {
+            free: reported(self.free()),
+            total: reported(self.capacity),
+        }
     }
 
     /// Frees inodes without a name, a pending change or a handle.
@@ -397,9 +482,15 @@ impl Volume {
         if self.orphans.is_empty() {
             return;
         }
+
         let held = self.held();
-        let free: Vec<Ino> =
-            self.orphans.iter().copied().filter(|ino| !held.contains(ino) && !self.is_open(*ino)).collect();
+        let free: Vec<Ino> = self
+            .orphans
+            .iter()
+            .copied()
+            .filter(|ino| !held.contains(ino) && !self.is_open(*ino))
+            .collect();
+
         // removing a directory may free others
         if free.iter().all(|ino| self.file(*ino).is_some()) {
             free.into_iter().for_each(|ino| self.forget(ino));
@@ -427,15 +518,21 @@ impl Volume {
             let (named, taken) = match &op.change {
                 NameChange::Link { ino, .. } => (Some(*ino), None),
                 NameChange::Unlink { dir, name } => (None, Some((dir, name))),
-                NameChange::Rename { to: (dir, name), ino, .. } => (Some(*ino), Some((dir, name))),
+                NameChange::Rename {
+                    to: (dir, name),
+                    ino,
+                    ..
+                } => (Some(*ino), Some((dir, name))),
             };
             held.extend(named);
+
             if let Some((dir, name)) = taken
                 && let Some(Inode::Dir(dir)) = self.inodes.get(dir)
             {
                 held.extend(dir.durable.get(name));
             }
         }
+
         held
     }
 
@@ -443,17 +540,29 @@ impl Volume {
     pub(crate) fn sweep_after_crash(&mut self) {
         self.forget_unreachable();
         let live = self.lives();
-        self.orphans = self.inodes.keys().copied().filter(|ino| !live.contains(ino)).collect();
+        self.orphans = self
+            .inodes
+            .keys()
+            .copied()
+            .filter(|ino| !live.contains(ino))
+            .collect();
     }
 
     /// Inodes with a current name.
     fn lives(&self) -> BTreeSet<Ino> {
-        let (mut reached, mut edge) = (BTreeSet::from([ROOT]), vec![ROOT]);
+        let mut reached = BTreeSet::from([ROOT]);
+        let mut edge = vec![ROOT];
         while let Some(ino) = edge.pop() {
             if let Some(Inode::Dir(dir)) = self.inodes.get(&ino) {
-                edge.extend(dir.live.values().copied().filter(|ino| reached.insert(*ino)));
+                edge.extend(
+                    dir.live
+                        .values()
+                        .copied()
+                        .filter(|ino| reached.insert(*ino)),
+                );
             }
         }
+
         reached
     }
 
@@ -465,11 +574,18 @@ impl Volume {
             NameChange::Unlink { .. } => None,
         });
         edge.extend(pending);
+
         // a directory may be removed durably before the names that were moved out of it
         edge.extend(self.name_ops.iter().flat_map(|op| op.change.dirs()));
         let open = |inode: &Inode| matches!(inode, Inode::File(file) if file.opens > 0);
-        edge.extend(self.inodes.iter().filter(|(_, inode)| open(inode)).map(|(ino, _)| *ino));
+        edge.extend(
+            self.inodes
+                .iter()
+                .filter(|(_, inode)| open(inode))
+                .map(|(ino, _)| *ino),
+        );
         edge.extend(self.begun.values().map(|begun| begun.ino));
+
         while let Some(ino) = edge.pop() {
             // a directory with several pending changes appears here several times
             if reached.insert(ino)
@@ -479,6 +595,7 @@ impl Volume {
                 edge.extend(names.filter(|ino| !reached.contains(ino)).copied());
             }
         }
+
         self.inodes.retain(|ino, _| reached.contains(ino));
     }
 }
@@ -488,6 +605,7 @@ pub(crate) fn put(into: &mut Vec<u8>, at: usize, data: &[u8]) {
     if data.is_empty() {
         return;
     }
+
     if into.len() < at + data.len() {
         into.resize(at + data.len(), 0);
     }

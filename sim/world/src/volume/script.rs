@@ -34,7 +34,9 @@ impl Volume {
 
     /// Counts one operation of any kind. True if it must fail.
     pub(crate) fn is_failure_due(&mut self) -> bool {
-        let Some(script) = &mut self.script else { return false };
+        let Some(script) = &mut self.script else {
+            return false;
+        };
 
         let fails = is_due(&mut script.fail_in);
         if fails {

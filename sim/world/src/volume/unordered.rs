@@ -20,11 +20,15 @@ impl Volume {
             let [dir, _] = op.change.dirs();
             let survives = if let NameOrder::Chosen(bits) = self.name_order {
                 number < 64 && (bits >> number) & 1 == 1
-            } else if *has_journal.entry(dir).or_insert_with(|| random.chance(half)) {
+            } else if *has_journal
+                .entry(dir)
+                .or_insert_with(|| random.chance(half))
+            {
                 continue;
             } else {
                 random.chance(half)
             };
+
             decided.insert(op.seq);
             if survives {
                 kept.push(op.seq);
@@ -32,7 +36,11 @@ impl Volume {
         }
 
         for seq in kept {
-            let op = self.name_ops.iter().find(|op| op.seq == seq).expect("listed above");
+            let op = self
+                .name_ops
+                .iter()
+                .find(|op| op.seq == seq)
+                .expect("listed above");
             if self.has_durable_source(&op.change) {
                 self.make_names_durable(|other| other == seq);
             }
@@ -42,7 +50,14 @@ impl Volume {
 
     /// False for the rename of a name that was lost. It must not survive: it could give one file two names.
     fn has_durable_source(&self, change: &NameChange) -> bool {
-        let NameChange::Rename { from: (dir, name), ino, .. } = change else { return true };
+        let NameChange::Rename {
+            from: (dir, name),
+            ino,
+            ..
+        } = change
+        else {
+            return true;
+        };
         matches!(self.inodes.get(dir), Some(Inode::Dir(dir)) if dir.durable.get(name) == Some(ino))
     }
 }

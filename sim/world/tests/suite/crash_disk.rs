@@ -31,9 +31,14 @@ fn a_full_disk_refuses_writes_and_new_files_until_it_is_healed() {
     let disk = CrashDisk::new(1);
     disk.full_in(2);
     block_on(save(&disk, "a")).unwrap();
+
     for path in ["a", "b"] {
-        assert_eq!(block_on(save(&disk, path)).unwrap_err().kind(), io::ErrorKind::StorageFull);
+        assert_eq!(
+            block_on(save(&disk, path)).unwrap_err().kind(),
+            io::ErrorKind::StorageFull
+        );
     }
+
     assert_eq!(disk.paths(), ["a"]);
     assert_eq!(disk.heal(), 2);
     block_on(save(&disk, "b")).unwrap();
@@ -83,6 +88,7 @@ fn a_process_can_be_killed_at_each_poll() {
         assert!(!disk.node.is_up());
         outcomes.push((disk.contents("a").is_some(), has_ended));
     }
+
     outcomes.dedup();
     assert_eq!(outcomes, [(false, false), (true, false), (true, true)]);
 }
@@ -91,6 +97,9 @@ fn a_process_can_be_killed_at_each_poll() {
 #[should_panic(expected = "task broken on node panicked")]
 fn the_panic_of_a_task_fails_the_step() {
     let disk = CrashDisk::new(1);
-    drop(disk.runtime().spawn(Lane::Data, "broken", async { panic!("on purpose") }));
+    drop(
+        disk.runtime()
+            .spawn(Lane::Data, "broken", async { panic!("on purpose") }),
+    );
     block_on(disk.world.sleep(Duration::from_secs(1)));
 }

@@ -38,7 +38,10 @@ where
             false
         }
         Err(divergence) => {
-            assert!(divergence.difference.is_some(), "the first different event is found: {divergence}");
+            assert!(
+                divergence.difference.is_some(),
+                "the first different event is found: {divergence}"
+            );
             true
         }
     }
@@ -50,10 +53,13 @@ async fn act_on(world: &World, order: Vec<u64>) {
     if !node.is_up() {
         node.boot_idle();
     }
+
     for number in order {
         world.note("act", number);
     }
-    node.run(|runtime| async move { runtime.sleep(Duration::from_millis(1)).await }).await;
+
+    node.run(|runtime| async move { runtime.sleep(Duration::from_millis(1)).await })
+        .await;
 }
 
 #[test]
@@ -84,7 +90,9 @@ impl Hasher for KeyedHasher {
     }
     fn write(&mut self, bytes: &[u8]) {
         for byte in bytes {
-            self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(23);
+            self.0 = (self.0 ^ u64::from(*byte))
+                .wrapping_mul(0x9e37_79b9_7f4a_7c15)
+                .rotate_left(23);
         }
     }
 }
@@ -92,8 +100,12 @@ impl Hasher for KeyedHasher {
 #[test]
 fn a_planted_hash_map_iteration_is_detected() {
     static KEYS: AtomicU64 = AtomicU64::new(1);
+
     assert!(is_detected(|world| async move {
-        let keyed = Keyed(KEYS.fetch_add(1, Ordering::Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let keyed = Keyed(
+            KEYS.fetch_add(1, Ordering::Relaxed)
+                .wrapping_mul(0x9e37_79b9_7f4a_7c15),
+        );
         let mut map = HashMap::with_hasher(keyed);
         map.extend((0..50).map(|number| (number, ())));
         act_on(&world, map.into_keys().collect()).await;
@@ -115,8 +127,10 @@ fn a_hash_map_keyed_by_the_kernel_is_detected() {
 fn a_planted_thread_id_is_detected() {
     assert!(is_detected(|world| async move {
         let id = format!("{:?}", std::thread::current().id());
-        let number =
-            id.bytes().filter(u8::is_ascii_digit).fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0'));
+        let number = id
+            .bytes()
+            .filter(u8::is_ascii_digit)
+            .fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0'));
         act_on(&world, vec![number]).await;
     }));
 }
@@ -129,7 +143,10 @@ fn a_planted_watch_with_four_receivers_is_detected() {
         let (sender, _) = tokio::sync::watch::channel(0);
         for _ in 0..4 {
             let mut receiver = sender.subscribe();
-            node.spawn("watch", async move { while receiver.changed().await.is_ok() {} });
+            node.spawn(
+                "watch",
+                async move { while receiver.changed().await.is_ok() {} },
+            );
         }
         for value in 0..40 {
             world.sleep(Duration::from_millis(3)).await;
@@ -145,7 +162,10 @@ fn state_that_madsim_controls_is_equal() {
         let map: HashMap<u64, ()> = (0..50).map(|number| (number, ())).collect();
         let start = std::time::Instant::now();
         act_on(&world, map.into_keys().collect()).await;
-        let wall = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_nanos() as u64;
+        let wall = std::time::SystemTime::UNIX_EPOCH
+            .elapsed()
+            .unwrap()
+            .as_nanos() as u64;
         act_on(&world, vec![start.elapsed().as_nanos() as u64, wall]).await;
     }));
 }

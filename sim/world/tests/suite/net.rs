@@ -30,7 +30,12 @@ fn echo() -> Start {
     start(|runtime: Runtime| async move {
         let mut listener = runtime.network.listen("", 1).await.unwrap();
         loop {
-            let Connection { mut read, mut write, .. } = listener.accept().await.unwrap();
+            let Connection {
+                mut read,
+                mut write,
+                ..
+            } = listener.accept().await.unwrap();
+
             runtime.spawn(Lane::Data, "echo", async move {
                 let mut buffer = [0; 1000];
                 while let Ok(len @ 1..) = read.read(&mut buffer).await {
@@ -44,7 +49,8 @@ fn echo() -> Start {
 }
 
 fn pair(world: &World, server: Start) -> (Node, Node) {
-    let (srv, cl) = (world.node("srv"), world.node("cl"));
+    let srv = world.node("srv");
+    let cl = world.node("cl");
     srv.boot(server);
     cl.boot_idle();
     (srv, cl)
@@ -56,15 +62,26 @@ fn bytes_arrive_in_order_over_a_bad_link() {
         let result = run(seed, LIMIT, |world| async move {
             let (srv, cl) = pair(&world, echo());
             world.link(&cl, &srv, |link| {
-                (link.loss, link.bandwidth) = (Ratio::percent(20), Some(1_000_000));
+                link.loss = Ratio::percent(20);
+                link.bandwidth = Some(1_000_000);
             });
             world.link(&srv, &cl, |link| link.loss = Ratio::percent(20));
-            let data: Vec<u8> = (0..200_000_u32).map(|number| (number % 251) as u8).collect();
+
+            let data: Vec<u8> = (0..200_000_u32)
+                .map(|number| (number % 251) as u8)
+                .collect();
             let sent = data.clone();
             let received = cl.run(|runtime| async move {
                 runtime.sleep(SECOND).await;
-                let Connection { mut read, mut write, .. } = runtime.network.connect("srv", 1).await.unwrap();
-                runtime.spawn(Lane::Data, "send", async move { write.write_all(&sent).await.unwrap() });
+                let Connection {
+                    mut read,
+                    mut write,
+                    ..
+                } = runtime.network.connect("srv", 1).await.unwrap();
+                runtime.spawn(Lane::Data, "send", async move {
+                    write.write_all(&sent).await.unwrap()
+                });
+
                 let mut received = vec![0; 200_000];
                 read.read_exact(&mut received).await.unwrap();
                 received
@@ -104,32 +121,50 @@ fn connects_may_fail_and_a_port_has_one_listener() {
     let result = run(1, LIMIT, |world| async move {
         let (srv, cl) = pair(&world, holder());
         world.alias("broker.example", &srv);
+
         let again = (world.clone(), srv.clone(), cl.clone());
         cl.run(|runtime| async move {
             runtime.sleep(SECOND).await;
-            let fails =
-                async |host: &str, port| runtime.network.connect(host, port).await.err().unwrap().kind();
+            let fails = async |host: &str, port| {
+                runtime
+                    .network
+                    .connect(host, port)
+                    .await
+                    .err()
+                    .unwrap()
+                    .kind()
+            };
             assert_eq!(fails("srv", 2).await, ErrorKind::ConnectionRefused);
             assert_eq!(fails("unknown", 1).await, ErrorKind::Other);
+
             let connection = runtime.network.connect("broker.example", 1).await.unwrap();
             assert_eq!(connection.peer.port(), 1);
             let by_address = connection.peer.ip().to_string();
             runtime.network.connect(&by_address, 1).await.unwrap();
+
             let first = runtime.network.listen("localhost", 0).await.unwrap();
             let port = first.local_addr().port();
-            assert_eq!(runtime.network.listen("", port).await.err().unwrap().kind(), ErrorKind::AddrInUse);
+            assert_eq!(
+                runtime.network.listen("", port).await.err().unwrap().kind(),
+                ErrorKind::AddrInUse
+            );
             drop(first);
             runtime.network.listen("cl", port).await.unwrap();
             assert_eq!(
                 runtime.network.listen("srv", 5).await.err().unwrap().kind(),
                 ErrorKind::AddrNotAvailable
             );
+
             let (world, srv, cl) = again;
             srv.set_accept(|faults| faults.refuse = Ratio::ONE);
             assert_eq!(fails("srv", 1).await, ErrorKind::ConnectionRefused);
             srv.set_accept(|faults| faults.refuse = Ratio::ZERO);
             world.link(&srv, &cl, |link| link.blocked = true);
-            assert_eq!(fails("srv", 1).await, ErrorKind::TimedOut, "the answer is lost");
+            assert_eq!(
+                fails("srv", 1).await,
+                ErrorKind::TimedOut,
+                "the answer is lost"
+            );
             world.heal_all();
             srv.power_loss();
             assert_eq!(fails("srv", 1).await, ErrorKind::TimedOut);
@@ -137,7 +172,11 @@ fn connects_may_fail_and_a_port_has_one_listener() {
             runtime.sleep(SECOND).await;
             runtime.network.connect("srv", 1).await.unwrap();
             srv.kill();
-            assert_eq!(fails("srv", 1).await, ErrorKind::ConnectionRefused, "its kernel lives");
+            assert_eq!(
+                fails("srv", 1).await,
+                ErrorKind::ConnectionRefused,
+                "its kernel lives"
+            );
         })
         .await
         .unwrap();
@@ -150,16 +189,21 @@ fn connects_may_fail_and_a_port_has_one_listener() {
 fn seen_after(end: fn(&Node), unread: bool) -> Option<Result<usize, ErrorKind>> {
     run(3, LIMIT, move |world| async move {
         let (srv, cl) = pair(&world, holder());
-        let (seen, place) = (Arc::new(Mutex::new(None)), Arc::new(Mutex::new(None)));
-        let (again, slot) = (seen.clone(), place.clone());
+        let seen = Arc::new(Mutex::new(None));
+        let place = Arc::new(Mutex::new(None));
+        let again = seen.clone();
+        let slot = place.clone();
         cl.run(|runtime| async move {
             runtime.sleep(SECOND).await;
             let mut connection = runtime.network.connect("srv", 1).await.unwrap();
             if unread {
                 connection.write.write_all(&[1; 100]).await.unwrap();
             }
+
             runtime.sleep(SECOND).await;
-            let Connection { mut read, write, .. } = connection;
+            let Connection {
+                mut read, write, ..
+            } = connection;
             *slot.lock().unwrap() = Some(write);
             runtime.spawn(Lane::Data, "read", async move {
                 let got = read.read(&mut [0; 10]).await.map_err(|error| error.kind());
@@ -168,6 +212,7 @@ fn seen_after(end: fn(&Node), unread: bool) -> Option<Result<usize, ErrorKind>> 
         })
         .await
         .unwrap();
+
         end(&srv);
         world.sleep(SECOND * 60).await;
         let seen = seen.lock().unwrap();
@@ -178,11 +223,24 @@ fn seen_after(end: fn(&Node), unread: bool) -> Option<Result<usize, ErrorKind>> 
 
 #[test]
 fn a_killed_process_closes_its_connections_but_a_machine_without_power_does_not() {
-    assert_eq!(seen_after(Node::kill, false), Some(Ok(0)), "the kernel sends a FIN");
-    assert_eq!(seen_after(Node::kill, true), Some(Err(ErrorKind::ConnectionReset)), "data was unread: RST");
-    assert_eq!(seen_after(Node::power_loss, false), None, "half open: silence");
+    assert_eq!(
+        seen_after(Node::kill, false),
+        Some(Ok(0)),
+        "the kernel sends a FIN"
+    );
+    assert_eq!(
+        seen_after(Node::kill, true),
+        Some(Err(ErrorKind::ConnectionReset)),
+        "data was unread: RST"
+    );
+    assert_eq!(
+        seen_after(Node::power_loss, false),
+        None,
+        "half open: silence"
+    );
     assert_eq!(seen_after(Node::power_loss, true), None);
     assert_eq!(seen_after(Node::pause, true), None);
+
     let back = |node: &Node| {
         node.power_loss();
         node.restart();
@@ -194,21 +252,38 @@ fn a_killed_process_closes_its_connections_but_a_machine_without_power_does_not(
 fn a_half_open_connection_is_reset_once_the_machine_is_back_and_something_is_sent() {
     let result = run(4, LIMIT, |world| async move {
         let (srv, cl) = pair(&world, holder());
-        let (again, other) = (srv.clone(), world.clone());
+        let again = srv.clone();
+        let other = world.clone();
         cl.run(|runtime| async move {
             runtime.sleep(SECOND).await;
             let mut connection = runtime.network.connect("srv", 1).await.unwrap();
             again.power_loss();
-            connection.write.write_all(&[1]).await.expect("the link has no fault yet");
+            connection
+                .write
+                .write_all(&[1])
+                .await
+                .expect("the link has no fault yet");
             other.sleep(SECOND * 60).await;
+
             assert!(
-                runtime.timeout(SECOND, connection.read.read_u8()).await.is_err(),
+                runtime
+                    .timeout(SECOND, connection.read.read_u8())
+                    .await
+                    .is_err(),
                 "silence while it is down"
             );
+
             again.restart();
-            let error = runtime.timeout(SECOND * 60, connection.read.read_u8()).await.unwrap().unwrap_err();
+            let error = runtime
+                .timeout(SECOND * 60, connection.read.read_u8())
+                .await
+                .unwrap()
+                .unwrap_err();
             assert_eq!(error.kind(), ErrorKind::ConnectionReset);
-            assert_eq!(connection.write.write_u8(1).await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+            assert_eq!(
+                connection.write.write_u8(1).await.unwrap_err().kind(),
+                ErrorKind::ConnectionReset
+            );
         })
         .await
         .unwrap();
@@ -228,12 +303,24 @@ fn a_one_way_partition_blocks_one_direction_and_senders_give_up_eventually() {
             let mut connection = runtime.network.connect("srv", 1).await.unwrap();
             world.link(&srv, &cl, |link| link.blocked = true);
             connection.write.write_u8(7).await.unwrap();
-            assert!(runtime.timeout(SECOND * 30, connection.read.read_u8()).await.is_err());
+            assert!(
+                runtime
+                    .timeout(SECOND * 30, connection.read.read_u8())
+                    .await
+                    .is_err()
+            );
             world.link(&srv, &cl, |link| link.blocked = false);
-            assert_eq!(connection.read.read_u8().await.unwrap(), 7, "held, not lost");
+            assert_eq!(
+                connection.read.read_u8().await.unwrap(),
+                7,
+                "held, not lost"
+            );
             world.partition(&[srv], &[cl]);
             connection.write.write_u8(8).await.unwrap();
-            assert_eq!(connection.read.read_u8().await.unwrap_err().kind(), ErrorKind::TimedOut);
+            assert_eq!(
+                connection.read.read_u8().await.unwrap_err().kind(),
+                ErrorKind::TimedOut
+            );
         })
         .await
         .unwrap();
@@ -252,18 +339,32 @@ fn resets_aborts_and_shutdowns_have_different_errors() {
             runtime.sleep(SECOND).await;
             let mut one = runtime.network.connect("srv", 1).await.unwrap();
             assert_eq!(world.reset_connections(&srv, &cl), 1);
-            assert_eq!(one.read.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+            assert_eq!(
+                one.read.read_u8().await.unwrap_err().kind(),
+                ErrorKind::ConnectionReset
+            );
             drop(one);
+
             let mut two = runtime.network.connect("srv", 1).await.unwrap();
             two.write.write_all(b"last words").await.unwrap();
             two.write.shutdown().await.unwrap();
             let mut answer = Vec::new();
             two.read.read_to_end(&mut answer).await.unwrap();
-            assert_eq!(answer, b"last words", "what was sent before the end arrives");
-            assert_eq!(two.write.write_u8(1).await.unwrap_err().kind(), ErrorKind::BrokenPipe);
+            assert_eq!(
+                answer, b"last words",
+                "what was sent before the end arrives"
+            );
+            assert_eq!(
+                two.write.write_u8(1).await.unwrap_err().kind(),
+                ErrorKind::BrokenPipe
+            );
+
             let mut three = runtime.network.connect("srv", 1).await.unwrap();
             three.write.abort();
-            assert_eq!(three.read.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+            assert_eq!(
+                three.read.read_u8().await.unwrap_err().kind(),
+                ErrorKind::ConnectionReset
+            );
         })
         .await
         .unwrap();
@@ -280,14 +381,29 @@ fn accepts_may_be_slow_or_fail_and_a_full_backlog_does_not_answer() {
             faults.accept_error = Ratio::percent(50);
             faults.backlog = 2;
         });
+
         let again = srv.clone();
         cl.run(|runtime| async move {
             runtime.sleep(SECOND).await;
             again.pause();
-            let _one =
-                runtime.network.connect("srv", 1).await.expect("a kernel answers for a paused process");
+            let _one = runtime
+                .network
+                .connect("srv", 1)
+                .await
+                .expect("a kernel answers for a paused process");
             let _two = runtime.network.connect("srv", 1).await.unwrap();
-            assert_eq!(runtime.network.connect("srv", 1).await.err().unwrap().kind(), ErrorKind::TimedOut);
+
+            assert_eq!(
+                runtime
+                    .network
+                    .connect("srv", 1)
+                    .await
+                    .err()
+                    .unwrap()
+                    .kind(),
+                ErrorKind::TimedOut
+            );
+
             again.resume();
             runtime.sleep(SECOND * 6).await;
             runtime.network.connect("srv", 1).await.unwrap();
@@ -303,17 +419,29 @@ fn accepts_may_be_slow_or_fail_and_a_full_backlog_does_not_answer() {
 #[test]
 fn other_tasks_run_between_the_pieces_of_a_sent_file() {
     let result = run(1, LIMIT, |world| async move {
-        let (srv, cl) = (world.node("srv"), world.node("cl"));
+        let srv = world.node("srv");
+        let cl = world.node("cl");
         srv.disk("d").write_durable("f", &[6; 100_000]);
+
         srv.boot(start(|runtime: Runtime| async move {
             let disk = runtime.storage.mount("d").await.unwrap();
             let file = disk.open("f", Open::Write).await.unwrap();
             let mut listener = runtime.network.listen("", 1).await.unwrap();
             let mut connection = listener.accept().await.unwrap();
-            connection.write.send_file(&*file, 100, 99_900).await.unwrap();
-            let error = connection.write.send_file(&*file, 99_999, 2).await.unwrap_err();
+            connection
+                .write
+                .send_file(&*file, 100, 99_900)
+                .await
+                .unwrap();
+
+            let error = connection
+                .write
+                .send_file(&*file, 99_999, 2)
+                .await
+                .unwrap_err();
             assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
         }));
+
         cl.boot_idle();
         cl.run(|runtime| async move {
             runtime.sleep(SECOND).await;
@@ -335,9 +463,12 @@ fn connections_may_overtake_each_other() {
     let firsts: BTreeSet<u8> = (0..20)
         .map(|seed| {
             run(seed, LIMIT, |world| async move {
-                let (a, b) = (world.node("a"), world.node("b"));
-                let (first, place) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(())));
+                let a = world.node("a");
+                let b = world.node("b");
+                let first = Arc::new(Mutex::new(Vec::new()));
+                let place = Arc::new(Mutex::new(()));
                 drop(place);
+
                 let slot = first.clone();
                 a.boot(start(move |runtime: Runtime| {
                     let slot = slot.clone();
@@ -354,6 +485,7 @@ fn connections_may_overtake_each_other() {
                         }
                     }
                 }));
+
                 b.boot_idle();
                 b.run(|runtime| async move {
                     runtime.sleep(SECOND).await;
@@ -365,6 +497,7 @@ fn connections_may_overtake_each_other() {
                 })
                 .await
                 .unwrap();
+
                 let first = first.lock().unwrap();
                 first[0]
             })
@@ -378,11 +511,13 @@ fn connections_may_overtake_each_other() {
 fn a_reader_notices_that_the_other_end_was_dropped() {
     let result = run(1, LIMIT, |world| async move {
         let ended = Arc::new(Mutex::new(None));
-        let (reported, seen) = (ended.clone(), world.clone());
+        let reported = ended.clone();
+        let seen = world.clone();
         let (_, cl) = pair(
             &world,
             start(move |runtime: Runtime| {
-                let (reported, seen) = (reported.clone(), seen.clone());
+                let reported = reported.clone();
+                let seen = seen.clone();
                 async move {
                     let mut listener = runtime.network.listen("", 1).await.unwrap();
                     let mut connection = listener.accept().await.unwrap();
@@ -392,6 +527,7 @@ fn a_reader_notices_that_the_other_end_was_dropped() {
                 }
             }),
         );
+
         let dropped = cl.run(|runtime| async move {
             let connection = runtime.network.connect("srv", 1).await.unwrap();
             runtime.sleep(SECOND).await;
@@ -399,6 +535,7 @@ fn a_reader_notices_that_the_other_end_was_dropped() {
         });
         dropped.await;
         world.sleep(SECOND).await;
+
         let (read, at) = ended.lock().unwrap().expect("it has ended");
         assert_eq!(read, 0);
         assert!(at < SECOND + SECOND / 2, "{at:?}");
@@ -410,7 +547,8 @@ fn a_reader_notices_that_the_other_end_was_dropped() {
 fn a_delayed_connection_does_not_delay_others() {
     let result = run(1, LIMIT, |world| async move {
         let (srv, cl) = pair(&world, echo());
-        let (held, now) = (world.clone(), world.clone());
+        let held = world.clone();
+        let now = world.clone();
         let from = cl.clone();
         let times = cl.run(|runtime| async move {
             let mut one = runtime.network.connect("srv", 1).await.unwrap();
@@ -419,6 +557,7 @@ fn a_delayed_connection_does_not_delay_others() {
             let mut times = Vec::new();
             one.write.write_all(b"1").await.unwrap();
             other.write.write_all(b"2").await.unwrap();
+
             for connection in [&mut other, &mut one] {
                 connection.read.read_exact(&mut [0; 1]).await.unwrap();
                 times.push(now.now());

@@ -30,7 +30,10 @@ fn wake_ups(pass: fn(&SteppedWorld, Duration)) -> Vec<Duration> {
 
 #[test]
 fn an_advance_stops_at_each_timer_and_a_jump_does_not() {
-    assert_eq!(wake_ups(SteppedWorld::advance), [SECOND, 2 * SECOND, 3 * SECOND]);
+    assert_eq!(
+        wake_ups(SteppedWorld::advance),
+        [SECOND, 2 * SECOND, 3 * SECOND]
+    );
     assert_eq!(wake_ups(SteppedWorld::jump), [3 * SECOND]);
 }
 
@@ -66,7 +69,10 @@ fn bytes_arrive_at_once_and_together() {
     side.window(4);
     assert_eq!(world.run(server.write.write(b"answer")).unwrap(), 4);
     assert_eq!(side.take(10), b"answ");
-    assert_eq!((side.reads(), side.writes(), runtime.clock.now()), (1, 1, begin));
+    assert_eq!(
+        (side.reads(), side.writes(), runtime.clock.now()),
+        (1, 1, begin)
+    );
 
     assert!(!side.is_closed_by_server());
     drop(server);

@@ -24,12 +24,26 @@ fn a_panic_in_any_task_fails_the_run_and_not_the_process() {
             });
             std::future::pending().await
         }));
+
         world.sleep(SECOND * 60).await;
     });
     assert_eq!(result.value, None);
-    let Some(Failure::Panic { node, task, message, at }) = result.failure else { panic!("{result:?}") };
+
+    let Some(Failure::Panic {
+        node,
+        task,
+        message,
+        at,
+    }) = result.failure
+    else {
+        panic!("{result:?}")
+    };
+
     assert_eq!((&*node, task), ("broker-1", "appender"));
-    assert!(message.contains("invariant broken: 1 > 2: the log end offset went back"), "{message}");
+    assert!(
+        message.contains("invariant broken: 1 > 2: the log end offset went back"),
+        "{message}"
+    );
     assert!(message.contains("world.rs:"), "{message}");
     assert!(at >= SECOND && at < SECOND * 2, "the run ends at once");
 }
@@ -44,12 +58,21 @@ fn every_kind_of_failure_is_a_result() {
         std::future::pending().await
     }));
     assert!(matches!(stuck, Failure::Deadlock { .. }), "{stuck}");
-    let late = failure(run(1, LIMIT, |world| async move { world.sleep(LIMIT * 2).await }));
+
+    let late = failure(run(1, LIMIT, |world| async move {
+        world.sleep(LIMIT * 2).await
+    }));
     assert_eq!(late, Failure::TimeLimit { limit: LIMIT });
-    let options = Options { polls_max: 1000, ..Options::new(1, LIMIT) };
+
+    let options = Options {
+        polls_max: 1000,
+        ..Options::new(1, LIMIT)
+    };
+
     let spinning = failure(run_with(options, |world| async move {
         let node = world.node("n");
         node.boot_idle();
+
         node.spawn(
             "spin",
             std::future::poll_fn(|cx| {
@@ -57,10 +80,14 @@ fn every_kind_of_failure_is_a_result() {
                 std::task::Poll::Pending
             }),
         );
+
         world.sleep(LIMIT / 2).await;
     }));
     assert!(matches!(spinning, Failure::PollLimit { .. }), "{spinning}");
-    let wrong = failure(run(1, LIMIT, |world| async move { world.fail("L8", "offset 7 is lost") }));
+
+    let wrong = failure(run(1, LIMIT, |world| async move {
+        world.fail("L8", "offset 7 is lost")
+    }));
     assert!(matches!(&wrong, Failure::Oracle { oracle: "L8", .. }));
     assert!(wrong.to_string().contains("L8 broken"), "{wrong}");
 }
@@ -72,7 +99,9 @@ impl Drop for DropRecorder {
     fn drop(&mut self) {
         self.0.lock().unwrap().push("dropped");
         let seen = self.0.clone();
-        self.1.spawn(Lane::Data, "ghost", async move { seen.lock().unwrap().push("ghost ran") });
+        self.1.spawn(Lane::Data, "ghost", async move {
+            seen.lock().unwrap().push("ghost ran")
+        });
     }
 }
 
@@ -89,6 +118,7 @@ fn a_kill_drops_tasks_immediately() {
                 last.0.lock().unwrap().push("woke");
             }
         }));
+
         world.sleep(SECOND).await;
         let dead = node.runtime().unwrap();
         node.kill();
@@ -109,7 +139,8 @@ fn a_paused_process_does_nothing_until_it_is_resumed() {
         let node = world.node("n");
         node.boot_idle();
         let ticks = Arc::new(Mutex::new(0));
-        let (again, runtime) = (ticks.clone(), node.runtime().unwrap());
+        let again = ticks.clone();
+        let runtime = node.runtime().unwrap();
         node.spawn("tick", async move {
             loop {
                 runtime.sleep(SECOND).await;
@@ -137,7 +168,11 @@ fn aborted_tasks_end_and_joins_report_it() {
         waiting.abort();
         assert!(!waiting.join().await);
         assert!(node.spawn("ending", async {}).join().await);
-        assert_eq!(node.run(|runtime| async move { runtime.blocking(|| 6 * 7).await }).await, Some(42));
+        assert_eq!(
+            node.run(|runtime| async move { runtime.blocking(|| 6 * 7).await })
+                .await,
+            Some(42)
+        );
     })
     .expect();
 }
@@ -145,28 +180,47 @@ fn aborted_tasks_end_and_joins_report_it() {
 #[test]
 fn clocks_of_nodes_drift_and_jump_independently() {
     run(9, LIMIT, |world| async move {
-        let (slow, fast) = (world.node("slow"), world.node("fast"));
+        let slow = world.node("slow");
+        let fast = world.node("fast");
         slow.boot_idle();
         fast.boot_idle();
-        let (one, two) = (slow.runtime().unwrap(), fast.runtime().unwrap());
-        assert_ne!(one.clock.now(), two.clock.now(), "monotonic clocks of nodes are unrelated");
+
+        let one = slow.runtime().unwrap();
+        let two = fast.runtime().unwrap();
+        assert_ne!(
+            one.clock.now(),
+            two.clock.now(),
+            "monotonic clocks of nodes are unrelated"
+        );
         slow.set_drift(-100_000);
         fast.set_drift(100_000);
-        let (before_one, before_two, wall) = (one.clock.now(), two.clock.now(), one.clock.wall());
+
+        let before_one = one.clock.now();
+        let before_two = two.clock.now();
+        let wall = one.clock.wall();
         world.sleep(SECOND * 100).await;
+
         let near = |span: Duration, seconds| span.abs_diff(SECOND * seconds) < SECOND / 100;
         assert!(near(one.clock.now().since(before_one), 90));
         assert!(near(two.clock.now().since(before_two), 110));
         let start = world.now();
-        fast.run(|runtime| async move { runtime.sleep(SECOND * 11).await }).await;
+        fast.run(|runtime| async move { runtime.sleep(SECOND * 11).await })
+            .await;
         assert!(near(world.now() - start, 10));
         slow.jump_wall(-1_000_000);
         assert!(one.clock.wall() < Timestamp(wall.get() - 800_000));
+
         let at = one.clock.now();
         slow.power_loss();
         slow.restart();
-        assert_ne!(slow.runtime().unwrap().clock.now().since(at), Duration::ZERO);
-        assert!(slow.runtime().unwrap().clock.wall() < wall, "the hardware clock keeps its offset");
+        assert_ne!(
+            slow.runtime().unwrap().clock.now().since(at),
+            Duration::ZERO
+        );
+        assert!(
+            slow.runtime().unwrap().clock.wall() < wall,
+            "the hardware clock keeps its offset"
+        );
     })
     .expect();
 }
@@ -182,23 +236,32 @@ fn marks_are_counted_and_the_seed_selects_sites() {
                 if buggify!("site") {
                     reachable!("fired");
                 }
+
                 expensive!({
                     checked += 1;
                     true
                 });
             }
+
             checked
         });
         assert_eq!(result.marks["even"], 200);
+
         let fired = result.buggified["site"];
         assert_eq!(result.marks.get("fired").copied().unwrap_or(0), fired);
         assert!(fired == 0 || (50..150).contains(&fired), "{fired}");
         armed += u64::from(fired > 0);
         assert!((3..50).contains(&result.expect()));
     }
+
     assert!((25..80).contains(&armed), "a quarter of seeds: {armed}");
-    let quiet =
-        run_with(Options { buggify: false, ..Options::new(1, LIMIT) }, |_| async { buggify!("site") });
+    let quiet = run_with(
+        Options {
+            buggify: false,
+            ..Options::new(1, LIMIT)
+        },
+        |_| async { buggify!("site") },
+    );
     assert!(!quiet.expect());
 }
 
@@ -206,6 +269,7 @@ fn marks_are_counted_and_the_seed_selects_sites() {
 async fn race(world: World) -> u64 {
     let node = world.node("n");
     node.boot_idle();
+
     let runtime = node.runtime().unwrap();
     let value = runtime.shared(0_u64);
     let add = |name| {
@@ -221,14 +285,24 @@ async fn race(world: World) -> u64 {
     for task in tasks {
         task.join().await;
     }
+
     value.with_now(|value| *value)
 }
 
 #[test]
 fn shared_state_is_interleaved_by_the_seed() {
-    let sums: BTreeSet<u64> = (0..10).map(|seed| run(seed, LIMIT, race).expect()).collect();
+    let sums: BTreeSet<u64> = (0..10)
+        .map(|seed| run(seed, LIMIT, race).expect())
+        .collect();
     assert!(sums.len() > 3 && sums.first() < Some(&20), "{sums:?}");
-    let plain = run_with(Options { interleave: Ratio::ZERO, ..Options::new(1, LIMIT) }, race);
+
+    let plain = run_with(
+        Options {
+            interleave: Ratio::ZERO,
+            ..Options::new(1, LIMIT)
+        },
+        race,
+    );
     assert_eq!(plain.expect(), 20);
 }
 
@@ -240,10 +314,15 @@ fn an_additional_draw_in_one_stream_does_not_change_others() {
             let node = world.node("n");
             node.boot_idle();
             let own = node.runtime().unwrap().entropy.next_u64();
-            (world.random(Salt::Faults).next_u64(), world.random(Salt::Config).below(1000), own)
+            (
+                world.random(Salt::Faults).next_u64(),
+                world.random(Salt::Config).below(1000),
+                own,
+            )
         })
     };
-    let (without, with) = (draws(0), draws(3));
+    let without = draws(0);
+    let with = draws(3);
     assert_ne!(without.hash, with.hash, "draws are part of the trace");
     assert_eq!(without.expect(), with.expect());
 }
@@ -256,5 +335,8 @@ fn failing_runs_of_one_seed_are_equal() {
         node.spawn("bad", async { panic!("always the same") });
         world.sleep(SECOND).await;
     });
-    assert!(matches!(result.unwrap().failure, Some(Failure::Panic { .. })));
+    assert!(matches!(
+        result.unwrap().failure,
+        Some(Failure::Panic { .. })
+    ));
 }

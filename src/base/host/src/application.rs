@@ -26,7 +26,11 @@ pub fn current() -> Runtime {
         clock: Arc::new(SystemClock::new()),
         network: Arc::new(TcpNetwork),
         storage: Arc::new(FileStorage),
-        tasks: Arc::new(Lanes { data: handle.clone(), control: handle, cores }),
+        tasks: Arc::new(Lanes {
+            data: handle.clone(),
+            control: handle,
+            cores,
+        }),
         entropy: Arc::new(SystemEntropy),
         interleave: None,
     }

@@ -13,7 +13,9 @@ pub(crate) struct SystemClock {
 
 impl SystemClock {
     pub(crate) fn new() -> SystemClock {
-        SystemClock { origin: tokio::time::Instant::now() }
+        SystemClock {
+            origin: tokio::time::Instant::now(),
+        }
     }
 }
 
@@ -33,6 +35,7 @@ impl Clock for SystemClock {
 
     fn sleep_until(&self, at: Instant) -> BoxFuture<'static, ()> {
         let deadline = self.origin.checked_add(Duration::from_nanos(at.0));
+
         // create the timer at the first poll, so that it runs on the lane that waits for it
         Box::pin(async move {
             match deadline {

@@ -24,8 +24,12 @@ pub fn read_confined(path: &str, rules: &PathRules) -> io::Result<Option<Vec<u8>
 
     let file = match RealPath::of(Path::new(path), rules).and_then(|real| real.open(Open::Read)) {
         Ok(file) => file,
-        Err(PathError::Forbidden(reason)) => return Err(reason.into_error(format!("cannot read {path}"))),
-        Err(PathError::System(error)) if matches!(error.kind(), NotFound | NotADirectory | IsADirectory) => {
+        Err(PathError::Forbidden(reason)) => {
+            return Err(reason.into_error(format!("cannot read {path}")));
+        }
+        Err(PathError::System(error))
+            if matches!(error.kind(), NotFound | NotADirectory | IsADirectory) =>
+        {
             return Ok(None);
         }
         Err(PathError::System(error)) => return Err(error),
@@ -34,7 +38,10 @@ pub fn read_confined(path: &str, rules: &PathRules) -> io::Result<Option<Vec<u8>
     let mut bytes = Vec::new();
     file.take(READ_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > READ_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "it is larger than 16 MiB"));
+        return Err(io::Error::new(
+            io::ErrorKind::FileTooLarge,
+            "it is larger than 16 MiB",
+        ));
     }
     Ok(Some(bytes))
 }
@@ -52,7 +59,9 @@ impl ConfinedStorage {
         let rules = self.0.clone();
         let at = PathBuf::from(path);
         let work = move || -> Result<(), PathError> { Ok(job(RealPath::of(&at, &rules)?)?) };
-        jobs::ended(spawn_blocking(work)).await.map_err(|error| explain(error, verb, Path::new(path)))
+        jobs::ended(spawn_blocking(work))
+            .await
+            .map_err(|error| explain(error, verb, Path::new(path)))
     }
 }
 
@@ -65,11 +74,19 @@ impl Storage for ConfinedStorage {
         Box::pin(async move { Err(only_attached(path)) })
     }
 
-    fn attach<'a>(&'a self, path: &'a str, create: bool) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
+    fn attach<'a>(
+        &'a self,
+        path: &'a str,
+        create: bool,
+    ) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
             if create {
-                self.run("create the directory", path, |real| real.create_directories()).await?;
+                self.run("create the directory", path, |real| {
+                    real.create_directories()
+                })
+                .await?;
             }
+
             let disk = ConfinedDisk {
                 rules: self.0.clone(),
                 traits: Arc::new(DiskTraits::new()),
@@ -85,7 +102,10 @@ impl Storage for ConfinedStorage {
 }
 
 fn only_attached(path: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::Unsupported, format!("a confined storage can only attach {path}"))
+    io::Error::new(
+        io::ErrorKind::Unsupported,
+        format!("a confined storage can only attach {path}"),
+    )
 }
 
 /// The message has the path as it was asked for, and does not tell where its links lead.
@@ -116,7 +136,10 @@ impl ConfinedDisk {
         Box::pin(async move {
             let at = self.plain.locate(path)?;
             let rules = self.rules.clone();
-            self.traits.jobs.run(move || job(&at, &rules).map_err(|error| explain(error, verb, &at))).await
+            self.traits
+                .jobs
+                .run(move || job(&at, &rules).map_err(|error| explain(error, verb, &at)))
+                .await
         })
     }
 
@@ -148,7 +171,9 @@ impl Disk for ConfinedDisk {
 
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<Vec<Entry>>> {
         // This gives only names. Each of them is checked when it is opened.
-        self.run("list", dir, |at, rules| Ok(disk::entries(RealPath::of(at, rules)?.as_path())?))
+        self.run("list", dir, |at, rules| {
+            Ok(disk::entries(RealPath::of(at, rules)?.as_path())?)
+        })
     }
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, io::Result<()>> {

@@ -37,11 +37,16 @@ impl HostDisk {
     /// The file system path of `path`. The paths come from validated names, but one that would leave the
     /// directory is still rejected.
     pub(crate) fn locate(&self, path: &str) -> io::Result<PathBuf> {
-        let inside = Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
+        let inside = Path::new(path)
+            .components()
+            .all(|part| matches!(part, Component::Normal(_)));
         if inside {
             Ok(self.root.join(path))
         } else {
-            let text = format!("{path:?} is not a path inside the log directory {}", self.shown);
+            let text = format!(
+                "{path:?} is not a path inside the log directory {}",
+                self.shown
+            );
             Err(io::Error::new(io::ErrorKind::InvalidInput, text))
         }
     }
@@ -61,7 +66,10 @@ impl HostDisk {
                 .jobs
                 .run(move || {
                     let done = job(&at).map_err(|error| {
-                        io::Error::new(error.kind(), format!("cannot {verb} {}: {error}", at.display()))
+                        io::Error::new(
+                            error.kind(),
+                            format!("cannot {verb} {}: {error}", at.display()),
+                        )
                     });
                     drop(lock);
                     done
@@ -85,14 +93,28 @@ pub(crate) fn entries(at: &Path) -> io::Result<Vec<Entry>> {
             // for example, a log that was moved to another disk and is opened through a link
             kind = behind.file_type();
         }
+
         entries.push(match entry.file_name().into_string() {
-            Ok(name) if kind.is_file() => Entry { name, kind: EntryKind::File },
-            Ok(name) if kind.is_dir() => Entry { name, kind: EntryKind::Directory },
-            Ok(name) => Entry { name, kind: EntryKind::Other },
+            Ok(name) if kind.is_file() => Entry {
+                name,
+                kind: EntryKind::File,
+            },
+            Ok(name) if kind.is_dir() => Entry {
+                name,
+                kind: EntryKind::Directory,
+            },
+            Ok(name) => Entry {
+                name,
+                kind: EntryKind::Other,
+            },
             // Milena has no such names, and the file cannot be opened by the converted name
-            Err(name) => Entry { name: name.to_string_lossy().into_owned(), kind: EntryKind::Other },
+            Err(name) => Entry {
+                name: name.to_string_lossy().into_owned(),
+                kind: EntryKind::Other,
+            },
         });
     }
+
     entries.sort();
     Ok(entries)
 }
@@ -103,11 +125,13 @@ impl Disk for HostDisk {
         self.on("open", path, move |at| {
             let mut options = OpenOptions::new();
             options.read(true);
+
             match how {
                 Open::Read => &mut options,
                 Open::Write => options.write(true).create(true),
                 Open::New => options.write(true).create_new(true),
             };
+
             // without this flag, opening a pipe for reading would wait for a writer; regular files are not
             // affected
             options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits() as i32);
@@ -119,6 +143,7 @@ impl Disk for HostDisk {
             if kind.is_fifo() {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "it is a pipe"));
             }
+
             Ok(Arc::new(HostFile::new(file, at.display().to_string(), traits)) as Arc<dyn File>)
         })
     }
@@ -139,7 +164,8 @@ impl Disk for HostDisk {
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             let to = self.locate(to)?;
-            self.on("rename", from, move |from| fs::rename(from, to)).await
+            self.on("rename", from, move |from| fs::rename(from, to))
+                .await
         })
     }
 
@@ -148,9 +174,12 @@ impl Disk for HostDisk {
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.on("remove the directory", path, |at| match fs::symlink_metadata(at)?.is_symlink() {
-            true => fs::remove_file(at),
-            false => fs::remove_dir(at),
+        self.on("remove the directory", path, |at| {
+            if fs::symlink_metadata(at)?.is_symlink() {
+                fs::remove_file(at)
+            } else {
+                fs::remove_dir(at)
+            }
         })
     }
 
@@ -170,8 +199,12 @@ impl Disk for HostDisk {
             let mine: Vec<Option<HostFile>> = files.iter().map(ours).collect();
             let group = mine.iter().flatten().cloned().collect();
             let mut synced = self.groups.sync(&self.traits.jobs, group).await.into_iter();
-            let foreign =
-                || io::Error::new(io::ErrorKind::InvalidInput, "only files of this host can be synced");
+            let foreign = || {
+                io::Error::new(
+                    io::ErrorKind::InvalidInput,
+                    "only files of this host can be synced",
+                )
+            };
             mine.iter()
                 .map(|file| match file {
                     Some(_) => synced.next().expect("one result per file"),
@@ -185,7 +218,10 @@ impl Disk for HostDisk {
         self.on("ask for the space of", "", |at| {
             let stat = rustix::fs::statvfs(at)?;
             let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-            Ok(Space { free: bytes(stat.f_bavail), total: bytes(stat.f_blocks) })
+            Ok(Space {
+                free: bytes(stat.f_bavail),
+                total: bytes(stat.f_blocks),
+            })
         })
     }
 

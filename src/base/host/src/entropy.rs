@@ -14,9 +14,12 @@ impl Entropy for SystemEntropy {
             match getrandom(&mut bytes[filled..], GetRandomFlags::empty()) {
                 Ok(got) => filled += got,
                 Err(rustix::io::Errno::INTR) => {}
-                Err(error) => panic!("the system provides no random numbers, which unique ids need: {error}"),
+                Err(error) => {
+                    panic!("the system provides no random numbers, which unique ids need: {error}")
+                }
             }
         }
+
         u64::from_ne_bytes(bytes)
     }
 }

@@ -40,7 +40,11 @@ pub(crate) struct DiskTraits {
 
 impl DiskTraits {
     pub(crate) fn new() -> DiskTraits {
-        DiskTraits { jobs: DiskJobs::new(), stalls: Stalls::new(), reads_may_wait: AtomicBool::new(false) }
+        DiskTraits {
+            jobs: DiskJobs::new(),
+            stalls: Stalls::new(),
+            reads_may_wait: AtomicBool::new(false),
+        }
     }
 }
 
@@ -87,13 +91,17 @@ impl HostFile {
         let last = len.saturating_sub(1);
         let probes = (0..len).step_by(PROBE_STEP).chain([last]);
         for at in probes {
-            match self.0.read_in_place(offset.saturating_add(at as u64), &mut [0]) {
+            match self
+                .0
+                .read_in_place(offset.saturating_add(at as u64), &mut [0])
+            {
                 Ok(InPlace::Read(_)) => {}
                 Ok(InPlace::WouldWait) => return false,
                 // sending the range will report the error
                 Err(_) => return true,
             }
         }
+
         true
     }
 
@@ -124,14 +132,23 @@ impl HostFile {
 
 impl Opened {
     fn failed(&self, verb: &str, error: io::Error) -> io::Error {
-        io::Error::new(error.kind(), format!("cannot {verb} {}: {error}", self.path))
+        io::Error::new(
+            error.kind(),
+            format!("cannot {verb} {}: {error}", self.path),
+        )
     }
 
     fn read_in_place(&self, offset: u64, buffer: &mut [u8]) -> io::Result<InPlace> {
         if self.disk.reads_may_wait.load(Ordering::Relaxed) {
             return Ok(InPlace::WouldWait);
         }
-        match preadv2(&self.file, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT) {
+
+        match preadv2(
+            &self.file,
+            &mut [IoSliceMut::new(buffer)],
+            offset,
+            ReadWriteFlags::NOWAIT,
+        ) {
             // some kernels return 0 for existing data that is not cached, so 0 is valid only at the end of
             // the file
             Ok(0) if offset < self.file.metadata()?.len() => Ok(InPlace::WouldWait),
@@ -161,6 +178,7 @@ impl Opened {
 
     fn write_all_untimed(&self, mut offset: u64, pieces: &[Bytes]) -> io::Result<()> {
         let mut left: &[Bytes] = pieces;
+
         // the number of bytes of `left[0]` that are already written
         let mut skip = 0;
         loop {
@@ -168,25 +186,41 @@ impl Opened {
                 left = &left[1..];
                 skip = 0;
             }
-            let Some(first) = left.first() else { return Ok(()) };
+
+            let Some(first) = left.first() else {
+                return Ok(());
+            };
+
             let mut slices = Vec::with_capacity(left.len().min(PIECES_A_WRITE_MAX));
             slices.push(IoSlice::new(&first[skip..]));
-            slices.extend(left[1..].iter().take(PIECES_A_WRITE_MAX - 1).map(|piece| IoSlice::new(piece)));
+            slices.extend(
+                left[1..]
+                    .iter()
+                    .take(PIECES_A_WRITE_MAX - 1)
+                    .map(|piece| IoSlice::new(piece)),
+            );
+
             let mut written = retry_on_intr(|| pwritev(&self.file, &slices, offset))?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
+
             offset += written as u64;
             while written > 0 {
                 let rest = left[0].len() - skip;
                 let step = rest.min(written);
                 written -= step;
                 skip += step;
+
                 if skip == left[0].len() {
                     left = &left[1..];
                     skip = 0;
                 }
-                always!(written == 0 || !left.is_empty(), "a write does not exceed the given data");
+
+                always!(
+                    written == 0 || !left.is_empty(),
+                    "a write does not exceed the given data"
+                );
             }
         }
     }
@@ -204,18 +238,31 @@ fn addressable(offset: u64, len: usize) -> io::Result<()> {
 }
 
 impl File for HostFile {
-    fn read_at<'a>(&'a self, offset: u64, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<usize>> {
+    fn read_at<'a>(
+        &'a self,
+        offset: u64,
+        buffer: &'a mut [u8],
+    ) -> BoxFuture<'a, io::Result<usize>> {
         Box::pin(async move {
             addressable(offset, buffer.len())?;
             if buffer.is_empty() {
                 return Ok(0);
             }
+
             let opened = &self.0;
-            match opened.read_in_place(offset, buffer).map_err(|error| opened.failed("read", error))? {
+            match opened
+                .read_in_place(offset, buffer)
+                .map_err(|error| opened.failed("read", error))?
+            {
                 InPlace::Read(read) => Ok(read),
                 InPlace::WouldWait => {
-                    let (job, len) = (opened.clone(), buffer.len().min(COLD_READ_MAX));
-                    let read = opened.disk.jobs.run(move || job.read_waiting(offset, len)).await;
+                    let job = opened.clone();
+                    let len = buffer.len().min(COLD_READ_MAX);
+                    let read = opened
+                        .disk
+                        .jobs
+                        .run(move || job.read_waiting(offset, len))
+                        .await;
                     let bytes = read.map_err(|error| opened.failed("read", error))?;
                     always!(bytes.len() <= buffer.len());
                     bytes.as_slice().copy_to_slice(&mut buffer[..bytes.len()]);
@@ -230,8 +277,13 @@ impl File for HostFile {
             addressable(offset, pieces.iter().map(Bytes::len).sum())?;
             let opened = &self.0;
             let written = if opened.disk.stalls.expected(Instant::now()) {
-                let (job, pieces) = (opened.clone(), pieces.to_vec());
-                opened.disk.jobs.run(move || job.write_all(offset, &pieces)).await
+                let job = opened.clone();
+                let pieces = pieces.to_vec();
+                opened
+                    .disk
+                    .jobs
+                    .run(move || job.write_all(offset, &pieces))
+                    .await
             } else {
                 opened.write_all(offset, pieces)
             };
@@ -250,7 +302,9 @@ impl File for HostFile {
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {
         // this does not block, because the system has the metadata of an open file in memory
         let len = self.0.file.metadata().map(|metadata| metadata.len());
-        Box::pin(std::future::ready(len.map_err(|error| self.0.failed("look at", error))))
+        Box::pin(std::future::ready(
+            len.map_err(|error| self.0.failed("look at", error)),
+        ))
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {
@@ -279,8 +333,14 @@ mod tests {
     #[test]
     fn a_range_dropped_from_the_page_cache_is_cold_until_it_is_loaded() {
         let path = std::env::temp_dir().join(format!("milena-host-warm-{}", std::process::id()));
-        let file = fs::File::options().read(true).write(true).create_new(true).open(&path).unwrap();
+        let file = fs::File::options()
+            .read(true)
+            .write(true)
+            .create_new(true)
+            .open(&path)
+            .unwrap();
         fs::remove_file(&path).unwrap();
+
         let file = HostFile::new(file, "warm".to_owned(), Arc::new(DiskTraits::new()));
         let len = 1 << 20;
         file.0.write_all(0, &[Bytes::from(vec![1; len])]).unwrap();
@@ -289,13 +349,20 @@ mod tests {
             // the file system does not support non-blocking reads, so everything counts as cold
             return;
         }
-        assert!(file.is_warm(len as u64, 10), "reads after the end do not wait");
+
+        assert!(
+            file.is_warm(len as u64, 10),
+            "reads after the end do not wait"
+        );
         rustix::fs::fadvise(&file.0.file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
         if file.is_warm(0, len) {
             // the file system is in memory
             return;
         }
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
         runtime.block_on(file.warm(0, len));
         assert!(file.is_warm(0, len));
         runtime.block_on(async {
@@ -308,15 +375,29 @@ mod tests {
     #[test]
     fn after_a_stall_writes_run_off_the_worker() {
         let path = std::env::temp_dir().join(format!("milena-host-stall-{}", std::process::id()));
-        let file = fs::File::options().read(true).write(true).create_new(true).open(&path).unwrap();
+        let file = fs::File::options()
+            .read(true)
+            .write(true)
+            .create_new(true)
+            .open(&path)
+            .unwrap();
         fs::remove_file(&path).unwrap();
+
         let file = HostFile::new(file, "stall".to_owned(), Arc::new(DiskTraits::new()));
         let now = Instant::now();
-        file.0.disk.stalls.note(now, now + std::time::Duration::from_secs(60));
+        file.0
+            .disk
+            .stalls
+            .note(now, now + std::time::Duration::from_secs(60));
         assert!(file.0.disk.stalls.expected(Instant::now()));
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .build()
+            .unwrap();
         runtime.block_on(async {
-            file.write_at(1, &[Bytes::from_static(b"ab"), Bytes::from_static(b"c")]).await.unwrap();
+            file.write_at(1, &[Bytes::from_static(b"ab"), Bytes::from_static(b"c")])
+                .await
+                .unwrap();
             let mut bytes = [9; 4];
             assert_eq!(file.read_at(0, &mut bytes).await.unwrap(), 4);
             assert_eq!(&bytes, b"\0abc");

@@ -9,29 +9,41 @@ pub(crate) fn canonical() -> io::Result<String> {
     let own = rustix::system::uname().nodename().to_owned();
     let shown = own.to_string_lossy();
     canonical_of(&own).map_err(|error| {
-        io::Error::new(error.kind(), format!("this machine's host name {shown:?} has no address: {error}"))
+        io::Error::new(
+            error.kind(),
+            format!("this machine's host name {shown:?} has no address: {error}"),
+        )
     })
 }
 
-#[expect(unsafe_code, reason = "the standard library does not return the canonical name")]
+#[expect(
+    unsafe_code,
+    reason = "the standard library does not return the canonical name"
+)]
 fn canonical_of(name: &CStr) -> io::Result<String> {
     // SAFETY: getaddrinfo(3) requires that all unused fields are zero.
     let mut hints: libc::addrinfo = unsafe { std::mem::zeroed() };
     hints.ai_flags = libc::AI_CANONNAME;
     hints.ai_socktype = libc::SOCK_STREAM;
     let mut found: *mut libc::addrinfo = ptr::null_mut();
+
     // SAFETY: `name` ends with a zero byte, and `hints` and `found` outlive the call.
     let code = unsafe { libc::getaddrinfo(name.as_ptr(), ptr::null(), &hints, &mut found) };
     if code != 0 {
         // SAFETY: the text is static.
         let reason = unsafe { CStr::from_ptr(libc::gai_strerror(code)) };
-        return Err(io::Error::new(io::ErrorKind::NotFound, reason.to_string_lossy().into_owned()));
+        return Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            reason.to_string_lossy().into_owned(),
+        ));
     }
+
     // SAFETY: after a success `found` is a list of at least one entry, whose first has the canonical name; the name is
     // copied before the list is freed, once.
     let canonical = unsafe {
         let first = (*found).ai_canonname;
-        let canonical = (!first.is_null()).then(|| CStr::from_ptr(first).to_string_lossy().into_owned());
+        let canonical =
+            (!first.is_null()).then(|| CStr::from_ptr(first).to_string_lossy().into_owned());
         libc::freeaddrinfo(found);
         canonical
     };

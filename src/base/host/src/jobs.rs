@@ -17,12 +17,17 @@ pub(crate) struct DiskJobs {
 
 impl DiskJobs {
     pub(crate) fn new() -> DiskJobs {
-        DiskJobs { slots: Arc::new(Semaphore::new(DISK_JOBS_MAX)) }
+        DiskJobs {
+            slots: Arc::new(Semaphore::new(DISK_JOBS_MAX)),
+        }
     }
 
     /// Runs `job` on a blocking thread and returns its result. The job completes even if the caller is
     /// dropped.
-    pub(crate) async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
         self.start(job).await.await
     }
 
@@ -31,7 +36,12 @@ impl DiskJobs {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> BoxFuture<'static, T> {
-        let slot = self.slots.clone().acquire_owned().await.expect("the slots of a disk are never closed");
+        let slot = self
+            .slots
+            .clone()
+            .acquire_owned()
+            .await
+            .expect("the slots of a disk are never closed");
         let job = tokio::task::spawn_blocking(move || {
             let result = job();
             drop(slot);

@@ -59,12 +59,16 @@ impl Host {
 
     /// Like [`Host::new`], with `bytes` of stack for each thread of the data lane instead of 2 MiB.
     pub fn with_stack(options: HostOptions, bytes: usize) -> io::Result<Host> {
-        Host::start(options, Builder::new_multi_thread().thread_stack_size(bytes))
+        Host::start(
+            options,
+            Builder::new_multi_thread().thread_stack_size(bytes),
+        )
     }
 
     fn start(options: HostOptions, data: &mut Builder) -> io::Result<Host> {
         panics::abort_on_panic();
         open_files::raise_limit();
+
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         let data = data
             .worker_threads(options.data_threads.unwrap_or_else(cores).max(1))
@@ -73,16 +77,26 @@ impl Host {
             .thread_name("milena-data")
             .enable_all()
             .build()?;
+
         let (control, control_handle) = start_control_lane()?;
         let runtime = Runtime {
             clock: Arc::new(SystemClock::new()),
             network: Arc::new(TcpNetwork),
             storage: Arc::new(FileStorage),
-            tasks: Arc::new(Lanes { data: data.handle().clone(), control: control_handle, cores: cores() }),
+            tasks: Arc::new(Lanes {
+                data: data.handle().clone(),
+                control: control_handle,
+                cores: cores(),
+            }),
             entropy: Arc::new(SystemEntropy),
             interleave: None,
         };
-        Ok(Host { runtime, data: Some(data), control: Some(control) })
+
+        Ok(Host {
+            runtime,
+            data: Some(data),
+            control: Some(control),
+        })
     }
 
     /// The runtime handle for all code that runs on this host.
@@ -102,7 +116,9 @@ impl Host {
     }
 
     fn data_lane(&self) -> &Tokio {
-        self.data.as_ref().expect("the data lane lives as long as the host")
+        self.data
+            .as_ref()
+            .expect("the data lane lives as long as the host")
     }
 }
 
@@ -113,6 +129,7 @@ impl Drop for Host {
             // a panic in that thread would have aborted the process
             let _ = control.thread.join();
         }
+
         if let Some(data) = self.data.take() {
             data.shutdown_timeout(SHUTDOWN_GRACE);
         }
@@ -127,12 +144,15 @@ fn start_control_lane() -> io::Result<(ControlLane, Handle)> {
         .enable_all()
         .build()?;
     let handle = lane.handle().clone();
+
     let (stop, stopped) = oneshot::channel::<()>();
-    let thread = std::thread::Builder::new().name("milena-control".to_owned()).spawn(move || {
-        // the receiver fails when the host drops the sender, which is the signal to stop
-        let _ = lane.block_on(stopped);
-        lane.shutdown_timeout(SHUTDOWN_GRACE);
-    })?;
+    let thread = std::thread::Builder::new()
+        .name("milena-control".to_owned())
+        .spawn(move || {
+            // the receiver fails when the host drops the sender, which is the signal to stop
+            let _ = lane.block_on(stopped);
+            lane.shutdown_timeout(SHUTDOWN_GRACE);
+        })?;
     Ok((ControlLane { stop, thread }, handle))
 }
 

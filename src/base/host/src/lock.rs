@@ -36,27 +36,46 @@ pub(crate) fn lock(path: &Path) -> io::Result<DirectoryLock> {
     let identity = (metadata.dev(), metadata.ino());
     let directory = File::open(path)?;
     if !held().insert(identity) {
-        return Err(io::Error::new(io::ErrorKind::ResourceBusy, "this process has already locked it"));
+        return Err(io::Error::new(
+            io::ErrorKind::ResourceBusy,
+            "this process has already locked it",
+        ));
     }
+
     // from here on, dropping `lock` removes the entry from the set
-    let mut lock = DirectoryLock { file: None, _directory: directory, identity };
+    let mut lock = DirectoryLock {
+        file: None,
+        _directory: directory,
+        identity,
+    };
+
     if let Err(rustix::io::Errno::WOULDBLOCK) =
         flock(&lock._directory, FlockOperation::NonBlockingLockExclusive)
     {
-        return Err(io::Error::new(io::ErrorKind::ResourceBusy, "another process has locked it"));
+        return Err(io::Error::new(
+            io::ErrorKind::ResourceBusy,
+            "another process has locked it",
+        ));
     }
+
     // if the file system cannot lock directories, only Kafka's lock is used
-    let file =
-        OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path.join(LOCK_FILE))?;
+    let file = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path.join(LOCK_FILE))?;
+
     match fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => {
             lock.file = Some(file);
             Ok(lock)
         }
         // POSIX allows both error codes
-        Err(rustix::io::Errno::AGAIN | rustix::io::Errno::ACCESS) => {
-            Err(io::Error::new(io::ErrorKind::ResourceBusy, "another process has locked it"))
-        }
+        Err(rustix::io::Errno::AGAIN | rustix::io::Errno::ACCESS) => Err(io::Error::new(
+            io::ErrorKind::ResourceBusy,
+            "another process has locked it",
+        )),
         Err(error) => Err(error.into()),
     }
 }

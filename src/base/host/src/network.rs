@@ -17,11 +17,19 @@ const ACCEPT_BACKLOG: u32 = 1024;
 pub(crate) struct TcpNetwork;
 
 impl Network for TcpNetwork {
-    fn listen<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+    fn listen<'a>(
+        &'a self,
+        host: &'a str,
+        port: u16,
+    ) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             let shown = show(host, port);
-            let candidates =
-                if host.is_empty() { every_interface(port).to_vec() } else { addresses(host, port).await? };
+            let candidates = if host.is_empty() {
+                every_interface(port).to_vec()
+            } else {
+                addresses(host, port).await?
+            };
+
             let mut last = None;
             for at in candidates {
                 match bind(at) {
@@ -32,6 +40,7 @@ impl Network for TcpNetwork {
                     Err(error) => last = Some(error),
                 }
             }
+
             Err(failed("listen on", &shown, last))
         })
     }
@@ -50,16 +59,25 @@ impl Network for TcpNetwork {
     }
 
     fn host_name(&self) -> BoxFuture<'_, io::Result<String>> {
-        Box::pin(async { tokio::task::spawn_blocking(host_name::canonical).await.map_err(io::Error::other)? })
+        Box::pin(async {
+            tokio::task::spawn_blocking(host_name::canonical)
+                .await
+                .map_err(io::Error::other)?
+        })
     }
 
     fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
         Box::pin(async move {
-            let found: Vec<IpAddr> =
-                addresses(host, 0).await?.into_iter().map(|at| at.ip().to_canonical()).collect();
-            match found.is_empty() {
-                true => Err(failed("resolve", host, None)),
-                false => Ok(found),
+            let found: Vec<IpAddr> = addresses(host, 0)
+                .await?
+                .into_iter()
+                .map(|at| at.ip().to_canonical())
+                .collect();
+
+            if found.is_empty() {
+                Err(failed("resolve", host, None))
+            } else {
+                Ok(found)
             }
         })
     }
@@ -97,6 +115,7 @@ async fn connect_to(at: SocketAddr) -> io::Result<TcpStream> {
 fn connection(stream: TcpStream, peer: SocketAddr) -> io::Result<Connection> {
     // replies are written completely, so waiting for more data would only delay them
     stream.set_nodelay(true)?;
+
     // as in Kafka, to detect clients that disappeared without closing the connection
     rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
     let local = stream.local_addr()?;
@@ -111,7 +130,12 @@ fn connection(stream: TcpStream, peer: SocketAddr) -> io::Result<Connection> {
 }
 
 fn bind(at: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if at.is_ipv6() { TcpSocket::new_v6()? } else { TcpSocket::new_v4()? };
+    let socket = if at.is_ipv6() {
+        TcpSocket::new_v6()?
+    } else {
+        TcpSocket::new_v4()?
+    };
+
     // allows a restarted server to listen while old connections are in TIME_WAIT
     socket.set_reuseaddr(true)?;
     socket.bind(at)?;
@@ -120,14 +144,21 @@ fn bind(at: SocketAddr) -> io::Result<TcpListener> {
 
 /// The IPv6 wildcard address accepts IPv4 connections too. The IPv4 address is for systems without IPv6.
 fn every_interface(port: u16) -> [SocketAddr; 2] {
-    [(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()]
+    [
+        (Ipv6Addr::UNSPECIFIED, port).into(),
+        (Ipv4Addr::UNSPECIFIED, port).into(),
+    ]
 }
 
 async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    let bare = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
+    let bare = host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+        .unwrap_or(host);
     if let Ok(address) = bare.parse::<IpAddr>() {
         return Ok(vec![(address, port).into()]);
     }
+
     let found: Vec<SocketAddr> = match tokio::net::lookup_host((host, port)).await {
         Ok(found) => found.collect(),
         Err(error) => {
@@ -156,8 +187,9 @@ fn show(host: &str, port: u16) -> String {
 fn failed(verb: &str, shown: &str, error: Option<io::Error>) -> io::Error {
     match error {
         Some(error) => io::Error::new(error.kind(), format!("cannot {verb} {shown}: {error}")),
-        None => {
-            io::Error::new(io::ErrorKind::NotFound, format!("cannot {verb} {shown}: the name has no address"))
-        }
+        None => io::Error::new(
+            io::ErrorKind::NotFound,
+            format!("cannot {verb} {shown}: the name has no address"),
+        ),
     }
 }

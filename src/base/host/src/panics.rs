@@ -31,10 +31,13 @@ pub(crate) fn abort_on_panic() {
 }
 
 fn message(panic: &PanicHookInfo<'_>, backtrace: &Backtrace) -> String {
-    let what = panic.payload_as_str().unwrap_or("a panic without a message");
+    let what = panic
+        .payload_as_str()
+        .unwrap_or("a panic without a message");
     let thread = std::thread::current();
     let thread = thread.name().unwrap_or("unnamed");
     let mut text = String::from("FATAL: ");
+
     // writing to a String cannot fail
     let _ = match panic.location() {
         Some(at) => write!(text, "{what} (at {at}, "),
@@ -45,10 +48,12 @@ fn message(panic: &PanicHookInfo<'_>, backtrace: &Backtrace) -> String {
         None => write!(text, "thread {thread:?})"),
     };
     text.push_str("\nThis is a bug in Milena. The process stops to prevent further damage.\n");
+
     if backtrace.status() == BacktraceStatus::Captured {
         let _ = writeln!(text, "{backtrace}");
     } else {
         text.push_str("Start it with RUST_BACKTRACE=1 to get a backtrace.\n");
     }
+
     text
 }

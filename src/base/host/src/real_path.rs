@@ -61,14 +61,22 @@ impl<'r> RealPath<'r> {
     fn checked(resolved: Resolved, rules: &'r PathRules) -> Result<RealPath<'r>, PathError> {
         // A link in a denied directory is denied too. Those in `/proc` lead to every open file of the node.
         let Resolved { path, links } = resolved;
-        if links.iter().chain([&path]).any(|place| is_within(place, &rules.denied)) {
+        if links
+            .iter()
+            .chain([&path])
+            .any(|place| is_within(place, &rules.denied))
+        {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
+
         if let Some(allowed) = &rules.allowed
             && !is_within(&path, &allowed.paths)
         {
-            return Err(PathError::Forbidden(ForbiddenPath::NotAllowed(allowed.key.clone())));
+            return Err(PathError::Forbidden(ForbiddenPath::NotAllowed(
+                allowed.key.clone(),
+            )));
         }
+
         Ok(RealPath { path, rules })
     }
 
@@ -93,13 +101,17 @@ impl<'r> RealPath<'r> {
             return Err(Errno::ISDIR.into());
         }
         if !metadata.is_file() {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file").into());
+            return Err(
+                io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file").into(),
+            );
         }
 
         // A hard link may have taken the name since the check, and `/proc` may be mounted elsewhere too.
-        let is_this_file =
-            |entry: &String| fs::metadata(entry).is_ok_and(|denied| identity(&denied) == identity(&metadata));
-        if self.rules.denied.iter().any(is_this_file) || fstatfs(&file)?.f_type == PROC_SUPER_MAGIC {
+        let is_this_file = |entry: &String| {
+            fs::metadata(entry).is_ok_and(|denied| identity(&denied) == identity(&metadata))
+        };
+        if self.rules.denied.iter().any(is_this_file) || fstatfs(&file)?.f_type == PROC_SUPER_MAGIC
+        {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
         Ok(file)
@@ -107,7 +119,11 @@ impl<'r> RealPath<'r> {
 
     /// The open directory that holds the last name, and that name.
     pub fn parent(&self) -> io::Result<(OwnedFd, &OsStr)> {
-        let (parent, name) = self.path.parent().zip(self.path.file_name()).ok_or(Errno::ISDIR)?;
+        let (parent, name) = self
+            .path
+            .parent()
+            .zip(self.path.file_name())
+            .ok_or(Errno::ISDIR)?;
         let mut directory = open_root()?;
         for step in parent.iter().skip(1) {
             directory = open_directory(&directory, step)?;
@@ -124,10 +140,18 @@ impl<'r> RealPath<'r> {
                     Ok(()) | Err(Errno::EXIST) => {}
                     Err(error) => return Err(error.into()),
                 }
-                fsync(openat(&directory, ".", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?)?;
+
+                fsync(openat(
+                    &directory,
+                    ".",
+                    OFlags::RDONLY | OFlags::CLOEXEC,
+                    Mode::empty(),
+                )?)?;
             }
+
             directory = open_directory(&directory, step)?;
         }
+
         Ok(())
     }
 }
@@ -135,14 +159,21 @@ impl<'r> RealPath<'r> {
 /// Whether `place`, whose directories are no links, is one of `entries` or below one.
 fn is_within(place: &Path, entries: &[String]) -> bool {
     // Comparing identities, not names, also recognises hard links, bind mounts and names in another case.
-    let existing = place.ancestors().filter_map(|at| fs::symlink_metadata(at).ok());
+    let existing = place
+        .ancestors()
+        .filter_map(|at| fs::symlink_metadata(at).ok());
     let on_the_way: Vec<Identity> = existing.map(|metadata| identity(&metadata)).collect();
 
     // An entry is looked up each time, since it may be replaced, as a renewed key store is.
-    entries.iter().filter(|entry| !entry.is_empty()).any(|entry| match fs::metadata(entry) {
-        Ok(metadata) => on_the_way.contains(&identity(&metadata)),
-        Err(_) => resolve(Path::new(entry)).is_ok_and(|missing| place.starts_with(missing.path)),
-    })
+    entries
+        .iter()
+        .filter(|entry| !entry.is_empty())
+        .any(|entry| match fs::metadata(entry) {
+            Ok(metadata) => on_the_way.contains(&identity(&metadata)),
+            Err(_) => {
+                resolve(Path::new(entry)).is_ok_and(|missing| place.starts_with(missing.path))
+            }
+        })
 }
 
 /// The device and the inode.
@@ -153,8 +184,10 @@ fn identity(metadata: &Metadata) -> Identity {
 }
 
 /// `PATH` needs no right to list a directory, only the right to pass through it.
-const DIRECTORY: OFlags =
-    OFlags::PATH.union(OFlags::DIRECTORY).union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
+const DIRECTORY: OFlags = OFlags::PATH
+    .union(OFlags::DIRECTORY)
+    .union(OFlags::NOFOLLOW)
+    .union(OFlags::CLOEXEC);
 
 fn open_root() -> Result<OwnedFd, Errno> {
     rustix::fs::open("/", DIRECTORY, Mode::empty())
@@ -179,10 +212,17 @@ fn resolve(path: &Path) -> io::Result<Resolved> {
     }
     let last_first = |path: &Path| -> Vec<OsString> {
         let steps = path.components().filter(|step| *step != Component::CurDir);
-        steps.rev().map(|step| step.as_os_str().to_owned()).collect()
+        steps
+            .rev()
+            .map(|step| step.as_os_str().to_owned())
+            .collect()
     };
 
-    let mut real = if path.is_absolute() { PathBuf::new() } else { std::env::current_dir()? };
+    let mut real = if path.is_absolute() {
+        PathBuf::new()
+    } else {
+        std::env::current_dir()?
+    };
     let mut remaining = last_first(path);
     let mut links = Vec::new();
     while let Some(step) = remaining.pop() {
@@ -190,6 +230,7 @@ fn resolve(path: &Path) -> io::Result<Resolved> {
             real.pop();
             continue;
         }
+
         // the step `/` of an absolute path replaces all that came before it
         real.push(step);
         if let Ok(target) = fs::read_link(&real) {
@@ -215,7 +256,10 @@ mod tests {
         let root = std::env::temp_dir().join(format!("milena-real-path-{}", std::process::id()));
         fs::create_dir_all(root.join("own")).unwrap();
         fs::write(root.join("own/key"), "secret").unwrap();
-        let rules = PathRules { allowed: None, denied: vec![root.join("own").display().to_string()] };
+        let rules = PathRules {
+            allowed: None,
+            denied: vec![root.join("own").display().to_string()],
+        };
         let checked = |name: &str| RealPath::of(&root.join(name), &rules).ok().unwrap();
 
         let as_file = checked("file");

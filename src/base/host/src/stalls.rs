@@ -24,7 +24,10 @@ pub(crate) struct Stalls {
 
 impl Stalls {
     pub(crate) fn new() -> Stalls {
-        Stalls { origin: Instant::now(), off_workers_until: AtomicU64::new(0) }
+        Stalls {
+            origin: Instant::now(),
+            off_workers_until: AtomicU64::new(0),
+        }
     }
 
     /// Whether a write that starts at `now` should run off the workers.
@@ -35,7 +38,8 @@ impl Stalls {
     /// Records the duration of a write.
     pub(crate) fn note(&self, began: Instant, ended: Instant) {
         if ended.saturating_duration_since(began) > STALL {
-            self.off_workers_until.fetch_max(self.since_origin(ended + AVOID_FOR), Ordering::Relaxed);
+            self.off_workers_until
+                .fetch_max(self.since_origin(ended + AVOID_FOR), Ordering::Relaxed);
         }
     }
 
@@ -55,7 +59,10 @@ mod tests {
         assert!(!stalls.expected(start));
 
         stalls.note(start, start + STALL);
-        assert!(!stalls.expected(start + STALL), "exactly the limit is not a stall");
+        assert!(
+            !stalls.expected(start + STALL),
+            "exactly the limit is not a stall"
+        );
 
         let ended = start + STALL * 3;
         stalls.note(start, ended);
@@ -65,8 +72,14 @@ mod tests {
 
         let again = ended + AVOID_FOR / 2;
         stalls.note(again, again + STALL * 2);
-        assert!(stalls.expected(ended + AVOID_FOR), "a later stall extends the period");
+        assert!(
+            stalls.expected(ended + AVOID_FOR),
+            "a later stall extends the period"
+        );
         stalls.note(start, ended);
-        assert!(stalls.expected(ended + AVOID_FOR), "an earlier stall does not shorten it");
+        assert!(
+            stalls.expected(ended + AVOID_FOR),
+            "an earlier stall does not shorten it"
+        );
     }
 }

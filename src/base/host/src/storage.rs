@@ -25,16 +25,24 @@ impl Storage for FileStorage {
         })
     }
 
-    fn attach<'a>(&'a self, path: &'a str, create: bool) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
+    fn attach<'a>(
+        &'a self,
+        path: &'a str,
+        create: bool,
+    ) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
             if create {
                 let at = path.to_owned();
-                jobs::ended(spawn_blocking(move || create_durably(Path::new(&at)))).await.map_err(
-                    |error| {
-                        io::Error::new(error.kind(), format!("cannot create the directory {path}: {error}"))
-                    },
-                )?;
+                jobs::ended(spawn_blocking(move || create_durably(Path::new(&at))))
+                    .await
+                    .map_err(|error| {
+                        io::Error::new(
+                            error.kind(),
+                            format!("cannot create the directory {path}: {error}"),
+                        )
+                    })?;
             }
+
             Ok(Arc::new(HostDisk::new(path, None)) as Arc<dyn Disk>)
         })
     }
@@ -49,7 +57,10 @@ impl Storage for FileStorage {
             match jobs::ended(spawn_blocking(move || disk::entries(Path::new(&at)))).await {
                 Ok(entries) => Ok(Some(entries)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-                Err(error) => Err(io::Error::new(error.kind(), format!("cannot list {path}: {error}"))),
+                Err(error) => Err(io::Error::new(
+                    error.kind(),
+                    format!("cannot list {path}: {error}"),
+                )),
             }
         })
     }
@@ -57,8 +68,12 @@ impl Storage for FileStorage {
 
 fn take(path: &str) -> io::Result<DirectoryLock> {
     if path.is_empty() {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "a log directory has an empty path"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "a log directory has an empty path",
+        ));
     }
+
     let directory = Path::new(path);
     if directory.exists() && !directory.is_dir() {
         return Err(io::Error::new(
@@ -66,9 +81,14 @@ fn take(path: &str) -> io::Result<DirectoryLock> {
             format!("{path} is a file and cannot be a log directory: name a directory instead"),
         ));
     }
+
     create_durably(directory).map_err(|error| {
-        io::Error::new(error.kind(), format!("cannot create the log directory {path}: {error}"))
+        io::Error::new(
+            error.kind(),
+            format!("cannot create the log directory {path}: {error}"),
+        )
     })?;
+
     lock::lock(directory).map_err(|error| {
         let kind = error.kind();
         let text = match kind {
@@ -87,19 +107,24 @@ fn take(path: &str) -> io::Result<DirectoryLock> {
 /// Creates `directory` and its missing parents, and syncs every parent that got a new entry. Without the
 /// sync, a crash could remove the directory with all its logs.
 fn create_durably(directory: &Path) -> io::Result<()> {
-    let missing: Vec<&Path> =
-        directory.ancestors().take_while(|at| !at.as_os_str().is_empty() && !at.exists()).collect();
+    let missing: Vec<&Path> = directory
+        .ancestors()
+        .take_while(|at| !at.as_os_str().is_empty() && !at.exists())
+        .collect();
+
     for at in missing.into_iter().rev() {
         match std::fs::create_dir(at) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && at.is_dir() => {}
             Err(error) => return Err(error),
         }
+
         let parent = match at.parent() {
             Some(parent) if !parent.as_os_str().is_empty() => parent,
             _ => Path::new("."),
         };
         std::fs::File::open(parent)?.sync_all()?;
     }
+
     Ok(())
 }

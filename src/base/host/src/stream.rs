@@ -20,7 +20,13 @@ const SEND_MAX: usize = 512 << 10;
 /// Splits `stream` into its halves.
 pub(crate) fn halves(stream: TcpStream) -> (TcpRead, TcpWrite) {
     let (read, write) = stream.into_split();
-    (TcpRead(read), TcpWrite { half: write, warming: None })
+    (
+        TcpRead(read),
+        TcpWrite {
+            half: write,
+            warming: None,
+        },
+    )
 }
 
 /// The receiving half.
@@ -46,7 +52,11 @@ pub(crate) struct TcpWrite {
 }
 
 impl AsyncWrite for TcpWrite {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.half).poll_write(cx, bytes)
     }
 
@@ -85,6 +95,7 @@ impl WriteHalf for TcpWrite {
                 "only files of this host can be sent",
             )));
         };
+
         let len = len.min(SEND_MAX);
         let mut warmed = false;
         loop {
@@ -93,13 +104,16 @@ impl WriteHalf for TcpWrite {
                 self.warming = None;
                 warmed = true;
             }
+
             let stream: &TcpStream = self.half.as_ref();
             ready!(stream.poll_write_ready(cx))?;
+
             // without this, sendfile would block the worker until the disk has read the data
             if !warmed && !file.is_warm(offset, len) {
                 self.warming = Some(file.warm(offset, len));
                 continue;
             }
+
             // on WouldBlock, `try_io` clears the readiness, so that the next iteration waits for it
             let sent = stream.try_io(Interest::WRITABLE, || send(stream, file, offset, len));
             match sent {
@@ -125,5 +139,7 @@ impl WriteHalf for TcpWrite {
 fn send(stream: &TcpStream, file: &HostFile, offset: u64, len: usize) -> io::Result<usize> {
     let file = file.fd().expect("a file of the host has a descriptor");
     let mut at = offset;
-    Ok(rustix::io::retry_on_intr(|| rustix::fs::sendfile(stream.as_fd(), file, Some(&mut at), len))?)
+    Ok(rustix::io::retry_on_intr(|| {
+        rustix::fs::sendfile(stream.as_fd(), file, Some(&mut at), len)
+    })?)
 }

@@ -43,7 +43,10 @@ pub(crate) struct SyncTimes {
 
 impl SyncTimes {
     pub(crate) fn new() -> SyncTimes {
-        SyncTimes { each: [None; SIZES], whole: [None; SIZES] }
+        SyncTimes {
+            each: [None; SIZES],
+            whole: [None; SIZES],
+        }
     }
 
     /// Chooses the way for `files` files when the machine has `dirty_bytes` of dirty data.
@@ -51,11 +54,18 @@ impl SyncTimes {
         if files < WHOLE_FILES_MIN || dirty_bytes > DIRTY_BYTES_MAX {
             return Way::Separate;
         }
-        let Some((whole, measured)) = self.whole[size_of(files)] else { return Way::FileSystem };
+        let Some((whole, measured)) = self.whole[size_of(files)] else {
+            return Way::FileSystem;
+        };
+
         let guess = || EACH_GUESS.saturating_mul(u32::try_from(files).unwrap_or(u32::MAX));
         let each = self.each[size_of(files)].unwrap_or_else(guess);
         let is_expired = now.saturating_duration_since(measured) > EXPIRY;
-        if whole <= each || is_expired { Way::FileSystem } else { Way::Separate }
+        if whole <= each || is_expired {
+            Way::FileSystem
+        } else {
+            Way::Separate
+        }
     }
 
     /// Records that syncing `files` files in this way took `took`.
@@ -94,7 +104,8 @@ mod tests {
 
     #[test]
     fn few_files_are_synced_separately_and_many_together() {
-        let (times, now) = (SyncTimes::new(), Instant::now());
+        let times = SyncTimes::new();
+        let now = Instant::now();
         assert_eq!(times.choose(1, 0, now), Way::Separate);
         assert_eq!(times.choose(WHOLE_FILES_MIN - 1, 0, now), Way::Separate);
         assert_eq!(times.choose(WHOLE_FILES_MIN, 0, now), Way::FileSystem);
@@ -103,40 +114,62 @@ mod tests {
 
     #[test]
     fn a_sync_does_not_wait_for_much_other_dirty_data() {
-        let (times, now) = (SyncTimes::new(), Instant::now());
+        let times = SyncTimes::new();
+        let now = Instant::now();
         assert_eq!(times.choose(1000, DIRTY_BYTES_MAX + 1, now), Way::Separate);
     }
 
     #[test]
     fn a_slow_file_system_sync_is_avoided_for_a_while() {
-        let (mut times, now) = (SyncTimes::new(), Instant::now());
+        let mut times = SyncTimes::new();
+        let now = Instant::now();
         times.note(Way::FileSystem, FILES, Duration::from_millis(1), now);
         assert_eq!(times.choose(FILES, 0, now), Way::FileSystem);
         times.note(Way::FileSystem, FILES, Duration::from_secs(1), now);
         assert_eq!(times.choose(FILES, 0, now), Way::Separate);
         assert_eq!(times.choose(FILES, 0, now + EXPIRY), Way::Separate);
+
         let later = now + EXPIRY + Duration::from_nanos(1);
         assert_eq!(times.choose(FILES, 0, later), Way::FileSystem);
         times.note(Way::FileSystem, FILES, Duration::from_millis(1), later);
-        assert_eq!(times.choose(FILES, 0, later), Way::FileSystem, "expired measurements have no weight");
+        assert_eq!(
+            times.choose(FILES, 0, later),
+            Way::FileSystem,
+            "expired measurements have no weight"
+        );
     }
 
     #[test]
     fn separate_syncs_are_tried_and_kept_if_they_are_faster() {
-        let (mut times, now) = (SyncTimes::new(), Instant::now());
+        let mut times = SyncTimes::new();
+        let now = Instant::now();
         times.note(Way::FileSystem, FILES, Duration::from_millis(50), now);
-        assert_eq!(times.choose(FILES, 0, now), Way::Separate, "slower than the best value of the other way");
+        assert_eq!(
+            times.choose(FILES, 0, now),
+            Way::Separate,
+            "slower than the best value of the other way"
+        );
+
         let mut slow = SyncTimes::new();
         slow.note(Way::FileSystem, FILES, Duration::from_millis(50), now);
         slow.note(Way::Separate, FILES, Duration::from_millis(500), now);
-        assert_eq!(slow.choose(FILES, 0, now), Way::FileSystem, "as on a journalling file system");
+        assert_eq!(
+            slow.choose(FILES, 0, now),
+            Way::FileSystem,
+            "as on a journalling file system"
+        );
         times.note(Way::Separate, FILES, Duration::from_millis(5), now);
-        assert_eq!(times.choose(FILES, 0, now), Way::Separate, "as on a file system with other writers");
+        assert_eq!(
+            times.choose(FILES, 0, now),
+            Way::Separate,
+            "as on a file system with other writers"
+        );
     }
 
     #[test]
     fn measurements_of_large_groups_do_not_affect_small_ones() {
-        let (mut times, now) = (SyncTimes::new(), Instant::now());
+        let mut times = SyncTimes::new();
+        let now = Instant::now();
         times.note(Way::FileSystem, 1000, Duration::from_secs(1), now);
         assert_eq!(times.choose(1000, 0, now), Way::Separate);
         assert_eq!(times.choose(10, 0, now), Way::FileSystem);

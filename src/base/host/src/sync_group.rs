@@ -25,7 +25,10 @@ use crate::sync_choice::{SyncTimes, Way};
 /// The number of files that are synced separately at the same time. Disks handle several syncs at once, and a
 /// journalling file system combines them in one journal commit.
 const SYNCS_AT_ONCE_MAX: usize = 8;
-const _: () = assert!(SYNCS_AT_ONCE_MAX < DISK_JOBS_MAX, "a group commit leaves threads for reads");
+const _: () = assert!(
+    SYNCS_AT_ONCE_MAX < DISK_JOBS_MAX,
+    "a group commit leaves threads for reads"
+);
 /// The type that statfs(2) returns for ext2, ext3 and ext4. Only there, syncfs was measured and its error
 /// reporting checked.
 const EXT4: u64 = 0xEF53;
@@ -51,33 +54,50 @@ impl SyncGroups {
     /// For the existing log directory at `root`.
     pub(crate) fn new(root: &Path) -> SyncGroups {
         let whole = Whole::open(root).ok().flatten().map(Arc::new);
-        SyncGroups { whole, times: Arc::new(Mutex::new(SyncTimes::new())) }
+        SyncGroups {
+            whole,
+            times: Arc::new(Mutex::new(SyncTimes::new())),
+        }
     }
 
     /// Syncs data and length of all files. Returns one result per file, in order.
     pub(crate) async fn sync(&self, jobs: &DiskJobs, files: Vec<HostFile>) -> Synced {
-        let (count, began) = (files.len(), Instant::now());
+        let count = files.len();
+        let began = Instant::now();
         let (way, results) = match self.sync_whole(jobs, files).await {
             Ok(results) => (Way::FileSystem, results),
             Err(files) => (Way::Separate, sync_each(jobs, files.into()).await),
         };
         always!(results.len() == count, "one result per file");
+
         if count > 0 {
             let now = Instant::now();
             lock(&self.times).note(way, count, now.saturating_duration_since(began), now);
         }
+
         results
     }
 
     /// Syncs the whole file system, or returns the files if they should be synced separately.
-    async fn sync_whole(&self, jobs: &DiskJobs, files: Vec<HostFile>) -> Result<Synced, Vec<HostFile>> {
-        let Some(whole) = self.whole.clone() else { return Err(files) };
-        let (times, count) = (self.times.clone(), files.len());
-        let chosen = move |dirty| lock(&times).choose(count, dirty, Instant::now()) == Way::FileSystem;
+    async fn sync_whole(
+        &self,
+        jobs: &DiskJobs,
+        files: Vec<HostFile>,
+    ) -> Result<Synced, Vec<HostFile>> {
+        let Some(whole) = self.whole.clone() else {
+            return Err(files);
+        };
+
+        let times = self.times.clone();
+        let count = files.len();
+        let chosen =
+            move |dirty| lock(&times).choose(count, dirty, Instant::now()) == Way::FileSystem;
+
         // read the dirty bytes from /proc only if they can matter
         if !chosen(0) {
             return Err(files);
         }
+
         jobs.run(move || match dirty_bytes() {
             Ok(dirty) if chosen(dirty) => Ok(whole.sync(&files)),
             _ => Err(files),
@@ -97,6 +117,7 @@ impl Whole {
         if stat.f_type as u64 != EXT4 {
             return Ok(None);
         }
+
         let device = root.metadata()?.st_dev();
         Ok(Some(Whole { root, device }))
     }
@@ -105,6 +126,7 @@ impl Whole {
     fn sync(&self, files: &[HostFile]) -> Synced {
         let mut results: Synced = files.iter().map(|file| self.begin(file)).collect();
         let whole = rustix::fs::syncfs(&self.root);
+
         for (file, result) in files.iter().zip(&mut results) {
             let ended = match whole {
                 Ok(()) => file_range(file, libc::SYNC_FILE_RANGE_WAIT_BEFORE),
@@ -114,14 +136,22 @@ impl Whole {
                 *result = ended.map_err(|error| file.failed_to_sync(error));
             }
         }
+
         results
     }
 
     fn begin(&self, file: &HostFile) -> io::Result<()> {
-        if file.file().metadata().map_err(|error| file.failed_to_sync(error))?.st_dev() != self.device {
+        if file
+            .file()
+            .metadata()
+            .map_err(|error| file.failed_to_sync(error))?
+            .st_dev()
+            != self.device
+        {
             // the file is on another file system, reached through a link or a mount
             return file.sync();
         }
+
         file_range(file, libc::SYNC_FILE_RANGE_WRITE).map_err(|error| file.failed_to_sync(error))
     }
 }
@@ -143,7 +173,9 @@ fn dirty_bytes() -> io::Result<u64> {
 }
 
 fn dirty_in(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("Dirty:"))?;
+    let line = meminfo
+        .lines()
+        .find_map(|line| line.strip_prefix("Dirty:"))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     kib.checked_mul(1024)
 }
@@ -153,9 +185,11 @@ async fn sync_each(jobs: &DiskJobs, files: Arc<[HostFile]>) -> Synced {
     let next = Arc::new(AtomicUsize::new(0));
     let mut threads = Vec::new();
     for _ in 0..files.len().min(SYNCS_AT_ONCE_MAX) {
-        let (files, next) = (files.clone(), next.clone());
+        let files = files.clone();
+        let next = next.clone();
         threads.push(jobs.start(move || sync_in_turn(&files, &next)).await);
     }
+
     let mut results: Vec<Option<io::Result<()>>> = files.iter().map(|_| None).collect();
     for thread in threads {
         for (index, result) in thread.await {
@@ -163,7 +197,11 @@ async fn sync_each(jobs: &DiskJobs, files: Arc<[HostFile]>) -> Synced {
             results[index] = Some(result);
         }
     }
-    results.into_iter().map(|result| result.expect("every file was synced")).collect()
+
+    results
+        .into_iter()
+        .map(|result| result.expect("every file was synced"))
+        .collect()
 }
 
 /// Syncs the next file that no other thread has started, until none is left.
@@ -171,7 +209,9 @@ fn sync_in_turn(files: &[HostFile], next: &AtomicUsize) -> Vec<(usize, io::Resul
     let mut done = Vec::new();
     loop {
         let index = next.fetch_add(1, Ordering::Relaxed);
-        let Some(file) = files.get(index) else { return done };
+        let Some(file) = files.get(index) else {
+            return done;
+        };
         done.push((index, file.sync()));
     }
 }

@@ -9,7 +9,11 @@ use milena_runtime::io::{AsyncReadExt, AsyncWriteExt};
 use milena_runtime::sync::oneshot;
 
 fn application<T>(main: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(main)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap()
+        .block_on(main)
 }
 
 #[test]
@@ -27,6 +31,7 @@ fn clients_use_the_applications_tasks_time_and_network() {
         connection.read.read_to_end(&mut read).await.unwrap();
         assert_eq!(read, b"hello");
         assert!(server.join().await);
+
         let before = runtime.clock.now();
         runtime.sleep(Duration::from_millis(5)).await;
         assert!(runtime.clock.now().since(before) >= Duration::from_millis(5));
@@ -45,10 +50,15 @@ fn a_panic_ends_only_its_task() {
         });
         assert!(!broken.join().await, "the task did not end normally");
         assert!(receiver.await.is_err());
+
         let job = runtime.clone();
         let broken = runtime.spawn(Lane::Data, "broken", async move {
-            job.blocking(|| panic!("this panic belongs to the test")).await;
+            job.blocking(|| panic!("this panic belongs to the test"))
+                .await;
         });
-        assert!(!broken.join().await, "the panic of the job continues in the task");
+        assert!(
+            !broken.join().await,
+            "the panic of the job continues in the task"
+        );
     });
 }

@@ -20,7 +20,10 @@ fn each_lane_runs_its_tasks_on_its_own_threads() {
     let host = host();
     let runtime = host.runtime();
     host.block_on(async {
-        for (lane, thread) in [(Lane::Data, "milena-data"), (Lane::Control, "milena-control")] {
+        for (lane, thread) in [
+            (Lane::Data, "milena-data"),
+            (Lane::Control, "milena-control"),
+        ] {
             let (sender, receiver) = oneshot::channel();
             let inner = runtime.clone();
             let task = runtime.spawn(lane, "reports its thread", async move {
@@ -35,7 +38,10 @@ fn each_lane_runs_its_tasks_on_its_own_threads() {
 
 #[test]
 fn the_control_lane_runs_while_every_data_thread_is_blocked() {
-    let host = Host::new(HostOptions { data_threads: Some(1) }).unwrap();
+    let host = Host::new(HostOptions {
+        data_threads: Some(1),
+    })
+    .unwrap();
     let runtime = host.runtime();
     let (release, stuck) = mpsc::channel::<()>();
     let (began, beginning) = mpsc::channel::<()>();
@@ -44,6 +50,7 @@ fn the_control_lane_runs_while_every_data_thread_is_blocked() {
         stuck.recv().unwrap();
     });
     beginning.recv().unwrap();
+
     let inner = runtime.clone();
     runtime.spawn(Lane::Control, "unblocks it", async move {
         inner.sleep(Duration::from_millis(1)).await;
@@ -54,6 +61,7 @@ fn the_control_lane_runs_while_every_data_thread_is_blocked() {
         );
         release.send(()).unwrap();
     });
+
     assert!(host.block_on(stuck_task.join()));
 }
 
@@ -63,7 +71,9 @@ fn blocking_jobs_run_off_the_lanes_and_return_their_result() {
     let runtime = host.runtime();
     host.block_on(async {
         let here = std::thread::current().id();
-        let (there, sum) = runtime.blocking(|| (std::thread::current().id(), (1..=10).sum::<u32>())).await;
+        let (there, sum) = runtime
+            .blocking(|| (std::thread::current().id(), (1..=10).sum::<u32>()))
+            .await;
         assert_ne!(here, there);
         assert_eq!(sum, 55);
     });
@@ -92,11 +102,16 @@ fn waits_follow_the_clock() {
         runtime.sleep(span).await;
         assert!(runtime.clock.now().since(began) >= span, "never too early");
         runtime.sleep_until(began).await;
+
         let never = runtime.sleep_until(Instant(u64::MAX));
         assert_eq!(runtime.timeout(span, never).await, Err(TimedOut));
         assert_eq!(runtime.timeout(Duration::MAX, async { 7 }).await, Ok(7));
     });
-    assert!(runtime.clock.wall() > Timestamp(1_700_000_000_000), "the wall clock counts milliseconds");
+
+    assert!(
+        runtime.clock.wall() > Timestamp(1_700_000_000_000),
+        "the wall clock counts milliseconds"
+    );
 }
 
 #[test]

@@ -27,6 +27,7 @@ async fn read_slowly(mut from: Box<dyn ReadHalf>, runtime: Runtime, slow_until: 
         if read == 0 {
             return got;
         }
+
         got.extend_from_slice(&chunk[..read]);
         if got.len() < slow_until {
             runtime.sleep(std::time::Duration::from_millis(2)).await;
@@ -34,7 +35,11 @@ async fn read_slowly(mut from: Box<dyn ReadHalf>, runtime: Runtime, slow_until: 
     }
 }
 
-fn slow_reader(runtime: &Runtime, from: Box<dyn ReadHalf>, slow_until: usize) -> oneshot::Receiver<Vec<u8>> {
+fn slow_reader(
+    runtime: &Runtime,
+    from: Box<dyn ReadHalf>,
+    slow_until: usize,
+) -> oneshot::Receiver<Vec<u8>> {
     let (sender, receiver) = oneshot::channel();
     let on = runtime.clone();
     runtime.spawn(Lane::Control, "slow reader", async move {
@@ -53,6 +58,7 @@ fn both_sides_know_each_others_address() {
         assert_eq!(ours.peer, theirs.local);
         assert_eq!(ours.security, ConnectionSecurity::PLAINTEXT);
         ours.write.write_all(b"ping").await.unwrap();
+
         let mut bytes = [0; 4];
         theirs.read.read_exact(&mut bytes).await.unwrap();
         theirs.write.write_all(b"pong").await.unwrap();
@@ -66,14 +72,21 @@ fn host_names_and_all_interfaces_can_be_listened_on() {
     let host = host();
     let network = host.runtime().network;
     host.block_on(async {
-        for (at, from) in [("localhost", "localhost"), ("", "127.0.0.1"), ("0.0.0.0", "localhost")] {
+        for (at, from) in [
+            ("localhost", "localhost"),
+            ("", "127.0.0.1"),
+            ("0.0.0.0", "localhost"),
+        ] {
             let mut listener = network.listen(at, 0).await.unwrap();
             let port = listener.local_addr().port();
             assert_ne!(port, 0);
             let ours = network.connect(from, port).await.unwrap();
             let theirs = listener.accept().await.unwrap();
             assert!(theirs.peer.is_ipv4() || theirs.peer.ip().to_canonical().is_loopback());
-            assert_eq!(ours.local, theirs.peer, "an IPv4 client has an IPv4 address");
+            assert_eq!(
+                ours.local, theirs.peer,
+                "an IPv4 client has an IPv4 address"
+            );
         }
     });
 }
@@ -87,7 +100,11 @@ fn a_port_has_one_listener_and_is_free_after_it_is_dropped() {
         let port = listener.local_addr().port();
         let error = network.listen("127.0.0.1", port).await.err().unwrap();
         assert_eq!(error.kind(), ErrorKind::AddrInUse);
-        assert!(error.to_string().contains(&format!("127.0.0.1:{port}")), "{error}");
+        assert!(
+            error.to_string().contains(&format!("127.0.0.1:{port}")),
+            "{error}"
+        );
+
         // the server closes first, so that its port stays in TIME_WAIT
         let mut ours = network.connect("127.0.0.1", port).await.unwrap();
         drop(listener.accept().await.unwrap());
@@ -102,10 +119,18 @@ fn a_refused_connection_error_has_the_address() {
     let host = host();
     let network = host.runtime().network;
     host.block_on(async {
-        let port = network.listen("127.0.0.1", 0).await.unwrap().local_addr().port();
+        let port = network
+            .listen("127.0.0.1", 0)
+            .await
+            .unwrap()
+            .local_addr()
+            .port();
         let error = network.connect("127.0.0.1", port).await.err().unwrap();
         assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
-        assert!(error.to_string().contains(&format!("127.0.0.1:{port}")), "{error}");
+        assert!(
+            error.to_string().contains(&format!("127.0.0.1:{port}")),
+            "{error}"
+        );
     });
 }
 
@@ -118,9 +143,13 @@ fn a_socket_never_connects_to_itself() {
         let listener = runtime.network.listen("127.0.0.1", 0).await.unwrap();
         let port = listener.local_addr().port() & !1;
         drop(listener);
+
         for _ in 0..40_000 {
             let connected = runtime.network.connect("127.0.0.1", port).await;
-            assert_eq!(connected.err().map(|error| error.kind()), Some(ErrorKind::ConnectionRefused));
+            assert_eq!(
+                connected.err().map(|error| error.kind()),
+                Some(ErrorKind::ConnectionRefused)
+            );
         }
     });
 }
@@ -135,18 +164,26 @@ fn short_vectored_writes_lose_no_data() {
         let got = slow_reader(&runtime, theirs.read, 4 << 20);
         let mut write = ours.write;
         assert!(write.is_write_vectored());
-        let (mut at, mut short) = (0, 0);
+
+        let mut at = 0;
+        let mut short = 0;
         while at < body.len() {
             let rest = &body[at..];
             let third = rest.len() / 3;
-            let slices = [IoSlice::new(&rest[..third]), IoSlice::new(&[]), IoSlice::new(&rest[third..])];
-            let written = std::future::poll_fn(|cx| Pin::new(&mut *write).poll_write_vectored(cx, &slices))
-                .await
-                .unwrap();
+            let slices = [
+                IoSlice::new(&rest[..third]),
+                IoSlice::new(&[]),
+                IoSlice::new(&rest[third..]),
+            ];
+            let written =
+                std::future::poll_fn(|cx| Pin::new(&mut *write).poll_write_vectored(cx, &slices))
+                    .await
+                    .unwrap();
             assert!(written > 0 && written <= rest.len());
             short += usize::from(written < rest.len());
             at += written;
         }
+
         assert!(short > 0, "a socket does not take 40 MiB at once");
         write.flush().await.unwrap();
         drop((write, ours.read));
@@ -156,26 +193,51 @@ fn short_vectored_writes_lose_no_data() {
 
 #[test]
 fn cached_and_uncached_file_ranges_are_sent_correctly_to_a_slow_reader() {
-    let (dir, host) = (TempDir::new(), host());
+    let dir = TempDir::new();
+    let host = host();
     let runtime = host.runtime();
     host.block_on(async {
         let disk = runtime.storage.mount(&dir.at("data")).await.unwrap();
         let file = disk.open("big", Open::New).await.unwrap();
         let body = pattern(12_000_000);
-        file.write_at(0, &[Bytes::from(body.clone())]).await.unwrap();
+        file.write_at(0, &[Bytes::from(body.clone())])
+            .await
+            .unwrap();
         disk.sync(&file).await.unwrap();
-        rustix::fs::fadvise(file.fd().unwrap(), 5_000_000, None, rustix::fs::Advice::DontNeed).unwrap();
+
+        rustix::fs::fadvise(
+            file.fd().unwrap(),
+            5_000_000,
+            None,
+            rustix::fs::Advice::DontNeed,
+        )
+        .unwrap();
+
         let (ours, theirs) = pair(&runtime).await;
         let got = slow_reader(&runtime, theirs.read, 4_000_000);
         let mut write = ours.write;
         write.write_all(b"head").await.unwrap();
-        write.send_file(&*file, 1_000, body.len() - 2_000).await.unwrap();
+        write
+            .send_file(&*file, 1_000, body.len() - 2_000)
+            .await
+            .unwrap();
         write.send_file(&*file, 0, 0).await.unwrap();
         write.write_all(b"tail").await.unwrap();
-        let short = write.send_file(&*file, body.len() as u64 - 10, 20).await.unwrap_err();
+
+        let short = write
+            .send_file(&*file, body.len() as u64 - 10, 20)
+            .await
+            .unwrap_err();
         assert_eq!(short.kind(), ErrorKind::UnexpectedEof);
         drop((write, ours.read));
-        let want = [b"head", &body[1_000..body.len() - 1_000], b"tail", &body[body.len() - 10..]].concat();
+
+        let want = [
+            b"head",
+            &body[1_000..body.len() - 1_000],
+            b"tail",
+            &body[body.len() - 10..],
+        ]
+        .concat();
         assert!(got.await.unwrap() == want);
     });
 }
@@ -186,7 +248,11 @@ fn an_abort_resets_the_connection_while_the_other_half_exists() {
     let runtime = host.runtime();
     host.block_on(async {
         let (ours, mut theirs) = pair(&runtime).await;
-        let Connection { mut read, mut write, .. } = ours;
+        let Connection {
+            mut read,
+            mut write,
+            ..
+        } = ours;
         let began = Arc::new(Notify::new());
         let (sender, ended) = oneshot::channel();
         let begins = began.clone();
@@ -196,7 +262,11 @@ fn an_abort_resets_the_connection_while_the_other_half_exists() {
         });
         began.notified().await;
         write.abort();
-        assert_eq!(theirs.read.read(&mut [0; 8]).await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+        assert_eq!(
+            theirs.read.read(&mut [0; 8]).await.unwrap_err().kind(),
+            ErrorKind::ConnectionReset
+        );
+
         // the local reader does not wait forever, and writes fail
         assert!(!matches!(ended.await.unwrap(), Ok(1..)));
         assert!(write.write_all(b"x").await.is_err());
@@ -231,7 +301,15 @@ fn waiting_for_a_connection_can_be_cancelled() {
         let mut listener: Box<dyn Listener> = runtime.network.listen("127.0.0.1", 0).await.unwrap();
         let brief = std::time::Duration::from_millis(5);
         assert!(runtime.timeout(brief, listener.accept()).await.is_err());
-        let ours = runtime.network.connect("127.0.0.1", listener.local_addr().port()).await.unwrap();
-        assert_eq!(listener.accept().await.unwrap().peer, ours.local, "a later accept works");
+        let ours = runtime
+            .network
+            .connect("127.0.0.1", listener.local_addr().port())
+            .await
+            .unwrap();
+        assert_eq!(
+            listener.accept().await.unwrap().peer,
+            ours.local,
+            "a later accept works"
+        );
     });
 }

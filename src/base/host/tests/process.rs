@@ -39,7 +39,9 @@ fn child(name: &str, part: &str) -> Child {
 
 fn say(line: &str) {
     // start a new line, because the test harness may have printed something
-    std::io::stdout().write_all(format!("\n{line}\n").as_bytes()).unwrap();
+    std::io::stdout()
+        .write_all(format!("\n{line}\n").as_bytes())
+        .unwrap();
 }
 
 fn wait_for(output: &mut BufReader<ChildStdout>, wanted: &str) {
@@ -58,27 +60,50 @@ fn child_that_panics() {
     let Some(lane) = part() else { return };
     let host = host();
     let runtime = host.runtime();
+
     match lane.as_str() {
         "job" => host.block_on(runtime.blocking(|| panic!("a job failed"))),
         lane => {
-            let lane = if lane == "data" { Lane::Data } else { Lane::Control };
-            runtime.spawn(lane, "the failing task", async { panic!("the {} failed", "task") });
+            let lane = if lane == "data" {
+                Lane::Data
+            } else {
+                Lane::Control
+            };
+            runtime.spawn(lane, "the failing task", async {
+                panic!("the {} failed", "task")
+            });
             host.block_on(std::future::pending::<()>());
         }
     }
+
     unreachable!("a panic ends the process");
 }
 
 #[test]
 fn any_panic_aborts_the_process_with_one_message() {
-    for (part, what) in [("data", "the task failed"), ("control", "the task failed"), ("job", "a job failed")]
-    {
+    for (part, what) in [
+        ("data", "the task failed"),
+        ("control", "the task failed"),
+        ("job", "a job failed"),
+    ] {
         let output = child("child_that_panics", part).wait_with_output().unwrap();
-        assert_eq!(output.status.signal(), Some(Signal::ABORT.as_raw()), "{part}");
+        assert_eq!(
+            output.status.signal(),
+            Some(Signal::ABORT.as_raw()),
+            "{part}"
+        );
+
         let said = String::from_utf8_lossy(&output.stderr);
         assert_eq!(said.matches("FATAL: ").count(), 1, "{said}");
-        assert!(said.contains(what) && said.contains("tests/process.rs:"), "{said}");
-        assert_eq!(said.contains("task \"the failing task\""), part != "job", "{said}");
+        assert!(
+            said.contains(what) && said.contains("tests/process.rs:"),
+            "{said}"
+        );
+        assert_eq!(
+            said.contains("task \"the failing task\""),
+            part != "job",
+            "{said}"
+        );
     }
 }
 
@@ -87,6 +112,7 @@ fn child_that_waits_for_signals() {
     if part().is_none() {
         return;
     }
+
     let host = host();
     let mut signals = host.shutdown_signal().unwrap();
     say("ready");
@@ -117,6 +143,7 @@ fn child_that_mounts() {
     let storage = host.runtime().storage;
     let disk = host.block_on(async { storage.mount(&path).await }).unwrap();
     say("mounted");
+
     // wait until the parent closes stdin or kills this process
     std::io::stdin().read_to_end(&mut Vec::new()).unwrap();
     drop(disk);
@@ -124,12 +151,17 @@ fn child_that_mounts() {
 
 #[test]
 fn a_log_directory_is_locked_until_its_process_ends() {
-    let (dir, host) = (TempDir::new(), host());
+    let dir = TempDir::new();
+    let host = host();
     let path = dir.at("data");
     let storage = host.runtime().storage;
     let mut child = child("child_that_mounts", &path);
     wait_for(&mut BufReader::new(child.stdout.take().unwrap()), "mounted");
-    let error = host.block_on(async { storage.mount(&path).await }).err().unwrap();
+
+    let error = host
+        .block_on(async { storage.mount(&path).await })
+        .err()
+        .unwrap();
     assert_eq!(error.kind(), ErrorKind::ResourceBusy);
     assert!(error.to_string().contains("another process"), "{error}");
     child.kill().unwrap();
@@ -152,21 +184,34 @@ fn child_that_idles() {
                 }
             });
         }
+
         runtime.storage.mount(&path).await.unwrap()
     });
+
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    say(&format!("resident {}", resident.trim().trim_end_matches(" kB")));
+    let resident = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmRSS:"))
+        .unwrap();
+    say(&format!(
+        "resident {}",
+        resident.trim().trim_end_matches(" kB")
+    ));
 }
 
 #[test]
 fn an_idle_host_needs_little_memory() {
     let dir = TempDir::new();
-    let output = child("child_that_idles", &dir.at("data")).wait_with_output().unwrap();
+    let output = child("child_that_idles", &dir.at("data"))
+        .wait_with_output()
+        .unwrap();
     assert!(output.status.success());
+
     let said = String::from_utf8_lossy(&output.stdout);
-    let resident =
-        said.lines().find_map(|line| line.strip_prefix("resident ")).expect("the child printed it");
+    let resident = said
+        .lines()
+        .find_map(|line| line.strip_prefix("resident "))
+        .expect("the child printed it");
     let kib: u64 = resident.parse().unwrap();
     assert!(kib < 16 << 10, "an idle host needs {kib} KiB");
 }

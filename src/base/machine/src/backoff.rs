@@ -15,8 +15,12 @@ mod tests {
     #[test]
     fn the_backoff_doubles_up_to_a_maximum() {
         let wait = |failures| {
-            exponential_backoff(Duration::from_millis(100), Duration::from_secs(1), failures).as_millis()
+            exponential_backoff(Duration::from_millis(100), Duration::from_secs(1), failures)
+                .as_millis()
         };
-        assert_eq!([0, 1, 2, 3, 4, 40, u32::MAX].map(wait), [100, 200, 400, 800, 1000, 1000, 1000]);
+        assert_eq!(
+            [0, 1, 2, 3, 4, 40, u32::MAX].map(wait),
+            [100, 200, 400, 800, 1000, 1000, 1000]
+        );
     }
 }

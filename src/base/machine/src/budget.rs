@@ -19,7 +19,10 @@ pub struct Budget {
 impl Budget {
     /// Creates a budget without debt. An infinite or negative `bytes_per_second` means no limit.
     pub fn new(bytes_per_second: f64, now: Instant) -> Budget {
-        Budget { bytes_per_second, paid_at: now }
+        Budget {
+            bytes_per_second,
+            paid_at: now,
+        }
     }
 
     /// Charges `bytes` at `now` and returns how long to wait.
@@ -55,7 +58,11 @@ mod tests {
         assert_eq!(budget.wait(start), Duration::ZERO);
         assert_eq!(budget.charge(start, 250), SECOND * 5 / 2);
         assert_eq!(budget.wait(start.after(SECOND * 2)), SECOND / 2);
-        assert_eq!(budget.wait(start.after(SECOND * 9)), Duration::ZERO, "unused budget does not accumulate");
+        assert_eq!(
+            budget.wait(start.after(SECOND * 9)),
+            Duration::ZERO,
+            "unused budget does not accumulate"
+        );
         assert_eq!(budget.charge(start.after(SECOND * 9), 100), SECOND);
     }
 
@@ -63,8 +70,13 @@ mod tests {
     fn no_limit_never_waits_and_a_limit_of_zero_always_does() {
         let start = Instant(0);
         for none in [f64::INFINITY, -1.0] {
-            assert_eq!(Budget::new(none, start).charge(start, 1 << 40), Duration::ZERO, "{none}");
+            assert_eq!(
+                Budget::new(none, start).charge(start, 1 << 40),
+                Duration::ZERO,
+                "{none}"
+            );
         }
+
         let mut nothing = Budget::new(0.0, start);
         assert!(nothing.wait(start) > Duration::ZERO);
         assert!(nothing.charge(start, 1) > Duration::ZERO);

@@ -85,12 +85,19 @@ pub struct Outcome<Record, Token, Reply, Job> {
 impl<Record, Token, Reply, Job> Outcome<Record, Token, Reply, Job> {
     /// An empty outcome.
     pub fn nothing() -> Self {
-        Outcome { records: Vec::new(), replies: Vec::new(), jobs: Vec::new() }
+        Outcome {
+            records: Vec::new(),
+            replies: Vec::new(),
+            jobs: Vec::new(),
+        }
     }
 
     /// One reply without records.
     pub fn reply(token: Token, reply: Reply) -> Self {
-        Outcome { replies: vec![(token, reply)], ..Self::nothing() }
+        Outcome {
+            replies: vec![(token, reply)],
+            ..Self::nothing()
+        }
     }
 }
 

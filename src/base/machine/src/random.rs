@@ -108,12 +108,19 @@ mod tests {
     use super::*;
 
     /// The first numbers of the reference implementation for the seed 1234567.
-    const REFERENCE: [u64; 3] = [6457827717110365317, 3203168211198807973, 9817491932198370423];
+    const REFERENCE: [u64; 3] = [
+        6457827717110365317,
+        3203168211198807973,
+        9817491932198370423,
+    ];
 
     #[test]
     fn the_generator_gives_the_numbers_of_the_reference() {
         let mut random = SplitMix64::new(1_234_567);
-        assert_eq!([random.next_u64(), random.next_u64(), random.next_u64()], REFERENCE);
+        assert_eq!(
+            [random.next_u64(), random.next_u64(), random.next_u64()],
+            REFERENCE
+        );
     }
 
     #[test]

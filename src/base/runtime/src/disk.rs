@@ -154,6 +154,7 @@ impl dyn File {
             offset += read as u64;
             buffer = &mut buffer[read..];
         }
+
         Ok(())
     }
 
@@ -161,12 +162,15 @@ impl dyn File {
     pub async fn read_up_to_at(&self, offset: u64, buffer: &mut [u8]) -> Result<usize> {
         let mut filled = 0;
         while filled < buffer.len() {
-            let read = self.read_at(offset + filled as u64, &mut buffer[filled..]).await?;
+            let read = self
+                .read_at(offset + filled as u64, &mut buffer[filled..])
+                .await?;
             if read == 0 {
                 break;
             }
             filled += read;
         }
+
         Ok(filled)
     }
 }

@@ -37,8 +37,8 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// The deterministic part of tokio: no clocks, I/O or randomness.
 pub mod sync {
     pub use tokio::sync::{
-        Mutex, MutexGuard, Notify, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, SemaphorePermit, mpsc,
-        oneshot,
+        Mutex, MutexGuard, Notify, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore,
+        SemaphorePermit, mpsc, oneshot,
     };
 }
 
@@ -72,7 +72,10 @@ pub struct TimedOut;
 impl Runtime {
     /// The current time of both clocks.
     pub fn now(&self) -> Now {
-        Now { monotonic: self.clock.now(), wall: self.clock.wall() }
+        Now {
+            monotonic: self.clock.now(),
+            wall: self.clock.wall(),
+        }
     }
 
     /// Starts a task. It continues if the `Task` is dropped. A panic in it ends the process (in `sim`, it
@@ -98,7 +101,11 @@ impl Runtime {
 
     /// Waits for `future` for at most `span`, then drops it. Use it only for futures that merely wait: one
     /// that has started a side effect must not be dropped.
-    pub async fn timeout<T>(&self, span: Duration, future: impl Future<Output = T>) -> Result<T, TimedOut> {
+    pub async fn timeout<T>(
+        &self,
+        span: Duration,
+        future: impl Future<Output = T>,
+    ) -> Result<T, TimedOut> {
         let deadline = self.sleep(span);
         crate::select! {
             value = future => Ok(value),
@@ -115,7 +122,9 @@ impl Runtime {
                 let _ = sender.send(job());
             }))
             .await;
-        receiver.await.expect("a blocking job always sends its result")
+        receiver
+            .await
+            .expect("a blocking job always sends its result")
     }
 
     /// A value that several tasks change. The simulator can interleave tasks at each access.

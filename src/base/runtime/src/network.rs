@@ -44,8 +44,10 @@ pub struct ConnectionSecurity {
 
 impl ConnectionSecurity {
     /// An unencrypted connection.
-    pub const PLAINTEXT: ConnectionSecurity =
-        ConnectionSecurity { protocol: SecurityProtocol::Plaintext, tls_identity: None };
+    pub const PLAINTEXT: ConnectionSecurity = ConnectionSecurity {
+        protocol: SecurityProtocol::Plaintext,
+        tls_identity: None,
+    };
 }
 
 /// A byte stream. It has two halves, because they are often used by different tasks.
@@ -85,15 +87,23 @@ pub trait WriteHalf: AsyncWrite + Send + Unpin {
 impl dyn WriteHalf + '_ {
     /// Sends exactly `len` bytes of `file`. Fails with `UnexpectedEof` if the file is too short. Then the
     /// connection is unusable, because the receiver expects the missing bytes.
-    pub async fn send_file(&mut self, file: &dyn File, mut offset: u64, mut len: usize) -> Result<()> {
+    pub async fn send_file(
+        &mut self,
+        file: &dyn File,
+        mut offset: u64,
+        mut len: usize,
+    ) -> Result<()> {
         while len > 0 {
-            let sent = std::future::poll_fn(|cx| self.poll_send_file(cx, file, offset, len)).await?;
+            let sent =
+                std::future::poll_fn(|cx| self.poll_send_file(cx, file, offset, len)).await?;
             if sent == 0 {
                 return Err(crate::io::ErrorKind::UnexpectedEof.into());
             }
+
             offset += sent as u64;
             len -= sent;
         }
+
         Ok(())
     }
 }

@@ -34,13 +34,24 @@ impl OffLane {
 
     /// For jobs that may be long. With more slots than cores, the system shares the cores among them.
     pub fn with_slots(runtime: &Runtime, slots: usize) -> OffLane {
-        OffLane { runtime: runtime.clone(), slots: Arc::new(Semaphore::new(slots)) }
+        OffLane {
+            runtime: runtime.clone(),
+            slots: Arc::new(Semaphore::new(slots)),
+        }
     }
 
     /// Waits for a free slot, in the order of the calls. Allocate what the job needs only afterwards.
     pub async fn slot(&self) -> Slot {
-        let permit = self.slots.clone().acquire_owned().await.expect("never closed");
-        Slot { runtime: self.runtime.clone(), permit }
+        let permit = self
+            .slots
+            .clone()
+            .acquire_owned()
+            .await
+            .expect("never closed");
+        Slot {
+            runtime: self.runtime.clone(),
+            permit,
+        }
     }
 
     /// Runs `job` when there is a free slot. If the future is dropped before that, the job never runs. Once
@@ -51,7 +62,10 @@ impl OffLane {
 
     /// Runs a future that may compute for long between two waits. Each such stretch is a job; while the future
     /// waits, it has no slot. If this is dropped, `future` is dropped at its next wait.
-    pub async fn drive<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
+    pub async fn drive<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = T> + Send + 'static,
+    ) -> T {
         let mut future = Box::pin(future);
         let woken = Arc::new(Woken(Notify::new()));
 
@@ -61,6 +75,7 @@ impl OffLane {
                 let poll = future.as_mut().poll(&mut Context::from_waker(&waker));
                 (future, poll)
             };
+
             match self.run(stretch).await {
                 (_, Poll::Ready(output)) => return output,
                 (unfinished, Poll::Pending) => future = unfinished,

@@ -2,7 +2,10 @@
 //! never across an await. In `sim`, a task may yield before each access, so that the simulator can produce
 //! every interleaving that threads can. Only a few files may use a lock directly, and this is one of them.
 
-#![allow(clippy::disallowed_types, reason = "other code uses this type instead of a lock")]
+#![allow(
+    clippy::disallowed_types,
+    reason = "other code uses this type instead of a lock"
+)]
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,20 +26,31 @@ pub struct Shared<T> {
 
 impl<T> Clone for Shared<T> {
     fn clone(&self) -> Self {
-        Shared { value: self.value.clone(), interleave: self.interleave.clone() }
+        Shared {
+            value: self.value.clone(),
+            interleave: self.interleave.clone(),
+        }
     }
 }
 
 impl<T: Send> Shared<T> {
     pub(crate) fn new(value: T, interleave: Option<Arc<dyn Interleave>>) -> Self {
-        Shared { value: Arc::new(Mutex::new(value)), interleave }
+        Shared {
+            value: Arc::new(Mutex::new(value)),
+            interleave,
+        }
     }
 
     /// Runs `enter` with exclusive access to the value. It must be short, and cannot await.
     pub async fn with<R>(&self, enter: impl FnOnce(&mut T) -> R) -> R {
-        if let Some(wait) = self.interleave.as_ref().and_then(|interleave| interleave.before_entry()) {
+        if let Some(wait) = self
+            .interleave
+            .as_ref()
+            .and_then(|interleave| interleave.before_entry())
+        {
             wait.await;
         }
+
         self.with_now(enter)
     }
 

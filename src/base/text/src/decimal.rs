@@ -48,7 +48,10 @@ pub struct Overflow {
 /// Making numbers, and converting them.
 impl Decimal {
     fn new(unscaled: BigInt, scale: i64) -> Self {
-        Self { unscaled: Arc::new(unscaled), scale }
+        Self {
+            unscaled: Arc::new(unscaled),
+            scale,
+        }
     }
 
     /// An integer.
@@ -69,7 +72,11 @@ impl Decimal {
 
         let biased_exponent = (number.to_bits() >> 52) & 0x7ff;
         let fraction = number.to_bits() & ((1 << 52) - 1);
-        let mantissa = if biased_exponent == 0 { fraction << 1 } else { fraction | 1 << 52 };
+        let mantissa = if biased_exponent == 0 {
+            fraction << 1
+        } else {
+            fraction | 1 << 52
+        };
         if mantissa == 0 {
             return Some(Self::from_i64(0));
         }
@@ -121,13 +128,20 @@ impl Decimal {
             }
             magnitude = magnitude * 10 + i64::from(digit - b'0');
         }
-        let unscaled = if text.starts_with('-') { -magnitude } else { magnitude };
+        let unscaled = if text.starts_with('-') {
+            -magnitude
+        } else {
+            magnitude
+        };
         Some(Self::new(unscaled.into(), fraction.len() as i64))
     }
 
     fn from_digits(is_negative: bool, digits: &str, scale: i64) -> Option<Self> {
         let magnitude: BigInt = digits.parse().ok()?;
-        Some(Self::new(if is_negative { -magnitude } else { magnitude }, scale))
+        Some(Self::new(
+            if is_negative { -magnitude } else { magnitude },
+            scale,
+        ))
     }
 
     /// Reads the unscaled number in two's complement, as Avro and Connect store it; `None` if it is far too long.
@@ -179,16 +193,24 @@ impl Decimal {
     pub fn to_wrapped_i64(&self) -> i64 {
         let whole = self.rescale(0, Rounding::Down);
         let low = whole.unscaled.iter_u64_digits().next().unwrap_or(0) as i64;
-        if whole.unscaled.sign() == Sign::Minus { low.wrapping_neg() } else { low }
+        if whole.unscaled.sign() == Sign::Minus {
+            low.wrapping_neg()
+        } else {
+            low
+        }
     }
 
     /// Like `toString`: with an exponent if the scale is negative, or the number is below 0.000001.
     pub fn to_java_string(&self) -> String {
         let digits = self.unscaled.magnitude().to_string();
         let exponent = digits.len() as i64 - 1 - self.scale;
+
         match usize::try_from(self.scale) {
             Ok(places) if exponent >= -6 => self.with_point(&digits, places),
-            _ => format!("{}E{exponent:+}", self.with_point(&digits, digits.len() - 1)),
+            _ => format!(
+                "{}E{exponent:+}",
+                self.with_point(&digits, digits.len() - 1)
+            ),
         }
     }
 
@@ -196,7 +218,11 @@ impl Decimal {
     fn with_point(&self, digits: &str, places: usize) -> String {
         let padded = "0".repeat((places + 1).saturating_sub(digits.len())) + digits;
         let (whole, fraction) = padded.split_at(padded.len() - places);
-        let sign = if self.unscaled.sign() == Sign::Minus { "-" } else { "" };
+        let sign = if self.unscaled.sign() == Sign::Minus {
+            "-"
+        } else {
+            ""
+        };
         let point = if places == 0 { "" } else { "." };
         [sign, whole, point, fraction].concat()
     }
@@ -210,10 +236,13 @@ impl Decimal {
         let scale = scale.into();
         match scale.cmp(&self.scale) {
             Ordering::Equal => self.clone(),
-            Ordering::Greater => Self::new(self.unscaled() * power_of_ten(scale - self.scale), scale),
-            Ordering::Less => {
-                Self::new(divide(&self.unscaled, &power_of_ten(self.scale - scale), rounding), scale)
+            Ordering::Greater => {
+                Self::new(self.unscaled() * power_of_ten(scale - self.scale), scale)
             }
+            Ordering::Less => Self::new(
+                divide(&self.unscaled, &power_of_ten(self.scale - scale), rounding),
+                scale,
+            ),
         }
     }
 
@@ -232,8 +261,13 @@ impl Decimal {
     pub fn fit(&self, precision: u32, scale: u32) -> Result<Self, Overflow> {
         let rounded = self.rescale(scale, Rounding::HalfUp);
         if rounded.precision() > precision {
-            return Err(Overflow { number: self.clone(), precision, scale });
+            return Err(Overflow {
+                number: self.clone(),
+                precision,
+                scale,
+            });
         }
+
         Ok(rounded)
     }
 
@@ -292,7 +326,10 @@ impl Decimal {
     /// Both numbers with the larger of their scales.
     fn aligned(&self, other: &Self) -> (Self, Self) {
         let scale = self.scale.max(other.scale);
-        (self.rescale(scale, Rounding::Down), other.rescale(scale, Rounding::Down))
+        (
+            self.rescale(scale, Rounding::Down),
+            other.rescale(scale, Rounding::Down),
+        )
     }
 
     /// The number in units of 10^-18, if it is short. Such numbers are compared without allocating.
@@ -312,12 +349,17 @@ fn split_number(text: &str) -> Option<(String, i64)> {
 
     let digits = [whole, fraction].concat();
     let scale = fraction.len() as i64 - i64::from(exponent);
-    digits.bytes().all(|digit| digit.is_ascii_digit()).then_some((digits, scale))
+    digits
+        .bytes()
+        .all(|digit| digit.is_ascii_digit())
+        .then_some((digits, scale))
 }
 
 fn power_of_ten(exponent: i64) -> BigInt {
     let exponent = u32::try_from(exponent).expect("callers limit their scales");
-    10u128.checked_pow(exponent).map_or_else(|| BigInt::from(10).pow(exponent), BigInt::from)
+    10u128
+        .checked_pow(exponent)
+        .map_or_else(|| BigInt::from(10).pow(exponent), BigInt::from)
 }
 
 /// `divisor` must be positive.
@@ -325,10 +367,13 @@ fn divide(dividend: &BigInt, divisor: &BigInt, rounding: Rounding) -> BigInt {
     let quotient = dividend / divisor;
     let rest = dividend % divisor;
     let against_half = (rest.magnitude() * 2u8).cmp(divisor.magnitude());
+
     match (rest.sign(), rounding) {
         (Sign::Plus, Rounding::Ceiling) => quotient + 1,
         (Sign::Minus, Rounding::Floor) => quotient - 1,
-        (Sign::Plus, Rounding::HalfUp | Rounding::HalfCeiling) if against_half.is_ge() => quotient + 1,
+        (Sign::Plus, Rounding::HalfUp | Rounding::HalfCeiling) if against_half.is_ge() => {
+            quotient + 1
+        }
         (Sign::Minus, Rounding::HalfUp) if against_half.is_ge() => quotient - 1,
         (Sign::Minus, Rounding::HalfCeiling) if against_half.is_gt() => quotient - 1,
         _ => quotient,

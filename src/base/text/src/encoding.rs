@@ -23,15 +23,21 @@ pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
         [0xff, 0xfe, 0, 0, ..] | [0, _, ..] | [_, 0, ..] => Err(NotText::Wide),
         [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => str::from_utf8(rest).map(str::to_owned).map_err(|error| {
-            let line_feeds = rest[..error.valid_up_to()].iter().filter(|byte| **byte == b'\n');
-            NotText::NotUtf8(1 + line_feeds.count())
-        }),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
+            str::from_utf8(rest).map(str::to_owned).map_err(|error| {
+                let line_feeds = rest[..error.valid_up_to()]
+                    .iter()
+                    .filter(|byte| **byte == b'\n');
+                NotText::NotUtf8(1 + line_feeds.count())
+            })
+        }
     }
 }
 
 fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
-    let (pairs, []) = bytes.as_chunks() else { return Err(NotText::NotUtf16) };
+    let (pairs, []) = bytes.as_chunks() else {
+        return Err(NotText::NotUtf16);
+    };
     char::decode_utf16(pairs.iter().copied().map(unit))
         .collect::<Result<_, _>>()
         .map_err(|_| NotText::NotUtf16)
@@ -43,7 +49,11 @@ fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotTex
 /// As [`decode`].
 pub fn decode_lines(bytes: &[u8]) -> Result<String, NotText> {
     let text = decode(bytes)?;
-    Ok(if text.contains('\n') { text.replace("\r\n", "\n") } else { text.replace('\r', "\n") })
+    Ok(if text.contains('\n') {
+        text.replace("\r\n", "\n")
+    } else {
+        text.replace('\r', "\n")
+    })
 }
 
 #[cfg(test)]

@@ -24,14 +24,21 @@ pub fn parse_float<T: FromStr>(text: &str) -> Option<T> {
     if !unsigned.starts_with(|first: char| first.is_ascii_digit() || first == '.') {
         return None;
     }
-    text.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(text).parse().ok()
+    text.strip_suffix(['f', 'F', 'd', 'D'])
+        .unwrap_or(text)
+        .parse()
+        .ok()
 }
 
 impl<T: Copy + Into<f64> + Debug + LowerExp> Display for Float<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number: f64 = self.0.into();
         if number.is_infinite() {
-            return f.write_str(if number > 0.0 { "Infinity" } else { "-Infinity" });
+            return f.write_str(if number > 0.0 {
+                "Infinity"
+            } else {
+                "-Infinity"
+            });
         }
         if number == 0.0 || number.is_nan() || (1e-3..1e7).contains(&number.abs()) {
             return write!(f, "{:?}", self.0);
@@ -39,7 +46,11 @@ impl<T: Copy + Into<f64> + Debug + LowerExp> Display for Float<T> {
 
         // Java prints at least two digits, and takes the closest ones: 4.9E-324.
         let shortest = format!("{:e}", self.0);
-        let text = if shortest.contains('.') { shortest } else { format!("{:.1e}", self.0) };
+        let text = if shortest.contains('.') {
+            shortest
+        } else {
+            format!("{:.1e}", self.0)
+        };
         f.write_str(&text.replace('e', "E"))
     }
 }
@@ -67,20 +78,34 @@ mod tests {
         ] {
             assert_eq!(format_double(number), java);
         }
+
         assert_eq!(Float(0.1_f32).to_string(), "0.1");
         assert_eq!(Float(f32::from_bits(1)).to_string(), "1.4E-45");
     }
 
     #[test]
     fn numbers_are_parsed_as_in_java() {
-        for (text, number) in
-            [("1", 1.0), ("-.5f", -0.5), ("+1e3D", 1000.0), ("-Infinity", f64::NEG_INFINITY)]
-        {
+        for (text, number) in [
+            ("1", 1.0),
+            ("-.5f", -0.5),
+            ("+1e3D", 1000.0),
+            ("-Infinity", f64::NEG_INFINITY),
+        ] {
             assert_eq!(parse_float(text), Some(number), "{text}");
         }
         assert!(parse_float("NaN").is_some_and(f64::is_nan));
 
-        for text in ["", ".", "f", "inf", "infinity", "nan", "Infinityf", "1ff", "--1"] {
+        for text in [
+            "",
+            ".",
+            "f",
+            "inf",
+            "infinity",
+            "nan",
+            "Infinityf",
+            "1ff",
+            "--1",
+        ] {
             assert_eq!(parse_float::<f64>(text), None, "{text}");
         }
     }

@@ -340,12 +340,19 @@ mod tests {
 
     #[test]
     fn codes_match_kafka() {
-        assert_eq!(ErrorCode::from_wire(3), Some(ErrorCode::UnknownTopicOrPartition));
+        assert_eq!(
+            ErrorCode::from_wire(3),
+            Some(ErrorCode::UnknownTopicOrPartition)
+        );
         assert_eq!(ErrorCode::NotLeaderOrFollower.code(), 6);
         assert!(ErrorCode::NotLeaderOrFollower.is_retriable());
         assert!(!ErrorCode::InvalidTopicException.is_retriable());
-        assert_eq!(ErrorCode::OutOfOrderSequenceNumber.name(), "OUT_OF_ORDER_SEQUENCE_NUMBER");
+        assert_eq!(
+            ErrorCode::OutOfOrderSequenceNumber.name(),
+            "OUT_OF_ORDER_SEQUENCE_NUMBER"
+        );
         assert_eq!(ErrorCode::from_wire(i16::MAX), None);
+
         let known = (-1..=200).filter_map(ErrorCode::from_wire);
         assert!(
             known

@@ -11,5 +11,8 @@ pub const SHARE_GROUP_STATE: &str = "__share_group_state";
 
 /// Whether `name` is the topic of a coordinator. Metadata responses mark these, and clients cannot write to them.
 pub fn is_internal(name: &str) -> bool {
-    matches!(name, CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE)
+    matches!(
+        name,
+        CONSUMER_OFFSETS | TRANSACTION_STATE | SHARE_GROUP_STATE
+    )
 }

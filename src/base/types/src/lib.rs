@@ -17,8 +17,8 @@ pub use error_code::ErrorCode;
 pub use isolation::Isolation;
 pub use names::{InvalidTopicName, TopicIdPartition, TopicName, TopicPartition};
 pub use numbers::{
-    BrokerEpoch, HighWatermark, LastStableOffset, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId, Offset,
-    PartitionEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
+    BrokerEpoch, HighWatermark, LastStableOffset, LeaderEpoch, LogEndOffset, LogStartOffset,
+    NodeId, Offset, PartitionEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
 };
 pub use restricted_paths::{AllowList, ForbiddenPath, PathRules};
 pub use security_protocol::SecurityProtocol;

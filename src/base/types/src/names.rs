@@ -45,9 +45,14 @@ impl TopicName {
         if name.len() > Self::MAX_LENGTH {
             return Err(InvalidTopicName::TooLong(name.len()));
         }
-        if !name.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'.' | b'_' | b'-')) {
+
+        if !name
+            .bytes()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, b'.' | b'_' | b'-'))
+        {
             return Err(InvalidTopicName::Character(name.to_owned()));
         }
+
         Ok(TopicName(name.into()))
     }
 
@@ -131,11 +136,18 @@ mod tests {
     fn names_follow_kafkas_rules() {
         assert!(TopicName::new("orders.v1_eu-west").is_ok());
         assert!(TopicName::new(&"a".repeat(249)).is_ok());
-        assert_eq!(TopicName::new(&"a".repeat(250)), Err(InvalidTopicName::TooLong(250)));
+        assert_eq!(
+            TopicName::new(&"a".repeat(250)),
+            Err(InvalidTopicName::TooLong(250))
+        );
         assert_eq!(TopicName::new(""), Err(InvalidTopicName::Empty));
         assert_eq!(TopicName::new(".."), Err(InvalidTopicName::Dots));
+
         for bad in ["a/b", "a b", "ü", "a\0"] {
-            assert_eq!(TopicName::new(bad), Err(InvalidTopicName::Character(bad.into())));
+            assert_eq!(
+                TopicName::new(bad),
+                Err(InvalidTopicName::Character(bad.into()))
+            );
         }
     }
 

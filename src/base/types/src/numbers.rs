@@ -135,7 +135,9 @@ impl Offset {
     /// The distance from `earlier` to this offset; negative if this offset is lower.
     #[inline]
     pub fn since(self, earlier: Offset) -> i64 {
-        self.0.checked_sub(earlier.0).expect("a distance between offsets fits 64 bits")
+        self.0
+            .checked_sub(earlier.0)
+            .expect("a distance between offsets fits 64 bits")
     }
 }
 
@@ -145,14 +147,22 @@ impl LeaderEpoch {
 
     /// The next epoch.
     pub fn next(self) -> LeaderEpoch {
-        LeaderEpoch(self.0.checked_add(1).expect("fewer than 2^31 leader changes"))
+        LeaderEpoch(
+            self.0
+                .checked_add(1)
+                .expect("fewer than 2^31 leader changes"),
+        )
     }
 }
 
 impl PartitionEpoch {
     /// The next epoch.
     pub fn next(self) -> PartitionEpoch {
-        PartitionEpoch(self.0.checked_add(1).expect("fewer than 2^31 partition changes"))
+        PartitionEpoch(
+            self.0
+                .checked_add(1)
+                .expect("fewer than 2^31 partition changes"),
+        )
     }
 }
 
@@ -182,7 +192,10 @@ impl Sequence {
 
     /// The sequence after `count` more records. Sequences wrap from `i32::MAX` to 0 (KIP-98).
     pub fn plus(self, count: i32) -> Sequence {
-        assert!(self.0 >= 0 && count >= 0, "invalid sequence arithmetic: {self:?} + {count}");
+        assert!(
+            self.0 >= 0 && count >= 0,
+            "invalid sequence arithmetic: {self:?} + {count}"
+        );
         let sum = i64::from(self.0) + i64::from(count);
         Sequence((sum % (i64::from(i32::MAX) + 1)) as i32)
     }

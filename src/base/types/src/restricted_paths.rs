@@ -43,7 +43,13 @@ struct Refusal {
 impl ForbiddenPath {
     /// The I/O error for an `attempt` such as `cannot open /etc/a`.
     pub fn into_error(self, attempt: String) -> io::Error {
-        io::Error::new(io::ErrorKind::PermissionDenied, Refusal { attempt, reason: self })
+        io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            Refusal {
+                attempt,
+                reason: self,
+            },
+        )
     }
 
     /// The reason in an error from [`ForbiddenPath::into_error`]. `None` for any other error.

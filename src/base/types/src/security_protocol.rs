@@ -54,11 +54,16 @@ impl SecurityProtocol {
 
     /// Whether clients log in with SASL.
     pub const fn uses_sasl(self) -> bool {
-        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+        matches!(
+            self,
+            SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl
+        )
     }
 
     /// The protocol of this name, in any case.
     pub fn from_name(name: &str) -> Option<SecurityProtocol> {
-        SecurityProtocol::ALL.into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(name))
+        SecurityProtocol::ALL
+            .into_iter()
+            .find(|protocol| protocol.name().eq_ignore_ascii_case(name))
     }
 }

@@ -59,9 +59,14 @@ impl fmt::Display for Uuid {
         let mut text = [0u8; 22];
         for (i, c) in text.iter_mut().enumerate() {
             // 21 characters with six bits each, then one with the last two bits
-            let six = if i < 21 { (value >> (122 - 6 * i)) & 63 } else { (value << 4) & 63 };
+            let six = if i < 21 {
+                (value >> (122 - 6 * i)) & 63
+            } else {
+                (value << 4) & 63
+            };
             *c = ALPHABET[six as usize];
         }
+
         f.write_str(std::str::from_utf8(&text).expect("the alphabet is ASCII"))
     }
 }
@@ -80,6 +85,7 @@ impl FromStr for Uuid {
         if text.len() != 22 {
             return Err(invalid());
         }
+
         let mut value = 0u128;
         for (i, c) in text.bytes().enumerate() {
             let six = ALPHABET.iter().position(|a| *a == c).ok_or_else(invalid)? as u128;
@@ -91,6 +97,7 @@ impl FromStr for Uuid {
                 return Err(invalid());
             }
         }
+
         Ok(Uuid(value.to_be_bytes()))
     }
 }
@@ -103,7 +110,12 @@ mod tests {
     fn ids_are_printed_and_parsed_like_in_kafka() {
         assert_eq!(Uuid::ZERO.to_string(), "AAAAAAAAAAAAAAAAAAAAAA");
         assert_eq!(Uuid::ONE.to_string(), "AAAAAAAAAAAAAAAAAAAAAQ");
-        for (high, low) in [(0, 0), (u64::MAX, u64::MAX), (0x0123_4567_89ab_cdef, 0x0011_2233_4455_6677)] {
+
+        for (high, low) in [
+            (0, 0),
+            (u64::MAX, u64::MAX),
+            (0x0123_4567_89ab_cdef, 0x0011_2233_4455_6677),
+        ] {
             let id = Uuid::from_entropy(high, low);
             assert_eq!(id.to_string().parse(), Ok(id));
             assert!(!id.to_string().starts_with('-'));
@@ -121,8 +133,13 @@ mod tests {
 
     #[test]
     fn invalid_text_is_rejected() {
-        for bad in ["", "AAAA", "AAAAAAAAAAAAAAAAAAAAA=", "AAAAAAAAAAAAAAAAAAAAAB", "AAAAAAAAAAAAAAAAAAAAAAA"]
-        {
+        for bad in [
+            "",
+            "AAAA",
+            "AAAAAAAAAAAAAAAAAAAAA=",
+            "AAAAAAAAAAAAAAAAAAAAAB",
+            "AAAAAAAAAAAAAAAAAAAAAAA",
+        ] {
             assert!(bad.parse::<Uuid>().is_err(), "{bad}");
         }
     }

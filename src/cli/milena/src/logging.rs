@@ -1,6 +1,10 @@
 //! The log of the process: standard error, and optionally a file for the audit log.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the log is outside the runtime")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the log is outside the runtime"
+)]
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -16,10 +20,20 @@ static AUDIT_FILE: OnceLock<File> = OnceLock::new();
 
 /// Logs the audit log, and warnings and errors or what `RUST_LOG` selects.
 pub fn start() {
-    let selected = std::env::var("RUST_LOG").ok().filter(|text| EnvFilter::try_new(text).is_ok());
+    let selected = std::env::var("RUST_LOG")
+        .ok()
+        .filter(|text| EnvFilter::try_new(text).is_ok());
+
     // a later directive for the same target wins, so only one that names the audit log switches it off
-    let filter = EnvFilter::new(format!("{AUDIT_TARGET}=info,{}", selected.as_deref().unwrap_or("warn")));
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(Writers).with_target(false);
+    let filter = EnvFilter::new(format!(
+        "{AUDIT_TARGET}=info,{}",
+        selected.as_deref().unwrap_or("warn")
+    ));
+    let log = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(Writers)
+        .with_target(false);
+
     // ignore log lines that cannot be written: reporting the error would panic and end the node
     log.with_ansi(false).log_internal_errors(false).init();
 }
@@ -27,7 +41,11 @@ pub fn start() {
 /// From now on appends the audit log to the file at `path`, if there is one. A new file is readable only by its owner.
 pub fn audit_to(path: Option<&str>) -> Result<(), String> {
     let Some(path) = path else { return Ok(()) };
-    let file = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
+    let file = OpenOptions::new()
+        .append(true)
+        .create(true)
+        .mode(0o600)
+        .open(path);
     let file = file.map_err(|error| format!("milena.audit.log: cannot open {path}: {error}"))?;
     AUDIT_FILE.get_or_init(|| file);
     Ok(())

@@ -29,6 +29,7 @@ const SCHEMA_STACK_BYTES: usize = 16 << 20;
 fn main() -> ExitCode {
     let cli = Cli::parse();
     logging::start();
+
     match run(cli) {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
@@ -48,11 +49,13 @@ fn run(cli: Cli) -> Result<(), Problem> {
         Command::Sql(_) | Command::SqlServer(_) => true,
         _ => false,
     };
+
     let host = if reads_schemas {
         Host::with_stack(HostOptions::default(), SCHEMA_STACK_BYTES)
     } else {
         Host::new(HostOptions::default())
     };
+
     let host = host.map_err(|error| format!("cannot start: {error}"))?;
     let runtime = host.runtime();
     host.block_on(async {

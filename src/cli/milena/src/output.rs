@@ -40,6 +40,7 @@ pub fn table(heading: &[&str], rows: &[Vec<String>]) -> bool {
             *width = (*width).max(printable(cell).width());
         }
     }
+
     let mut out = BufWriter::new(io::stdout().lock());
     let printed = std::iter::once(&heading).chain(rows).all(|row| {
         let mut line = String::new();
@@ -47,8 +48,12 @@ pub fn table(heading: &[&str], rows: &[Vec<String>]) -> bool {
             let cell = printable(cell);
             line.push_str(&cell);
             // two spaces between columns
-            line.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.width()) + 2));
+            line.extend(std::iter::repeat_n(
+                ' ',
+                width.saturating_sub(cell.width()) + 2,
+            ));
         }
+
         writeln!(out, "{}", line.trim_end()).is_ok()
     });
     printed && out.flush().is_ok()
@@ -64,6 +69,7 @@ pub fn json_array(elements: impl IntoIterator<Item = Value>) -> bool {
         }
         separator = ",";
     }
+
     let end = if separator == "[" { "[]" } else { "]" };
     writeln!(out, "{end}").is_ok() && out.flush().is_ok()
 }
@@ -74,13 +80,16 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(is_unprintable) {
         return Cow::Borrowed(text);
     }
+
     let mut shown = String::with_capacity(text.len() + 8);
     for character in text.chars() {
-        match is_unprintable(character) {
-            true => shown.extend(character.escape_default()),
-            false => shown.push(character),
+        if is_unprintable(character) {
+            shown.extend(character.escape_default())
+        } else {
+            shown.push(character)
         }
     }
+
     Cow::Owned(shown)
 }
 
@@ -101,7 +110,10 @@ mod tests {
             ("größe 注文 \\ \"x\"", "größe 注文 \\ \"x\""),
             ("a\u{1b}[2Jb", "a\\u{1b}[2Jb"),
             ("one\ntwo\t", "one\\ntwo\\t"),
-            ("\u{9b}31m\u{202e}abc\u{200b}", "\\u{9b}31m\\u{202e}abc\\u{200b}"),
+            (
+                "\u{9b}31m\u{202e}abc\u{200b}",
+                "\\u{9b}31m\\u{202e}abc\\u{200b}",
+            ),
         ] {
             assert_eq!(printable(text), shown);
         }

@@ -17,7 +17,8 @@ use crate::{Grants, Need};
 /// How often the permissions of a request without an end are asked for again.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// It does not tell which part was wrong.
-const UNAUTHORIZED: &str = "Unauthorized: the user name and password, or the token, are missing or wrong";
+const UNAUTHORIZED: &str =
+    "Unauthorized: the user name and password, or the token, are missing or wrong";
 
 /// Why a request is not carried out. Each prints as one sentence.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -64,12 +65,21 @@ pub(crate) struct Visit {
 
 impl Visit {
     pub fn deny(&self, reason: fmt::Arguments<'_>) {
-        self.log(Outcome::Denied(&self.audit.limit, self.audit.runtime.clock.now()), reason);
+        self.log(
+            Outcome::Denied(&self.audit.limit, self.audit.runtime.clock.now()),
+            reason,
+        );
     }
 
     fn log(&self, outcome: Outcome<'_>, what: fmt::Arguments<'_>) {
         let action = format_args!("{}: {what}", self.line);
-        audit_as(self.audit.service, &self.principal, self.address, outcome, action);
+        audit_as(
+            self.audit.service,
+            &self.principal,
+            self.address,
+            outcome,
+            action,
+        );
     }
 
     pub fn denial(&self, error: LoginError) -> Denial {
@@ -105,8 +115,13 @@ impl Caller {
 
     /// Asks the brokers about the resources of `needs`.
     pub async fn grants(&self, needs: &[Need]) -> Result<Grants, Denial> {
-        let Some(visit) = &self.0 else { return Ok(Grants::UNLIMITED) };
-        let Some((logins, credentials)) = &visit.login else { return Ok(Grants::UNLIMITED) };
+        let Some(visit) = &self.0 else {
+            return Ok(Grants::UNLIMITED);
+        };
+        let Some((logins, credentials)) = &visit.login else {
+            return Ok(Grants::UNLIMITED);
+        };
+
         let resources: BTreeSet<_> = needs.iter().map(|need| need.topic.clone()).collect();
         let mut grants = Grants::default();
         logins
@@ -119,7 +134,10 @@ impl Caller {
     /// Fails unless all of `needs` are granted.
     pub async fn require(&self, needs: &[Need]) -> Result<(), Denial> {
         let grants = self.grants(needs).await?;
-        needs.iter().find(|need| !grants.allows(need)).map_or(Ok(()), |need| Err(self.forbid(need)))
+        needs
+            .iter()
+            .find(|need| !grants.allows(need))
+            .map_or(Ok(()), |need| Err(self.forbid(need)))
     }
 
     /// Writes to the audit log that the request is refused because it `needs` something, and returns the error.
@@ -147,6 +165,7 @@ impl Caller {
                 Err(denial) => return denial,
             }
         }
+
         std::future::pending().await
     }
 }

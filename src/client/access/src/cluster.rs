@@ -45,7 +45,13 @@ pub struct UserListener {
 impl From<Vec<HostPort>> for ClusterLogin {
     fn from(bootstrap: Vec<HostPort>) -> ClusterLogin {
         let security = Security::default();
-        ClusterLogin { bootstrap, security, is_protected: false, users: None, services: Vec::new() }
+        ClusterLogin {
+            bootstrap,
+            security,
+            is_protected: false,
+            users: None,
+            services: Vec::new(),
+        }
     }
 }
 
@@ -58,22 +64,40 @@ impl ClusterLogin {
         settings: &SecuritySettings,
     ) -> Result<ClusterLogin, String> {
         let parsed = settings.parse().map_err(|error| error.to_string())?;
-        let security = settings.load(runtime).await.map_err(|error| error.to_string())?;
+        let security = settings
+            .load(runtime)
+            .await
+            .map_err(|error| error.to_string())?;
+
         let users = parsed.sasl.as_ref().map(|sasl| UserListener {
             bootstrap: bootstrap.clone(),
             security: security.of_brokers().clone(),
             mechanisms: match Mechanism::from_name(&sasl.mechanism) {
                 Some(own @ (Mechanism::Plain | Mechanism::Scram(_))) => vec![own],
-                _ => [ScramMechanism::Sha512, ScramMechanism::Sha256].map(Mechanism::Scram).into(),
+                _ => [ScramMechanism::Sha512, ScramMechanism::Sha256]
+                    .map(Mechanism::Scram)
+                    .into(),
             },
         });
+
         let is_protected = users.is_some() || parsed.tls.is_some_and(|tls| tls.has_key());
-        Ok(ClusterLogin { bootstrap, security, is_protected, users, services: Vec::new() })
+        Ok(ClusterLogin {
+            bootstrap,
+            security,
+            is_protected,
+            users,
+            services: Vec::new(),
+        })
     }
 
     /// A client that logs in as the service.
     pub fn client(&self, runtime: &Runtime, config: ClientConfig) -> Client {
-        Client::with_security(runtime, self.bootstrap.clone(), config, self.security.clone())
+        Client::with_security(
+            runtime,
+            self.bootstrap.clone(),
+            config,
+            self.security.clone(),
+        )
     }
 
     /// TLS and authentication for the listeners of `service` at `addresses`, as `http` asks. It logs a warning for
@@ -86,18 +110,24 @@ impl ClusterLogin {
         addresses: &[Endpoint],
     ) -> Result<Protection, String> {
         let tls = match http.tls.clone() {
-            Some(tls) => {
-                Some(TlsAcceptor::load(runtime, tls).await.map_err(|error| format!("https: {error}"))?)
-            }
+            Some(tls) => Some(
+                TlsAcceptor::load(runtime, tls)
+                    .await
+                    .map_err(|error| format!("https: {error}"))?,
+            ),
             None => None,
         };
+
         let uses_brokers = match http.authentication {
             HttpAuthentication::Kafka if self.users.is_none() => {
-                return Err("milena.http.authentication=kafka needs a listener with SASL".to_owned());
+                return Err(
+                    "milena.http.authentication=kafka needs a listener with SASL".to_owned(),
+                );
             }
             HttpAuthentication::None => false,
             HttpAuthentication::Kafka | HttpAuthentication::Auto => self.is_protected,
         };
+
         if !uses_brokers && http.users.is_empty() {
             if let Some(at) = open_address(http, self.is_protected, addresses) {
                 tracing::warn!(
@@ -106,7 +136,13 @@ impl ClusterLogin {
             }
             return Ok(Protection { tls, gate: None });
         }
-        let listener = self.users.clone().filter(|_| uses_brokers).map(|users| with_mechanisms(users, http));
+
+        let listener = self
+            .users
+            .clone()
+            .filter(|_| uses_brokers)
+            .map(|users| with_mechanisms(users, http));
+
         let logins = listener
             .transpose()?
             .map(|users| Arc::new(Logins::new(runtime, service, users, http.login_cache)));
@@ -115,17 +151,31 @@ impl ClusterLogin {
                 "{service} refuses every HTTP request, because no SASL listener can check its users: set \
                  milena.http.users, or milena.http.authentication=none"
             );
-        } else if let Some(at) =
-            addresses.iter().find(|at| logins.is_some() && tls.is_none() && !is_loopback(at))
+        } else if let Some(at) = addresses
+            .iter()
+            .find(|at| logins.is_some() && tls.is_none() && !is_loopback(at))
         {
             tracing::warn!(
                 "{service} at {at} receives the passwords of Kafka users without TLS: set \
                  milena.http.ssl.keystore.location"
             );
         }
-        let audit = Arc::new(Audit { runtime: runtime.clone(), service, limit: DenialLimit::default() });
-        let users = Users { audit, listed: http.users.clone(), services: self.services.clone(), logins };
-        Ok(Protection { tls, gate: Some(Arc::new(users) as Arc<dyn Gate>) })
+
+        let audit = Arc::new(Audit {
+            runtime: runtime.clone(),
+            service,
+            limit: DenialLimit::default(),
+        });
+        let users = Users {
+            audit,
+            listed: http.users.clone(),
+            services: self.services.clone(),
+            logins,
+        };
+        Ok(Protection {
+            tls,
+            gate: Some(Arc::new(users) as Arc<dyn Gate>),
+        })
     }
 }
 
@@ -138,24 +188,41 @@ pub fn open_address<'a>(
 ) -> Option<&'a Endpoint> {
     let authenticates = !http.users.is_empty()
         || (is_protected && http.authentication != HttpAuthentication::None)
-        || http.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-    addresses.iter().find(|at| !authenticates && !is_loopback(at))
+        || http
+            .tls
+            .as_ref()
+            .is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+    addresses
+        .iter()
+        .find(|at| !authenticates && !is_loopback(at))
 }
 
 fn with_mechanisms(mut users: UserListener, http: &HttpConfig) -> Result<UserListener, String> {
     let parse = |name: &String| {
-        let mechanism =
-            Mechanism::from_name(&name.to_ascii_uppercase()).filter(|it| *it != Mechanism::OAuthBearer);
+        let mechanism = Mechanism::from_name(&name.to_ascii_uppercase())
+            .filter(|it| *it != Mechanism::OAuthBearer);
         mechanism.ok_or_else(|| {
-            format!("milena.http.sasl.mechanisms: `{name}` is not PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+            format!(
+                "milena.http.sasl.mechanisms: `{name}` is not PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"
+            )
         })
     };
+
     if !http.sasl_mechanisms.is_empty() {
-        users.mechanisms = http.sasl_mechanisms.iter().map(parse).collect::<Result<_, _>>()?;
+        users.mechanisms = http
+            .sasl_mechanisms
+            .iter()
+            .map(parse)
+            .collect::<Result<_, _>>()?;
     }
+
     Ok(users)
 }
 
 fn is_loopback(at: &Endpoint) -> bool {
-    at.host == "localhost" || at.host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_loopback())
+    at.host == "localhost"
+        || at
+            .host
+            .parse::<std::net::IpAddr>()
+            .is_ok_and(|address| address.is_loopback())
 }

@@ -13,7 +13,8 @@ use milena_config::AuthorizerSettings;
 use milena_runtime::sync::Mutex;
 use milena_security::Principal;
 use milena_security::acl::{
-    AclFilter, Acls, Authorizer, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
+    AclFilter, Acls, Authorizer, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType,
+    WILDCARD,
 };
 use milena_types::{ErrorCode, Instant, TopicName, Uuid};
 use serde_json::{Value, json};
@@ -64,7 +65,11 @@ impl Creator {
             _ => Basis::Acls,
         };
         let principal = json["principal"].as_str()?.parse().ok()?;
-        Some(Creator { principal, has_scram: json["hasScram"] == true, basis })
+        Some(Creator {
+            principal,
+            has_scram: json["hasScram"] == true,
+            basis,
+        })
     }
 }
 
@@ -88,19 +93,37 @@ impl Creators {
     /// `client` has the service's login. `settings` are those of the brokers, if the service knows them.
     pub fn new(client: &Client, settings: Option<&AuthorizerSettings>) -> Creators {
         let authorizer = settings.map(|settings| {
-            Authorizer::new(settings.super_users.iter().cloned(), settings.allow_everyone_if_no_acl_found)
+            Authorizer::new(
+                settings.super_users.iter().cloned(),
+                settings.allow_everyone_if_no_acl_found,
+            )
         });
-        Creators { client: client.clone(), authorizer, latest: Mutex::new(None) }
+        Creators {
+            client: client.clone(),
+            authorizer,
+            latest: Mutex::new(None),
+        }
     }
 
     /// What to store with work that `caller` starts, to whom the brokers have just granted `needs`. `None` if ACLs do
     /// not apply to it. Fails if a later loss of `needs` could not be seen.
     pub async fn of(&self, caller: &Caller, needs: &[Need]) -> Result<Option<Creator>, Denial> {
-        let Some(principal) = caller.principal().filter(|_| caller.is_limited()) else { return Ok(None) };
+        let Some(principal) = caller.principal().filter(|_| caller.is_limited()) else {
+            return Ok(None);
+        };
         let snapshot = self.snapshot(Duration::ZERO).await?;
-        let has_scram = snapshot.scram_users.as_ref().is_some_and(|users| users.contains(principal.name()));
-        let creator = |basis| Creator { principal: principal.clone(), has_scram, basis };
-        let Some(acls) = &snapshot.acls else { return Ok(Some(creator(Basis::Acls))) };
+        let has_scram = snapshot
+            .scram_users
+            .as_ref()
+            .is_some_and(|users| users.contains(principal.name()));
+        let creator = |basis| Creator {
+            principal: principal.clone(),
+            has_scram,
+            basis,
+        };
+        let Some(acls) = &snapshot.acls else {
+            return Ok(Some(creator(Basis::Acls)));
+        };
 
         if self.is_super_user(caller, principal, acls).await? {
             return Ok(Some(creator(Basis::SuperUser)));
@@ -110,7 +133,9 @@ impl Creators {
                 return Ok(Some(creator(basis)));
             }
         }
-        Err(caller.forbid("ACLs under this name, by which the permissions of lasting work are checked later"))
+        Err(caller.forbid(
+            "ACLs under this name, by which the permissions of lasting work are checked later",
+        ))
     }
 
     /// Fails unless `creator` still has `needs`.
@@ -154,31 +179,57 @@ impl Creators {
     /// False only if `allow.everyone.if.no.acl.found` is certainly off. On a cluster without ACLs, nothing else tells
     /// a super user. Brokers list the key if it is set, even where they hide its value.
     async fn may_allow_everyone(&self) -> Result<bool, Denial> {
-        let cluster = self.client.describe_cluster().await.map_err(|error| unavailable(&error))?;
-        let Some(broker) = cluster.brokers.into_keys().next() else { return Ok(true) };
+        let cluster = self
+            .client
+            .describe_cluster()
+            .await
+            .map_err(|error| unavailable(&error))?;
+        let Some(broker) = cluster.brokers.into_keys().next() else {
+            return Ok(true);
+        };
         let settings = match self.client.settings(Configured::Broker(broker)).await {
             Ok(settings) => settings,
             Err(error) if error.code().is_some_and(|code| !code.is_retriable()) => return Ok(true),
             Err(error) => return Err(unavailable(&error)),
         };
 
-        match settings.iter().find(|setting| setting.name == "allow.everyone.if.no.acl.found") {
+        match settings
+            .iter()
+            .find(|setting| setting.name == "allow.everyone.if.no.acl.found")
+        {
             Some(setting) => Ok(setting.value.as_deref() != Some("false")),
             None => Ok(false),
         }
     }
 
-    fn verdict(&self, snapshot: &Snapshot, creator: &Creator, needs: &[Need]) -> Result<(), Denial> {
+    fn verdict(
+        &self,
+        snapshot: &Snapshot,
+        creator: &Creator,
+        needs: &[Need],
+    ) -> Result<(), Denial> {
         let principal = &creator.principal;
-        let is_deleted = snapshot.scram_users.as_ref().is_some_and(|users| !users.contains(principal.name()));
+        let is_deleted = snapshot
+            .scram_users
+            .as_ref()
+            .is_some_and(|users| !users.contains(principal.name()));
         if creator.has_scram && is_deleted {
-            return Err(Denial::Forbidden(format!("Forbidden: its creator {principal} was deleted")));
+            return Err(Denial::Forbidden(format!(
+                "Forbidden: its creator {principal} was deleted"
+            )));
         }
 
-        let Some(acls) = &snapshot.acls else { return Ok(()) };
-        let authorizer = self.authorizer.clone().unwrap_or_else(|| assumed_authorizer(creator));
+        let Some(acls) = &snapshot.acls else {
+            return Ok(());
+        };
+        let authorizer = self
+            .authorizer
+            .clone()
+            .unwrap_or_else(|| assumed_authorizer(creator));
         match first_missing(&authorizer, acls, principal, needs) {
-            Some(need) => Err(Denial::Forbidden(format!("Forbidden: its creator {principal} needs {need}"))),
+            Some(need) => Err(Denial::Forbidden(format!(
+                "Forbidden: its creator {principal} needs {need}"
+            ))),
             None => Ok(()),
         }
     }
@@ -208,8 +259,7 @@ impl Creators {
             Ok(bindings) => bindings,
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(None),
             Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-                let message =
-                    "Forbidden: the server's own login needs Describe on the cluster, to read the ACLs";
+                let message = "Forbidden: the server's own login needs Describe on the cluster, to read the ACLs";
                 return Err(Denial::Forbidden(message.to_owned()));
             }
             Err(error) => return Err(unavailable(&error)),
@@ -241,13 +291,28 @@ fn assumed_authorizer(creator: &Creator) -> Authorizer {
 /// Permissions that few users have: to act as a broker, and to delete some topics that have ACLs.
 fn probes(acls: &Acls) -> Vec<Need> {
     let mut topics = BTreeSet::new();
-    for (_, acl) in acls.iter().filter(|(_, acl)| acl.resource_type == ResourceType::Topic) {
+    for (_, acl) in acls
+        .iter()
+        .filter(|(_, acl)| acl.resource_type == ResourceType::Topic)
+    {
         let is_for_all = acl.pattern_type == PatternType::Literal && acl.name == WILDCARD;
-        topics.extend(TopicName::new(if is_for_all { "any-topic" } else { acl.name.as_str() }).ok());
+        topics.extend(
+            TopicName::new(if is_for_all {
+                "any-topic"
+            } else {
+                acl.name.as_str()
+            })
+            .ok(),
+        );
     }
 
-    let deletions = topics.iter().take(PROBED_TOPICS_MAX).map(|topic| Need::topic(Operation::Delete, topic));
-    deletions.chain([Need::cluster(Operation::ClusterAction)]).collect()
+    let deletions = topics
+        .iter()
+        .take(PROBED_TOPICS_MAX)
+        .map(|topic| Need::topic(Operation::Delete, topic));
+    deletions
+        .chain([Need::cluster(Operation::ClusterAction)])
+        .collect()
 }
 
 fn first_missing<'a>(

@@ -26,19 +26,30 @@ impl Users {
     async fn identify(&self, peer: SocketAddr, head: &Head) -> Result<Visit, Denial> {
         // clients that wait for a challenge send each request without credentials first, so this is not logged
         let credentials = Credentials::of(&head.headers).ok_or(Denial::Unauthenticated)?;
-        let known = |kind, users| credentials.among(users).map(|user| Principal::new(kind, &user.name));
+        let known = |kind, users| {
+            credentials
+                .among(users)
+                .map(|user| Principal::new(kind, &user.name))
+        };
+
         let known = known("HttpUser", &self.listed).or_else(|| known("Service", &self.services));
         let mut visit = Visit {
             audit: self.audit.clone(),
-            principal: known.clone().unwrap_or_else(|| Principal::user(&claimed_name(&credentials))),
+            principal: known
+                .clone()
+                .unwrap_or_else(|| Principal::user(&claimed_name(&credentials))),
             address: peer.ip(),
             line: format!("{} {}", head.method, head.uri.path()),
             login: None,
         };
+
         match &self.logins {
             _ if known.is_some() => {}
             Some(logins) if is_well_formed(&credentials) => {
-                logins.connection(&credentials, visit.address).await.map_err(|error| visit.denial(error))?;
+                logins
+                    .connection(&credentials, visit.address)
+                    .await
+                    .map_err(|error| visit.denial(error))?;
                 visit.login = Some((logins.clone(), credentials));
             }
             _ => {
@@ -46,15 +57,22 @@ impl Users {
                 return Err(Denial::Unauthenticated);
             }
         }
+
         Ok(visit)
     }
 }
 
 impl Gate for Users {
-    fn admit<'a>(&'a self, peer: SocketAddr, head: &'a mut Head) -> BoxFuture<'a, Result<(), Refusal>> {
+    fn admit<'a>(
+        &'a self,
+        peer: SocketAddr,
+        head: &'a mut Head,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
-            let visit =
-                self.identify(peer, head).await.map_err(|denial| (denial.status(), denial.to_string()))?;
+            let visit = self
+                .identify(peer, head)
+                .await
+                .map_err(|denial| (denial.status(), denial.to_string()))?;
             head.extensions.insert(Caller(Some(Arc::new(visit))));
             Ok(())
         })
@@ -64,9 +82,9 @@ impl Gate for Users {
 /// SASL messages use control characters as separators.
 fn is_well_formed(credentials: &Credentials) -> bool {
     match credentials {
-        Credentials::Password(user) => {
-            [&user.name, &user.password].iter().all(|it| !it.is_empty() && !it.contains('\0'))
-        }
+        Credentials::Password(user) => [&user.name, &user.password]
+            .iter()
+            .all(|it| !it.is_empty() && !it.contains('\0')),
         Credentials::Token(token) => {
             let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
             !token.expose().is_empty() && token.expose().bytes().all(is_allowed)
@@ -77,11 +95,20 @@ fn is_well_formed(credentials: &Credentials) -> bool {
 /// The name for messages and the audit log. The brokers do not tell which principal a token has, so it is its subject.
 fn claimed_name(credentials: &Credentials) -> String {
     let subject = |token: &str| {
-        let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-        Some(serde_json::from_slice::<serde_json::Value>(&claims).ok()?["sub"].as_str()?.to_owned())
+        let claims = BASE64_URL_SAFE_NO_PAD
+            .decode(token.split('.').nth(1)?)
+            .ok()?;
+        Some(
+            serde_json::from_slice::<serde_json::Value>(&claims).ok()?["sub"]
+                .as_str()?
+                .to_owned(),
+        )
     };
+
     match credentials {
         Credentials::Password(user) => user.name.clone(),
-        Credentials::Token(token) => subject(token.expose()).unwrap_or_else(|| "(token)".to_owned()),
+        Credentials::Token(token) => {
+            subject(token.expose()).unwrap_or_else(|| "(token)".to_owned())
+        }
     }
 }

@@ -9,6 +9,7 @@ pub fn https_settings<'a>(
 ) -> Vec<Setting> {
     let own = |(key, value): (&str, &str)| {
         let key = format!("milena.http.ssl.{}", key.strip_prefix("ssl.")?);
+
         // ksqlDB and Confluent's registry have another name, and older values
         let (key, value) = match (key.as_str(), value.trim().to_ascii_lowercase().as_str()) {
             ("milena.http.ssl.client.authentication" | "milena.http.ssl.client.auth", mode) => {
@@ -21,7 +22,12 @@ pub fn https_settings<'a>(
             }
             _ => (key.clone(), value.to_owned()),
         };
-        broker_key(&key).map(|_| Setting { key, value, origin: origin.clone() })
+
+        broker_key(&key).map(|_| Setting {
+            key,
+            value,
+            origin: origin.clone(),
+        })
     };
     settings.into_iter().filter_map(own).collect()
 }

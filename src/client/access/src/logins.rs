@@ -60,19 +60,30 @@ impl Logins {
         listener: UserListener,
         lifetime: Duration,
     ) -> Logins {
-        let (sessions, turns) = (runtime.shared(BTreeMap::new()), Semaphore::new(LOGINS_MAX));
+        let sessions = runtime.shared(BTreeMap::new());
+        let turns = Semaphore::new(LOGINS_MAX);
         let turns_by_address = runtime.shared(BTreeMap::new());
-        Logins { runtime: runtime.clone(), service, listener, lifetime, sessions, turns, turns_by_address }
+        Logins {
+            runtime: runtime.clone(),
+            service,
+            listener,
+            lifetime,
+            sessions,
+            turns,
+            turns_by_address,
+        }
     }
 
     fn turns_of(&self, address: IpAddr) -> Arc<Semaphore> {
         self.turns_by_address.with_now(|all| {
-            all.get(&address).and_then(Weak::upgrade).unwrap_or_else(|| {
-                let turns = Arc::new(Semaphore::new(LOGINS_PER_ADDRESS_MAX));
-                all.retain(|_, other| other.strong_count() > 0);
-                all.insert(address, Arc::downgrade(&turns));
-                turns
-            })
+            all.get(&address)
+                .and_then(Weak::upgrade)
+                .unwrap_or_else(|| {
+                    let turns = Arc::new(Semaphore::new(LOGINS_PER_ADDRESS_MAX));
+                    all.retain(|_, other| other.strong_count() > 0);
+                    all.insert(address, Arc::downgrade(&turns));
+                    turns
+                })
         })
     }
 
@@ -82,55 +93,89 @@ impl Logins {
         credentials: &Credentials,
         address: IpAddr,
     ) -> Result<RpcClient, LoginError> {
-        let key = digest(&SHA256, credentials.header().as_bytes()).as_ref().to_vec();
+        let key = digest(&SHA256, credentials.header().as_bytes())
+            .as_ref()
+            .to_vec();
         if let Some(connection) = self.kept(&key) {
             return Ok(connection);
         }
+
         let own_turns = self.turns_of(address);
         let _own_turn = own_turns.acquire().await;
         let _turn = self.turns.acquire().await;
         if let Some(connection) = self.kept(&key) {
             return Ok(connection);
         }
-        let until = self.runtime.clock.now().after(self.lifetime_of(credentials));
+
+        let until = self
+            .runtime
+            .clock
+            .now()
+            .after(self.lifetime_of(credentials));
+
         let connection = self.log_in(credentials).await?;
         let now = self.runtime.clock.now();
         self.sessions.with_now(|sessions| {
             sessions.retain(|_, session| session.until > now);
             if sessions.len() >= SESSIONS_MAX {
-                let oldest =
-                    sessions.iter().min_by_key(|(_, session)| session.until).map(|(key, _)| key.clone());
+                let oldest = sessions
+                    .iter()
+                    .min_by_key(|(_, session)| session.until)
+                    .map(|(key, _)| key.clone());
                 sessions.remove(&oldest.unwrap_or_default());
             }
-            sessions.insert(key, Session { connection: connection.clone(), until });
+
+            sessions.insert(
+                key,
+                Session {
+                    connection: connection.clone(),
+                    until,
+                },
+            );
         });
+
         Ok(connection)
     }
 
     fn kept(&self, key: &[u8]) -> Option<RpcClient> {
         let now = self.runtime.clock.now();
         let found = self.sessions.with_now(|sessions| {
-            sessions.get(key).filter(|session| session.until > now).map(|session| session.connection.clone())
+            sessions
+                .get(key)
+                .filter(|session| session.until > now)
+                .map(|session| session.connection.clone())
         });
         found.filter(|connection| connection.broken().is_none())
     }
 
     /// A token is not remembered beyond its expiry.
     fn lifetime_of(&self, credentials: &Credentials) -> Duration {
-        let Credentials::Token(token) = credentials else { return self.lifetime };
+        let Credentials::Token(token) = credentials else {
+            return self.lifetime;
+        };
+
         let now = self.runtime.clock.wall().get();
-        let left = expiry_of_jwt(token.expose()).map_or(0, |expiry| expiry.get().saturating_sub(now));
-        self.lifetime.min(Duration::from_millis(left.max(0).unsigned_abs()))
+        let left =
+            expiry_of_jwt(token.expose()).map_or(0, |expiry| expiry.get().saturating_sub(now));
+        self.lifetime
+            .min(Duration::from_millis(left.max(0).unsigned_abs()))
     }
 
     async fn log_in(&self, credentials: &Credentials) -> Result<RpcClient, LoginError> {
         let logins: Vec<SaslClient> = match credentials {
             Credentials::Token(token) => vec![SaslClient::with_token(token.expose())],
             Credentials::Password(user) => {
-                let mechanisms = self.listener.mechanisms.iter().filter(|it| **it != Mechanism::OAuthBearer);
-                mechanisms.map(|it| SaslClient::with_password(*it, &user.name, &user.password)).collect()
+                let mechanisms = self
+                    .listener
+                    .mechanisms
+                    .iter()
+                    .filter(|it| **it != Mechanism::OAuthBearer);
+                mechanisms
+                    .map(|it| SaslClient::with_password(*it, &user.name, &user.password))
+                    .collect()
             }
         };
+
         let mut reason = "the listener has no mechanism for passwords".to_owned();
         for login in logins {
             let config = ClientConfig {
@@ -139,15 +184,22 @@ impl Logins {
                 request_timeout: TIMEOUT,
                 ..ClientConfig::default()
             };
-            let (servers, security) = (self.listener.bootstrap.clone(), self.listener.security.clone());
-            let client =
-                Client::with_security(&self.runtime, servers, config, security.with_sasl(login).into());
+            let servers = self.listener.bootstrap.clone();
+            let security = self.listener.security.clone();
+            let client = Client::with_security(
+                &self.runtime,
+                servers,
+                config,
+                security.with_sasl(login).into(),
+            );
+
             match client.any_connection().await {
                 Ok(connection) => return Ok(connection),
                 Err(error) if error.is_denied() => reason = error.to_string(),
                 Err(error) => return Err(LoginError::Unavailable(error.to_string())),
             }
         }
+
         Err(LoginError::Refused(reason))
     }
 
@@ -160,11 +212,24 @@ impl Logins {
         resources: &BTreeSet<Option<TopicName>>,
         grants: &mut Grants,
     ) -> Result<(), LoginError> {
-        if ask_once(&self.connection(credentials, address).await?, resources, grants).await.is_ok() {
+        if ask_once(
+            &self.connection(credentials, address).await?,
+            resources,
+            grants,
+        )
+        .await
+        .is_ok()
+        {
             return Ok(());
         }
+
         // the broker may have closed a kept connection
-        let asked = ask_once(&self.connection(credentials, address).await?, resources, grants).await;
+        let asked = ask_once(
+            &self.connection(credentials, address).await?,
+            resources,
+            grants,
+        )
+        .await;
         asked.map_err(|error| LoginError::Unavailable(error.to_string()))
     }
 }
@@ -175,17 +240,30 @@ async fn ask_once(
     grants: &mut Grants,
 ) -> Result<(), ClientError> {
     if resources.contains(&None) {
-        let request =
-            DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+        let request = DescribeClusterRequest {
+            include_cluster_authorized_operations: true,
+            ..Default::default()
+        };
+
         let reply = connection.call(&request).await?;
-        if let Some(code) = ErrorCode::from_wire(reply.error_code).filter(|code| code.is_retriable()) {
-            return Err(ClientError::Api { what: "describing the cluster".to_owned(), code, message: None });
+        if let Some(code) =
+            ErrorCode::from_wire(reply.error_code).filter(|code| code.is_retriable())
+        {
+            return Err(ClientError::Api {
+                what: "describing the cluster".to_owned(),
+                code,
+                message: None,
+            });
         }
+
         grants.learn(None, reply.cluster_authorized_operations);
     }
+
     for topics in Vec::from_iter(resources.iter().flatten()).chunks(TOPICS_PER_REQUEST) {
-        let named =
-            |name: &&TopicName| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
+        let named = |name: &&TopicName| MetadataRequestTopic {
+            name: Some(Str::from(*name)),
+            ..Default::default()
+        };
         let request = MetadataRequest {
             topics: Some(topics.iter().map(named).collect()),
             allow_auto_topic_creation: false,
@@ -193,12 +271,19 @@ async fn ask_once(
             ..MetadataRequest::default()
         };
         let reply = connection.call(&request).await?;
-        let answered =
-            reply.topics.iter().filter_map(|it| Some((it.name.as_deref()?, it.topic_authorized_operations)));
+        let answered = reply
+            .topics
+            .iter()
+            .filter_map(|it| Some((it.name.as_deref()?, it.topic_authorized_operations)));
+
         let answered: BTreeMap<&str, i32> = answered.collect();
         for topic in topics {
-            grants.learn(Some((*topic).clone()), answered.get(topic.as_str()).copied().unwrap_or(0));
+            grants.learn(
+                Some((*topic).clone()),
+                answered.get(topic.as_str()).copied().unwrap_or(0),
+            );
         }
     }
+
     Ok(())
 }

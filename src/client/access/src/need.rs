@@ -33,12 +33,18 @@ pub enum SubjectUse {
 impl Need {
     /// `operation` on `topic`.
     pub fn topic(operation: Operation, topic: &TopicName) -> Need {
-        Need { topic: Some(topic.clone()), operations: vec![operation] }
+        Need {
+            topic: Some(topic.clone()),
+            operations: vec![operation],
+        }
     }
 
     /// `operation` on the cluster.
     pub fn cluster(operation: Operation) -> Need {
-        Need { topic: None, operations: vec![operation] }
+        Need {
+            topic: None,
+            operations: vec![operation],
+        }
     }
 
     /// `T-key` and `T-value` follow the topic `T`, in every context. Other subjects belong to the cluster.
@@ -47,7 +53,10 @@ impl Need {
             Some(qualified) => qualified.split_once(':').map_or("", |(_, name)| name),
             None => subject,
         };
-        let topic = name.strip_suffix("-value").or_else(|| name.strip_suffix("-key"));
+
+        let topic = name
+            .strip_suffix("-value")
+            .or_else(|| name.strip_suffix("-key"));
         let topic = topic.and_then(|topic| TopicName::new(topic).ok());
         let operations = match (usage, &topic) {
             (SubjectUse::Read, _) => vec![Describe],
@@ -83,7 +92,10 @@ pub struct Grants {
 
 impl Grants {
     /// Grants everything.
-    pub const UNLIMITED: Grants = Grants { is_unlimited: true, known: BTreeMap::new() };
+    pub const UNLIMITED: Grants = Grants {
+        is_unlimited: true,
+        known: BTreeMap::new(),
+    };
 
     /// Whether everything is granted without asking.
     pub fn is_unlimited(&self) -> bool {
@@ -104,9 +116,15 @@ impl Grants {
     /// False also if its resource was not asked about.
     pub fn allows(&self, need: &Need) -> bool {
         let granted = self.known.get(&need.topic).copied().unwrap_or(0);
-        let bit =
-            |operation: &Operation| 1i32.checked_shl(operation.code().unsigned_abs().into()).unwrap_or(0);
-        self.is_unlimited || need.operations.iter().any(|operation| granted & bit(operation) != 0)
+        let bit = |operation: &Operation| {
+            1i32.checked_shl(operation.code().unsigned_abs().into())
+                .unwrap_or(0)
+        };
+        self.is_unlimited
+            || need
+                .operations
+                .iter()
+                .any(|operation| granted & bit(operation) != 0)
     }
 }
 
@@ -118,22 +136,52 @@ mod tests {
     fn subjects_follow_their_topic_in_every_context() {
         for (usage, subject, expected) in [
             (SubjectUse::Read, "orders-value", "Describe on topic orders"),
-            (SubjectUse::Register, ":.eu:orders-key", "Write or Alter on topic orders"),
-            (SubjectUse::Delete, "a-key-value", "Delete or Alter on topic a-key"),
-            (SubjectUse::Register, "com.shop.Order", "Alter on the cluster"),
-            (SubjectUse::Configure, ":.orders-value", "Alter on the cluster"),
-            (SubjectUse::Configure, ":.orders-value:", "Alter on the cluster"),
-            (SubjectUse::Read, "no topic-value", "Describe on the cluster"),
+            (
+                SubjectUse::Register,
+                ":.eu:orders-key",
+                "Write or Alter on topic orders",
+            ),
+            (
+                SubjectUse::Delete,
+                "a-key-value",
+                "Delete or Alter on topic a-key",
+            ),
+            (
+                SubjectUse::Register,
+                "com.shop.Order",
+                "Alter on the cluster",
+            ),
+            (
+                SubjectUse::Configure,
+                ":.orders-value",
+                "Alter on the cluster",
+            ),
+            (
+                SubjectUse::Configure,
+                ":.orders-value:",
+                "Alter on the cluster",
+            ),
+            (
+                SubjectUse::Read,
+                "no topic-value",
+                "Describe on the cluster",
+            ),
             (SubjectUse::Read, "-value", "Describe on the cluster"),
         ] {
-            assert_eq!(Need::subject(usage, subject).to_string(), expected, "{subject}");
+            assert_eq!(
+                Need::subject(usage, subject).to_string(),
+                expected,
+                "{subject}"
+            );
         }
     }
 
     #[test]
     fn only_a_known_bit_grants_an_operation() {
-        let (orders, mut grants) = (TopicName::new("orders").unwrap(), Grants::default());
-        let (read, write) = (Need::topic(Read, &orders), Need::topic(Write, &orders));
+        let orders = TopicName::new("orders").unwrap();
+        let mut grants = Grants::default();
+        let read = Need::topic(Read, &orders);
+        let write = Need::topic(Write, &orders);
         assert!(!grants.knows(&read) && !grants.allows(&read));
         grants.learn(Some(orders), 1 << 3 | 1 << 8);
         grants.learn(None, i32::MIN);

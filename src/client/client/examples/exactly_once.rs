@@ -25,16 +25,26 @@ fn main() -> Result<(), Box<dyn Error>> {
     let [server, input, output, worker] = arguments.as_slice() else {
         return Err("usage: exactly_once HOST:PORT INPUT_TOPIC OUTPUT_TOPIC WORKER_NAME".into());
     };
+
     let output = TopicName::new(output)?;
     let host = Host::new(HostOptions::default())?;
     host.block_on(async {
-        let client = Client::new(&host.runtime(), vec![server.parse()?], ClientConfig::default());
-        let mut producer = TransactionalProducer::init(&client, TransactionConfig::new(worker)).await?;
+        let client = Client::new(
+            &host.runtime(),
+            vec![server.parse()?],
+            ClientConfig::default(),
+        );
+        let mut producer =
+            TransactionalProducer::init(&client, TransactionConfig::new(worker)).await?;
+
         // as a static member, a restarted worker gets its partitions back at once
-        let config =
-            ConsumerConfig { instance: Some(worker.clone()), ..ConsumerConfig::transactional("capitalize") };
+        let config = ConsumerConfig {
+            instance: Some(worker.clone()),
+            ..ConsumerConfig::transactional("capitalize")
+        };
         let mut consumer = Consumer::new(&client, config);
         consumer.subscribe([input])?;
+
         loop {
             match capitalize(&mut consumer, &mut producer, &output).await {
                 Ok(count) => println!("committed {count} records"),
@@ -55,11 +65,19 @@ pub async fn capitalize(
     let mut transaction = producer.begin().await?;
     let batch = transaction.consume(consumer).await?;
     for record in &batch.records {
-        let value = record.value.as_deref().unwrap_or_default().to_ascii_uppercase();
+        let value = record
+            .value
+            .as_deref()
+            .unwrap_or_default()
+            .to_ascii_uppercase();
         transaction
-            .send(ProducerRecord { key: record.key.clone(), ..ProducerRecord::new(output.clone(), value) })
+            .send(ProducerRecord {
+                key: record.key.clone(),
+                ..ProducerRecord::new(output.clone(), value)
+            })
             .await?;
     }
+
     transaction.commit().await?;
     Ok(batch.records.len())
 }

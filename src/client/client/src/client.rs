@@ -100,12 +100,25 @@ impl Client {
 
     /// Like [`Client::with_own_connections`], with another login or other TLS settings.
     pub fn with_other_security(&self, security: Security) -> Client {
-        Client::with_security(&self.runtime, self.bootstrap.to_vec(), (*self.config).clone(), security)
+        Client::with_security(
+            &self.runtime,
+            self.bootstrap.to_vec(),
+            (*self.config).clone(),
+            security,
+        )
     }
 
     /// Opens a connection that no other call uses. The client's security replaces that of `config`.
-    pub async fn connect(&self, address: &HostPort, config: RpcConfig) -> Result<RpcClient, ClientError> {
-        Ok(self.pool.security.connect(&self.runtime, address, config).await?)
+    pub async fn connect(
+        &self,
+        address: &HostPort,
+        config: RpcConfig,
+    ) -> Result<RpcClient, ClientError> {
+        Ok(self
+            .pool
+            .security
+            .connect(&self.runtime, address, config)
+            .await?)
     }
 
     /// The runtime that it uses.
@@ -124,10 +137,20 @@ impl Client {
         node: NodeId,
         purpose: Purpose,
     ) -> Result<RpcClient, ClientError> {
-        let address = self.known.with(|known| known.cluster.brokers.get(&node).cloned()).await;
-        let unknown =
-            || ClientError::api(format!("finding broker {node}"), ErrorCode::LeaderNotAvailable.code());
-        Ok(self.pool.get(&address.ok_or_else(unknown)?, purpose).await?)
+        let address = self
+            .known
+            .with(|known| known.cluster.brokers.get(&node).cloned())
+            .await;
+        let unknown = || {
+            ClientError::api(
+                format!("finding broker {node}"),
+                ErrorCode::LeaderNotAvailable.code(),
+            )
+        };
+        Ok(self
+            .pool
+            .get(&address.ok_or_else(unknown)?, purpose)
+            .await?)
     }
 
     /// A connection to the broker at `address` for `purpose`.
@@ -148,8 +171,13 @@ impl Client {
 
     /// Like [`Client::any_connection`], but the broker that got this `question` the last time comes last. Each
     /// answer of a broker with old metadata can cost a request timeout.
-    pub(crate) async fn connection_to_ask(&self, question: Question) -> Result<RpcClient, ClientError> {
-        let last = self.known.with_now(|known| known.last_asked.get(&question).cloned());
+    pub(crate) async fn connection_to_ask(
+        &self,
+        question: Question,
+    ) -> Result<RpcClient, ClientError> {
+        let last = self
+            .known
+            .with_now(|known| known.last_asked.get(&question).cloned());
         let (address, connection) = self.reach_any(last).await?;
         self.known.with_now(|known| {
             if known.last_asked.len() >= QUESTIONS_MAX {
@@ -160,10 +188,16 @@ impl Client {
         Ok(connection)
     }
 
-    async fn reach_any(&self, avoided: Option<HostPort>) -> Result<(HostPort, RpcClient), ClientError> {
-        let brokers: Vec<HostPort> =
-            self.known.with(|known| known.cluster.brokers.values().cloned().collect()).await;
-        let is_avoided = |address: &HostPort| brokers.len() > 1 && avoided.as_ref() == Some(address);
+    async fn reach_any(
+        &self,
+        avoided: Option<HostPort>,
+    ) -> Result<(HostPort, RpcClient), ClientError> {
+        let brokers: Vec<HostPort> = self
+            .known
+            .with(|known| known.cluster.brokers.values().cloned().collect())
+            .await;
+        let is_avoided =
+            |address: &HostPort| brokers.len() > 1 && avoided.as_ref() == Some(address);
         let (last, mut tried): (Vec<_>, Vec<_>) = brokers.iter().cloned().partition(is_avoided);
         let first = if tried.is_empty() {
             tried.extend_from_slice(&self.bootstrap);
@@ -172,11 +206,13 @@ impl Client {
             self.runtime.random_below(tried.len() as u64) as usize
         };
         tried.rotate_left(first);
+
         for address in last.iter().chain(self.bootstrap.iter()) {
             if !tried.contains(address) {
                 tried.push(address.clone());
             }
         }
+
         // a refused login ends the search like a success, because other brokers have the same users
         let attempt = |address| -> BoxFuture<'_, Result<Result<_, RpcError>, RpcError>> {
             Box::pin(async move {
@@ -193,7 +229,10 @@ impl Client {
             None => "no bootstrap address was given".to_owned(),
         };
         let tried: Vec<String> = tried.iter().map(HostPort::to_string).collect();
-        Err(ClientError::NoBroker { tried: tried.join(", "), last })
+        Err(ClientError::NoBroker {
+            tried: tried.join(", "),
+            last,
+        })
     }
 
     /// Requests metadata of `topics` (`None`: all) once from any broker and stores it. With `create`, the
@@ -203,10 +242,13 @@ impl Client {
         topics: Option<&[TopicName]>,
         create: bool,
     ) -> Result<(MetadataResponse, BTreeMap<TopicName, ErrorCode>), ClientError> {
-        let connection =
-            self.connection_to_ask(Question::Metadata(topics.and_then(<[_]>::first).cloned())).await?;
-        let named =
-            |name: &TopicName| MetadataRequestTopic { name: Some(Str::from(name)), ..Default::default() };
+        let connection = self
+            .connection_to_ask(Question::Metadata(topics.and_then(<[_]>::first).cloned()))
+            .await?;
+        let named = |name: &TopicName| MetadataRequestTopic {
+            name: Some(Str::from(name)),
+            ..Default::default()
+        };
         let request = MetadataRequest {
             topics: topics.map(|topics| topics.iter().map(named).collect()),
             allow_auto_topic_creation: create,
@@ -216,29 +258,44 @@ impl Client {
         if reply.error_code == ErrorCode::RebootstrapRequired.code() {
             self.rebootstrap().await;
         }
+
         if reply.error_code != 0 {
             return Err(ClientError::api("asking for metadata", reply.error_code));
         }
+
         let now = self.runtime.clock.now();
         let errors = self
             .known
             .with(|known| {
                 let errors = known.cluster.learn(&reply);
+
                 // a broker with old metadata may not know a new topic, so the next use asks again
                 for topic in errors.keys() {
                     known.fetched.remove(topic);
                 }
-                for topic in known.cluster.topics.keys().filter(|t| topics.is_none_or(|all| all.contains(t)))
+
+                for topic in known
+                    .cluster
+                    .topics
+                    .keys()
+                    .filter(|t| topics.is_none_or(|all| all.contains(t)))
                 {
                     known.fetched.insert(topic.clone(), now);
                     known.stale.remove(topic);
                 }
+
                 errors
             })
             .await;
-        let brokers: Vec<HostPort> =
-            self.known.with(|known| known.cluster.brokers.values().cloned().collect()).await;
-        let keep: Vec<HostPort> = brokers.into_iter().chain(self.bootstrap.iter().cloned()).collect();
+
+        let brokers: Vec<HostPort> = self
+            .known
+            .with(|known| known.cluster.brokers.values().cloned().collect())
+            .await;
+        let keep: Vec<HostPort> = brokers
+            .into_iter()
+            .chain(self.bootstrap.iter().cloned())
+            .collect();
         self.pool.keep(&keep).await;
         Ok((reply, errors))
     }
@@ -250,7 +307,8 @@ impl Client {
             known.cluster.brokers.clear();
             known.fetched.clear();
         });
-        self.coordinators.with_now(|coordinators| *coordinators = Coordinators::default());
+        self.coordinators
+            .with_now(|coordinators| *coordinators = Coordinators::default());
         self.pool.keep(&[]).await;
     }
 
@@ -261,7 +319,9 @@ impl Client {
 
     /// Marks the metadata of `topic` as outdated. It is requested again before its next use.
     pub(crate) async fn mark_stale(&self, topic: &TopicName) {
-        self.known.with(|known| known.stale.insert(topic.clone())).await;
+        self.known
+            .with(|known| known.stale.insert(topic.clone()))
+            .await;
     }
 
     /// Whether the metadata of `topic` must be requested (again).
@@ -271,32 +331,54 @@ impl Client {
         self.known
             .with(|known| {
                 known.stale.contains(topic)
-                    || known.fetched.get(topic).is_none_or(|fetched| now.since(*fetched) >= age)
+                    || known
+                        .fetched
+                        .get(topic)
+                        .is_none_or(|fetched| now.since(*fetched) >= age)
             })
             .await
     }
 
     /// The leader of `partition` according to the current metadata.
-    pub(crate) async fn known_leader(&self, partition: &TopicPartition) -> Result<Leader, ClientError> {
-        self.known.with(|known| known.cluster.leader(partition)).await
+    pub(crate) async fn known_leader(
+        &self,
+        partition: &TopicPartition,
+    ) -> Result<Leader, ClientError> {
+        self.known
+            .with(|known| known.cluster.leader(partition))
+            .await
     }
 
     /// The replica to read `partition` from, and whether it may redirect this client to another one.
-    pub(crate) async fn source(&self, partition: &TopicPartition, leader: NodeId) -> (NodeId, bool) {
+    pub(crate) async fn source(
+        &self,
+        partition: &TopicPartition,
+        leader: NodeId,
+    ) -> (NodeId, bool) {
         let now = self.runtime.clock.now();
-        self.known.with(|known| known.preferred_replica.source(partition, leader, now)).await
+        self.known
+            .with(|known| known.preferred_replica.source(partition, leader, now))
+            .await
     }
 
     /// The leader redirected reads of `partition` to `follower`.
     pub(crate) async fn set_read_replica(&self, partition: &TopicPartition, follower: NodeId) {
         let until = self.runtime.clock.now().after(self.config.metadata_max_age);
-        self.known.with(|known| known.preferred_replica.set_follower(partition, follower, until)).await;
+        self.known
+            .with(|known| {
+                known
+                    .preferred_replica
+                    .set_follower(partition, follower, until)
+            })
+            .await;
     }
 
     /// A fetch failed. Returns whether it went to a follower; if so, the next fetches go to the leader.
     pub(crate) async fn read_from_leader(&self, partition: &TopicPartition) -> bool {
         let now = self.runtime.clock.now();
-        self.known.with(|known| known.preferred_replica.failed(partition, now)).await
+        self.known
+            .with(|known| known.preferred_replica.failed(partition, now))
+            .await
     }
 
     /// The partitions of `topic` according to the current metadata, and whether each has a leader.
@@ -305,7 +387,9 @@ impl Client {
             .with(|known| {
                 let topic = known.cluster.topics.get(topic);
                 let partitions = topic.iter().flat_map(|topic| &topic.partitions);
-                partitions.map(|(at, info)| (*at, info.leader.get() >= 0)).collect()
+                partitions
+                    .map(|(at, info)| (*at, info.leader.get() >= 0))
+                    .collect()
             })
             .await
     }
@@ -324,17 +408,33 @@ impl Client {
         &self,
         topics: &BTreeSet<TopicName>,
     ) -> (BTreeMap<TopicName, i32>, Vec<TopicName>) {
-        let (now, age) = (self.runtime.clock.now(), self.config.metadata_max_age);
+        let now = self.runtime.clock.now();
+        let age = self.config.metadata_max_age;
         self.known
             .with(|known| {
-                let count =
-                    |topic: &TopicName| known.cluster.topics.get(topic).map(|info| info.partitions.len());
-                let counted = topics.iter().filter_map(|topic| Some((topic.clone(), count(topic)? as i32)));
+                let count = |topic: &TopicName| {
+                    known
+                        .cluster
+                        .topics
+                        .get(topic)
+                        .map(|info| info.partitions.len())
+                };
+                let counted = topics
+                    .iter()
+                    .filter_map(|topic| Some((topic.clone(), count(topic)? as i32)));
+
                 let is_old = |topic: &&TopicName| {
                     known.stale.contains(*topic)
-                        || known.fetched.get(*topic).is_none_or(|fetched| now.since(*fetched) >= age)
+                        || known
+                            .fetched
+                            .get(*topic)
+                            .is_none_or(|fetched| now.since(*fetched) >= age)
                 };
-                (counted.collect(), topics.iter().filter(is_old).cloned().collect())
+
+                (
+                    counted.collect(),
+                    topics.iter().filter(is_old).cloned().collect(),
+                )
             })
             .await
     }
@@ -345,18 +445,29 @@ impl Client {
         &self,
         partitions: &[TopicPartition],
     ) -> (BTreeMap<TopicPartition, Leader>, BTreeSet<TopicName>) {
-        let (now, age) = (self.runtime.clock.now(), self.config.metadata_max_age);
+        let now = self.runtime.clock.now();
+        let age = self.config.metadata_max_age;
         self.known
             .with(|known| {
-                let (mut leaders, mut ask) = (BTreeMap::new(), BTreeSet::new());
+                let mut leaders = BTreeMap::new();
+                let mut ask = BTreeSet::new();
                 for at in partitions {
-                    let leader = known.cluster.leader(at).ok().filter(|_| !known.stale.contains(&at.topic));
-                    let old = known.fetched.get(&at.topic).is_none_or(|then| now.since(*then) >= age);
+                    let leader = known
+                        .cluster
+                        .leader(at)
+                        .ok()
+                        .filter(|_| !known.stale.contains(&at.topic));
+                    let old = known
+                        .fetched
+                        .get(&at.topic)
+                        .is_none_or(|then| now.since(*then) >= age);
                     if leader.is_none() || old {
                         ask.insert(at.topic.clone());
                     }
+
                     leaders.extend(leader.map(|leader| (at.clone(), leader)));
                 }
+
                 (leaders, ask)
             })
             .await
@@ -367,11 +478,19 @@ impl Client {
         if !self.needs_metadata(topic).await {
             return Ok(());
         }
+
         let (_, errors) = self
-            .ask_metadata(Some(std::slice::from_ref(topic)), self.config.allow_auto_create_topics)
+            .ask_metadata(
+                Some(std::slice::from_ref(topic)),
+                self.config.allow_auto_create_topics,
+            )
             .await?;
+
         match errors.get(topic) {
-            Some(error) => Err(ClientError::api(format!("asking about topic {topic}"), error.code())),
+            Some(error) => Err(ClientError::api(
+                format!("asking about topic {topic}"),
+                error.code(),
+            )),
             None => Ok(()),
         }
     }
@@ -389,12 +508,22 @@ impl Client {
     /// Starts the time limit and backoff of one call that may be repeated.
     pub(crate) fn retry(&self, what: impl Into<String>) -> Retry<'_> {
         let until = self.runtime.clock.now().after(self.config.api_timeout);
-        Retry { client: self, what: what.into(), changes: false, was_sent: false, until, failures: 0 }
+        Retry {
+            client: self,
+            what: what.into(),
+            changes: false,
+            was_sent: false,
+            until,
+            failures: 0,
+        }
     }
 
     /// Like [`Client::retry`], for a call that may take effect although its answer is lost.
     pub(crate) fn retry_change(&self, what: impl Into<String>) -> Retry<'_> {
-        Retry { changes: true, ..self.retry(what) }
+        Retry {
+            changes: true,
+            ..self.retry(what)
+        }
     }
 }
 
@@ -421,14 +550,23 @@ impl Retry<'_> {
         if let Some(topic) = topic.filter(|_| error.is_stale_metadata()) {
             self.client.mark_stale(topic).await;
         }
+
         if !error.is_retriable() {
             return Err(error);
         }
+
         self.was_sent |= !error.is_unsent();
-        let (runtime, config) = (&self.client.runtime, &self.client.config);
+        let runtime = &self.client.runtime;
+        let config = &self.client.config;
         let random = runtime.entropy.next_u64();
-        let wait = backoff(config.retry_backoff, config.retry_backoff_max, self.failures, random);
+        let wait = backoff(
+            config.retry_backoff,
+            config.retry_backoff_max,
+            self.failures,
+            random,
+        );
         self.failures += 1;
+
         let resume = runtime.clock.now().after(wait);
         if resume >= self.until {
             let yet = if self.changes && self.was_sent {
@@ -436,8 +574,12 @@ impl Retry<'_> {
             } else {
                 ""
             };
-            return Err(ClientError::TimedOut { what: self.what.clone(), last: format!("{error}{yet}") });
+            return Err(ClientError::TimedOut {
+                what: self.what.clone(),
+                last: format!("{error}{yet}"),
+            });
         }
+
         runtime.sleep_until(resume).await;
         Ok(())
     }

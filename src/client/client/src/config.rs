@@ -31,7 +31,11 @@ impl FromStr for HostPort {
         if host.is_empty() {
             return Err(invalid());
         }
-        Ok(HostPort { host: host.to_owned(), port: port.parse().map_err(|_| invalid())? })
+
+        Ok(HostPort {
+            host: host.to_owned(),
+            port: port.parse().map_err(|_| invalid())?,
+        })
     }
 }
 

@@ -48,13 +48,16 @@ impl Client {
         &self,
         coordinator: &Coordinator,
     ) -> Result<RpcClient, ClientError> {
-        self.connection_to(&coordinator.address, Purpose::Coordinator).await
+        self.connection_to(&coordinator.address, Purpose::Coordinator)
+            .await
     }
 
     /// The coordinator of `group`, if necessary from a broker. Asks at most once.
     pub(crate) async fn find_coordinator(&self, group: &str) -> Result<Coordinator, ClientError> {
         let mut found = self.find_coordinators(&[group.to_owned()]).await?;
-        found.remove(group).unwrap_or_else(|| Err(ClientError::Incomplete(what(group))))
+        found
+            .remove(group)
+            .unwrap_or_else(|| Err(ClientError::Incomplete(what(group))))
     }
 
     /// The coordinators of `groups`, with one request for all unknown ones if the broker supports that. Each
@@ -67,30 +70,52 @@ impl Client {
         if unknown.is_empty() {
             return Ok(found);
         }
+
         let connection = self.connection_to_ask(Question::GroupCoordinator).await?;
         let version = connection.versions().pick::<FindCoordinatorRequest>()?;
-        let asked = match version >= SEVERAL_KEYS_SINCE {
-            true => ask_together(&connection, version, &unknown).await?,
-            false => ask_separately(&connection, version, &unknown).await?,
+        let asked = if version >= SEVERAL_KEYS_SINCE {
+            ask_together(&connection, version, &unknown).await?
+        } else {
+            ask_separately(&connection, version, &unknown).await?
         };
         self.coordinators.with(|known| known.learn(&asked)).await;
         found.extend(asked);
+
         for group in unknown {
             let missing = || Err(ClientError::Incomplete(what(&group)));
             found.entry(group.clone()).or_insert_with(missing);
         }
+
         Ok(found)
     }
 
     /// Asks a broker once for the coordinator of a transactional id. The caller remembers the answer.
-    pub(crate) async fn find_transaction_coordinator(&self, id: &str) -> Result<Coordinator, ClientError> {
-        let connection = self.connection_to_ask(Question::TransactionCoordinator).await?;
-        let version = connection.versions().pick_up_to::<FindCoordinatorRequest>(SEVERAL_KEYS_SINCE - 1)?;
-        let request =
-            FindCoordinatorRequest { key: Str::copy_from(id), key_type: TRANSACTION, ..Default::default() };
+    pub(crate) async fn find_transaction_coordinator(
+        &self,
+        id: &str,
+    ) -> Result<Coordinator, ClientError> {
+        let connection = self
+            .connection_to_ask(Question::TransactionCoordinator)
+            .await?;
+        let version = connection
+            .versions()
+            .pick_up_to::<FindCoordinatorRequest>(SEVERAL_KEYS_SINCE - 1)?;
+        let request = FindCoordinatorRequest {
+            key: Str::copy_from(id),
+            key_type: TRANSACTION,
+            ..Default::default()
+        };
+
         let one = connection.call_at(version, &request).await?;
         let what = format!("finding the coordinator of transactional id {id:?}");
-        answer(what, one.error_code, &one.error_message, one.node_id, &one.host, one.port)
+        answer(
+            what,
+            one.error_code,
+            &one.error_message,
+            one.node_id,
+            &one.host,
+            one.port,
+        )
     }
 
     /// Forgets the coordinator of `group` if `error` suggests that it has moved or failed.
@@ -106,7 +131,10 @@ pub(crate) fn has_moved(error: &ClientError) -> bool {
     match error {
         ClientError::Rpc(_) | ClientError::NoBroker { .. } => true,
         error => {
-            matches!(error.code(), Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable))
+            matches!(
+                error.code(),
+                Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable)
+            )
         }
     }
 }
@@ -121,10 +149,17 @@ async fn ask_together(
         coordinator_keys: groups.iter().map(|group| Str::copy_from(group)).collect(),
         ..FindCoordinatorRequest::default()
     };
+
     let reply = connection.call_at(version, &request).await?;
     let answers = reply.coordinators.iter().map(|one| {
-        let answer =
-            answer(what(&one.key), one.error_code, &one.error_message, one.node_id, &one.host, one.port);
+        let answer = answer(
+            what(&one.key),
+            one.error_code,
+            &one.error_message,
+            one.node_id,
+            &one.host,
+            one.port,
+        );
         (one.key.to_string(), answer)
     });
     Ok(answers.collect())
@@ -138,16 +173,28 @@ async fn ask_separately(
     let mut pending = Vec::with_capacity(groups.len());
     for group in groups {
         let key = Str::copy_from(group);
-        let request = FindCoordinatorRequest { key, key_type: GROUP, ..FindCoordinatorRequest::default() };
+        let request = FindCoordinatorRequest {
+            key,
+            key_type: GROUP,
+            ..FindCoordinatorRequest::default()
+        };
         pending.push((group, connection.start(version, &request).await?));
     }
+
     let mut found = BTreeMap::new();
     for (group, reply) in pending {
         let one = reply.await?;
-        let answer =
-            answer(what(group), one.error_code, &one.error_message, one.node_id, &one.host, one.port);
+        let answer = answer(
+            what(group),
+            one.error_code,
+            &one.error_message,
+            one.node_id,
+            &one.host,
+            one.port,
+        );
         found.insert(group.clone(), answer);
     }
+
     Ok(found)
 }
 
@@ -161,11 +208,25 @@ fn answer(
 ) -> Result<Coordinator, ClientError> {
     if error_code != 0 {
         let code = ErrorCode::from_wire(error_code).unwrap_or(ErrorCode::UnknownServerError);
-        let message = message.as_ref().filter(|text| !text.is_empty()).map(|text| text.to_string());
-        return Err(ClientError::Api { what, code, message });
+        let message = message
+            .as_ref()
+            .filter(|text| !text.is_empty())
+            .map(|text| text.to_string());
+        return Err(ClientError::Api {
+            what,
+            code,
+            message,
+        });
     }
+
     let port = u16::try_from(port).map_err(|_| ClientError::Incomplete(what))?;
-    Ok(Coordinator { node: NodeId(node), address: HostPort { host: host.to_owned(), port } })
+    Ok(Coordinator {
+        node: NodeId(node),
+        address: HostPort {
+            host: host.to_owned(),
+            port,
+        },
+    })
 }
 
 fn what(group: &str) -> String {

@@ -49,7 +49,11 @@ pub enum ClientError {
 impl ClientError {
     pub(crate) fn api(what: impl Into<String>, code: i16) -> ClientError {
         let code = ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError);
-        ClientError::Api { what: what.into(), code, message: None }
+        ClientError::Api {
+            what: what.into(),
+            code,
+            message: None,
+        }
     }
 
     /// The broker's error code, if there is one.
@@ -68,14 +72,19 @@ impl ClientError {
         if self.code() == Some(ErrorCode::RebootstrapRequired) {
             return true;
         }
+
         match self {
             ClientError::Rpc(error) => matches!(
                 error,
-                RpcError::Connect { .. } | RpcError::Disconnected { .. } | RpcError::TimedOut { .. }
+                RpcError::Connect { .. }
+                    | RpcError::Disconnected { .. }
+                    | RpcError::TimedOut { .. }
             ),
             ClientError::Api { code, .. } => code.is_retriable(),
             ClientError::NoBroker { .. } => true,
-            ClientError::TimedOut { .. } | ClientError::Batch(_) | ClientError::Incomplete(_) => false,
+            ClientError::TimedOut { .. } | ClientError::Batch(_) | ClientError::Incomplete(_) => {
+                false
+            }
         }
     }
 
@@ -91,12 +100,19 @@ impl ClientError {
             ClientError::Api { what, code, .. } => (*code, format!("{what}: {NOT_ALLOWED}")),
             other => (ErrorCode::SaslAuthenticationFailed, other.to_string()),
         };
-        ProduceError::Refused { code, message: Some(message), maybe_appended }
+        ProduceError::Refused {
+            code,
+            message: Some(message),
+            maybe_appended,
+        }
     }
 
     /// Whether the request certainly reached no broker.
     pub(crate) fn is_unsent(&self) -> bool {
-        matches!(self, ClientError::NoBroker { .. } | ClientError::Rpc(RpcError::Connect { .. }))
+        matches!(
+            self,
+            ClientError::NoBroker { .. } | ClientError::Rpc(RpcError::Connect { .. })
+        )
     }
 
     /// Whether the cluster metadata may be outdated.
@@ -129,13 +145,19 @@ pub(crate) fn is_forbidden(code: ErrorCode) -> bool {
 }
 
 fn explanation(code: ErrorCode, message: Option<&str>) -> String {
-    message.or(is_forbidden(code).then_some(NOT_ALLOWED)).map(|text| format!(" ({text})")).unwrap_or_default()
+    message
+        .or(is_forbidden(code).then_some(NOT_ALLOWED))
+        .map(|text| format!(" ({text})"))
+        .unwrap_or_default()
 }
 
 /// The first of the topics in an answer to Metadata that the user may not see.
 pub(crate) fn forbidden_topic(errors: &BTreeMap<TopicName, ErrorCode>) -> Result<(), ClientError> {
     match errors.iter().find(|(_, code)| is_forbidden(**code)) {
-        Some((topic, code)) => Err(ClientError::api(format!("asking about topic {topic}"), code.code())),
+        Some((topic, code)) => Err(ClientError::api(
+            format!("asking about topic {topic}"),
+            code.code(),
+        )),
         None => Ok(()),
     }
 }

@@ -99,11 +99,14 @@ pub use streams::{
 };
 pub use transaction::{
     HangingTransaction, ProducerState, Transaction, TransactionConfig, TransactionDescription,
-    TransactionError, TransactionFilter, TransactionListing, TransactionState, TransactionalProducer,
+    TransactionError, TransactionFilter, TransactionListing, TransactionState,
+    TransactionalProducer,
 };
 
 pub use milena_batch::{Compression, Header, Record};
-pub use milena_security::acl::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
+pub use milena_security::acl::{
+    AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType,
+};
 #[cfg(feature = "security")]
 pub use milena_security::sasl::ScramMechanism;
 pub use milena_types::{Isolation, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use milena_types::{ErrorCode, LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicName, TopicPartition};
+use milena_types::{
+    ErrorCode, LeaderEpoch, NodeId, PartitionIndex, TopicId, TopicName, TopicPartition,
+};
 use milena_wire::messages::metadata_response::{MetadataResponse, MetadataResponseTopic};
 
 use crate::{ClientError, HostPort};
@@ -59,19 +61,27 @@ impl Cluster {
     pub(crate) fn learn(&mut self, reply: &MetadataResponse) -> BTreeMap<TopicName, ErrorCode> {
         self.cluster_id = reply.cluster_id.as_ref().map(|id| id.to_string());
         self.controller = NodeId(reply.controller_id);
+
         self.brokers = reply
             .brokers
             .iter()
             .filter_map(|broker| {
-                let address =
-                    HostPort { host: broker.host.to_string(), port: u16::try_from(broker.port).ok()? };
+                let address = HostPort {
+                    host: broker.host.to_string(),
+                    port: u16::try_from(broker.port).ok()?,
+                };
                 Some((NodeId(broker.node_id), address))
             })
             .collect();
+
         let mut errors = BTreeMap::new();
         for topic in &reply.topics {
-            let Some(Ok(name)) = topic.name.as_ref().map(|name| TopicName::new(name)) else { continue };
-            let error = ErrorCode::from_wire(topic.error_code).unwrap_or(ErrorCode::UnknownServerError);
+            let Some(Ok(name)) = topic.name.as_ref().map(|name| TopicName::new(name)) else {
+                continue;
+            };
+
+            let error =
+                ErrorCode::from_wire(topic.error_code).unwrap_or(ErrorCode::UnknownServerError);
             if error.is_error() {
                 self.topics.remove(&name);
                 errors.insert(name, error);
@@ -79,12 +89,17 @@ impl Cluster {
                 self.learn_topic(name, topic);
             }
         }
+
         errors
     }
 
     fn learn_topic(&mut self, name: TopicName, topic: &MetadataResponseTopic) {
-        let known = self.topics.get(&name).filter(|known| known.id == topic.topic_id);
+        let known = self
+            .topics
+            .get(&name)
+            .filter(|known| known.id == topic.topic_id);
         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
+
         let mut partitions = BTreeMap::new();
         for partition in &topic.partitions {
             let index = PartitionIndex(partition.partition_index);
@@ -95,27 +110,50 @@ impl Cluster {
                 isr: nodes(&partition.isr_nodes),
                 offline: nodes(&partition.offline_replicas),
             };
+
             // a broker with old metadata must not bring back an earlier leader
             let newer = known
                 .and_then(|known| known.partitions.get(&index))
-                .filter(|known| info.leader_epoch.get() >= 0 && known.leader_epoch > info.leader_epoch);
+                .filter(|known| {
+                    info.leader_epoch.get() >= 0 && known.leader_epoch > info.leader_epoch
+                });
             partitions.insert(index, newer.cloned().unwrap_or(info));
         }
-        self.topics
-            .insert(name, TopicInfo { id: topic.topic_id, is_internal: topic.is_internal, partitions });
+
+        self.topics.insert(
+            name,
+            TopicInfo {
+                id: topic.topic_id,
+                is_internal: topic.is_internal,
+                partitions,
+            },
+        );
     }
 
     /// The leader of `partition`.
     pub(crate) fn leader(&self, partition: &TopicPartition) -> Result<Leader, ClientError> {
         let what = || format!("finding the leader of {partition}");
         let topic = self.topics.get(&partition.topic);
-        let known = topic.and_then(|topic| Some((topic.id, topic.partitions.get(&partition.partition)?)));
+        let known =
+            topic.and_then(|topic| Some((topic.id, topic.partitions.get(&partition.partition)?)));
         match known {
-            None => Err(ClientError::api(what(), ErrorCode::UnknownTopicOrPartition.code())),
-            Some((_, info)) if info.leader.get() < 0 || !self.brokers.contains_key(&info.leader) => {
-                Err(ClientError::api(what(), ErrorCode::LeaderNotAvailable.code()))
+            None => Err(ClientError::api(
+                what(),
+                ErrorCode::UnknownTopicOrPartition.code(),
+            )),
+            Some((_, info))
+                if info.leader.get() < 0 || !self.brokers.contains_key(&info.leader) =>
+            {
+                Err(ClientError::api(
+                    what(),
+                    ErrorCode::LeaderNotAvailable.code(),
+                ))
             }
-            Some((topic_id, info)) => Ok(Leader { node: info.leader, epoch: info.leader_epoch, topic_id }),
+            Some((topic_id, info)) => Ok(Leader {
+                node: info.leader,
+                epoch: info.leader_epoch,
+                topic_id,
+            }),
         }
     }
 }
@@ -123,10 +161,22 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use milena_wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition};
+    use milena_wire::messages::metadata_response::{
+        MetadataResponseBroker, MetadataResponsePartition,
+    };
 
-    fn reply(leader: i32, leader_epoch: i32, topic_id: TopicId, error_code: i16) -> MetadataResponse {
-        let partition = MetadataResponsePartition { leader_id: leader, leader_epoch, ..Default::default() };
+    fn reply(
+        leader: i32,
+        leader_epoch: i32,
+        topic_id: TopicId,
+        error_code: i16,
+    ) -> MetadataResponse {
+        let partition = MetadataResponsePartition {
+            leader_id: leader,
+            leader_epoch,
+            ..Default::default()
+        };
+
         MetadataResponse {
             brokers: vec![MetadataResponseBroker {
                 node_id: 1,
@@ -147,7 +197,10 @@ mod tests {
 
     #[test]
     fn an_older_leader_epoch_is_ignored_unless_the_topic_was_recreated() {
-        let at = TopicPartition { topic: TopicName::new("t").unwrap(), partition: PartitionIndex(0) };
+        let at = TopicPartition {
+            topic: TopicName::new("t").unwrap(),
+            partition: PartitionIndex(0),
+        };
         let mut cluster = Cluster::default();
         cluster.learn(&reply(1, 5, TopicId::ONE, 0));
         cluster.learn(&reply(1, 4, TopicId::ONE, 0));
@@ -155,9 +208,19 @@ mod tests {
         cluster.learn(&reply(1, 0, TopicId::from_entropy(1, 2), 0));
         assert_eq!(cluster.leader(&at).unwrap().epoch, LeaderEpoch(0));
         cluster.learn(&reply(7, 1, TopicId::from_entropy(1, 2), 0));
-        assert_eq!(cluster.leader(&at).unwrap_err().code(), Some(ErrorCode::LeaderNotAvailable));
+        assert_eq!(
+            cluster.leader(&at).unwrap_err().code(),
+            Some(ErrorCode::LeaderNotAvailable)
+        );
+
         let errors = cluster.learn(&reply(1, 5, TopicId::ZERO, 3));
-        assert_eq!(errors.values().next(), Some(&ErrorCode::UnknownTopicOrPartition));
-        assert_eq!(cluster.leader(&at).unwrap_err().code(), Some(ErrorCode::UnknownTopicOrPartition));
+        assert_eq!(
+            errors.values().next(),
+            Some(&ErrorCode::UnknownTopicOrPartition)
+        );
+        assert_eq!(
+            cluster.leader(&at).unwrap_err().code(),
+            Some(ErrorCode::UnknownTopicOrPartition)
+        );
     }
 }

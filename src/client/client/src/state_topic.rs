@@ -10,7 +10,8 @@ use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Isolation, NodeId, Offset, PartitionIndex, TopicName};
 
 use crate::{
-    Client, ClientConfig, ClientError, Configured, FetchOptions, Fetched, NewTopic, OffsetSpec, TopicInfo,
+    Client, ClientConfig, ClientError, Configured, FetchOptions, Fetched, NewTopic, OffsetSpec,
+    TopicInfo,
 };
 
 /// A topic with the state of a service, and how it is read.
@@ -33,9 +34,14 @@ impl StateTopic {
         replication_factor: i16,
         mut configs: BTreeMap<String, String>,
     ) -> NewTopic {
-        configs.entry("unclean.leader.election.enable".to_owned()).or_insert_with(|| "false".to_owned());
+        configs
+            .entry("unclean.leader.election.enable".to_owned())
+            .or_insert_with(|| "false".to_owned());
         let topic = NewTopic::new(self.name.as_str(), partitions, replication_factor);
-        NewTopic { configs: configs.into_iter().collect(), ..topic }
+        NewTopic {
+            configs: configs.into_iter().collect(),
+            ..topic
+        }
     }
 
     /// Asks a broker about the topic. `None` if it does not exist.
@@ -59,6 +65,7 @@ impl StateTopic {
         if !policy.contains("delete") {
             return Ok(None);
         }
+
         Ok(Some(format!(
             "topic {} would lose data with cleanup.policy={policy}: set it to compact",
             self.name
@@ -66,8 +73,15 @@ impl StateTopic {
     }
 
     /// The start or the end of a partition.
-    pub async fn offset(&self, partition: PartitionIndex, spec: OffsetSpec) -> Result<Offset, ClientError> {
-        let found = self.client.list_offsets(&self.name, partition, spec, self.isolation).await?;
+    pub async fn offset(
+        &self,
+        partition: PartitionIndex,
+        spec: OffsetSpec,
+    ) -> Result<Offset, ClientError> {
+        let found = self
+            .client
+            .list_offsets(&self.name, partition, spec, self.isolation)
+            .await?;
         Ok(found.offset)
     }
 
@@ -78,8 +92,14 @@ impl StateTopic {
         offset: Offset,
         max_wait: Duration,
     ) -> Result<Fetched, ClientError> {
-        let options = FetchOptions { max_wait, isolation: self.isolation, ..FetchOptions::default() };
-        self.client.fetch(&self.name, partition, offset, &options).await
+        let options = FetchOptions {
+            max_wait,
+            isolation: self.isolation,
+            ..FetchOptions::default()
+        };
+        self.client
+            .fetch(&self.name, partition, offset, &options)
+            .await
     }
 }
 
@@ -97,7 +117,10 @@ pub fn client_config(client_id: &str) -> ClientConfig {
 }
 
 /// Asks a broker about a topic. `None` if it does not exist.
-pub async fn find_topic(client: &Client, name: &TopicName) -> Result<Option<TopicInfo>, ClientError> {
+pub async fn find_topic(
+    client: &Client,
+    name: &TopicName,
+) -> Result<Option<TopicInfo>, ClientError> {
     match describe_topic(client, name).await {
         Ok(info) => Ok(Some(info)),
         Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
@@ -107,7 +130,10 @@ pub async fn find_topic(client: &Client, name: &TopicName) -> Result<Option<Topi
 
 async fn describe_topic(client: &Client, name: &TopicName) -> Result<TopicInfo, ClientError> {
     let mut cluster = client.describe_topics(std::slice::from_ref(name)).await?;
-    cluster.topics.remove(name).ok_or_else(|| ClientError::Incomplete(format!("describing topic {name}")))
+    cluster
+        .topics
+        .remove(name)
+        .ok_or_else(|| ClientError::Incomplete(format!("describing topic {name}")))
 }
 
 /// Creates `topic`. It is no error if another instance of the service has done so first.
@@ -128,12 +154,21 @@ pub async fn replication_factor(client: &Client, chosen: Option<i16>) -> Result<
 
     let cluster = client.describe_cluster().await?;
     let broker = cluster.brokers.into_keys().next().unwrap_or(NodeId::NONE);
-    let factor = setting(client, Configured::Broker(broker), "offsets.topic.replication.factor").await?;
+    let factor = setting(
+        client,
+        Configured::Broker(broker),
+        "offsets.topic.replication.factor",
+    )
+    .await?;
     Ok(factor.parse().unwrap_or(-1))
 }
 
 async fn setting(client: &Client, of: Configured<'_>, name: &str) -> Result<String, ClientError> {
-    let found = client.settings(of).await?.into_iter().find(|setting| setting.name == name);
+    let found = client
+        .settings(of)
+        .await?
+        .into_iter()
+        .find(|setting| setting.name == name);
     Ok(found.and_then(|setting| setting.value).unwrap_or_default())
 }
 
@@ -149,7 +184,12 @@ pub struct LoadRetry {
 impl LoadRetry {
     /// For attempts that are `interval` apart.
     pub fn new(runtime: &Runtime, warning: &'static str, interval: Duration) -> LoadRetry {
-        LoadRetry { runtime: runtime.clone(), warning, interval, logged: String::new() }
+        LoadRetry {
+            runtime: runtime.clone(),
+            warning,
+            interval,
+            logged: String::new(),
+        }
     }
 
     /// Waits for the next attempt, after one that has failed for `reason`.

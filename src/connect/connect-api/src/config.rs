@@ -65,12 +65,18 @@ pub struct Problem {
 impl Problem {
     /// A problem of `key`.
     pub fn new(key: impl Into<String>, message: impl Into<String>) -> Problem {
-        Problem { key: key.into(), message: message.into() }
+        Problem {
+            key: key.into(),
+            message: message.into(),
+        }
     }
 
     /// A wrong value, in the form that Kafka uses.
     pub fn invalid(key: &str, value: &str, reason: impl fmt::Display) -> Problem {
-        Problem::new(key, format!("Invalid value {value} for configuration {key}: {reason}"))
+        Problem::new(
+            key,
+            format!("Invalid value {value} for configuration {key}: {reason}"),
+        )
     }
 }
 
@@ -84,17 +90,34 @@ impl Key {
     /// A key that may be missing.
     pub const fn optional(name: &'static str, kind: KeyType, doc: &'static str) -> Key {
         let importance = Importance::Medium;
-        Key { name, kind, required: false, default: None, choices: &[], min: None, importance, doc }
+        Key {
+            name,
+            kind,
+            required: false,
+            default: None,
+            choices: &[],
+            min: None,
+            importance,
+            doc,
+        }
     }
 
     /// A key that must be given.
     pub const fn required(name: &'static str, kind: KeyType, doc: &'static str) -> Key {
-        Key { required: true, importance: Importance::High, ..Key::optional(name, kind, doc) }
+        Key {
+            required: true,
+            importance: Importance::High,
+            ..Key::optional(name, kind, doc)
+        }
     }
 
     /// Sets the default.
     pub const fn or(self, default: &'static str) -> Key {
-        Key { default: Some(default), required: false, ..self }
+        Key {
+            default: Some(default),
+            required: false,
+            ..self
+        }
     }
 
     /// Sets the allowed values.
@@ -104,21 +127,33 @@ impl Key {
 
     /// Sets the smallest allowed integer.
     pub const fn at_least(self, min: i64) -> Key {
-        Key { min: Some(min), ..self }
+        Key {
+            min: Some(min),
+            ..self
+        }
     }
 
     /// Checks the value that a configuration has for this key under the name `name`, which may have a prefix.
     pub fn check(&self, name: &str, value: Option<&str>) -> Option<Problem> {
         let Some(value) = value.map(str::trim) else {
-            let message = format!("Missing required configuration \"{name}\" which has no default value.");
+            let message =
+                format!("Missing required configuration \"{name}\" which has no default value.");
             return self.required.then(|| Problem::new(name, message));
         };
-        self.refusal(value).map(|reason| Problem::invalid(name, value, reason))
+
+        self.refusal(value)
+            .map(|reason| Problem::invalid(name, value, reason))
     }
 
     fn refusal(&self, value: &str) -> Option<String> {
-        let is_one_of = |choices: &[&str]| choices.iter().any(|choice| choice.eq_ignore_ascii_case(value));
-        let number = |parses: bool, name: &str| (!parses).then(|| format!("Not a number of type {name}"));
+        let is_one_of = |choices: &[&str]| {
+            choices
+                .iter()
+                .any(|choice| choice.eq_ignore_ascii_case(value))
+        };
+
+        let number =
+            |parses: bool, name: &str| (!parses).then(|| format!("Not a number of type {name}"));
         let wrong_type = match self.kind {
             KeyType::Boolean if !is_one_of(&["true", "false"]) => {
                 Some("Expected value to be either true or false".to_owned())
@@ -129,10 +164,16 @@ impl Key {
             KeyType::Double => number(value.parse::<f64>().is_ok(), "DOUBLE"),
             _ => None,
         };
+
         wrong_type.or_else(|| match (self.min, value.parse::<i64>()) {
-            (Some(min), Ok(number)) if number < min => Some(format!("Value must be at least {min}")),
+            (Some(min), Ok(number)) if number < min => {
+                Some(format!("Value must be at least {min}"))
+            }
             _ if self.choices.is_empty() || is_one_of(self.choices) => None,
-            _ => Some(format!("String must be one of: {}", self.choices.join(", "))),
+            _ => Some(format!(
+                "String must be one of: {}",
+                self.choices.join(", ")
+            )),
         })
     }
 }
@@ -149,7 +190,12 @@ impl fmt::Debug for Config {
 
 impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for Config {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Config {
-        Config(pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect())
+        Config(
+            pairs
+                .into_iter()
+                .map(|(key, value)| (key.into(), value.into()))
+                .collect(),
+        )
     }
 }
 
@@ -161,32 +207,48 @@ impl Config {
 
     /// The value as a number or another type. Fails if it is missing or does not parse.
     pub fn parse<T: FromStr<Err: fmt::Display>>(&self, key: &str) -> Result<T> {
-        let value = self.get(key).ok_or_else(|| Error::Fatal(format!("`{key}` is missing")))?;
-        value.parse().map_err(|error| Problem::invalid(key, value, error).into())
+        let value = self
+            .get(key)
+            .ok_or_else(|| Error::Fatal(format!("`{key}` is missing")))?;
+        value
+            .parse()
+            .map_err(|error| Problem::invalid(key, value, error).into())
     }
 
     /// Whether the value is `true`, in any case.
     pub fn flag(&self, key: &str) -> bool {
-        self.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        self.get(key)
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
     /// The items of a list; empty if the key is missing.
     pub fn list(&self, key: &str) -> Vec<&str> {
-        self.get(key).unwrap_or("").split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
+        self.get(key)
+            .unwrap_or("")
+            .split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty())
+            .collect()
     }
 
     /// The keys that start with `prefix`, without it.
     pub fn under(&self, prefix: &str) -> Config {
-        self.0.iter().filter_map(|(key, value)| Some((key.strip_prefix(prefix)?, value))).collect()
+        self.0
+            .iter()
+            .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?, value)))
+            .collect()
     }
 
     /// Adds the defaults of the missing `keys`.
     pub fn with_defaults(mut self, keys: &[Key]) -> Config {
         for key in keys {
             if let Some(default) = key.default {
-                self.0.entry(key.name.to_owned()).or_insert_with(|| default.to_owned());
+                self.0
+                    .entry(key.name.to_owned())
+                    .or_insert_with(|| default.to_owned());
             }
         }
+
         self
     }
 
@@ -211,11 +273,17 @@ mod tests {
             Key::optional("size", KeyType::Int, "").at_least(1).or("5"),
             Key::optional("mode", KeyType::String, "").one_of(&["a", "b"]),
         ];
+
         let messages = |pairs: &[(&str, &str)]| -> Vec<String> {
             let config: Config = pairs.iter().copied().collect();
-            config.problems("x.", &keys).into_iter().map(|problem| problem.message).collect()
+            config
+                .problems("x.", &keys)
+                .into_iter()
+                .map(|problem| problem.message)
+                .collect()
         };
         assert!(messages(&[("x.file", "f"), ("x.size", " 1 "), ("x.mode", "B")]).is_empty());
+
         assert_eq!(
             messages(&[("x.size", "0"), ("x.mode", "c")]),
             [
@@ -224,6 +292,7 @@ mod tests {
                 "Invalid value c for configuration x.mode: String must be one of: a, b",
             ]
         );
+
         assert!(messages(&[("x.file", "f"), ("x.size", "2147483648")])[0].ends_with("of type INT"));
         assert_eq!(Config::default().with_defaults(&keys).parse("size"), Ok(5));
     }

@@ -91,7 +91,10 @@ pub struct Context {
 impl Context {
     /// The stored offset of `partition`.
     pub fn offset(&self, partition: &Json) -> Option<&Json> {
-        self.offsets.iter().find(|stored| stored.partition == *partition).map(|stored| &stored.offset)
+        self.offsets
+            .iter()
+            .find(|stored| stored.partition == *partition)
+            .map(|stored| &stored.offset)
     }
 }
 
@@ -127,6 +130,13 @@ pub struct Plugin {
 impl Plugin {
     /// A plugin with one task, no further checks and no exactly-once delivery.
     pub fn new(class: &'static str, keys: Vec<Key>, open: Open) -> Plugin {
-        Plugin { class, keys, check: |_| Vec::new(), max_tasks: 1, exactly_once: false, open }
+        Plugin {
+            class,
+            keys,
+            check: |_| Vec::new(),
+            max_tasks: 1,
+            exactly_once: false,
+            open,
+        }
     }
 }

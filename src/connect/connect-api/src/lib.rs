@@ -11,7 +11,9 @@ mod validator;
 mod value;
 
 pub use config::{Config, Importance, Key, KeyType, Problem};
-pub use connector::{Batch, Context, Offsets, Open, Opening, Ownership, Plugin, Sink, Source, SourceOffset};
+pub use connector::{
+    Batch, Context, Offsets, Open, Opening, Ownership, Plugin, Sink, Source, SourceOffset,
+};
 pub use error::{Error, Result};
 pub use record::{Header, Headers, Origin, Record, SinkRecord};
 pub use schema::{DATE, DECIMAL, Field, Schema, TIME, TIMESTAMP, Type};

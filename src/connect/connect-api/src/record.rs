@@ -26,7 +26,14 @@ impl Record {
     /// A record without partition, timestamp and headers.
     pub fn new(topic: impl Into<Arc<str>>, key: Data, value: Data) -> Record {
         let headers = Headers::default();
-        Record { topic: topic.into(), partition: None, timestamp: None, key, value, headers }
+        Record {
+            topic: topic.into(),
+            partition: None,
+            timestamp: None,
+            key,
+            value,
+            headers,
+        }
     }
 }
 

@@ -45,7 +45,10 @@ pub struct Field {
 impl Field {
     /// A field with this name and schema.
     pub fn new(name: impl Into<String>, schema: impl Into<Arc<Schema>>) -> Field {
-        Field { name: name.into(), schema: schema.into() }
+        Field {
+            name: name.into(),
+            schema: schema.into(),
+        }
     }
 }
 
@@ -85,7 +88,10 @@ impl Schema {
 
     /// Version 1 of the logical type `name`.
     pub fn logical(kind: Type, name: &str) -> Schema {
-        Schema { version: Some(1), ..Schema::new(kind).named(name) }
+        Schema {
+            version: Some(1),
+            ..Schema::new(kind).named(name)
+        }
     }
 
     /// A [`DECIMAL`] with `scale` decimal places.
@@ -95,12 +101,18 @@ impl Schema {
 
     /// Allows null.
     pub fn or_null(self) -> Schema {
-        Schema { optional: true, ..self }
+        Schema {
+            optional: true,
+            ..self
+        }
     }
 
     /// Sets the name.
     pub fn named(self, name: impl Into<String>) -> Schema {
-        Schema { name: Some(name.into()), ..self }
+        Schema {
+            name: Some(name.into()),
+            ..self
+        }
     }
 
     /// Adds a parameter.
@@ -111,7 +123,10 @@ impl Schema {
 
     /// The value of a parameter.
     pub fn parameter(&self, name: &str) -> Option<&str> {
-        self.parameters.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+        self.parameters
+            .iter()
+            .find(|(key, _)| key == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// The fields of a struct; empty for other types.

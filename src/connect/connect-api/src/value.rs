@@ -40,11 +40,17 @@ pub struct Data {
 impl Data {
     /// A value with its schema.
     pub fn new(schema: &Arc<Schema>, value: Value) -> Data {
-        Data { schema: Some(schema.clone()), value }
+        Data {
+            schema: Some(schema.clone()),
+            value,
+        }
     }
 
     /// A value without a schema.
     pub fn schemaless(value: Value) -> Data {
-        Data { schema: None, value }
+        Data {
+            schema: None,
+            value,
+        }
     }
 }

@@ -17,17 +17,29 @@ pub struct SchemaCache<T> {
 
 impl<T> Default for SchemaCache<T> {
     fn default() -> SchemaCache<T> {
-        SchemaCache { entries: BTreeMap::new(), newest: 0, bytes: 0 }
+        SchemaCache {
+            entries: BTreeMap::new(),
+            newest: 0,
+            bytes: 0,
+        }
     }
 }
 
 impl<T> SchemaCache<T> {
     /// The result of `derive` for this schema. An error is not kept.
-    pub fn get(&mut self, schema: &Arc<Schema>, derive: impl FnOnce() -> Result<T>) -> Result<&mut T> {
+    pub fn get(
+        &mut self,
+        schema: &Arc<Schema>,
+        derive: impl FnOnce() -> Result<T>,
+    ) -> Result<&mut T> {
         let mut address = Arc::as_ptr(schema).addr();
         if !self.entries.contains_key(&address) {
             // some sources build an equal schema for each record
-            if self.entries.get(&self.newest).is_some_and(|(newest, _)| newest == schema) {
+            if self
+                .entries
+                .get(&self.newest)
+                .is_some_and(|(newest, _)| newest == schema)
+            {
                 address = self.newest;
             } else {
                 let derived = derive()?;
@@ -35,12 +47,18 @@ impl<T> SchemaCache<T> {
                 if self.bytes + bytes > CACHE_BYTES_MAX {
                     *self = SchemaCache::default();
                 }
+
                 self.bytes += bytes;
                 self.newest = address;
                 self.entries.insert(address, (schema.clone(), derived));
             }
         }
-        Ok(&mut self.entries.get_mut(&address).expect("found or inserted above").1)
+
+        Ok(&mut self
+            .entries
+            .get_mut(&address)
+            .expect("found or inserted above")
+            .1)
     }
 }
 
@@ -49,7 +67,11 @@ pub fn weight(schema: &Schema) -> usize {
     let children = match &schema.kind {
         Type::Array(items) => weight(items),
         Type::Map(keys, values) => weight(keys) + weight(values),
-        _ => schema.fields().iter().map(|field| weight(&field.schema)).sum(),
+        _ => schema
+            .fields()
+            .iter()
+            .map(|field| weight(&field.schema))
+            .sum(),
     };
     own_weight(schema) + children
 }
@@ -57,8 +79,16 @@ pub fn weight(schema: &Schema) -> usize {
 /// The same without the nested schemas.
 pub fn own_weight(schema: &Schema) -> usize {
     let names = schema.fields().iter().map(|field| &field.name);
-    let parameters = schema.parameters.iter().flat_map(|(name, value)| [name, value]);
-    let texts = schema.name.iter().chain(&schema.doc).chain(names).chain(parameters);
+    let parameters = schema
+        .parameters
+        .iter()
+        .flat_map(|(name, value)| [name, value]);
+    let texts = schema
+        .name
+        .iter()
+        .chain(&schema.doc)
+        .chain(names)
+        .chain(parameters);
     size_of::<Schema>()
         + schema.default.as_ref().map_or(0, value_weight)
         + texts.map(String::len).sum::<usize>()
@@ -70,9 +100,10 @@ pub fn value_weight(value: &Value) -> usize {
         Value::String(text) => text.len(),
         Value::Bytes(bytes) => bytes.len(),
         Value::Array(values) | Value::Struct(values) => values.iter().map(value_weight).sum(),
-        Value::Map(entries) => {
-            entries.iter().map(|(key, value)| value_weight(key) + value_weight(value)).sum()
-        }
+        Value::Map(entries) => entries
+            .iter()
+            .map(|(key, value)| value_weight(key) + value_weight(value))
+            .sum(),
         _ => 0,
     };
     size_of::<Value>() + inner

@@ -10,5 +10,7 @@ pub fn classes() -> Vec<Class> {
 
 /// The class that `name` stands for: its full name, the part after the last dot, or that without `Converter`.
 pub fn find_class(role: Role, name: &str) -> Option<Class> {
-    classes().into_iter().find(|class| class.role == role && is_named(&class.name, name))
+    classes()
+        .into_iter()
+        .find(|class| class.role == role && is_named(&class.name, name))
 }

@@ -39,14 +39,19 @@ pub struct Class {
 }
 
 pub(crate) fn is_named(class: &str, name: &str) -> bool {
-    let (name, simple) = (name.trim(), class.rsplit('.').next().unwrap_or(class));
+    let name = name.trim();
+    let simple = class.rsplit('.').next().unwrap_or(class);
     class == name || simple == name || simple.strip_suffix("Converter") == Some(name)
 }
 
 /// The configuration with its defaults, or all that is wrong with single keys.
 pub(crate) fn checked(config: &Config, prefix: &str, keys: &[Key]) -> Result<Config, Vec<Problem>> {
     let problems = config.problems(prefix, keys);
-    if problems.is_empty() { Ok(config.under(prefix).with_defaults(keys)) } else { Err(problems) }
+    if problems.is_empty() {
+        Ok(config.under(prefix).with_defaults(keys))
+    } else {
+        Err(problems)
+    }
 }
 
 /// A value that a class cannot use. `key` has no prefix.
@@ -57,14 +62,22 @@ pub(crate) struct Invalid {
 
 impl Invalid {
     pub fn new(key: &'static str, reason: impl ToString) -> Invalid {
-        Invalid { key, reason: reason.to_string() }
+        Invalid {
+            key,
+            reason: reason.to_string(),
+        }
     }
 
     pub fn problem(self, config: &Config, prefix: &str) -> Problem {
         let name = format!("{prefix}{}", self.key);
+
         // an address may contain a password
         let is_secret = self.key.ends_with(".url") || self.key.ends_with(".user.info");
-        let value = if is_secret { "[hidden]" } else { config.get(&name).unwrap_or("null") };
+        let value = if is_secret {
+            "[hidden]"
+        } else {
+            config.get(&name).unwrap_or("null")
+        };
         Problem::invalid(&name, value, self.reason)
     }
 }

@@ -29,7 +29,10 @@ pub fn effect(config: &Config, key: &str) -> Option<Effect> {
         }
     }
 
-    for (list, role) in [("transforms", Role::Transformation), ("predicates", Role::Predicate)] {
+    for (list, role) in [
+        ("transforms", Role::Transformation),
+        ("predicates", Role::Predicate),
+    ] {
         if let Some(rest) = below(key, list) {
             return Some(of_listed(config, role, list, rest));
         }
@@ -54,17 +57,27 @@ fn unknown_to(class: &Class) -> Effect {
 /// The effect of `name` under the converter that `class_key` names.
 fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Effect {
     let Some(class) = config.get(class_key) else {
-        return Effect::Ignored(format!("it counts only if the same configuration sets `{class_key}`"));
+        return Effect::Ignored(format!(
+            "it counts only if the same configuration sets `{class_key}`"
+        ));
     };
-    let Some(class) = find_class(role, class) else { return Effect::Read };
+    let Some(class) = find_class(role, class) else {
+        return Effect::Read;
+    };
 
     if class.name == BINARY_CLASS {
         // neither a header converter nor a delegate has a delegate
         if role == Role::HeaderConverter || class_key.ends_with(DELEGATE.name) {
             return unknown_to(&class);
         }
+
         if let Some(rest) = below(name, DELEGATE.name) {
-            return of_converter(config, role, &format!("{class_key}.{}", DELEGATE.name), rest);
+            return of_converter(
+                config,
+                role,
+                &format!("{class_key}.{}", DELEGATE.name),
+                rest,
+            );
         }
     }
 
@@ -72,7 +85,10 @@ fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Eff
     let is_read = match name {
         "basic.auth.user.info" | "schema.registry.basic.auth.user.info" if has_registry => {
             let source = format!("{class_key}.basic.auth.credentials.source");
-            if !config.get(&source).is_some_and(|value| value.eq_ignore_ascii_case("USER_INFO")) {
+            if !config
+                .get(&source)
+                .is_some_and(|value| value.eq_ignore_ascii_case("USER_INFO"))
+            {
                 return Effect::Ignored(format!("it counts only with `{source}=USER_INFO`"));
             }
             true
@@ -84,7 +100,11 @@ fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Eff
         _ if name.starts_with("schema.registry.ssl.") => has_registry,
         _ => defines(&class, name),
     };
-    if is_read { Effect::Read } else { unknown_to(&class) }
+    if is_read {
+        Effect::Read
+    } else {
+        unknown_to(&class)
+    }
 }
 
 /// The effect of `rest`, which starts with an alias, under `transforms` or `predicates`.
@@ -93,9 +113,15 @@ fn of_listed(config: &Config, role: Role, list: &str, rest: &str) -> Effect {
 
     // an alias may have dots, so more than one can match
     for alias in config.list(list) {
-        let Some(name) = below(rest, alias) else { continue };
-        let class = config.get(&format!("{list}.{alias}.type")).and_then(|class| find_class(role, class));
-        let Some(class) = class else { return Effect::Read };
+        let Some(name) = below(rest, alias) else {
+            continue;
+        };
+        let class = config
+            .get(&format!("{list}.{alias}.type"))
+            .and_then(|class| find_class(role, class));
+        let Some(class) = class else {
+            return Effect::Read;
+        };
 
         let is_read = match name {
             "type" => true,

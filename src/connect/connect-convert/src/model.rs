@@ -26,7 +26,11 @@ pub enum Logical {
 impl Logical {
     pub fn of(schema: &Schema) -> Option<Logical> {
         match (&schema.kind, schema.name.as_deref()?) {
-            (Type::Bytes, DECIMAL) => schema.parameter("scale")?.parse().ok().map(Logical::Decimal),
+            (Type::Bytes, DECIMAL) => schema
+                .parameter("scale")?
+                .parse()
+                .ok()
+                .map(Logical::Decimal),
             (Type::Int32, DATE) => Some(Logical::Date),
             (Type::Int32, TIME) => Some(Logical::Time),
             (Type::Int64, TIMESTAMP) => Some(Logical::Timestamp),
@@ -100,7 +104,11 @@ pub fn value_name(value: &Value) -> &'static str {
 pub fn mismatch(kind: &Type, value: &Value) -> Error {
     Error::Data(match value {
         Value::Null => format!("a required {} without a default is null", type_name(kind)),
-        _ => format!("the schema says {}, but the value is {}", type_name(kind), value_name(value)),
+        _ => format!(
+            "the schema says {}, but the value is {}",
+            type_name(kind),
+            value_name(value)
+        ),
     })
 }
 
@@ -151,7 +159,11 @@ pub fn optional(kind: Type) -> Arc<Schema> {
 }
 
 pub fn item_schema(schema: Option<&Schema>) -> Option<&Schema> {
-    if let Type::Array(items) = &schema?.kind { Some(items) } else { None }
+    if let Type::Array(items) = &schema?.kind {
+        Some(items)
+    } else {
+        None
+    }
 }
 
 pub fn entry_schemas(schema: Option<&Schema>) -> (Option<&Schema>, Option<&Schema>) {
@@ -164,9 +176,16 @@ pub fn entry_schemas(schema: Option<&Schema>) -> (Option<&Schema>, Option<&Schem
 /// A struct type. Fails if two fields have the same name.
 pub fn structure(fields: Vec<milena_connect_api::Field>) -> Result<Type> {
     let mut names = std::collections::BTreeSet::new();
-    if let Some(field) = fields.iter().find(|field| !names.insert(field.name.as_str())) {
-        refuse!("the struct would have two fields with the name `{}`", field.name);
+    if let Some(field) = fields
+        .iter()
+        .find(|field| !names.insert(field.name.as_str()))
+    {
+        refuse!(
+            "the struct would have two fields with the name `{}`",
+            field.name
+        );
     }
+
     Ok(Type::Struct(fields))
 }
 
@@ -180,7 +199,10 @@ impl Budget {
     pub fn spend(&mut self, bytes: usize) -> Result<()> {
         self.0 = self.0.saturating_add(bytes);
         if self.0 > Budget::BYTES_MAX {
-            refuse!("the record would take more than {} MiB of memory", Budget::BYTES_MAX >> 20);
+            refuse!(
+                "the record would take more than {} MiB of memory",
+                Budget::BYTES_MAX >> 20
+            );
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ fn main() -> ExitCode {
         eprintln!("usage: preview FILE [KEY=VALUE]...");
         return ExitCode::from(2);
     };
+
     let (directory, name) = path.rsplit_once('/').unwrap_or((".", path));
     let fixed = [
         ("directory", directory),
@@ -25,7 +26,12 @@ fn main() -> ExitCode {
         ("settle.ms", "0"),
         ("poll.interval.ms", "1"),
     ];
-    let config = fixed.into_iter().chain(keys.iter().filter_map(|key| key.split_once('='))).collect();
+
+    let config = fixed
+        .into_iter()
+        .chain(keys.iter().filter_map(|key| key.split_once('=')))
+        .collect();
+
     let host = Host::new(HostOptions::default()).expect("the runtime starts");
     match host.block_on(preview(host.runtime(), config)) {
         Ok(()) => ExitCode::SUCCESS,
@@ -38,13 +44,22 @@ fn main() -> ExitCode {
 
 async fn preview(runtime: Runtime, config: Config) -> Result<()> {
     let mut plugins = milena_connect_files::plugins().into_iter();
-    let plugin =
-        plugins.find(|plugin| plugin.class.ends_with("DirectorySourceConnector")).expect("it is built in");
-    if let Some(problem) = config.problems("", &plugin.keys).into_iter().chain((plugin.check)(&config)).next()
+    let plugin = plugins
+        .find(|plugin| plugin.class.ends_with("DirectorySourceConnector"))
+        .expect("it is built in");
+    if let Some(problem) = config
+        .problems("", &plugin.keys)
+        .into_iter()
+        .chain((plugin.check)(&config))
+        .next()
     {
         return Err(problem.into());
     }
-    let Open::Source(open) = plugin.open else { return Err(Error::Fatal("it is no source".into())) };
+
+    let Open::Source(open) = plugin.open else {
+        return Err(Error::Fatal("it is no source".into()));
+    };
+
     let config = config.with_defaults(&plugin.keys);
     let mut source = open(Context {
         runtime,
@@ -55,16 +70,24 @@ async fn preview(runtime: Runtime, config: Config) -> Result<()> {
         offsets: Vec::new(),
     })
     .await?;
+
     // one empty batch may be only the pause between two passes
-    let (mut json, mut empty_batches) = (PlainJson::default(), 0);
+    let mut json = PlainJson::default();
+    let mut empty_batches = 0;
     while empty_batches < 2 {
         let batch = source.poll().await?;
-        empty_batches = if batch.offsets.is_empty() { empty_batches + 1 } else { 0 };
+        empty_batches = if batch.offsets.is_empty() {
+            empty_batches + 1
+        } else {
+            0
+        };
+
         for record in batch.records {
             let mut line = Vec::new();
             json.write(record.value.schema.as_ref(), &record.value.value, &mut line)?;
             println!("{}", String::from_utf8_lossy(&line));
         }
     }
+
     Ok(())
 }

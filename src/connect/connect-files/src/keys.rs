@@ -12,57 +12,129 @@ const LINE_BYTES_MAX: u64 = 64 << 20;
 pub const COLUMNS_MAX: usize = 16_384;
 
 const TOPIC: Key = Key::required("topic", String, "The topic to write to.");
-const BATCH_SIZE: Key =
-    Key::optional("batch.size", Int, "The most records of one batch.").or("2000").at_least(1);
-const LINE_MAX: Key =
-    Key::optional("line.max.bytes", Int, "The longest line or CSV row in bytes.").or("1048576").at_least(1);
-const FORMAT: Key =
-    Key::optional("format", String, "What the files hold.").or("lines").one_of(&["lines", "csv", "jsonl"]);
+const BATCH_SIZE: Key = Key::optional("batch.size", Int, "The most records of one batch.")
+    .or("2000")
+    .at_least(1);
+const LINE_MAX: Key = Key::optional(
+    "line.max.bytes",
+    Int,
+    "The longest line or CSV row in bytes.",
+)
+.or("1048576")
+.at_least(1);
+const FORMAT: Key = Key::optional("format", String, "What the files hold.")
+    .or("lines")
+    .one_of(&["lines", "csv", "jsonl"]);
 
-pub const STREAM_SOURCE: &[Key] =
-    &[Key::required("file", String, "The file to read."), TOPIC, BATCH_SIZE, LINE_MAX];
+pub const STREAM_SOURCE: &[Key] = &[
+    Key::required("file", String, "The file to read."),
+    TOPIC,
+    BATCH_SIZE,
+    LINE_MAX,
+];
 pub const STREAM_SINK: &[Key] = &[Key::required("file", String, "The file to append to.")];
 
 pub const DIRECTORY_SOURCE: &[Key] = &[
-    Key::required("directory", String, "The directory to read, without its subdirectories."),
+    Key::required(
+        "directory",
+        String,
+        "The directory to read, without its subdirectories.",
+    ),
     TOPIC,
-    Key::optional("file.pattern", List, "The names to read, with * and ?, in any case.").or("*"),
+    Key::optional(
+        "file.pattern",
+        List,
+        "The names to read, with * and ?, in any case.",
+    )
+    .or("*"),
     FORMAT,
-    Key::optional("encoding", String, "auto, or a name such as UTF-8 or windows-1250.").or("auto"),
+    Key::optional(
+        "encoding",
+        String,
+        "auto, or a name such as UTF-8 or windows-1250.",
+    )
+    .or("auto"),
     BATCH_SIZE,
     LINE_MAX,
-    Key::optional("poll.interval.ms", Long, "The pause between looks at the directory.")
-        .or("1000")
-        .at_least(1),
-    Key::optional("settle.ms", Long, "A file that has not grown for this long counts as written.")
-        .or("2000")
-        .at_least(0),
-    Key::optional("line.break.required", Boolean, "Whether a last line always waits for its line break.")
-        .or("false"),
+    Key::optional(
+        "poll.interval.ms",
+        Long,
+        "The pause between looks at the directory.",
+    )
+    .or("1000")
+    .at_least(1),
+    Key::optional(
+        "settle.ms",
+        Long,
+        "A file that has not grown for this long counts as written.",
+    )
+    .or("2000")
+    .at_least(0),
+    Key::optional(
+        "line.break.required",
+        Boolean,
+        "Whether a last line always waits for its line break.",
+    )
+    .or("false"),
     Key::optional("csv.separator", String, "auto, tab, or one character.").or("auto"),
-    Key::optional("csv.header.line", Int, "The line with the column names. By default it is found.")
-        .at_least(1),
-    Key::optional("csv.columns", List, "The column names of files without a header."),
-    Key::optional("csv.trim", Boolean, "Whether spaces around unquoted fields are removed.").or("true"),
+    Key::optional(
+        "csv.header.line",
+        Int,
+        "The line with the column names. By default it is found.",
+    )
+    .at_least(1),
+    Key::optional(
+        "csv.columns",
+        List,
+        "The column names of files without a header.",
+    ),
+    Key::optional(
+        "csv.trim",
+        Boolean,
+        "Whether spaces around unquoted fields are removed.",
+    )
+    .or("true"),
 ];
 
 pub const DIRECTORY_SINK: &[Key] = &[
-    Key::required("directory", String, "The directory to write to. It is created."),
+    Key::required(
+        "directory",
+        String,
+        "The directory to write to. It is created.",
+    ),
     FORMAT,
-    Key::optional("roll.bytes", Long, "A file of this size is followed by a new one.")
-        .or("134217728")
-        .at_least(1),
-    Key::optional("roll.ms", Long, "A file of this age is followed by a new one.").or("86400000").at_least(1),
+    Key::optional(
+        "roll.bytes",
+        Long,
+        "A file of this size is followed by a new one.",
+    )
+    .or("134217728")
+    .at_least(1),
+    Key::optional(
+        "roll.ms",
+        Long,
+        "A file of this age is followed by a new one.",
+    )
+    .or("86400000")
+    .at_least(1),
     Key::optional("csv.separator", String, "tab, or one character.").or(","),
-    Key::optional("csv.columns", List, "The fields to write. By default all are written."),
+    Key::optional(
+        "csv.columns",
+        List,
+        "The fields to write. By default all are written.",
+    ),
     Key::optional(
         "csv.escape.formulas",
         Boolean,
         "Whether text that a spreadsheet would run gets a leading '.",
     )
     .or("true"),
-    Key::optional("csv.bom", Boolean, "Whether files start with the byte order mark that Excel needs.")
-        .or("false"),
+    Key::optional(
+        "csv.bom",
+        Boolean,
+        "Whether files start with the byte order mark that Excel needs.",
+    )
+    .or("false"),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,7 +145,12 @@ pub enum Format {
 }
 
 pub fn format(config: &Config) -> Format {
-    match config.get("format").unwrap_or("").to_ascii_lowercase().as_str() {
+    match config
+        .get("format")
+        .unwrap_or("")
+        .to_ascii_lowercase()
+        .as_str()
+    {
         "csv" => Format::Csv,
         "jsonl" => Format::JsonLines,
         _ => Format::Lines,
@@ -82,32 +159,52 @@ pub fn format(config: &Config) -> Format {
 
 /// `None` stands for `auto`.
 pub fn separator(config: &Config) -> Result<Option<u8>, Problem> {
-    let Some(given) = config.0.get("csv.separator") else { return Ok(None) };
+    let Some(given) = config.0.get("csv.separator") else {
+        return Ok(None);
+    };
+
     match given.trim_matches(' ').to_ascii_lowercase().as_bytes() {
         b"auto" => Ok(None),
         b"tab" | b"\t" | br"\t" => Ok(Some(b'\t')),
         [one] if one.is_ascii_punctuation() && *one != b'"' => Ok(Some(*one)),
-        _ => Err(Problem::invalid("csv.separator", given, "Expected auto, tab or one punctuation character")),
+        _ => Err(Problem::invalid(
+            "csv.separator",
+            given,
+            "Expected auto, tab or one punctuation character",
+        )),
     }
 }
 
 /// `None` stands for `auto`.
 pub fn encoding(config: &Config) -> Result<Option<&'static Encoding>, Problem> {
-    let Some(label) = config.get("encoding").filter(|label| !label.eq_ignore_ascii_case("auto")) else {
+    let Some(label) = config
+        .get("encoding")
+        .filter(|label| !label.eq_ignore_ascii_case("auto"))
+    else {
         return Ok(None);
     };
-    let usable =
-        |found: &&'static Encoding| found.is_ascii_compatible() || [UTF_16LE, UTF_16BE].contains(found);
+
+    let usable = |found: &&'static Encoding| {
+        found.is_ascii_compatible() || [UTF_16LE, UTF_16BE].contains(found)
+    };
     let found = Encoding::for_label(label.as_bytes()).filter(usable);
-    found
-        .map(Some)
-        .ok_or_else(|| Problem::invalid("encoding", label, "Expected auto or a name such as windows-1250"))
+    found.map(Some).ok_or_else(|| {
+        Problem::invalid(
+            "encoding",
+            label,
+            "Expected auto or a name such as windows-1250",
+        )
+    })
 }
 
 pub fn check(config: &Config) -> Vec<Problem> {
     let rule = |key: &str, is_wrong: &dyn Fn(&str) -> bool, reason: &str| {
-        config.get(key).filter(|value| is_wrong(value)).map(|value| Problem::invalid(key, value, reason))
+        config
+            .get(key)
+            .filter(|value| is_wrong(value))
+            .map(|value| Problem::invalid(key, value, reason))
     };
+
     let columns = config.list("csv.columns");
     let problems = [
         rule("topic", &str::is_empty, "String must be non-empty"),
@@ -129,7 +226,10 @@ pub fn check(config: &Config) -> Vec<Problem> {
         ),
         rule(
             "csv.columns",
-            &|_| columns.len() > COLUMNS_MAX || columns.iter().collect::<BTreeSet<_>>().len() < columns.len(),
+            &|_| {
+                columns.len() > COLUMNS_MAX
+                    || columns.iter().collect::<BTreeSet<_>>().len() < columns.len()
+            },
             &format!("Expected up to {COLUMNS_MAX} different names"),
         ),
         separator(config).err(),

@@ -17,7 +17,11 @@ pub fn plugins() -> Vec<Plugin> {
         exactly_once: matches!(open, Open::Source(_)),
         ..Plugin::new(class, keys.to_vec(), open)
     };
-    let parallel = |plugin| Plugin { max_tasks: usize::MAX, ..plugin };
+    let parallel = |plugin| Plugin {
+        max_tasks: usize::MAX,
+        ..plugin
+    };
+
     vec![
         plugin(
             "org.apache.kafka.connect.file.FileStreamSourceConnector",
@@ -58,11 +62,22 @@ async fn attach_parent(context: &Context) -> Result<(Arc<dyn Disk>, String)> {
         Some(parts) => parts,
         None => (".", path),
     };
-    Ok((context.runtime.storage.attach(directory, false).await.map_err(task_error)?, name.to_owned()))
+
+    Ok((
+        context
+            .runtime
+            .storage
+            .attach(directory, false)
+            .await
+            .map_err(task_error)?,
+        name.to_owned(),
+    ))
 }
 
 /// FNV-1a. Its results are stored in offsets and file names, so it must never change.
 fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> u64 {
     let bytes = parts.into_iter().flat_map(|part| part.iter().chain(&[0]));
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }

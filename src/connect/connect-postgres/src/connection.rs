@@ -58,7 +58,9 @@ pub struct Connection {
 
 /// The error of postgres-protocol for text that a message cannot hold.
 pub fn unsendable(error: impl std::fmt::Display) -> Failure {
-    Failure::Unusable(format!("A name or statement cannot be sent to Postgres: {error}"))
+    Failure::Unusable(format!(
+        "A name or statement cannot be sent to Postgres: {error}"
+    ))
 }
 
 fn unreachable(address: &str, reason: impl std::fmt::Display) -> Failure {
@@ -73,37 +75,61 @@ async fn connect(
     asks_tls: bool,
 ) -> Result<milena_runtime::Connection> {
     let broken = |error| unreachable(address, error);
-    let mut socket = runtime.network.connect(&login.host, login.port).await.map_err(broken)?;
+    let mut socket = runtime
+        .network
+        .connect(&login.host, login.port)
+        .await
+        .map_err(broken)?;
     if !asks_tls {
         return Ok(socket);
     }
+
     let mut request = BytesMut::new();
     frontend::ssl_request(&mut request);
     socket.write.write_all(&request).await.map_err(broken)?;
+
     // only one byte, so that nothing from before the handshake counts as encrypted
     match socket.read.read_u8().await.map_err(broken)? {
         b'S' => {}
         b'N' if login.tls.mode < Mode::Require => return Ok(socket),
-        b'N' => return Err(tls::unusable("the server does not offer it, but the sslmode requires it")),
+        b'N' => {
+            return Err(tls::unusable(
+                "the server does not offer it, but the sslmode requires it",
+            ));
+        }
         b'E' => return Err(unreachable(address, "it refuses connections")),
         _ => return Err(Failure::malformed()),
     }
-    login.tls.connector(runtime).await?.connect(runtime, socket, &login.host).await.map_err(|error| {
-        match error {
+
+    login
+        .tls
+        .connector(runtime)
+        .await?
+        .connect(runtime, socket, &login.host)
+        .await
+        .map_err(|error| match error {
             HandshakeError::Io(error) => broken(error),
             other => tls::unusable(other),
-        }
-    })
+        })
 }
 
 impl Connection {
     pub async fn open(runtime: &Runtime, login: &Login) -> Result<Connection> {
-        let (mode, asks_tls) = (login.tls.mode, login.tls.mode >= Mode::Prefer);
+        let mode = login.tls.mode;
+        let asks_tls = login.tls.mode >= Mode::Prefer;
         match Connection::attempt(runtime, login, asks_tls).await {
             // pg_hba.conf may have a line for only one of the two
-            Err(failure) if matches!(mode, Mode::Allow | Mode::Prefer) && failure.is_one_of(&["28000"]) => {
+            Err(failure)
+                if matches!(mode, Mode::Allow | Mode::Prefer) && failure.is_one_of(&["28000"]) =>
+            {
                 let other = Connection::attempt(runtime, login, !asks_tls).await;
-                other.map_err(|second| if second.is_one_of(&["28000"]) { failure } else { second })
+                other.map_err(|second| {
+                    if second.is_one_of(&["28000"]) {
+                        failure
+                    } else {
+                        second
+                    }
+                })
             }
             first => first,
         }
@@ -111,9 +137,13 @@ impl Connection {
 
     async fn attempt(runtime: &Runtime, login: &Login, asks_tls: bool) -> Result<Connection> {
         let address = format!("{}:{}", login.host, login.port);
-        let socket = runtime.timeout(LOGIN_TIMEOUT, connect(runtime, login, &address, asks_tls)).await;
+        let socket = runtime
+            .timeout(LOGIN_TIMEOUT, connect(runtime, login, &address, asks_tls))
+            .await;
         let socket = socket.map_err(|_| unreachable(&address, "the connection timed out"))??;
-        let (runtime, input, output) = (runtime.clone(), BytesMut::new(), BytesMut::new());
+        let runtime = runtime.clone();
+        let input = BytesMut::new();
+        let output = BytesMut::new();
         let mut connection = Connection {
             runtime,
             socket,
@@ -131,15 +161,21 @@ impl Connection {
     }
 
     async fn log_in(&mut self, login: &Login) -> Result<()> {
-        let (user, password) = (login.user.as_str(), login.password.as_bytes());
+        let user = login.user.as_str();
+        let password = login.password.as_bytes();
         let fixed = [
             ("user", user),
             ("database", &login.database),
             ("client_encoding", "UTF8"),
             ("application_name", "milena"),
         ];
-        let further = login.parameters.iter().map(|(name, value)| (*name, value.as_str()));
-        frontend::startup_message(fixed.into_iter().chain(further), &mut self.output).map_err(unsendable)?;
+        let further = login
+            .parameters
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()));
+        frontend::startup_message(fixed.into_iter().chain(further), &mut self.output)
+            .map_err(unsendable)?;
+
         loop {
             let (method, body) = self.challenge().await?;
             match method {
@@ -147,12 +183,12 @@ impl Connection {
                 3 => frontend::password_message(password, &mut self.output).map_err(unsendable)?,
                 5 => {
                     let hash = md5_hash(user.as_bytes(), password, Fields(&body).array()?);
-                    frontend::password_message(hash.as_bytes(), &mut self.output).map_err(unsendable)?;
+                    frontend::password_message(hash.as_bytes(), &mut self.output)
+                        .map_err(unsendable)?;
                 }
                 10 => self.scram(password).await?,
                 _ => {
-                    let text =
-                        "Postgres asks for a login method other than trust, password, md5 and scram-sha-256";
+                    let text = "Postgres asks for a login method other than trust, password, md5 and scram-sha-256";
                     return Err(Failure::Unusable(text.to_owned()));
                 }
             }
@@ -163,13 +199,19 @@ impl Connection {
         self.send().await?;
         let frame = self.next().await?;
         let mut fields = Fields(&frame.body);
-        if frame.tag == b'R' { Ok((fields.u32()?, fields.0.to_vec())) } else { Err(Failure::malformed()) }
+        if frame.tag == b'R' {
+            Ok((fields.u32()?, fields.0.to_vec()))
+        } else {
+            Err(Failure::malformed())
+        }
     }
 
     async fn scram(&mut self, password: &[u8]) -> Result<()> {
-        let failed = |error| Failure::Unusable(format!("The SCRAM login to Postgres failed: {error}"));
+        let failed =
+            |error| Failure::Unusable(format!("The SCRAM login to Postgres failed: {error}"));
         let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
-        frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), &mut self.output).map_err(failed)?;
+        frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), &mut self.output)
+            .map_err(failed)?;
         scram.update(&self.challenge().await?.1).map_err(failed)?;
         frontend::sasl_response(scram.message(), &mut self.output).map_err(failed)?;
         scram.finish(&self.challenge().await?.1).map_err(failed)
@@ -181,14 +223,22 @@ impl Connection {
             self.input.reserve(4096);
             let has_room = self.input.len() < MAX_EARLY_BYTES;
             let deadline = self.runtime.sleep(self.timeout);
-            let (socket, output) = (&mut self.socket.write, &mut self.output);
+            let socket = &mut self.socket.write;
+            let output = &mut self.output;
+
             // TLS buffers, so the flush can block like a write
             let write = async {
                 if output.is_empty() {
                     return socket.flush().await.map(|()| None);
                 }
-                socket.write(output).await.inspect(|&count| output.advance(count)).map(Some)
+
+                socket
+                    .write(output)
+                    .await
+                    .inspect(|&count| output.advance(count))
+                    .map(Some)
             };
+
             let moved = select! {
                 written = write => written.transpose(),
                 read = self.socket.read.read_buf(&mut self.input), if has_room => Some(read),
@@ -203,7 +253,9 @@ impl Connection {
         match moved {
             Ok(0) => Err(unreachable(&self.address, "it closed the connection")),
             // with TLS 1.3, that is how the server refuses our certificate
-            Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => Err(tls::unusable(error)),
+            Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
+                Err(tls::unusable(error))
+            }
             other => other.map_err(|error| unreachable(&self.address, error)),
         }
     }
@@ -217,7 +269,12 @@ impl Connection {
         if self.input.capacity() - self.input.len() < READ_BYTES / 2 {
             self.input.reserve(READ_BYTES);
         }
-        match self.runtime.timeout(wait, self.socket.read.read_buf(&mut self.input)).await {
+
+        match self
+            .runtime
+            .timeout(wait, self.socket.read.read_buf(&mut self.input))
+            .await
+        {
             Ok(read) => self.count(read),
             Err(_) => Ok(0),
         }
@@ -240,6 +297,7 @@ impl Connection {
                 _ => return Ok(Some(frame)),
             }
         }
+
         Ok(None)
     }
 
@@ -262,7 +320,8 @@ impl Connection {
 
     /// Reads until the server is ready again, so that the connection is usable after `Failure::Refused`.
     pub async fn finish(&mut self) -> Result<Vec<Row>> {
-        let (mut rows, mut refusal) = (Vec::new(), None);
+        let mut rows = Vec::new();
+        let mut refusal = None;
         loop {
             match self.next().await {
                 Ok(Frame { tag: b'Z', .. }) => return refusal.map_or(Ok(rows), Err),

@@ -21,12 +21,17 @@ pub type Result<T> = std::result::Result<T, Failure>;
 
 impl Failure {
     pub fn malformed() -> Failure {
-        Failure::Unusable("The server sent a message that is not in the protocol of Postgres".to_owned())
+        Failure::Unusable(
+            "The server sent a message that is not in the protocol of Postgres".to_owned(),
+        )
     }
 
     /// From the body of an ErrorResponse. Its detail is left out, since it may hold whole rows.
     pub fn from_response(body: &[u8]) -> Failure {
-        Failure::Refused { code: response_field(body, b'C'), message: response_field(body, b'M') }
+        Failure::Refused {
+            code: response_field(body, b'C'),
+            message: response_field(body, b'M'),
+        }
     }
 
     /// Whether the SQLSTATE starts with one of `prefixes`.
@@ -45,7 +50,11 @@ impl From<Failure> for Error {
             Failure::Unusable(text) => Error::Fatal(text),
             Failure::Refused { code, message } => {
                 let text = format!("Postgres answered: {message} (SQLSTATE {code})");
-                if passes { Error::Retriable(text) } else { Error::Fatal(text) }
+                if passes {
+                    Error::Retriable(text)
+                } else {
+                    Error::Fatal(text)
+                }
             }
         }
     }
@@ -53,7 +62,9 @@ impl From<Failure> for Error {
 
 /// A field in the body of an ErrorResponse or a NoticeResponse; empty if it is missing.
 pub fn response_field(body: &[u8], tag: u8) -> String {
-    let text = body.split(|&byte| byte == 0).find_map(|field| field.strip_prefix(&[tag]));
+    let text = body
+        .split(|&byte| byte == 0)
+        .find_map(|field| field.strip_prefix(&[tag]));
     String::from_utf8_lossy(text.unwrap_or_default()).into_owned()
 }
 
@@ -65,19 +76,29 @@ pub struct Frame {
 
 /// Takes the first message out of `input`, if it is complete.
 pub fn cut(input: &mut BytesMut) -> Result<Option<Frame>> {
-    let Some(&[tag, a, b, c, d]) = input.first_chunk() else { return Ok(None) };
-    let length = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(Failure::malformed)?;
+    let Some(&[tag, a, b, c, d]) = input.first_chunk() else {
+        return Ok(None);
+    };
+
+    let length = (u32::from_be_bytes([a, b, c, d]) as usize)
+        .checked_sub(4)
+        .ok_or_else(Failure::malformed)?;
     if length > MAX_MESSAGE_BYTES {
         let limit = MAX_MESSAGE_BYTES >> 20;
         return Err(Failure::Unusable(format!(
             "The server is not Postgres, or sent a row of more than {limit} MiB"
         )));
     }
+
     if input.len() - 5 < length {
         return Ok(None);
     }
+
     input.advance(5);
-    Ok(Some(Frame { tag, body: input.split_to(length).freeze() }))
+    Ok(Some(Frame {
+        tag,
+        body: input.split_to(length).freeze(),
+    }))
 }
 
 /// Reads the fields of a message in their order.
@@ -114,7 +135,11 @@ impl<'a> Fields<'a> {
 
     /// Text that ends with a zero byte.
     pub fn name(&mut self) -> Result<&'a str> {
-        let length = self.0.iter().position(|&byte| byte == 0).ok_or_else(Failure::malformed)?;
+        let length = self
+            .0
+            .iter()
+            .position(|&byte| byte == 0)
+            .ok_or_else(Failure::malformed)?;
         let name = self.text(length as u32)?;
         self.u8()?;
         Ok(name)
@@ -138,5 +163,11 @@ pub fn data_row(body: &[u8]) -> Result<Vec<Option<&str>>> {
 /// The names in the body of a RowDescription.
 pub fn column_names(body: &[u8]) -> Result<Vec<&str>> {
     let mut fields = Fields(body);
-    (0..fields.u16()?).map(|_| fields.name().and_then(|name| fields.bytes(18).map(|_| name))).collect()
+    (0..fields.u16()?)
+        .map(|_| {
+            fields
+                .name()
+                .and_then(|name| fields.bytes(18).map(|_| name))
+        })
+        .collect()
 }

@@ -19,7 +19,10 @@ pub use source::decode_untrusted;
 
 /// The source and the two sinks.
 pub fn plugins() -> Vec<Plugin> {
-    [source::plugin()].into_iter().chain(sink::plugins()).collect()
+    [source::plugin()]
+        .into_iter()
+        .chain(sink::plugins())
+        .collect()
 }
 
 /// The further checks of [`plugins`].
@@ -32,8 +35,9 @@ pub fn validators() -> Vec<Arc<dyn Validator>> {
 /// The problems of `keys` that must be empty or have the given value.
 fn unsupported(config: &Config, keys: &[(&str, &str)]) -> Vec<Problem> {
     let problem = |&(key, harmless): &(&str, &str)| {
-        let value =
-            config.get(key).filter(|value| !value.is_empty() && !value.eq_ignore_ascii_case(harmless))?;
+        let value = config
+            .get(key)
+            .filter(|value| !value.is_empty() && !value.eq_ignore_ascii_case(harmless))?;
         let reason = if harmless.is_empty() {
             "this key is not supported".to_owned()
         } else {
@@ -45,10 +49,10 @@ fn unsupported(config: &Config, keys: &[(&str, &str)]) -> Vec<Problem> {
 }
 
 fn invalid(problems: Vec<Problem>) -> Error {
-    problems
-        .into_iter()
-        .next()
-        .map_or_else(|| Error::Fatal("The configuration is incomplete".to_owned()), Error::from)
+    problems.into_iter().next().map_or_else(
+        || Error::Fatal("The configuration is incomplete".to_owned()),
+        Error::from,
+    )
 }
 
 fn qualified(schema: &str, table: &str) -> String {

@@ -9,8 +9,16 @@ use milena_tls::TlsConnector;
 use crate::frame::{Failure, Result};
 
 /// The names of the parameters in a URL. Debezium's keys have `database.` or `driver.` before them.
-pub const PARAMETERS: [&str; 8] =
-    ["ssl", "sslmode", "sslrootcert", "sslcert", "sslkey", "sslpassword", "sslfactory", "channelBinding"];
+pub const PARAMETERS: [&str; 8] = [
+    "ssl",
+    "sslmode",
+    "sslrootcert",
+    "sslcert",
+    "sslkey",
+    "sslpassword",
+    "sslfactory",
+    "channelBinding",
+];
 
 /// `sslmode`, from the least to the most secure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -41,12 +49,23 @@ impl Tls {
     pub fn read(
         get: impl Fn(&str) -> Option<String>,
     ) -> std::result::Result<Tls, (&'static str, &'static str)> {
-        let [ssl, mode, roots, certificate, key, password, factory, binding] =
-            PARAMETERS.map(|name| get(name).filter(|value| !value.is_empty()));
+        let [
+            ssl,
+            mode,
+            roots,
+            certificate,
+            key,
+            password,
+            factory,
+            binding,
+        ] = PARAMETERS.map(|name| get(name).filter(|value| !value.is_empty()));
         if binding.as_deref() == Some("require") {
             return Err(("channelBinding", "channelBinding=require is not supported"));
         }
-        let factory = factory.as_ref().map(|class| class.strip_prefix("org.postgresql.ssl."));
+
+        let factory = factory
+            .as_ref()
+            .map(|class| class.strip_prefix("org.postgresql.ssl."));
         let is_demanded = ssl.is_some_and(|flag| !flag.eq_ignore_ascii_case("false"));
         let mode = match mode.map(|mode| mode.to_lowercase()).as_deref() {
             None if is_demanded && factory == Some(Some("NonValidatingFactory")) => Mode::Require,
@@ -64,11 +83,18 @@ impl Tls {
                 ));
             }
         };
+
         match factory {
             None | Some(Some("LibPQFactory" | "DefaultJavaSSLFactory")) => {}
             Some(Some("NonValidatingFactory")) if mode <= Mode::Require => {}
-            _ => return Err(("sslfactory", "this sslfactory is not supported; choose an sslmode instead")),
+            _ => {
+                return Err((
+                    "sslfactory",
+                    "this sslfactory is not supported; choose an sslmode instead",
+                ));
+            }
         }
+
         if mode == Mode::VerifyCa && roots.is_none() {
             // without the host name, a certificate of a public CA proves nothing
             return Err(("sslmode", "verify-ca needs sslrootcert"));
@@ -76,28 +102,44 @@ impl Tls {
         if certificate.is_some() && key.is_none() {
             return Err(("sslcert", "sslcert needs sslkey"));
         }
+
         // Java's own factory checks the certificate in every mode
         let verifies = mode >= Mode::VerifyCa || factory == Some(Some("DefaultJavaSSLFactory"));
-        Ok(Tls { mode, verifies, roots, certificate, key, password })
+        Ok(Tls {
+            mode,
+            verifies,
+            roots,
+            certificate,
+            key,
+            password,
+        })
     }
 
     /// The files are read for each connection, so that renewed ones are used.
     pub async fn connector(&self, runtime: &Runtime) -> Result<TlsConnector> {
-        let (verifies, password) = (self.verifies, self.password.clone().map(Secret::new));
+        let verifies = self.verifies;
+        let password = self.password.clone().map(Secret::new);
         let mut settings = TlsSettings {
             truststore_location: self.roots.clone().filter(|_| verifies),
             checks_host_name: self.mode == Mode::VerifyFull,
             key_password: password.clone(),
             ..TlsSettings::default()
         };
+
         if let (Some(certificate), Some(key)) = (&self.certificate, &self.key) {
-            settings.keystore_certificate_chain = Some(pem(runtime, certificate, |_| "CERTIFICATE").await?);
+            settings.keystore_certificate_chain =
+                Some(pem(runtime, certificate, |_| "CERTIFICATE").await?);
             settings.keystore_key = Some(pem(runtime, key, key_label).await?);
         } else if self.key.is_some() {
-            (settings.keystore_location, settings.keystore_password) = (self.key.clone(), password);
+            settings.keystore_location = self.key.clone();
+            settings.keystore_password = password;
         }
-        let connector =
-            if verifies { TlsConnector::new(settings) } else { TlsConnector::trusting_any(settings) };
+
+        let connector = if verifies {
+            TlsConnector::new(settings)
+        } else {
+            TlsConnector::trusting_any(settings)
+        };
         connector.load(runtime).await.map_err(unusable)?;
         Ok(connector)
     }
@@ -110,16 +152,31 @@ pub fn unusable(reason: impl std::fmt::Display) -> Failure {
 /// A plain PKCS#8 key starts with its version, an encrypted one with the sequence that names its cipher.
 fn key_label(der: &[u8]) -> &'static str {
     const INTEGER: u8 = 2;
-    let length_bytes = der.get(1).and_then(|length| length.checked_sub(0x80)).map_or(0, usize::from);
-    if der.get(2 + length_bytes) == Some(&INTEGER) { "PRIVATE KEY" } else { "ENCRYPTED PRIVATE KEY" }
+
+    let length_bytes = der
+        .get(1)
+        .and_then(|length| length.checked_sub(0x80))
+        .map_or(0, usize::from);
+
+    if der.get(2 + length_bytes) == Some(&INTEGER) {
+        "PRIVATE KEY"
+    } else {
+        "ENCRYPTED PRIVATE KEY"
+    }
 }
 
 /// The content of a file as PEM. The driver takes keys as DER, so many configurations have that.
 async fn pem(runtime: &Runtime, path: &str, label: fn(&[u8]) -> &'static str) -> Result<Secret> {
-    let bytes =
-        milena_tls::read_file(runtime, path).await.map_err(|error| unusable(format!("{path}: {error}")))?;
-    Ok(Secret::new(String::from_utf8(bytes).unwrap_or_else(|der| {
-        let label = label(der.as_bytes());
-        format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der.as_bytes()))
-    })))
+    let bytes = milena_tls::read_file(runtime, path)
+        .await
+        .map_err(|error| unusable(format!("{path}: {error}")))?;
+    Ok(Secret::new(String::from_utf8(bytes).unwrap_or_else(
+        |der| {
+            let label = label(der.as_bytes());
+            format!(
+                "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
+                STANDARD.encode(der.as_bytes())
+            )
+        },
+    )))
 }

@@ -21,23 +21,46 @@ impl Source for Counter {
         Box::pin(async move {
             self.context.runtime.sleep(Duration::from_secs(1)).await;
             let topic: String = self.context.config.parse("topic")?;
-            let record = Record::new(topic, Data::default(), Data::schemaless(Value::Int64(self.next)));
+            let record = Record::new(
+                topic,
+                Data::default(),
+                Data::schemaless(Value::Int64(self.next)),
+            );
             self.next += 1;
-            let position = SourceOffset { partition: json!({}), offset: json!({ "next": self.next }) };
-            Ok(Batch { records: vec![record], offsets: vec![position] })
+
+            let position = SourceOffset {
+                partition: json!({}),
+                offset: json!({ "next": self.next }),
+            };
+            Ok(Batch {
+                records: vec![record],
+                offsets: vec![position],
+            })
         })
     }
 }
 
 fn open(context: Context) -> Opening<dyn Source> {
-    let next = context.offset(&json!({})).and_then(|offset| offset["next"].as_i64()).unwrap_or(0);
+    let next = context
+        .offset(&json!({}))
+        .and_then(|offset| offset["next"].as_i64())
+        .unwrap_or(0);
     Box::pin(async move { Ok(Box::new(Counter { context, next }) as Box<dyn Source>) })
 }
 
 fn main() -> std::result::Result<(), Box<dyn std::error::Error>> {
-    let keys = vec![Key::required("topic", KeyType::String, "The topic for the numbers.")];
-    let counter = Plugin { exactly_once: true, ..Plugin::new("example.Counter", keys, Open::Source(open)) };
-    let settings = std::env::args().skip(1).map(|text| milena_config::parse_set(&text));
+    let keys = vec![Key::required(
+        "topic",
+        KeyType::String,
+        "The topic for the numbers.",
+    )];
+    let counter = Plugin {
+        exactly_once: true,
+        ..Plugin::new("example.Counter", keys, Open::Source(open))
+    };
+    let settings = std::env::args()
+        .skip(1)
+        .map(|text| milena_config::parse_set(&text));
     let config = WorkerConfig::new(settings.collect::<std::result::Result<_, _>>()?)?;
     let host = milena_host::Host::new(Default::default())?;
     host.block_on(async {

@@ -45,27 +45,59 @@ impl Assignment {
     /// Spreads `wanted` over `members`, so that their numbers of tasks differ by at most one.
     pub fn new(members: &BTreeMap<String, Member>, wanted: &BTreeSet<TaskId>) -> Assignment {
         let mut order: Vec<(&String, &Member)> = members.iter().collect();
-        order.sort_by_cached_key(|(_, member)| std::cmp::Reverse(member.held.intersection(wanted).count()));
+        order.sort_by_cached_key(|(_, member)| {
+            std::cmp::Reverse(member.held.intersection(wanted).count())
+        });
         let count = order.len().max(1);
         let quota = |rank: usize| wanted.len() / count + usize::from(rank < wanted.len() % count);
+
         let mut free = wanted.clone();
         let mut kept: Vec<BTreeSet<TaskId>> = Vec::new();
         for (rank, (_, member)) in order.iter().enumerate() {
-            kept.push(member.held.iter().filter_map(|task| free.take(task)).take(quota(rank)).collect());
+            kept.push(
+                member
+                    .held
+                    .iter()
+                    .filter_map(|task| free.take(task))
+                    .take(quota(rank))
+                    .collect(),
+            );
         }
+
         let held: BTreeSet<&TaskId> = members.values().flat_map(|member| &member.held).collect();
-        let mut withheld: BTreeSet<TaskId> =
-            held.iter().copied().filter(|task| !wanted.contains(task)).cloned().collect();
+        let mut withheld: BTreeSet<TaskId> = held
+            .iter()
+            .copied()
+            .filter(|task| !wanted.contains(task))
+            .cloned()
+            .collect();
+
         let mut loads: Vec<usize> = kept.iter().map(BTreeSet::len).collect();
         for task in free {
             let with_room = (0..order.len()).filter(|rank| loads[*rank] < quota(*rank));
-            let Some(rank) = with_room.min_by_key(|rank| loads[*rank]) else { break };
+            let Some(rank) = with_room.min_by_key(|rank| loads[*rank]) else {
+                break;
+            };
+
             loads[rank] += 1;
-            if held.contains(&task) { &mut withheld } else { &mut kept[rank] }.insert(task);
+            if held.contains(&task) {
+                &mut withheld
+            } else {
+                &mut kept[rank]
+            }
+            .insert(task);
         }
+
         let member = |((id, member), held): ((&String, &Member), _)| {
-            (id.clone(), Member { worker_id: member.worker_id.clone(), held })
+            (
+                id.clone(),
+                Member {
+                    worker_id: member.worker_id.clone(),
+                    held,
+                },
+            )
         };
+
         Assignment {
             members: order.into_iter().zip(kept).map(member).collect(),
             withheld,
@@ -75,12 +107,18 @@ impl Assignment {
 
     /// All tasks that a worker may be running.
     pub fn tasks(&self) -> impl Iterator<Item = &TaskId> {
-        self.members.values().flat_map(|member| &member.held).chain(&self.withheld)
+        self.members
+            .values()
+            .flat_map(|member| &member.held)
+            .chain(&self.withheld)
     }
 
     /// The worker id of the owner of `task`.
     pub fn owner(&self, task: &TaskId) -> Option<&str> {
-        self.members.values().find(|member| member.held.contains(task)).map(|member| &*member.worker_id)
+        self.members
+            .values()
+            .find(|member| member.held.contains(task))
+            .map(|member| &*member.worker_id)
     }
 }
 
@@ -92,7 +130,13 @@ mod tests {
     use super::*;
 
     fn tasks(numbers: BTreeSet<usize>) -> BTreeSet<TaskId> {
-        numbers.into_iter().map(|task| TaskId { connector: "c".to_owned(), task }).collect()
+        numbers
+            .into_iter()
+            .map(|task| TaskId {
+                connector: "c".to_owned(),
+                task,
+            })
+            .collect()
     }
 
     proptest! {

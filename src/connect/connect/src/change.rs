@@ -28,16 +28,28 @@ pub(crate) struct Change {
 
 impl From<Vec<Entry>> for Change {
     fn from(entries: Vec<Entry>) -> Change {
-        Change { entries, ..Change::default() }
+        Change {
+            entries,
+            ..Change::default()
+        }
     }
 }
 
 impl Change {
     /// Fences all tasks of `connector` that may have a producer, and allows `tasks` new ones.
     pub fn fencing(configs: &Configs, connector: &str, tasks: usize) -> Change {
-        let before = configs.fencing.get(connector).map_or(0, |fencing| fencing.tasks);
+        let before = configs
+            .fencing
+            .get(connector)
+            .map_or(0, |fencing| fencing.tasks);
+
         Change {
-            fence: (0..before).map(|task| TaskId { connector: connector.to_owned(), task }).collect(),
+            fence: (0..before)
+                .map(|task| TaskId {
+                    connector: connector.to_owned(),
+                    task,
+                })
+                .collect(),
             ..vec![configs::fenced(connector, tasks)].into()
         }
     }
@@ -57,17 +69,33 @@ impl Inner {
         let until = self.runtime.clock.now().after(PATIENCE);
         let turn = self.runtime.timeout(PATIENCE, self.changing.lock()).await;
         let _turn = turn.map_err(|_| unavailable("earlier changes are waiting for the brokers"))?;
+
         loop {
             let lock = self.lock().await?;
             self.configs.synchronize().await?;
-            let (Change { fence, entries, others }, result) = self.configs.with(|configs| decide(configs))?;
+
+            let (
+                Change {
+                    fence,
+                    entries,
+                    others,
+                },
+                result,
+            ) = self.configs.with(|configs| decide(configs))?;
+
             for task in &fence {
                 self.client
                     .fence_producer(&self.transactional_id(task))
                     .await
                     .map_err(Failure::into_error)?;
             }
-            let records = entries.into_iter().map(|entry| self.configs.record(entry)).chain(others).collect();
+
+            let records = entries
+                .into_iter()
+                .map(|entry| self.configs.record(entry))
+                .chain(others)
+                .collect();
+
             match self.commit(lock, records).await {
                 Ok(()) => {
                     self.changed.raise();
@@ -77,7 +105,10 @@ impl Inner {
                 Err(error) if error.is_temporary() && self.runtime.clock.now() < until => {}
                 Err(error) => return Err(error.into_error().into()),
             }
-            self.runtime.sleep(Duration::from_millis(self.runtime.random_below(500))).await;
+
+            self.runtime
+                .sleep(Duration::from_millis(self.runtime.random_below(500)))
+                .await;
         }
     }
 
@@ -86,9 +117,13 @@ impl Inner {
         if !self.config.exactly_once {
             return Ok(None);
         }
+
         let mut config = TransactionConfig::new(&format!("connect-cluster-{}", self.config.group));
         config.timeout = Duration::from_secs(10);
-        TransactionalProducer::init(&self.client, config).await.map(Some).map_err(Failure::into_error)
+        TransactionalProducer::init(&self.client, config)
+            .await
+            .map(Some)
+            .map_err(Failure::into_error)
     }
 
     async fn commit(
@@ -98,24 +133,32 @@ impl Inner {
     ) -> std::result::Result<(), TransactionError> {
         let deliveries = match lock {
             Some(mut producer) => {
-                let (mut transaction, mut deliveries) = (producer.begin().await?, Vec::new());
+                let mut transaction = producer.begin().await?;
+                let mut deliveries = Vec::new();
                 for record in records {
                     deliveries.push(transaction.send(record).await?);
                 }
+
                 transaction.commit().await?;
                 deliveries
             }
             None => self.configs.send(records).await?,
         };
+
         for delivery in deliveries {
             let delivered = delivery.await?;
-            if let Some(offset) =
-                delivered.offset.filter(|_| delivered.partition.topic == *self.configs.name())
+            if let Some(offset) = delivered
+                .offset
+                .filter(|_| delivered.partition.topic == *self.configs.name())
             {
                 // the change is made even if it cannot be read yet
-                let _ = self.configs.read_to(delivered.partition.partition, offset.next()).await;
+                let _ = self
+                    .configs
+                    .read_to(delivered.partition.partition, offset.next())
+                    .await;
             }
         }
+
         Ok(())
     }
 }

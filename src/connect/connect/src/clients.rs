@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use milena_client::{
-    Acks, Assignor, ClientConfig, Compression, ConsumerConfig, Isolation, OffsetReset, ProducerConfig,
-    SecuritySettings,
+    Acks, Assignor, ClientConfig, Compression, ConsumerConfig, Isolation, OffsetReset,
+    ProducerConfig, SecuritySettings,
 };
 use milena_connect_api::{Config, Problem};
 
@@ -28,13 +28,23 @@ pub(crate) struct Refused {
 impl Default for ClientSettings {
     fn default() -> ClientSettings {
         // a leader that is cut off does not say that it was replaced, and `topics.regex` should find topics soon
-        let client = ClientConfig { metadata_max_age: Duration::from_secs(10), ..ClientConfig::default() };
+        let client = ClientConfig {
+            metadata_max_age: Duration::from_secs(10),
+            ..ClientConfig::default()
+        };
+
         ClientSettings {
             producer_client: client.clone(),
-            producer: ProducerConfig { batch_bytes: 128 * 1024, ..ProducerConfig::default() },
+            producer: ProducerConfig {
+                batch_bytes: 128 * 1024,
+                ..ProducerConfig::default()
+            },
             transaction_timeout: Duration::from_secs(60),
             // a sink would create its topics before the source can do so with the right settings
-            consumer_client: ClientConfig { allow_auto_create_topics: false, ..client },
+            consumer_client: ClientConfig {
+                allow_auto_create_topics: false,
+                ..client
+            },
             consumer: ConsumerConfig {
                 offset_reset: OffsetReset::Earliest,
                 // sources write in transactions
@@ -51,8 +61,14 @@ impl Default for ClientSettings {
 /// Whether a key such as `producer.linger.ms` has an effect.
 pub(crate) fn is_supported(key: &str) -> bool {
     let config: Config = [(key, "")].into_iter().collect();
-    let is_of_client = ["producer.", "consumer.", "admin."].iter().any(|client| key.starts_with(client));
-    is_of_client && ClientSettings::default().apply(&config, "").unsupported.is_empty()
+    let is_of_client = ["producer.", "consumer.", "admin."]
+        .iter()
+        .any(|client| key.starts_with(client));
+    is_of_client
+        && ClientSettings::default()
+            .apply(&config, "")
+            .unsupported
+            .is_empty()
 }
 
 /// Why a key was not applied; `None` if it is not supported.
@@ -63,8 +79,13 @@ impl ClientSettings {
     pub fn apply(&mut self, config: &Config, infix: &str) -> Refused {
         let mut refused = Refused::default();
         for (key, value) in &config.0 {
-            let Some((client, rest)) = key.split_once('.') else { continue };
-            let (Some(name), value) = (rest.strip_prefix(infix), value.trim()) else { continue };
+            let Some((client, rest)) = key.split_once('.') else {
+                continue;
+            };
+            let (Some(name), value) = (rest.strip_prefix(infix), value.trim()) else {
+                continue;
+            };
+
             let result = match client {
                 // `security::problems` checks these, without showing their values
                 "producer" | "consumer" | "admin" if SecuritySettings::is_key(name) => Ok(()),
@@ -73,12 +94,14 @@ impl ClientSettings {
                 "admin" => Err(None),
                 _ => continue,
             };
+
             match result {
                 Ok(()) => {}
                 Err(Some(reason)) => refused.invalid.push(Problem::invalid(key, value, reason)),
                 Err(None) => refused.unsupported.push(key.clone()),
             }
         }
+
         refused
     }
 
@@ -86,7 +109,12 @@ impl ClientSettings {
         let producer = &mut self.producer;
         match name {
             "acks" => {
-                let all = [("all", Acks::All), ("-1", Acks::All), ("1", Acks::Leader), ("0", Acks::None)];
+                let all = [
+                    ("all", Acks::All),
+                    ("-1", Acks::All),
+                    ("1", Acks::Leader),
+                    ("0", Acks::None),
+                ];
                 producer.acks = choice(value, &all, "String must be one of: all, -1, 0, 1")?;
             }
             "enable.idempotence" => producer.idempotent = flag(value)?,
@@ -110,6 +138,7 @@ impl ClientSettings {
             }
             _ => set_client(&mut self.producer_client, name, value)?,
         }
+
         Ok(())
     }
 
@@ -120,12 +149,22 @@ impl ClientSettings {
             "group.id" => consumer.group = Some(value.to_owned()),
             "auto.offset.reset" => {
                 use OffsetReset::{Earliest, Latest};
-                let all = [("earliest", Earliest), ("latest", Latest), ("none", OffsetReset::None)];
-                consumer.offset_reset = choice(value, &all, "String must be one of: earliest, latest, none")?;
+
+                let all = [
+                    ("earliest", Earliest),
+                    ("latest", Latest),
+                    ("none", OffsetReset::None),
+                ];
+                consumer.offset_reset =
+                    choice(value, &all, "String must be one of: earliest, latest, none")?;
             }
             "isolation.level" => {
                 use Isolation::{ReadCommitted, ReadUncommitted};
-                let all = [("read_committed", ReadCommitted), ("read_uncommitted", ReadUncommitted)];
+
+                let all = [
+                    ("read_committed", ReadCommitted),
+                    ("read_uncommitted", ReadUncommitted),
+                ];
                 let reason = "String must be one of: read_committed, read_uncommitted";
                 consumer.isolation = choice(value, &all, reason)?;
             }
@@ -140,10 +179,13 @@ impl ClientSettings {
             "fetch.max.wait.ms" => consumer.fetch_max_wait = millis(value)?,
             "fetch.max.bytes" => consumer.fetch_max_bytes = number(value)?,
             "max.partition.fetch.bytes" => consumer.partition_max_bytes = number(value)?,
-            "allow.auto.create.topics" => self.consumer_client.allow_auto_create_topics = flag(value)?,
+            "allow.auto.create.topics" => {
+                self.consumer_client.allow_auto_create_topics = flag(value)?
+            }
             "client.rack" => self.consumer_client.rack = Some(value.to_owned()),
             _ => set_client(&mut self.consumer_client, name, value)?,
         }
+
         Ok(())
     }
 
@@ -151,23 +193,31 @@ impl ClientSettings {
     pub fn reconcile(&mut self, is_transactional: bool) {
         let producer = &mut self.producer;
         if is_transactional {
-            (producer.idempotent, producer.acks) = (true, Acks::All);
+            producer.idempotent = true;
+            producer.acks = Acks::All;
         }
+
         producer.idempotent &= producer.acks == Acks::All;
-        producer.max_in_flight = producer.max_in_flight.min(if producer.idempotent { 5 } else { 1 });
+        producer.max_in_flight =
+            producer
+                .max_in_flight
+                .min(if producer.idempotent { 5 } else { 1 });
         producer.buffer_bytes = producer.buffer_bytes.max(producer.max_request_bytes);
     }
 }
 
 fn set_client(client: &mut ClientConfig, name: &str, value: &str) -> Result<(), Refusal> {
     match name {
-        "client.id" if value.len() > 1000 => return Err(Some("String must have at most 1000 bytes")),
+        "client.id" if value.len() > 1000 => {
+            return Err(Some("String must have at most 1000 bytes"));
+        }
         "client.id" => client.client_id = value.to_owned(),
         "request.timeout.ms" => client.request_timeout = millis(value)?,
         "metadata.max.age.ms" => client.metadata_max_age = millis(value)?,
         "retry.backoff.ms" => client.retry_backoff = millis(value)?,
         _ => return Err(None),
     }
+
     Ok(())
 }
 
@@ -177,16 +227,29 @@ fn assignor(class: &str) -> Result<Assignor, Refusal> {
         ("RoundRobinAssignor", Assignor::RoundRobin),
         ("CooperativeStickyAssignor", Assignor::CooperativeSticky),
     ];
-    let name = class.trim().trim_start_matches("org.apache.kafka.clients.consumer.");
-    choice(name, &all, "only RangeAssignor, RoundRobinAssignor and CooperativeStickyAssignor are supported")
+    let name = class
+        .trim()
+        .trim_start_matches("org.apache.kafka.clients.consumer.");
+    choice(
+        name,
+        &all,
+        "only RangeAssignor, RoundRobinAssignor and CooperativeStickyAssignor are supported",
+    )
 }
 
 fn choice<T: Copy>(value: &str, all: &[(&str, T)], reason: &'static str) -> Result<T, Refusal> {
-    all.iter().find(|(name, _)| name.eq_ignore_ascii_case(value)).map(|(_, one)| *one).ok_or(Some(reason))
+    all.iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(value))
+        .map(|(_, one)| *one)
+        .ok_or(Some(reason))
 }
 
 fn flag(value: &str) -> Result<bool, Refusal> {
-    choice(value, &[("true", true), ("false", false)], "Expected value to be either true or false")
+    choice(
+        value,
+        &[("true", true), ("false", false)],
+        "Expected value to be either true or false",
+    )
 }
 
 /// Larger numbers, which configurations use for "no limit", count as the largest `i32`.

@@ -25,7 +25,11 @@ const FILE_PACKAGES: [&str; 2] = ["org.apache.kafka.connect.file.", "milena.conn
 const PATH_KEYS: [&str; 2] = ["file", "directory"];
 
 /// The rules of a worker that reaches its cluster with `login` and `client`.
-pub(crate) async fn rules(config: &WorkerConfig, login: &ClusterLogin, client: &Client) -> Result<PathRules> {
+pub(crate) async fn rules(
+    config: &WorkerConfig,
+    login: &ClusterLogin,
+    client: &Client,
+) -> Result<PathRules> {
     let mut allowed = config.allowed_paths.clone();
     // Without ACLs, every user of the cluster may configure connectors.
     if allowed.is_none() && login.is_protected && !has_authorizer(client).await? {
@@ -34,11 +38,21 @@ pub(crate) async fn rules(config: &WorkerConfig, login: &ClusterLogin, client: &
 
     let mut denied = Vec::from(SYSTEM_PATHS.map(str::to_owned));
     denied.extend(config.own_secrets.paths.iter().cloned());
-    Ok(PathRules { allowed: allowed.map(|paths| AllowList { key: ALLOWED_PATHS.to_owned(), paths }), denied })
+    Ok(PathRules {
+        allowed: allowed.map(|paths| AllowList {
+            key: ALLOWED_PATHS.to_owned(),
+            paths,
+        }),
+        denied,
+    })
 }
 
 async fn has_authorizer(client: &Client) -> Result<bool> {
-    let narrow = AclFilter { principal: Some("User:milena-connect".to_owned()), ..AclFilter::ANY };
+    let narrow = AclFilter {
+        principal: Some("User:milena-connect".to_owned()),
+        ..AclFilter::ANY
+    };
+
     match client.describe_acls(&narrow).await {
         Ok(_) => Ok(true),
         Err(error) if error.is_retriable() || matches!(error, ClientError::TimedOut { .. }) => {
@@ -53,21 +67,32 @@ async fn has_authorizer(client: &Client) -> Result<bool> {
 pub(crate) fn confine(runtime: &Runtime, rules: PathRules) -> Result<Runtime> {
     let has_list = rules.allowed.is_some();
     match runtime.storage.confined(rules) {
-        Some(storage) => Ok(Runtime { storage, ..runtime.clone() }),
-        None if has_list => Err(Error::Fatal(format!("this storage cannot enforce {ALLOWED_PATHS}"))),
+        Some(storage) => Ok(Runtime {
+            storage,
+            ..runtime.clone()
+        }),
+        None if has_list => Err(Error::Fatal(format!(
+            "this storage cannot enforce {ALLOWED_PATHS}"
+        ))),
         // a simulated disk holds no configuration
         None => Ok(runtime.clone()),
     }
 }
 
 fn is_file_connector(plugin: &Plugin) -> bool {
-    FILE_PACKAGES.iter().any(|package| plugin.class.starts_with(package))
+    FILE_PACKAGES
+        .iter()
+        .any(|package| plugin.class.starts_with(package))
 }
 
 impl Inner {
     /// The runtime for the plugin of `connector`.
     pub fn runtime_for(&self, connector: &Config) -> &Runtime {
-        if self.plugins.of(connector).is_ok_and(is_file_connector) { &self.confined } else { &self.runtime }
+        if self.plugins.of(connector).is_ok_and(is_file_connector) {
+            &self.confined
+        } else {
+            &self.runtime
+        }
     }
 
     /// The runtime through which the client `role` of `connector` gets OAuth tokens.
@@ -88,27 +113,44 @@ impl Inner {
                 && let Some(reason) = ForbiddenPath::of(&error)
             {
                 let value = written.get(&key).unwrap_or_default();
-                resolved.problems.push(Problem::invalid(&key, value, reason));
+                resolved
+                    .problems
+                    .push(Problem::invalid(&key, value, reason));
             }
         }
+
         resolved
     }
 
     /// The keys of `connector` that name a file or directory for records or tokens, each with its path.
     fn paths_in(&self, connector: &Config) -> Vec<(String, String)> {
         let mut paths = Vec::new();
-        if let Some(plugin) = self.plugins.of(connector).ok().filter(|plugin| is_file_connector(plugin)) {
-            for key in plugin.keys.iter().filter(|key| PATH_KEYS.contains(&key.name)) {
+        if let Some(plugin) = self
+            .plugins
+            .of(connector)
+            .ok()
+            .filter(|plugin| is_file_connector(plugin))
+        {
+            for key in plugin
+                .keys
+                .iter()
+                .filter(|key| PATH_KEYS.contains(&key.name))
+            {
                 if let Some(path) = connector.get(key.name).filter(|path| !path.is_empty()) {
                     paths.push((key.name.to_owned(), path.to_owned()));
                 }
             }
         }
+
         for role in Role::ALL {
-            if let Some(path) = role.own_token_url(&self.config.values, connector).and_then(path_in_url) {
+            if let Some(path) = role
+                .own_token_url(&self.config.values, connector)
+                .and_then(path_in_url)
+            {
                 paths.push((role.token_url_key(), path));
             }
         }
+
         paths
     }
 }

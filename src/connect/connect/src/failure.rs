@@ -12,7 +12,11 @@ pub(crate) trait Failure: ToString + Sized {
     fn is_temporary(&self) -> bool;
 
     fn into_error(self) -> Error {
-        if self.is_temporary() { unavailable(self) } else { Error::Fatal(self.to_string()) }
+        if self.is_temporary() {
+            unavailable(self)
+        } else {
+            Error::Fatal(self.to_string())
+        }
     }
 }
 

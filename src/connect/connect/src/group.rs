@@ -49,11 +49,17 @@ pub(crate) async fn run(worker: Arc<Inner>) {
         needs_join: true,
         worker: worker.clone(),
     };
-    let has_stopped = || worker.local.with_now(|local| local.is_stopping && local.running.is_empty());
+
+    let has_stopped = || {
+        worker
+            .local
+            .with_now(|local| local.is_stopping && local.running.is_empty())
+    };
     select! {
         () = worker.changed.until(has_stopped) => {}
         () = group.stay() => {}
     }
+
     // otherwise the session expires
     let _ = worker.runtime.timeout(LEAVE_TIMEOUT, group.leave()).await;
 }
@@ -62,8 +68,13 @@ impl Group {
     async fn stay(&mut self) {
         let mut logged = String::new();
         loop {
-            let result = if self.needs_join { self.join().await } else { self.heartbeat().await };
+            let result = if self.needs_join {
+                self.join().await
+            } else {
+                self.heartbeat().await
+            };
             let Err(error) = result else { continue };
+
             match error.code() {
                 Some(ErrorCode::RebalanceInProgress | ErrorCode::MemberIdRequired) => {
                     (self.needs_join, self.confirmed) = (true, self.worker.runtime.clock.now());
@@ -78,19 +89,28 @@ impl Group {
                     self.connection = None;
                     let message = match code {
                         Some(ErrorCode::InconsistentGroupProtocol) => {
-                            "it has members of another kind, such as Java workers; stop them first".to_owned()
+                            "it has members of another kind, such as Java workers; stop them first"
+                                .to_owned()
                         }
                         _ => error.to_string(),
                     };
+
                     if message != logged && !code.is_some_and(ErrorCode::is_retriable) {
-                        tracing::warn!("Connect waits for its group {:?}: {message}", &*self.group_id);
+                        tracing::warn!(
+                            "Connect waits for its group {:?}: {message}",
+                            &*self.group_id
+                        );
                         logged = message;
                     }
                 }
             }
-            if self.worker.runtime.clock.now().since(self.confirmed) > self.worker.config.session_timeout {
+
+            if self.worker.runtime.clock.now().since(self.confirmed)
+                > self.worker.config.session_timeout
+            {
                 self.lose_tasks();
             }
+
             self.worker.runtime.sleep(BACKOFF).await;
         }
     }
@@ -104,10 +124,20 @@ impl Group {
         if let Some(connection) = &self.connection {
             return Ok(connection.clone());
         }
+
         let any = self.client.any_connection().await?;
-        let request = FindCoordinatorRequest { key: self.group_id.clone(), ..Default::default() };
-        let found = any.call_at(any.versions().pick_up_to::<FindCoordinatorRequest>(3)?, &request).await?;
+        let request = FindCoordinatorRequest {
+            key: self.group_id.clone(),
+            ..Default::default()
+        };
+        let found = any
+            .call_at(
+                any.versions().pick_up_to::<FindCoordinatorRequest>(3)?,
+                &request,
+            )
+            .await?;
         check("finding the coordinator", found.error_code)?;
+
         let config = RpcConfig {
             // JoinGroup is answered when all members have joined
             request_timeout: self.worker.config.rebalance_timeout + Duration::from_secs(5),
@@ -115,20 +145,39 @@ impl Group {
             lane: Lane::Control,
             ..RpcConfig::new("milena-connect")
         };
+
         let port = u16::try_from(found.port).unwrap_or_default();
-        let connection =
-            self.client.connect(&HostPort { host: found.host.to_string(), port }, config).await?;
+        let connection = self
+            .client
+            .connect(
+                &HostPort {
+                    host: found.host.to_string(),
+                    port,
+                },
+                config,
+            )
+            .await?;
         Ok(self.connection.insert(connection).clone())
     }
 
     async fn join(&mut self) -> Result<(), ClientError> {
-        let (connection, worker) = (self.coordinator().await?, self.worker.clone());
+        let connection = self.coordinator().await?;
+        let worker = self.worker.clone();
         let version = worker.configs.with(|configs| configs.version);
+
         let held = worker.local.with_now(|local| {
-            let own = local.membership.iter().flat_map(|membership| &membership.own);
+            let own = local
+                .membership
+                .iter()
+                .flat_map(|membership| &membership.own);
             own.chain(local.running.keys()).cloned().collect()
         });
-        let metadata = to_json(&Member { worker_id: worker.id.clone(), held });
+
+        let metadata = to_json(&Member {
+            worker_id: worker.id.clone(),
+            held,
+        });
+
         let request = JoinGroupRequest {
             group_id: self.group_id.clone(),
             session_timeout_ms: worker.config.session_timeout.as_millis() as i32,
@@ -146,6 +195,7 @@ impl Group {
         if [0, ErrorCode::MemberIdRequired.code()].contains(&joined.error_code) {
             self.member_id = joined.member_id.clone();
         }
+
         check("joining", joined.error_code)?;
         let is_leader = joined.leader == joined.member_id;
         let request = SyncGroupRequest {
@@ -154,24 +204,36 @@ impl Group {
             member_id: self.member_id.clone(),
             protocol_type: Some(PROTOCOL_TYPE.into()),
             protocol_name: Some(PROTOCOL.into()),
-            assignments: if is_leader { self.assign(&joined.members) } else { Vec::new() },
+            assignments: if is_leader {
+                self.assign(&joined.members)
+            } else {
+                Vec::new()
+            },
             ..Default::default()
         };
         let synced = connection.call(&request).await?;
         check("receiving the assignment", synced.error_code)?;
+
         let assignment: Assignment = serde_json::from_slice(&synced.assignment)
             .map_err(|_| ClientError::Incomplete("receiving the assignment".to_owned()))?;
         let membership = Membership {
             generation: joined.generation_id,
             is_leader,
-            own: assignment.members.get(&*self.member_id).map(|own| own.held.clone()).unwrap_or_default(),
+            own: assignment
+                .members
+                .get(&*self.member_id)
+                .map(|own| own.held.clone())
+                .unwrap_or_default(),
             version: version.max(assignment.version),
             assignment,
         };
-        (self.needs_join, self.confirmed) = (false, worker.runtime.clock.now());
+
+        self.needs_join = false;
+        self.confirmed = worker.runtime.clock.now();
         worker.update(|local| {
             local.membership = Some(Arc::new(membership));
-            (local.has_joined, local.reports.is_urgent) = (true, true);
+            local.has_joined = true;
+            local.reports.is_urgent = true;
         });
         Ok(())
     }
@@ -180,13 +242,21 @@ impl Group {
     fn assign(&self, members: &[JoinGroupResponseMember]) -> Vec<SyncGroupRequestAssignment> {
         let worker = &self.worker;
         let parse = |member: &JoinGroupResponseMember| {
-            (member.member_id.to_string(), serde_json::from_slice(&member.metadata).unwrap_or_default())
+            (
+                member.member_id.to_string(),
+                serde_json::from_slice(&member.metadata).unwrap_or_default(),
+            )
         };
         let parsed: BTreeMap<String, Member> = members.iter().map(parse).collect();
-        let (version, wanted) =
-            worker.configs.with(|configs| (configs.version, worker.plugins.tasks(configs)));
+        let (version, wanted) = worker
+            .configs
+            .with(|configs| (configs.version, worker.plugins.tasks(configs)));
         let leader = worker.id.clone();
-        let assignment = to_json(&Assignment { version, leader, ..Assignment::new(&parsed, &wanted) });
+        let assignment = to_json(&Assignment {
+            version,
+            leader,
+            ..Assignment::new(&parsed, &wanted)
+        });
         let for_member = |member: &JoinGroupResponseMember| SyncGroupRequestAssignment {
             member_id: member.member_id.clone(),
             assignment: assignment.clone(),
@@ -198,7 +268,9 @@ impl Group {
     /// Waits for the next heartbeat, or until a rebalance is due.
     async fn heartbeat(&mut self) -> Result<(), ClientError> {
         let worker = self.worker.clone();
-        let membership = worker.membership().expect("a worker without a membership joins");
+        let membership = worker
+            .membership()
+            .expect("a worker without a membership joins");
         let next = self.confirmed.after(worker.config.heartbeat_interval);
         select! {
             () = worker.changed.until(|| is_rebalance_due(&worker, &membership)) => {
@@ -207,6 +279,7 @@ impl Group {
             }
             () = worker.runtime.sleep_until(next) => {}
         }
+
         let request = HeartbeatRequest {
             group_id: self.group_id.clone(),
             generation_id: membership.generation,
@@ -214,9 +287,14 @@ impl Group {
             ..Default::default()
         };
         let connection = self.coordinator().await?;
-        let answer =
-            worker.runtime.timeout(worker.config.session_timeout / 2, connection.call(&request)).await;
-        let late = |_| ClientError::TimedOut { what: "a heartbeat".to_owned(), last: "no answer".to_owned() };
+        let answer = worker
+            .runtime
+            .timeout(worker.config.session_timeout / 2, connection.call(&request))
+            .await;
+        let late = |_| ClientError::TimedOut {
+            what: "a heartbeat".to_owned(),
+            last: "no answer".to_owned(),
+        };
         check("sending a heartbeat", answer.map_err(late)??.error_code)?;
         self.confirmed = worker.runtime.clock.now();
         Ok(())
@@ -226,9 +304,19 @@ impl Group {
         // a JoinGroup may be waiting on the old connection
         self.connection = None;
         let connection = self.coordinator().await?;
-        let (group_id, member_id) = (self.group_id.clone(), self.member_id.clone());
-        let request = LeaveGroupRequest { group_id, member_id, ..Default::default() };
-        connection.call_at(connection.versions().pick_up_to::<LeaveGroupRequest>(2)?, &request).await?;
+        let group_id = self.group_id.clone();
+        let member_id = self.member_id.clone();
+        let request = LeaveGroupRequest {
+            group_id,
+            member_id,
+            ..Default::default()
+        };
+        connection
+            .call_at(
+                connection.versions().pick_up_to::<LeaveGroupRequest>(2)?,
+                &request,
+            )
+            .await?;
         Ok(())
     }
 }
@@ -237,8 +325,14 @@ impl Group {
 fn is_rebalance_due(worker: &Inner, membership: &Membership) -> bool {
     let assignment = &membership.assignment;
     if !assignment.withheld.is_empty() {
-        return worker.local.with_now(|local| local.running.keys().all(|task| membership.own.contains(task)));
+        return worker.local.with_now(|local| {
+            local
+                .running
+                .keys()
+                .all(|task| membership.own.contains(task))
+        });
     }
+
     worker.configs.with(|configs| {
         configs.version > membership.version
             && worker.plugins.tasks(configs) != assignment.tasks().cloned().collect()
@@ -248,10 +342,16 @@ fn is_rebalance_due(worker: &Inner, membership: &Membership) -> bool {
 fn check(what: &str, code: i16) -> Result<(), ClientError> {
     match ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::None => Ok(()),
-        code => Err(ClientError::Api { what: what.to_owned(), code, message: None }),
+        code => Err(ClientError::Api {
+            what: what.to_owned(),
+            code,
+            message: None,
+        }),
     }
 }
 
 fn to_json(value: &impl Serialize) -> bytes::Bytes {
-    serde_json::to_vec(value).expect("all keys are strings").into()
+    serde_json::to_vec(value)
+        .expect("all keys are strings")
+        .into()
 }

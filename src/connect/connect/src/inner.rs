@@ -42,20 +42,35 @@ pub(crate) struct Inner {
 
 impl Inner {
     /// A client for the tasks of `connector`, with the login that the worker's keys and its overrides give `role`.
-    pub async fn client_of(&self, role: Role, connector: &Config, settings: &ClientConfig) -> Result<Client> {
+    pub async fn client_of(
+        &self,
+        role: Role,
+        connector: &Config,
+        settings: &ClientConfig,
+    ) -> Result<Client> {
         let Some(own) = role.security(&self.config.values, connector) else {
             return Ok(self.login.client(&self.runtime, settings.clone()));
         };
-        let security =
-            own.load_with_tokens_from(&self.runtime, self.runtime_for_tokens(role, connector)).await;
+
+        let security = own
+            .load_with_tokens_from(&self.runtime, self.runtime_for_tokens(role, connector))
+            .await;
         let security = security.map_err(|error| Error::Fatal(error.to_string()))?;
-        Ok(Client::with_security(&self.runtime, self.login.bootstrap.clone(), settings.clone(), security))
+        Ok(Client::with_security(
+            &self.runtime,
+            self.login.bootstrap.clone(),
+            settings.clone(),
+            security,
+        ))
     }
 
     /// The client that creates the topics of `connector`, and changes the offsets of its group.
     pub async fn admin_of(&self, connector: &Config) -> Result<Client> {
         match Role::Admin.security(&self.config.values, connector) {
-            Some(_) => self.client_of(Role::Admin, connector, &client_config(Lane::Data)).await,
+            Some(_) => {
+                self.client_of(Role::Admin, connector, &client_config(Lane::Data))
+                    .await
+            }
             None => Ok(self.client.clone()),
         }
     }
@@ -64,7 +79,12 @@ impl Inner {
     pub async fn cluster_id(&self) -> Result<Option<String>> {
         match self.client.cluster().await.cluster_id {
             Some(id) => Ok(Some(id)),
-            None => Ok(self.client.describe_cluster().await.map_err(Failure::into_error)?.cluster_id),
+            None => Ok(self
+                .client
+                .describe_cluster()
+                .await
+                .map_err(Failure::into_error)?
+                .cluster_id),
         }
     }
 
@@ -78,14 +98,23 @@ impl Inner {
     }
 
     /// The topics with the offsets of a source. The later one takes precedence, and all are written.
-    pub async fn offset_stores(&self, connector: &Config) -> Result<Vec<Arc<Store<SourceOffsets>>>> {
+    pub async fn offset_stores(
+        &self,
+        connector: &Config,
+    ) -> Result<Vec<Arc<Store<SourceOffsets>>>> {
         let mut stores = vec![self.offsets.clone()];
-        if let Some(name) = connector.get(OFFSETS_TOPIC).filter(|name| *name != self.offsets.name().as_str())
+        if let Some(name) = connector
+            .get(OFFSETS_TOPIC)
+            .filter(|name| *name != self.offsets.name().as_str())
         {
             let name = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
-            let topic = StorageTopic { name, ..self.config.offsets.clone() };
+            let topic = StorageTopic {
+                name,
+                ..self.config.offsets.clone()
+            };
             stores.push(Arc::new(Store::open(&self.client, &topic).await?));
         }
+
         Ok(stores)
     }
 }

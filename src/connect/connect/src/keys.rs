@@ -46,12 +46,23 @@ const SINK: &[Grouped] = &[
 
 /// The keys that a connector has besides its own.
 pub(crate) fn common_keys(plugin: &Plugin) -> impl Iterator<Item = &'static Grouped> {
-    let of_kind = if matches!(plugin.open, Open::Source(_)) { SOURCE } else { SINK };
-    COMMON.iter().chain(of_kind).filter(|(_, key)| plugin.keys.iter().all(|own| own.name != key.name))
+    let of_kind = if matches!(plugin.open, Open::Source(_)) {
+        SOURCE
+    } else {
+        SINK
+    };
+    COMMON
+        .iter()
+        .chain(of_kind)
+        .filter(|(_, key)| plugin.keys.iter().all(|own| own.name != key.name))
 }
 
 pub(crate) fn all_keys(plugin: &Plugin) -> Vec<Key> {
-    common_keys(plugin).map(|(_, key)| key).chain(&plugin.keys).cloned().collect()
+    common_keys(plugin)
+        .map(|(_, key)| key)
+        .chain(&plugin.keys)
+        .cloned()
+        .collect()
 }
 
 pub(crate) fn with_defaults(plugin: &Plugin, config: Config) -> Config {

@@ -45,7 +45,10 @@ pub(crate) struct Stop {
 
 impl Stop {
     pub fn new(runtime: &Runtime) -> Arc<Stop> {
-        Arc::new(Stop { is_requested: runtime.shared(false), signal: Signal::new() })
+        Arc::new(Stop {
+            is_requested: runtime.shared(false),
+            signal: Signal::new(),
+        })
     }
 
     pub fn request(&self) {
@@ -85,7 +88,14 @@ pub(crate) struct Reports {
 impl Reports {
     pub fn add(&mut self, id: &TaskId, worker_id: &str) {
         if !self.tasks.contains_key(id) {
-            self.tasks.insert(id.clone(), Status { worker_id: worker_id.to_owned(), ..Status::default() });
+            self.tasks.insert(
+                id.clone(),
+                Status {
+                    worker_id: worker_id.to_owned(),
+                    ..Status::default()
+                },
+            );
+
             self.new.insert(id.clone());
         }
     }
@@ -102,7 +112,8 @@ impl Reports {
     pub fn set(&mut self, id: &TaskId, state: Phase, trace: Option<String>) {
         if let Some(status) = self.tasks.get_mut(id) {
             self.is_urgent |= (status.state, &status.trace) != (state, &trace);
-            (status.state, status.trace) = (state, trace);
+            status.state = state;
+            status.trace = trace;
         }
     }
 
@@ -114,24 +125,36 @@ impl Reports {
     }
 
     /// The records that make `stored` agree with the reports of the tasks that `membership` assigns.
-    pub fn differences(&mut self, stored: &Statuses, membership: &Membership, now: i64) -> Vec<Entry> {
+    pub fn differences(
+        &mut self,
+        stored: &Statuses,
+        membership: &Membership,
+        now: i64,
+    ) -> Vec<Entry> {
         let mut entries = Vec::new();
-        for (id, status) in self.tasks.iter_mut().filter(|(id, _)| membership.own.contains(id)) {
+        for (id, status) in self
+            .tasks
+            .iter_mut()
+            .filter(|(id, _)| membership.own.contains(id))
+        {
             let stored = stored.tasks.get(id);
             if let Some(stored) = self.new.take(id).and(stored) {
                 for line in std::mem::replace(&mut status.log, stored.log.clone()) {
                     status.append(line.time, line.message);
                 }
             }
+
             if stored != Some(status) {
                 entries.push(statuses::task(id, Some(status), membership.generation));
             }
         }
+
         for (pair, task) in std::mem::take(&mut self.topics) {
             if !stored.topics.contains(&pair) {
                 entries.push(statuses::topic(&pair.0, &pair.1, Some((task, now))));
             }
         }
+
         entries
     }
 }

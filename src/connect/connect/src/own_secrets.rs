@@ -66,12 +66,24 @@ mod tests {
     #[test]
     fn settings_name_stores_and_token_files() {
         let mut own = OwnSecrets::default();
-        own.add_named_by("listener.name.outer.ssl.keystore.location", " keys/node.p12 ");
+        own.add_named_by(
+            "listener.name.outer.ssl.keystore.location",
+            " keys/node.p12 ",
+        );
         own.add_named_by("ssl.truststore.location", "");
         own.add_named_by("ksql.streams.state.dir", "/var/sql");
-        own.add_named_by("producer.sasl.oauthbearer.token.endpoint.url", "file:///run/my%20token");
-        own.add_named_by("sasl.oauthbearer.jwks.endpoint.url", "https://login.test/keys");
+        own.add_named_by(
+            "producer.sasl.oauthbearer.token.endpoint.url",
+            "file:///run/my%20token",
+        );
+        own.add_named_by(
+            "sasl.oauthbearer.jwks.endpoint.url",
+            "https://login.test/keys",
+        );
         own.add_named_by("plugin.path", "/opt");
-        assert_eq!(Vec::from_iter(own.paths), ["/run/my token", "/var/sql", "keys/node.p12"]);
+        assert_eq!(
+            Vec::from_iter(own.paths),
+            ["/run/my token", "/var/sql", "keys/node.p12"]
+        );
     }
 }

@@ -21,15 +21,25 @@ pub(crate) struct Plugins {
 impl Plugins {
     /// Fails for an unknown name in `disabled`, since a misspelt one would leave its class on.
     pub fn without(mut all: Vec<Plugin>, disabled: &[&str]) -> Result<Plugins, String> {
-        if let Some(name) = disabled.iter().find(|name| !all.iter().any(|plugin| is_named(plugin, name))) {
+        if let Some(name) = disabled
+            .iter()
+            .find(|name| !all.iter().any(|plugin| is_named(plugin, name)))
+        {
             return Err(format!("{DISABLED}: there is no connector class {name}"));
         }
+
         all.retain(|plugin| !disabled.iter().any(|name| is_named(plugin, name)));
-        Ok(Plugins { all, validators: Vec::new() })
+        Ok(Plugins {
+            all,
+            validators: Vec::new(),
+        })
     }
 
     pub fn validator(&self, plugin: &Plugin) -> Option<&dyn Validator> {
-        self.validators.iter().map(Arc::as_ref).find(|validator| validator.class() == plugin.class)
+        self.validators
+            .iter()
+            .map(Arc::as_ref)
+            .find(|validator| validator.class() == plugin.class)
     }
 
     pub fn find(&self, name: &str) -> Option<&Plugin> {
@@ -38,7 +48,9 @@ impl Plugins {
 
     /// The plugin of a connector, or why there is none.
     pub fn of(&self, config: &Config) -> Result<&Plugin, String> {
-        let class = config.get("connector.class").ok_or("The configuration has no connector.class")?;
+        let class = config
+            .get("connector.class")
+            .ok_or("The configuration has no connector.class")?;
         self.find(class).ok_or_else(|| {
             let all: Vec<&str> = self.all.iter().map(|plugin| plugin.class).collect();
             format!(
@@ -57,17 +69,28 @@ impl Plugins {
     /// The number of tasks that `config` has unless it is stopped.
     pub fn capacity(&self, config: &Config) -> usize {
         let most = self.of(config).map_or(0, |plugin| plugin.max_tasks);
-        config.parse("tasks.max").unwrap_or(1).min(most).min(TASKS_MAX)
+        config
+            .parse("tasks.max")
+            .unwrap_or(1)
+            .min(most)
+            .min(TASKS_MAX)
     }
 
     pub fn task_count(&self, connector: &Connector) -> usize {
-        if connector.target == Target::Stopped { 0 } else { self.capacity(&connector.config) }
+        if connector.target == Target::Stopped {
+            0
+        } else {
+            self.capacity(&connector.config)
+        }
     }
 
     pub fn tasks(&self, configs: &Configs) -> BTreeSet<TaskId> {
         let of_connector = |(name, connector): (&String, _)| {
             let name = name.clone();
-            (0..self.task_count(connector)).map(move |task| TaskId { connector: name.clone(), task })
+            (0..self.task_count(connector)).map(move |task| TaskId {
+                connector: name.clone(),
+                task,
+            })
         };
         configs.connectors.iter().flat_map(of_connector).collect()
     }

@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use milena_config::{
-    AllowList, ConfigError, ConfigSources, ForbiddenPath, Origin, PathRules, Setting, resolve_providers,
+    AllowList, ConfigError, ConfigSources, ForbiddenPath, Origin, PathRules, Setting,
+    resolve_providers,
 };
 use milena_connect_api::{Config, Problem};
 use milena_runtime::Runtime;
@@ -81,7 +82,11 @@ impl Resolved {
         Resolved {
             config: written.clone(),
             secrets: Secrets::default(),
-            problems: vec![Problem::invalid(key, written.get(key).unwrap_or_default(), reason)],
+            problems: vec![Problem::invalid(
+                key,
+                written.get(key).unwrap_or_default(),
+                reason,
+            )],
             files: Vec::new(),
         }
     }
@@ -94,7 +99,8 @@ pub(crate) struct Secrets(Vec<(String, String)>);
 impl Secrets {
     /// `text` with variables in place of their values.
     pub fn hide(&self, text: &str) -> String {
-        let (mut hidden, mut rest) = (String::new(), text);
+        let mut hidden = String::new();
+        let mut rest = text;
         while let Some(next) = rest.chars().next() {
             let found = self.0.iter().find(|(value, _)| rest.starts_with(value));
             let length = found.map_or(next.len_utf8(), |(value, _)| value.len());
@@ -106,10 +112,21 @@ impl Secrets {
 }
 
 impl Providers {
-    pub fn new(all: &[Setting], sources: Arc<dyn ConfigSources + Send + Sync>) -> Result<Providers, String> {
-        let own = all.iter().filter(|setting| setting.key.starts_with("config.providers")).cloned().collect();
+    pub fn new(
+        all: &[Setting],
+        sources: Arc<dyn ConfigSources + Send + Sync>,
+    ) -> Result<Providers, String> {
+        let own = all
+            .iter()
+            .filter(|setting| setting.key.starts_with("config.providers"))
+            .cloned()
+            .collect();
         let settings = resolve_providers(own, &*sources).map_err(|error| error.to_string())?;
-        Ok(Providers { settings, sources, limits: None })
+        Ok(Providers {
+            settings,
+            sources,
+            limits: None,
+        })
     }
 
     /// From now on the providers resolve the configurations of connectors, and keep to these limits.
@@ -127,10 +144,14 @@ impl Providers {
         let resolved = runtime.blocking(move || providers.resolve(&copy)).await;
 
         // The sources of a program need not implement `file_within`, and then they have ignored the rules.
-        let Some(limits) = &self.limits else { return resolved };
+        let Some(limits) = &self.limits else {
+            return resolved;
+        };
         for (key, files) in &resolved.files {
             for file in files {
-                if let Some(storage) = runtime.storage.confined(self.rules_of(&file.provider, limits))
+                if let Some(storage) = runtime
+                    .storage
+                    .confined(self.rules_of(&file.provider, limits))
                     && let Err(error) = storage.check_path(&file.path).await
                     && let Some(reason) = ForbiddenPath::of(&error)
                 {
@@ -142,7 +163,9 @@ impl Providers {
     }
 
     pub fn resolve(&self, written: &Config) -> Resolved {
-        let (mut config, mut secrets, mut problems) = (Config::default(), Vec::new(), Vec::new());
+        let mut config = Config::default();
+        let mut secrets = Vec::new();
+        let mut problems = Vec::new();
         let mut files = Vec::new();
         for (key, value) in &written.0 {
             let mut resolved = String::new();
@@ -150,12 +173,15 @@ impl Providers {
             for piece in value.split_inclusive('}') {
                 let (text, variable) = piece.split_at(piece.rfind("${").unwrap_or(piece.len()));
                 resolved.push_str(text);
+
                 match self.value(variable, &mut files_of_key) {
                     Ok(Some(found)) => {
                         resolved.push_str(&found);
                         // a message may show one item of a list
                         let parts = found.split(',').chain([found.as_str()]);
-                        secrets.extend(parts.map(|part| (part.trim().to_owned(), variable.to_owned())));
+                        secrets.extend(
+                            parts.map(|part| (part.trim().to_owned(), variable.to_owned())),
+                        );
                     }
                     Ok(None) => resolved.push_str(variable),
                     Err(reason) => {
@@ -164,18 +190,31 @@ impl Providers {
                     }
                 }
             }
+
             config.0.insert(key.clone(), resolved);
             files.push((key.clone(), files_of_key));
         }
+
         secrets.retain(|(value, _)| !value.is_empty());
         secrets.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then(a.cmp(b)));
         secrets.dedup();
-        Resolved { config, secrets: Secrets(secrets), problems, files }
+        Resolved {
+            config,
+            secrets: Secrets(secrets),
+            problems,
+            files,
+        }
     }
 
     /// `None` if `variable` names no provider, as in `${topic}`. Adds the file that has the value to `files`.
-    fn value(&self, variable: &str, files: &mut Vec<ProvidedFile>) -> Result<Option<String>, String> {
-        let inner = variable.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+    fn value(
+        &self,
+        variable: &str,
+        files: &mut Vec<ProvidedFile>,
+    ) -> Result<Option<String>, String> {
+        let inner = variable
+            .strip_prefix("${")
+            .and_then(|rest| rest.strip_suffix('}'));
         let Some((provider, reference)) = inner.and_then(|inner| inner.split_once(':')) else {
             return Ok(None);
         };
@@ -190,33 +229,60 @@ impl Providers {
         };
 
         let mut settings = self.settings.clone();
-        settings.push(Setting { key: String::new(), value: variable.to_owned(), origin: Origin::Default });
+        settings.push(Setting {
+            key: String::new(),
+            value: variable.to_owned(),
+            origin: Origin::Default,
+        });
         match resolve_providers(settings, sources).map(|mut settings| settings.pop()) {
-            Ok(Some(Setting { value, origin: Origin::Provided { .. }, .. })) => {
-                let paths = confined.map(|confined| confined.paths.into_inner()).unwrap_or_default();
+            Ok(Some(Setting {
+                value,
+                origin: Origin::Provided { .. },
+                ..
+            })) => {
+                let paths = confined
+                    .map(|confined| confined.paths.into_inner())
+                    .unwrap_or_default();
                 for path in paths {
-                    files.push(ProvidedFile { provider: provider.to_owned(), path });
+                    files.push(ProvidedFile {
+                        provider: provider.to_owned(),
+                        path,
+                    });
                 }
                 Ok(Some(value))
             }
-            Ok(_) => Err(format!("the provider {provider} has no such value, or may not read it")),
+            Ok(_) => Err(format!(
+                "the provider {provider} has no such value, or may not read it"
+            )),
             Err(ConfigError::Variable { reason, .. }) => Err(reason),
             Err(error) => Err(error.to_string()),
         }
     }
 
     /// What `provider` reads `reference`, which is `[path:]key`, from. `None` if there are no limits.
-    fn confined_sources(&self, provider: &str, reference: &str) -> Result<Option<Confined<'_>>, String> {
-        let Some(limits) = &self.limits else { return Ok(None) };
+    fn confined_sources(
+        &self,
+        provider: &str,
+        reference: &str,
+    ) -> Result<Option<Confined<'_>>, String> {
+        let Some(limits) = &self.limits else {
+            return Ok(None);
+        };
 
         // Only environment variables have no path.
         let (path, name) = reference.split_once(':').unwrap_or(("", reference));
         if path.is_empty() && limits.own_secrets.has_variable(name) {
-            return Err(format!("the environment variable {name} is part of the server's own configuration"));
+            return Err(format!(
+                "the environment variable {name} is part of the server's own configuration"
+            ));
         }
 
         let rules = self.rules_of(provider, limits);
-        Ok(Some(Confined { sources: &*self.sources, rules, paths: RefCell::default() }))
+        Ok(Some(Confined {
+            sources: &*self.sources,
+            rules,
+            paths: RefCell::default(),
+        }))
     }
 
     /// A provider's own list takes the place of the worker's. The provider compares it with the path as written;
@@ -235,7 +301,13 @@ impl Providers {
         let Some(setting) = self.settings.iter().rfind(|setting| setting.key == key) else {
             return Vec::new();
         };
-        setting.value.split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
+
+        setting
+            .value
+            .split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty())
+            .collect()
     }
 }
 
@@ -265,21 +337,39 @@ mod tests {
             config.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider";
         let settings = parse_properties(text, "worker").unwrap();
         let mut providers = Providers::new(&settings, Arc::new(AllFiles)).unwrap();
-        let allowed = AllowList { key: "the.list".to_owned(), paths: vec!["listed".to_owned()] };
-        let rules = PathRules { allowed: Some(allowed), denied: vec!["listed/worker".to_owned()] };
+        let allowed = AllowList {
+            key: "the.list".to_owned(),
+            paths: vec!["listed".to_owned()],
+        };
+        let rules = PathRules {
+            allowed: Some(allowed),
+            denied: vec!["listed/worker".to_owned()],
+        };
         providers.confine(rules, OwnSecrets::default());
 
         let host = Host::new(HostOptions::default()).unwrap();
         let fetch = |path: &str| {
-            let written: Config = [("topic", format!("${{file:{path}:password}}"))].into_iter().collect();
+            let written: Config = [("topic", format!("${{file:{path}:password}}"))]
+                .into_iter()
+                .collect();
             host.block_on(providers.fetch(&host.runtime(), &written))
         };
 
-        assert_eq!(fetch("listed/database").config.get("topic"), Some("hunter2"));
-        for (path, reason) in [("other/database", "the.list"), ("listed/worker", "own configuration")] {
+        assert_eq!(
+            fetch("listed/database").config.get("topic"),
+            Some("hunter2")
+        );
+        for (path, reason) in [
+            ("other/database", "the.list"),
+            ("listed/worker", "own configuration"),
+        ] {
             let resolved = fetch(path);
             assert_ne!(resolved.config.get("topic"), Some("hunter2"));
-            assert!(resolved.problems[0].message.contains(reason), "{}", resolved.problems[0].message);
+            assert!(
+                resolved.problems[0].message.contains(reason),
+                "{}",
+                resolved.problems[0].message
+            );
         }
     }
 }

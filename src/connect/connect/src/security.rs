@@ -44,13 +44,19 @@ impl Role {
         }
         // a client that is set up apart must not get the worker's certificate or password
         let is_apart = of_role.properties().contains_key("security.protocol");
-        let base = if is_apart { SecuritySettings::default() } else { settings(worker) };
+        let base = if is_apart {
+            SecuritySettings::default()
+        } else {
+            settings(worker)
+        };
         let mut inherited = base.overridden_by(&of_role);
 
         // The worker's client secret goes only to the worker's own token endpoint.
         if self.own_token_url(worker, connector).is_some() {
-            let others =
-                inherited.properties().iter().filter(|(key, _)| !CREDENTIALS.contains(&key.as_str()));
+            let others = inherited
+                .properties()
+                .iter()
+                .filter(|(key, _)| !CREDENTIALS.contains(&key.as_str()));
             inherited = others.collect();
         }
         Some(inherited.overridden_by(&overrides))
@@ -63,8 +69,12 @@ impl Role {
 
     /// The token endpoint that `connector` sets for this client, unless it is the worker's.
     pub fn own_token_url<'c>(self, worker: &Config, connector: &'c Config) -> Option<&'c str> {
-        let of_worker = worker.get(&format!("{}.{TOKEN_URL}", self.name())).or(worker.get(TOKEN_URL));
-        connector.get(&self.token_url_key()).filter(|url| Some(*url) != of_worker)
+        let of_worker = worker
+            .get(&format!("{}.{TOKEN_URL}", self.name()))
+            .or(worker.get(TOKEN_URL));
+        connector
+            .get(&self.token_url_key())
+            .filter(|url| Some(*url) != of_worker)
     }
 }
 
@@ -90,7 +100,12 @@ pub(crate) fn problems(worker: &Config, connector: &Config, infix: &str) -> Vec<
 pub(crate) fn https(worker: &Config, origin: &Origin) -> Vec<Setting> {
     let own = worker.under("listeners.https.");
     let from = if own.0.is_empty() { worker } else { &own };
-    https_settings(from.0.iter().map(|(key, value)| (key.as_str(), value.as_str())), origin)
+    https_settings(
+        from.0
+            .iter()
+            .map(|(key, value)| (key.as_str(), value.as_str())),
+        origin,
+    )
 }
 
 #[cfg(test)]
@@ -102,14 +117,24 @@ mod tests {
         let worker: Config = [
             (TOKEN_URL, "https://login.test/token"),
             ("sasl.jaas.config", "clientSecret=hunter2"),
-            ("producer.sasl.oauthbearer.client.credentials.client.secret", "hunter2"),
+            (
+                "producer.sasl.oauthbearer.client.credentials.client.secret",
+                "hunter2",
+            ),
         ]
         .into_iter()
         .collect();
+
         let secrets_sent_to = |url: &str| {
-            let connector: Config = [(format!("producer.override.{TOKEN_URL}"), url)].into_iter().collect();
+            let connector: Config = [(format!("producer.override.{TOKEN_URL}"), url)]
+                .into_iter()
+                .collect();
             let settings = Role::Producer.security(&worker, &connector).unwrap();
-            settings.properties().values().filter(|value| value.contains("hunter2")).count()
+            settings
+                .properties()
+                .values()
+                .filter(|value| value.contains("hunter2"))
+                .count()
         };
         assert_eq!(secrets_sent_to("https://login.test/token"), 2);
         assert_eq!(secrets_sent_to("https://other.test/token"), 0);
@@ -124,14 +149,24 @@ mod tests {
         ]
         .into_iter()
         .collect();
-        let connector: Config =
-            [("consumer.override.ssl.keystore.location", "own.pem")].into_iter().collect();
+
+        let connector: Config = [("consumer.override.ssl.keystore.location", "own.pem")]
+            .into_iter()
+            .collect();
         let pairs = |role: Role| {
             let settings = role.security(&worker, &connector)?;
-            Some(Vec::from_iter(settings.properties().iter().map(|(key, value)| format!("{key}={value}"))))
+            Some(Vec::from_iter(
+                settings
+                    .properties()
+                    .iter()
+                    .map(|(key, value)| format!("{key}={value}")),
+            ))
         };
         assert_eq!(pairs(Role::Admin), None);
-        assert_eq!(pairs(Role::Producer).unwrap(), ["security.protocol=SASL_SSL"]);
+        assert_eq!(
+            pairs(Role::Producer).unwrap(),
+            ["security.protocol=SASL_SSL"]
+        );
         assert_eq!(
             pairs(Role::Consumer).unwrap(),
             ["security.protocol=SSL", "ssl.keystore.location=own.pem"]

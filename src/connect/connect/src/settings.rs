@@ -33,18 +33,32 @@ const KEYS: &[Key] = &[
     key("config.storage.replication.factor", KeyType::Short).at_least(-1),
     key("offset.storage.topic", KeyType::String).or("connect-offsets"),
     key("offset.storage.replication.factor", KeyType::Short).at_least(-1),
-    key("offset.storage.partitions", KeyType::Int).at_least(-1).or("25"),
+    key("offset.storage.partitions", KeyType::Int)
+        .at_least(-1)
+        .or("25"),
     key("status.storage.topic", KeyType::String).or("connect-status"),
     key("status.storage.replication.factor", KeyType::Short).at_least(-1),
-    key("status.storage.partitions", KeyType::Int).at_least(-1).or("5"),
+    key("status.storage.partitions", KeyType::Int)
+        .at_least(-1)
+        .or("5"),
     key("key.converter", KeyType::Class).or(JSON),
     key("value.converter", KeyType::Class).or(JSON),
     key("header.converter", KeyType::Class).or(DEFAULT_HEADER_CONVERTER),
-    key("offset.flush.interval.ms", KeyType::Int).at_least(0).or("1000"),
-    key("session.timeout.ms", KeyType::Int).at_least(1).or("10000"),
-    key("heartbeat.interval.ms", KeyType::Int).at_least(1).or("3000"),
-    key("rebalance.timeout.ms", KeyType::Int).at_least(1).or("60000"),
-    key("task.shutdown.graceful.timeout.ms", KeyType::Int).at_least(0).or("5000"),
+    key("offset.flush.interval.ms", KeyType::Int)
+        .at_least(0)
+        .or("1000"),
+    key("session.timeout.ms", KeyType::Int)
+        .at_least(1)
+        .or("10000"),
+    key("heartbeat.interval.ms", KeyType::Int)
+        .at_least(1)
+        .or("3000"),
+    key("rebalance.timeout.ms", KeyType::Int)
+        .at_least(1)
+        .or("60000"),
+    key("task.shutdown.graceful.timeout.ms", KeyType::Int)
+        .at_least(0)
+        .or("5000"),
     key("exactly.once.source.support", KeyType::String)
         .one_of(&["enabled", "preparing", "disabled"])
         .or("enabled"),
@@ -54,7 +68,9 @@ const KEYS: &[Key] = &[
     key("topic.creation.enable", KeyType::Boolean).or("true"),
     key("topic.tracking.enable", KeyType::Boolean).or("true"),
     key("topic.tracking.allow.reset", KeyType::Boolean).or("true"),
-    key("connector.client.config.override.policy", KeyType::String).one_of(&["All", "None"]).or("All"),
+    key("connector.client.config.override.policy", KeyType::String)
+        .one_of(&["All", "None"])
+        .or("All"),
     key("config.providers", KeyType::List),
     key(DISABLED, KeyType::List),
     key(ALLOWED_PATHS, KeyType::List),
@@ -139,7 +155,10 @@ impl WorkerConfig {
             }
         }
 
-        let written: Config = settings.into_iter().map(|setting| (setting.key, setting.value)).collect();
+        let written: Config = settings
+            .into_iter()
+            .map(|setting| (setting.key, setting.value))
+            .collect();
         let resolved = providers.resolve(&written);
         let config = match resolved.problems.first() {
             Some(problem) => Err(problem.clone().into()),
@@ -148,7 +167,11 @@ impl WorkerConfig {
         config.map_err(|error| StartError(resolved.secrets.hide(&error.to_string())))
     }
 
-    fn of(values: Config, providers: Providers, mut own_secrets: OwnSecrets) -> Result<WorkerConfig, Error> {
+    fn of(
+        values: Config,
+        providers: Providers,
+        mut own_secrets: OwnSecrets,
+    ) -> Result<WorkerConfig, Error> {
         let mut problems = values.problems("", KEYS);
         problems.extend(unsupported_extensions(&values));
         problems.extend(misspelt_allowed_paths(&values));
@@ -158,19 +181,28 @@ impl WorkerConfig {
         if let Some(problem) = problems.into_iter().next() {
             return Err(problem.into());
         }
-        security::settings(&values).parse().map_err(|error| Error::Fatal(error.to_string()))?;
+        security::settings(&values)
+            .parse()
+            .map_err(|error| Error::Fatal(error.to_string()))?;
 
         for (key, value) in &values.0 {
             own_secrets.add_named_by(key, value);
         }
-        let allowed_paths = values.list(ALLOWED_PATHS).into_iter().map(str::to_owned).collect();
+        let allowed_paths = values
+            .list(ALLOWED_PATHS)
+            .into_iter()
+            .map(str::to_owned)
+            .collect();
 
         let millis = |key| values.parse(key).map(Duration::from_millis);
         let config = WorkerConfig {
             bootstrap: items(&values, "bootstrap.servers", broker)?,
             listeners: match values.get("listeners") {
                 Some(_) => items(&values, "listeners", listener)?,
-                None => vec![Endpoint { host: "127.0.0.1".to_owned(), port: 8083 }],
+                None => vec![Endpoint {
+                    host: "127.0.0.1".to_owned(),
+                    port: 8083,
+                }],
             },
             warnings: warnings(&values),
             login: None,
@@ -179,7 +211,10 @@ impl WorkerConfig {
             http: http(&values)?,
             providers,
             group: values.parse("group.id")?,
-            configs: StorageTopic { partitions: 1, ..storage(&values, "config")? },
+            configs: StorageTopic {
+                partitions: 1,
+                ..storage(&values, "config")?
+            },
             offsets: storage(&values, "offset")?,
             statuses: storage(&values, "status")?,
             flush_interval: millis("offset.flush.interval.ms")?,
@@ -190,7 +225,9 @@ impl WorkerConfig {
             exactly_once: is(&values, "exactly.once.source.support", "enabled"),
             values,
         };
-        config.conflict().map_or(Ok(config), |message| Err(Error::Fatal(message.to_owned())))
+        config
+            .conflict()
+            .map_or(Ok(config), |message| Err(Error::Fatal(message.to_owned())))
     }
 
     /// `security.protocol`, `ssl.*` and `sasl.*`: the worker's own login.
@@ -199,7 +236,8 @@ impl WorkerConfig {
     }
 
     fn conflict(&self) -> Option<&'static str> {
-        let [configs, offsets, statuses] = [&self.configs.name, &self.offsets.name, &self.statuses.name];
+        let [configs, offsets, statuses] =
+            [&self.configs.name, &self.offsets.name, &self.statuses.name];
         if configs == offsets || configs == statuses || offsets == statuses {
             Some("config.storage.topic, offset.storage.topic and status.storage.topic must differ")
         } else if self.heartbeat_interval >= self.session_timeout {
@@ -214,10 +252,16 @@ impl WorkerConfig {
 
 /// Whether `key` has `value`, in any case.
 pub(crate) fn is(config: &Config, key: &str, value: &str) -> bool {
-    config.get(key).is_some_and(|set| set.eq_ignore_ascii_case(value))
+    config
+        .get(key)
+        .is_some_and(|set| set.eq_ignore_ascii_case(value))
 }
 
-fn items<T>(values: &Config, key: &str, parse: fn(&str) -> Result<T, String>) -> Result<Vec<T>, Error> {
+fn items<T>(
+    values: &Config,
+    key: &str,
+    parse: fn(&str) -> Result<T, String>,
+) -> Result<Vec<T>, Error> {
     let parse = |text| parse(text).map_err(|reason| Problem::invalid(key, text, reason).into());
     match values.list(key) {
         empty if empty.is_empty() => Err(Error::Fatal(format!("`{key}` is empty"))),
@@ -227,12 +271,17 @@ fn items<T>(values: &Config, key: &str, parse: fn(&str) -> Result<T, String>) ->
 
 /// Kafka's clients ignore a protocol in front of the address.
 fn broker(text: &str) -> Result<HostPort, String> {
-    text.split_once("://").map_or(text, |(_, address)| address).parse().map_err(|error| format!("{error}"))
+    text.split_once("://")
+        .map_or(text, |(_, address)| address)
+        .parse()
+        .map_err(|error| format!("{error}"))
 }
 
 fn listener(text: &str) -> Result<Endpoint, String> {
     match text.split_once("://") {
-        Some((scheme, address)) if ["http", "https"].contains(&scheme.to_ascii_lowercase().as_str()) => {
+        Some((scheme, address))
+            if ["http", "https"].contains(&scheme.to_ascii_lowercase().as_str()) =>
+        {
             Endpoint::parse(address)
         }
         _ => Err("expected http://host:port or https://host:port".to_owned()),
@@ -240,28 +289,46 @@ fn listener(text: &str) -> Result<Endpoint, String> {
 }
 
 fn http(values: &Config) -> Result<HttpConfig, Error> {
-    let own = values.0.iter().filter(|(key, _)| key.starts_with("milena.http."));
+    let own = values
+        .0
+        .iter()
+        .filter(|(key, _)| key.starts_with("milena.http."));
+
     // a misspelt key must not switch authentication off
     if let Some((key, _)) = own.clone().find(|(key, _)| broker_key(key).is_none()) {
-        return Err(Error::Fatal(format!("`{key}` is not a key of HTTP listeners")));
+        return Err(Error::Fatal(format!(
+            "`{key}` is not a key of HTTP listeners"
+        )));
     }
+
     let origin = Origin::Environment("the worker's settings".into());
-    let own =
-        own.map(|(key, value)| Setting { key: key.clone(), value: value.clone(), origin: origin.clone() });
+    let own = own.map(|(key, value)| Setting {
+        key: key.clone(),
+        value: value.clone(),
+        origin: origin.clone(),
+    });
     let is_https = |text: &&str| text.to_ascii_lowercase().starts_with("https:");
     let listeners = values.list("listeners");
-    let https = if listeners.iter().any(is_https) { security::https(values, &origin) } else { Vec::new() };
-    let http =
-        Settings::from(https.into_iter().chain(own)).and_then(|(settings, _)| HttpConfig::new(&settings));
+    let https = if listeners.iter().any(is_https) {
+        security::https(values, &origin)
+    } else {
+        Vec::new()
+    };
+
+    let http = Settings::from(https.into_iter().chain(own))
+        .and_then(|(settings, _)| HttpConfig::new(&settings));
     let http = http.map_err(|error| Error::Fatal(error.to_string()))?;
-    match listeners.iter().find(|text| is_https(text) != http.tls.is_some()) {
+    match listeners
+        .iter()
+        .find(|text| is_https(text) != http.tls.is_some())
+    {
         None => Ok(http),
-        Some(text) if is_https(text) => {
-            Err(Error::Fatal(format!("the listener {text} needs listeners.https.ssl.keystore.location")))
-        }
-        Some(text) => {
-            Err(Error::Fatal(format!("the listener {text} must be https, since a certificate is set")))
-        }
+        Some(text) if is_https(text) => Err(Error::Fatal(format!(
+            "the listener {text} needs listeners.https.ssl.keystore.location"
+        ))),
+        Some(text) => Err(Error::Fatal(format!(
+            "the listener {text} must be https, since a certificate is set"
+        ))),
     }
 }
 
@@ -271,7 +338,8 @@ fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
     let name = take("topic");
     let invalid = |error| Problem::invalid(&format!("{what}.storage.topic"), &name, error);
     let name = TopicName::new(&name).map_err(invalid)?;
-    let (partitions, replication_factor) = (take("partitions").parse(), take("replication.factor").parse());
+    let partitions = take("partitions").parse();
+    let replication_factor = take("replication.factor").parse();
     Ok(StorageTopic {
         name,
         partitions: partitions.unwrap_or(1),
@@ -283,9 +351,11 @@ fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
 /// Ignoring this key would drop authentication.
 fn unsupported_extensions(values: &Config) -> Option<Problem> {
     const KEY: &str = "rest.extension.classes";
-    let reason =
-        "REST extensions are not supported; requests log in as Kafka users, or as those of milena.http.users";
-    values.get(KEY).filter(|_| !values.list(KEY).is_empty()).map(|value| Problem::invalid(KEY, value, reason))
+    let reason = "REST extensions are not supported; requests log in as Kafka users, or as those of milena.http.users";
+    values
+        .get(KEY)
+        .filter(|_| !values.list(KEY).is_empty())
+        .map(|value| Problem::invalid(KEY, value, reason))
 }
 
 /// Ignoring a key that was meant as the list would leave every path open.
@@ -295,7 +365,10 @@ fn misspelt_allowed_paths(values: &Config) -> Option<Problem> {
         *key != ALLOWED_PATHS && folded.starts_with("milena.") && folded.contains("path")
     };
     let key = values.0.keys().find(is_misspelt)?;
-    Some(Problem::new(key, format!("`{key}` is not a key of the worker; did you mean `{ALLOWED_PATHS}`?")))
+    Some(Problem::new(
+        key,
+        format!("`{key}` is not a key of the worker; did you mean `{ALLOWED_PATHS}`?"),
+    ))
 }
 
 fn is_under_prefix(key: &str) -> bool {
@@ -303,10 +376,13 @@ fn is_under_prefix(key: &str) -> bool {
 }
 
 fn has_effect(name: &str) -> bool {
-    let unprefixed = ["producer.", "consumer.", "admin."].iter().find_map(|role| name.strip_prefix(role));
+    let unprefixed = ["producer.", "consumer.", "admin."]
+        .iter()
+        .find_map(|role| name.strip_prefix(role));
     if SecuritySettings::is_misspelt(unprefixed.unwrap_or(name)) {
         return false;
     }
+
     KEYS.iter().any(|key| key.name == name)
         || is_under_prefix(name)
         || SecuritySettings::is_key(name)
@@ -314,7 +390,11 @@ fn has_effect(name: &str) -> bool {
 }
 
 fn warnings(values: &Config) -> Vec<String> {
-    let unknown = values.0.keys().filter(|key| !has_effect(key)).map(|key| ignored(key));
+    let unknown = values
+        .0
+        .keys()
+        .filter(|key| !has_effect(key))
+        .map(|key| ignored(key));
     unknown.chain(crate::warnings::of_worker(values)).collect()
 }
 

@@ -34,7 +34,11 @@ pub(crate) fn worker(text: &str) -> Result<WorkerConfig, StartError> {
 }
 
 pub(crate) fn config(text: &str) -> Config {
-    parse_properties(text, "f").unwrap().into_iter().map(|setting| (setting.key, setting.value)).collect()
+    parse_properties(text, "f")
+        .unwrap()
+        .into_iter()
+        .map(|setting| (setting.key, setting.value))
+        .collect()
 }
 
 pub(crate) fn plugins() -> Plugins {
@@ -42,18 +46,32 @@ pub(crate) fn plugins() -> Plugins {
     let sink = Open::Sink(|_| Box::pin(async { Err(Error::Fatal(String::new())) }));
     let keys = vec![Key::optional("port", KeyType::Int, "")];
     let all = vec![
-        Plugin { max_tasks: 3, ..Plugin::new("a.InConnector", keys, source) },
+        Plugin {
+            max_tasks: 3,
+            ..Plugin::new("a.InConnector", keys, source)
+        },
         Plugin::new("a.Out", Vec::new(), sink),
     ];
-    Plugins { all, validators: Vec::new() }
+
+    Plugins {
+        all,
+        validators: Vec::new(),
+    }
 }
 
 /// The keys with problems, and all messages.
 fn problems(worker_text: &str, text: &str) -> (Vec<String>, String) {
-    let (worker, config) = (worker(worker_text).unwrap(), config(&format!("name=n\n{text}")));
-    let found =
-        validate::problems(&worker, plugins().of(&config).unwrap(), &worker.providers.resolve(&config));
-    found.into_iter().map(|problem| (problem.key, problem.message)).unzip()
+    let worker = worker(worker_text).unwrap();
+    let config = config(&format!("name=n\n{text}"));
+    let found = validate::problems(
+        &worker,
+        plugins().of(&config).unwrap(),
+        &worker.providers.resolve(&config),
+    );
+    found
+        .into_iter()
+        .map(|problem| (problem.key, problem.message))
+        .unzip()
 }
 
 pub(crate) fn replay<S: State>(entries: impl IntoIterator<Item = Entry>) -> S {
@@ -69,21 +87,38 @@ fn a_worker_refuses_what_it_cannot_do_and_names_what_it_ignores() {
     for (text, reason) in [
         ("security.protocol=SASL_SSL", "sasl.mechanism"),
         ("admin.security.protocol=TLS", "The security of the admin"),
-        ("listeners=https://:8443", "needs listeners.https.ssl.keystore.location"),
-        ("listeners=http://:8083\nmilena.http.ssl.keystore.location=a.pem", "must be https"),
+        (
+            "listeners=https://:8443",
+            "needs listeners.https.ssl.keystore.location",
+        ),
+        (
+            "listeners=http://:8083\nmilena.http.ssl.keystore.location=a.pem",
+            "must be https",
+        ),
         ("rest.extension.classes=a.BasicAuth", "milena.http.users"),
         ("milena.http.user=ann:x", "is not a key"),
-        ("milena.connect.allowed.path=/data", "did you mean `milena.connect.allowed.paths`"),
+        (
+            "milena.connect.allowed.path=/data",
+            "did you mean `milena.connect.allowed.paths`",
+        ),
         ("value.converter=a.Missing", "could not be found"),
         ("producer.linger.ms=soon", "Not a number"),
         ("status.storage.topic=connect-offsets", "must differ"),
-        ("session.timeout.ms=${env:SECRET}", "Invalid value ${env:SECRET} for"),
+        (
+            "session.timeout.ms=${env:SECRET}",
+            "Invalid value ${env:SECRET} for",
+        ),
     ] {
         let message = worker(text).err().expect(text).to_string();
         assert!(message.contains(reason), "{message}");
     }
-    let warnings = worker("plugin.path=/x\nproducer.linger.ms=1\nconsumer.ssl.x=1").unwrap().warnings;
-    assert!(matches!(&warnings[..], [a, b] if a.contains("consumer.ssl.x") && b.contains("plugin.path")));
+
+    let warnings = worker("plugin.path=/x\nproducer.linger.ms=1\nconsumer.ssl.x=1")
+        .unwrap()
+        .warnings;
+    assert!(
+        matches!(&warnings[..], [a, b] if a.contains("consumer.ssl.x") && b.contains("plugin.path"))
+    );
 }
 
 #[test]
@@ -95,15 +130,29 @@ fn validation_names_each_wrong_key() {
     assert_eq!(problems("", source).0.join(" "), expected);
     let sink = "connector.class=a.Out\ntopics.regex=dead.*\nconsumer.override.max.poll.records=5";
     assert_eq!(problems("", sink).0, [""; 0]);
-    assert_eq!(problems("", &format!("{sink}\nerrors.deadletterqueue.topic.name=dead")).0, ["topics.regex"]);
+
+    assert_eq!(
+        problems(
+            "",
+            &format!("{sink}\nerrors.deadletterqueue.topic.name=dead")
+        )
+        .0,
+        ["topics.regex"]
+    );
+
     let forbidden = problems("connector.client.config.override.policy=None", sink);
     assert_eq!(forbidden.0, ["consumer.override.max.poll.records"]);
 }
 
 #[test]
 fn quoted_text_is_plain_in_the_pattern_of_a_sink() {
-    let sink = "connector.class=a.Out\ntopics.regex=\\\\Qa.b\\\\E\nerrors.deadletterqueue.topic.name=";
-    assert_eq!(problems("", &format!("{sink}a.b")).0, ["topics.regex"], "it would read its own dead letters");
+    let sink =
+        "connector.class=a.Out\ntopics.regex=\\\\Qa.b\\\\E\nerrors.deadletterqueue.topic.name=";
+    assert_eq!(
+        problems("", &format!("{sink}a.b")).0,
+        ["topics.regex"],
+        "it would read its own dead letters"
+    );
     assert_eq!(problems("", &format!("{sink}axb")).0, [""; 0]);
 }
 
@@ -126,16 +175,37 @@ fn each_key_of_a_connector_without_effect_is_named() {
         ("prot", "this connector does not use it"),
         ("topics", "this connector does not use it"),
         ("producer.acks", "this connector does not use it"),
-        ("producer.override.ssl.keystore.locaton", "this connector does not use it"),
+        (
+            "producer.override.ssl.keystore.locaton",
+            "this connector does not use it",
+        ),
         ("topic.creation.h.include", "this connector does not use it"),
-        ("key.converter.schemas.enable", "it counts only if the same configuration sets `key.converter`"),
-        ("value.converter.schemas.enable", "BinaryDataConverter does not use it"),
-        ("value.converter.delegate.converter.type.schemas.enable", "AvroConverter does not use it"),
-        ("transforms.a.b.fields", "ReplaceField$Value does not use it"),
-        ("transforms.c.type", "its alias is not listed in `transforms`"),
+        (
+            "key.converter.schemas.enable",
+            "it counts only if the same configuration sets `key.converter`",
+        ),
+        (
+            "value.converter.schemas.enable",
+            "BinaryDataConverter does not use it",
+        ),
+        (
+            "value.converter.delegate.converter.type.schemas.enable",
+            "AvroConverter does not use it",
+        ),
+        (
+            "transforms.a.b.fields",
+            "ReplaceField$Value does not use it",
+        ),
+        (
+            "transforms.c.type",
+            "its alias is not listed in `transforms`",
+        ),
         ("predicates.p.negate", "HasHeaderKey does not use it"),
     ] {
-        assert_eq!(warnings(&format!("{key}=x")), [format!("`{key}` has no effect: {reason}")]);
+        assert_eq!(
+            warnings(&format!("{key}=x")),
+            [format!("`{key}` has no effect: {reason}")]
+        );
     }
 
     let many: String = (0..1000).map(|number| format!("key{number}=x\n")).collect();
@@ -171,21 +241,32 @@ fn provided_values_reach_the_task_but_no_message() {
         (resolved.get("port"), resolved.get("route")),
         (Some("xhunter2"), Some("${topic}-${other:a}"))
     );
+
     let (keys, messages) = problems("", text);
     assert_eq!(keys, ["user", "port", "transforms.${env:SECRET}.type"]);
-    assert!(messages.contains("Invalid value x${env:SECRET}") && !messages.contains("hunter2"), "{messages}");
+    assert!(
+        messages.contains("Invalid value x${env:SECRET}") && !messages.contains("hunter2"),
+        "{messages}"
+    );
 }
 
 #[test]
 fn the_first_matching_group_gives_a_topic_its_settings() {
     let text = "groups=a,b\ndefault.partitions=3\ndefault.replication.factor=2\ndefault.retention.ms=1\n\
         a.include=x.*\na.exclude=(?!xz)x.\na.partitions=7\nb.include=x.\nb.cleanup.policy=compact";
-    let config: Config =
-        config(text).0.iter().map(|(key, value)| (format!("topic.creation.{key}"), value)).collect();
+    let config: Config = config(text)
+        .0
+        .iter()
+        .map(|(key, value)| (format!("topic.creation.{key}"), value))
+        .collect();
+
     let creation = TopicCreation::new(&config).unwrap().unwrap();
     let settings = |name| {
         let topic = creation.topic(name).unwrap();
-        format!("{} {} {:?}", topic.partitions, topic.replication_factor, topic.configs)
+        format!(
+            "{} {} {:?}",
+            topic.partitions, topic.replication_factor, topic.configs
+        )
     };
     assert_eq!(settings("xz"), "7 2 []");
     assert_eq!(settings("xy"), r#"3 2 [("cleanup.policy", "compact")]"#);
@@ -194,14 +275,18 @@ fn the_first_matching_group_gives_a_topic_its_settings() {
 
 #[test]
 fn quoted_text_is_plain_in_the_patterns_of_a_group_of_topics() {
-    for (patterns, expected) in
-        [(r"g.include=\\Qa.b\\E", [7, 3]), ("g.include=.*\ng.exclude=\\\\Qa.b\\\\E", [3, 7])]
-    {
+    for (patterns, expected) in [
+        (r"g.include=\\Qa.b\\E", [7, 3]),
+        ("g.include=.*\ng.exclude=\\\\Qa.b\\\\E", [3, 7]),
+    ] {
         let text = format!(
             "groups=g\ndefault.partitions=3\ndefault.replication.factor=1\ng.partitions=7\n{patterns}"
         );
-        let config: Config =
-            config(&text).0.iter().map(|(key, value)| (format!("topic.creation.{key}"), value)).collect();
+        let config: Config = config(&text)
+            .0
+            .iter()
+            .map(|(key, value)| (format!("topic.creation.{key}"), value))
+            .collect();
         let creation = TopicCreation::new(&config).unwrap().unwrap();
         assert_eq!(
             ["a.b", "axb"].map(|name| creation.topic(name).unwrap().partitions),
@@ -214,36 +299,88 @@ fn quoted_text_is_plain_in_the_patterns_of_a_group_of_topics() {
 #[test]
 fn a_target_state_survives_compaction_and_changes_but_not_deletion() {
     let put = || configs::put("a-1", &config("connector.class=In\ntasks.max=5"));
-    let mut entries =
-        [vec![configs::target("a-1", Target::Stopped), configs::fenced("a-1", 2)], put(), put()].concat();
+    let mut entries = [
+        vec![
+            configs::target("a-1", Target::Stopped),
+            configs::fenced("a-1", 2),
+        ],
+        put(),
+        put(),
+    ]
+    .concat();
+
     let state: Configs = replay(entries.clone());
-    assert_eq!((state.connectors["a-1"].target, state.connectors["a-1"].version), (Target::Stopped, 4));
+    assert_eq!(
+        (
+            state.connectors["a-1"].target,
+            state.connectors["a-1"].version
+        ),
+        (Target::Stopped, 4)
+    );
+
     assert!(plugins().tasks(&state).is_empty());
     entries.extend([configs::delete("a-1"), put()].concat());
     let state: Configs = replay(entries);
-    assert_eq!((plugins().tasks(&state).len(), state.fencing["a-1"].tasks), (3, 2));
+    assert_eq!(
+        (plugins().tasks(&state).len(), state.fencing["a-1"].tasks),
+        (3, 2)
+    );
 }
 
 #[test]
 fn an_offset_is_stored_under_the_key_that_java_has_used() {
     const KEY: &str = r#"["c",{"table":"t","db":"d"}]"#;
+
     let state: SourceOffsets = replay([(KEY.into(), Some(json!({ "at": 1 })))]);
-    let [stored] = &state.of("c")[..] else { panic!("one offset") };
+    let [stored] = &state.of("c")[..] else {
+        panic!("one offset")
+    };
+
     assert_eq!(stored.partition, json!({ "db": "d", "table": "t" }));
-    let removal = state.entry("c", &SourceOffset { offset: json!(null), ..stored.clone() });
+    let removal = state.entry(
+        "c",
+        &SourceOffset {
+            offset: json!(null),
+            ..stored.clone()
+        },
+    );
     assert_eq!(removal, (KEY.into(), None));
-    assert!(replay::<SourceOffsets>([(KEY.into(), Some(json!({}))), removal]).of("c").is_empty());
+    assert!(
+        replay::<SourceOffsets>([(KEY.into(), Some(json!({}))), removal])
+            .of("c")
+            .is_empty()
+    );
 }
 
 #[test]
 fn a_status_keeps_only_the_end_of_its_log() {
-    let mut status = Status { state: Phase::Failed, ..Status::default() };
+    let mut status = Status {
+        state: Phase::Failed,
+        ..Status::default()
+    };
     (0..60).for_each(|time| status.append(time, statuses::shorten("ä".repeat(5000))));
-    assert_eq!((status.log.len(), status.log[0].time, status.log[0].message.len()), (50, 10, 2003));
-    let id = crate::assignment::TaskId { connector: "a-1".to_owned(), task: 2 };
-    let state: Statuses =
-        replay([statuses::task(&id, Some(&status), 1), statuses::topic("a:b", "t", Some((0, 0)))]);
-    assert_eq!((&state.tasks[&id], state.topics_of("a:b")), (&status, vec!["t".to_owned()]));
+
+    assert_eq!(
+        (
+            status.log.len(),
+            status.log[0].time,
+            status.log[0].message.len()
+        ),
+        (50, 10, 2003)
+    );
+
+    let id = crate::assignment::TaskId {
+        connector: "a-1".to_owned(),
+        task: 2,
+    };
+    let state: Statuses = replay([
+        statuses::task(&id, Some(&status), 1),
+        statuses::topic("a:b", "t", Some((0, 0))),
+    ]);
+    assert_eq!(
+        (&state.tasks[&id], state.topics_of("a:b")),
+        (&status, vec!["t".to_owned()])
+    );
 }
 
 proptest! {

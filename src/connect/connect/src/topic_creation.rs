@@ -13,7 +13,8 @@ const SIZES: [Key; 2] = [
 
 /// A regular expression that must match a whole name, as in Java.
 pub(crate) fn whole_match(key: &str, pattern: &str) -> Result<Pattern, Problem> {
-    Pattern::new(pattern).map_err(|error| Problem::invalid(key, pattern, format!("Invalid regex: {error}")))
+    Pattern::new(pattern)
+        .map_err(|error| Problem::invalid(key, pattern, format!("Invalid regex: {error}")))
 }
 
 struct Group {
@@ -36,32 +37,60 @@ impl TopicCreation {
         if names.is_empty() && default.0.is_empty() {
             return Ok(None);
         }
+
         let mut problems = config.problems(&format!("{PREFIX}{DEFAULT}."), &SIZES);
         let mut groups = Vec::new();
         for name in names.into_iter().filter(|name| *name != DEFAULT) {
             let prefix = format!("{PREFIX}{name}.");
             problems.extend(config.problems(&prefix, &SIZES));
+
             let mut patterns = |what: &str| -> Vec<Pattern> {
                 let key = format!("{prefix}{what}");
-                let all = config.list(&key).into_iter().map(|pattern| whole_match(&key, pattern));
-                all.filter_map(|regex| regex.map_err(|problem| problems.push(problem)).ok()).collect()
+                let all = config
+                    .list(&key)
+                    .into_iter()
+                    .map(|pattern| whole_match(&key, pattern));
+                all.filter_map(|regex| regex.map_err(|problem| problems.push(problem)).ok())
+                    .collect()
             };
-            let (include, exclude) = (patterns("include"), patterns("exclude"));
-            groups.push(Group { include, exclude, settings: config.under(&prefix) });
+            let include = patterns("include");
+            let exclude = patterns("exclude");
+            groups.push(Group {
+                include,
+                exclude,
+                settings: config.under(&prefix),
+            });
         }
-        if problems.is_empty() { Ok(Some(TopicCreation { groups, default })) } else { Err(problems) }
+
+        if problems.is_empty() {
+            Ok(Some(TopicCreation { groups, default }))
+        } else {
+            Err(problems)
+        }
     }
 
     /// A group inherits only the number of partitions and replicas from the default.
     pub fn topic(&self, name: &str) -> Result<NewTopic, TooMuchWork> {
         let settings = self.settings_of(name)?;
-        let size = |key: &str| settings.get(key).or(self.default.get(key)).unwrap_or_default();
-        let is_own = |key: &str| ["include", "exclude", "partitions", "replication.factor"].contains(&key);
+        let size = |key: &str| {
+            settings
+                .get(key)
+                .or(self.default.get(key))
+                .unwrap_or_default()
+        };
+
+        let is_own =
+            |key: &str| ["include", "exclude", "partitions", "replication.factor"].contains(&key);
         Ok(NewTopic {
             name: name.to_owned(),
             partitions: size("partitions").parse().unwrap_or(-1),
             replication_factor: size("replication.factor").parse().unwrap_or(-1),
-            configs: settings.0.clone().into_iter().filter(|(key, _)| !is_own(key)).collect(),
+            configs: settings
+                .0
+                .clone()
+                .into_iter()
+                .filter(|(key, _)| !is_own(key))
+                .collect(),
         })
     }
 

@@ -17,12 +17,16 @@ pub(crate) struct Undecided {
 
 impl Undecided {
     /// The test for `subscribe_matching`.
-    pub fn test(self: &Arc<Self>, pattern: Pattern) -> impl Fn(&TopicName) -> bool + Send + Sync + use<> {
+    pub fn test(
+        self: &Arc<Self>,
+        pattern: Pattern,
+    ) -> impl Fn(&TopicName) -> bool + Send + Sync + use<> {
         let undecided = self.clone();
         move |topic| {
             if undecided.first.get().is_some() {
                 return false;
             }
+
             pattern.matches(topic.as_str()).unwrap_or_else(|error| {
                 undecided.first.get_or_init(|| error);
                 undecided.has_happened.notify_one();

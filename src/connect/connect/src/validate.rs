@@ -18,13 +18,23 @@ const TRY_TIMEOUT: Duration = Duration::from_secs(20);
 const NAME_BYTES_MAX: usize = 255;
 
 /// All problems, with variables in place of provided values.
-pub(crate) fn problems(worker: &WorkerConfig, plugin: &Plugin, resolved: &Resolved) -> Vec<Problem> {
+pub(crate) fn problems(
+    worker: &WorkerConfig,
+    plugin: &Plugin,
+    resolved: &Resolved,
+) -> Vec<Problem> {
     let config = with_defaults(plugin, resolved.config.clone());
     let mut problems = resolved.problems.clone();
     problems.extend(config.problems("", &all_keys(plugin)));
-    if plugin.keys.iter().all(|key| problems.iter().all(|problem| problem.key != key.name)) {
+
+    if plugin
+        .keys
+        .iter()
+        .all(|key| problems.iter().all(|problem| problem.key != key.name))
+    {
         problems.extend((plugin.check)(&config));
     }
+
     problems.extend(config.0.get("name").and_then(|name| name_problem(name)));
     problems.extend(Converter::problems(&config));
     problems.extend(Transforms::problems(&config));
@@ -33,28 +43,37 @@ pub(crate) fn problems(worker: &WorkerConfig, plugin: &Plugin, resolved: &Resolv
         Open::Source(_) => source(worker, plugin, &config),
         Open::Sink(_) => sink(&config),
     });
+
     for problem in &mut problems {
         // a list of aliases makes keys of its items
-        if ["transforms.", "predicates."].iter().any(|prefix| problem.key.starts_with(prefix))
+        if ["transforms.", "predicates."]
+            .iter()
+            .any(|prefix| problem.key.starts_with(prefix))
             && !config.0.contains_key(&problem.key)
         {
             problem.key = resolved.secrets.hide(&problem.key);
         }
+
         problem.message = resolved.secrets.hide(&problem.message);
     }
+
     problems
 }
 
 /// One sentence for each key without effect.
 pub(crate) async fn warnings(worker: &Inner, config: &Config) -> Vec<String> {
-    let Ok(plugin) = worker.plugins.of(config) else { return Vec::new() };
+    let Ok(plugin) = worker.plugins.of(config) else {
+        return Vec::new();
+    };
     let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
     crate::warnings::of_connector(plugin, worker.plugins.validator(plugin), &resolved.config)
 }
 
 /// What the connector finds when it tries a valid configuration against the other system.
 pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) -> Vec<Problem> {
-    let Some(validator) = worker.plugins.validator(plugin) else { return Vec::new() };
+    let Some(validator) = worker.plugins.validator(plugin) else {
+        return Vec::new();
+    };
     let resolved = worker.config.providers.fetch(&worker.runtime, config).await;
     let context = Context {
         runtime: worker.runtime.clone(),
@@ -65,8 +84,15 @@ pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) ->
         offsets: Vec::new(),
     };
 
-    let Ok(mut problems) = worker.runtime.timeout(TRY_TIMEOUT, validator.validate(context)).await else {
-        let message = format!("The connector's system did not answer within {} s", TRY_TIMEOUT.as_secs());
+    let Ok(mut problems) = worker
+        .runtime
+        .timeout(TRY_TIMEOUT, validator.validate(context))
+        .await
+    else {
+        let message = format!(
+            "The connector's system did not answer within {} s",
+            TRY_TIMEOUT.as_secs()
+        );
         return vec![Problem::new("connector.class", message)];
     };
     for problem in &mut problems {
@@ -82,41 +108,79 @@ fn name_problem(name: &str) -> Option<Problem> {
         _ if name.len() > NAME_BYTES_MAX => "String must have at most 255 bytes",
         _ => return None,
     };
-    Some(Problem::invalid("name", &name.escape_debug().to_string(), reason))
+    Some(Problem::invalid(
+        "name",
+        &name.escape_debug().to_string(),
+        reason,
+    ))
 }
 
 fn overrides(worker: &WorkerConfig, config: &Config) -> Vec<Problem> {
     let refused = ClientSettings::default().apply(config, "override.");
-    if is(&worker.values, "connector.client.config.override.policy", "None") {
+    if is(
+        &worker.values,
+        "connector.client.config.override.policy",
+        "None",
+    ) {
         let is_override = |key: &&String| {
-            ["producer.override.", "consumer.override.", "admin.override."].iter().any(|p| key.starts_with(p))
+            [
+                "producer.override.",
+                "consumer.override.",
+                "admin.override.",
+            ]
+            .iter()
+            .any(|p| key.starts_with(p))
         };
-        let forbidden = |key| Problem::new(key, format!("The worker's policy None does not allow {key}"));
+
+        let forbidden = |key| {
+            Problem::new(
+                key,
+                format!("The worker's policy None does not allow {key}"),
+            )
+        };
         return config.0.keys().filter(is_override).map(forbidden).collect();
     }
+
     let unsupported =
         |key: &String| Problem::new(key, format!("The worker's client has no setting for {key}"));
     let security = crate::security::problems(&worker.values, config, "override.");
-    refused.unsupported.iter().map(unsupported).chain(refused.invalid).chain(security).collect()
+    refused
+        .unsupported
+        .iter()
+        .map(unsupported)
+        .chain(refused.invalid)
+        .chain(security)
+        .collect()
 }
 
 fn topic_problem(key: &str, name: &str) -> Option<Problem> {
-    TopicName::new(name).err().map(|error| Problem::invalid(key, name, error))
+    TopicName::new(name)
+        .err()
+        .map(|error| Problem::invalid(key, name, error))
 }
 
 fn source(worker: &WorkerConfig, plugin: &Plugin, config: &Config) -> Vec<Problem> {
     const SUPPORT: &str = "exactly.once.support";
+
     let mut problems = TopicCreation::new(config).err().unwrap_or_default();
     if is(config, SUPPORT, "required") && !worker.exactly_once {
-        problems
-            .push(Problem::new(SUPPORT, "This worker does not have exactly-once source support enabled."));
+        problems.push(Problem::new(
+            SUPPORT,
+            "This worker does not have exactly-once source support enabled.",
+        ));
     } else if is(config, SUPPORT, "required") && !plugin.exactly_once {
-        problems
-            .push(Problem::new(SUPPORT, "The connector cannot read the same records again from an offset."));
+        problems.push(Problem::new(
+            SUPPORT,
+            "The connector cannot read the same records again from an offset.",
+        ));
     }
+
     if let Some(name) = config.get(OFFSETS_TOPIC) {
         problems.extend(topic_problem(OFFSETS_TOPIC, name));
-        if [&worker.configs, &worker.statuses].iter().any(|topic| topic.name.as_str() == name) {
+        if [&worker.configs, &worker.statuses]
+            .iter()
+            .any(|topic| topic.name.as_str() == name)
+        {
             problems.push(Problem::invalid(
                 OFFSETS_TOPIC,
                 name,
@@ -124,36 +188,59 @@ fn source(worker: &WorkerConfig, plugin: &Plugin, config: &Config) -> Vec<Proble
             ));
         }
     }
+
     problems
 }
 
 fn sink(config: &Config) -> Vec<Problem> {
-    let (topics, pattern) = (config.list("topics"), config.get("topics.regex").unwrap_or_default());
-    let both = |message| vec![Problem::new("topics", message), Problem::new("topics.regex", message)];
+    let (topics, pattern) = (
+        config.list("topics"),
+        config.get("topics.regex").unwrap_or_default(),
+    );
+    let both = |message| {
+        vec![
+            Problem::new("topics", message),
+            Problem::new("topics.regex", message),
+        ]
+    };
+
     let mut problems = match (topics.is_empty(), pattern.is_empty()) {
         (true, true) => both("Must configure one of topics or topics.regex"),
-        (false, false) => both("topics and topics.regex are mutually exclusive options, but both are set."),
-        _ => topics.iter().filter_map(|name| topic_problem("topics", name)).collect(),
+        (false, false) => {
+            both("topics and topics.regex are mutually exclusive options, but both are set.")
+        }
+        _ => topics
+            .iter()
+            .filter_map(|name| topic_problem("topics", name))
+            .collect(),
     };
     let regex = whole_match("topics.regex", pattern).map_err(|problem| problems.push(problem));
+
     if let Some(name) = config.get(DEAD_LETTERS).filter(|name| !name.is_empty()) {
         problems.extend(topic_problem(DEAD_LETTERS, name));
         let own = |key, what: String| {
-            let message =
-                format!("The DLQ topic '{name}' may not be included in {what} consumed by the connector");
+            let message = format!(
+                "The DLQ topic '{name}' may not be included in {what} consumed by the connector"
+            );
             Problem::new(key, message)
         };
+
         if topics.contains(&name) {
-            problems.push(own("topics", format!("the list of topics ('topics=[{}]')", topics.join(", "))));
+            problems.push(own(
+                "topics",
+                format!("the list of topics ('topics=[{}]')", topics.join(", ")),
+            ));
         } else if let Ok(regex) = regex {
             match regex.matches(name) {
-                Ok(true) => {
-                    problems.push(own("topics.regex", format!("the topics ('topics.regex={pattern}')")))
-                }
+                Ok(true) => problems.push(own(
+                    "topics.regex",
+                    format!("the topics ('topics.regex={pattern}')"),
+                )),
                 Ok(false) => {}
                 Err(error) => problems.push(Problem::invalid("topics.regex", pattern, error)),
             }
         }
     }
+
     problems
 }

@@ -44,7 +44,10 @@ pub(crate) fn of_worker(config: &Config) -> Vec<String> {
     for key in config.0.keys() {
         if let Some(rest) = key.strip_prefix("config.providers.") {
             if !starts_with_one_of(rest, &providers) {
-                warnings.push(warning(key, "its provider is not listed in `config.providers`"));
+                warnings.push(warning(
+                    key,
+                    "its provider is not listed in `config.providers`",
+                ));
             }
         } else if key.split('.').nth(1) == Some("converter")
             && let Some(Effect::Ignored(reason)) = effect(config, key)
@@ -52,6 +55,7 @@ pub(crate) fn of_worker(config: &Config) -> Vec<String> {
             warnings.push(warning(key, &reason));
         }
     }
+
     warnings
 }
 
@@ -61,7 +65,10 @@ fn warning(key: &str, reason: &str) -> String {
 
 /// Whether `key` starts with one of `names` and a dot.
 fn starts_with_one_of(key: &str, names: &[&str]) -> bool {
-    names.iter().any(|name| key.strip_prefix(name).is_some_and(|rest| rest.starts_with('.')))
+    names.iter().any(|name| {
+        key.strip_prefix(name)
+            .is_some_and(|rest| rest.starts_with('.'))
+    })
 }
 
 fn is_read_by_worker(plugin: &Plugin, config: &Config, key: &str) -> bool {
@@ -70,14 +77,19 @@ fn is_read_by_worker(plugin: &Plugin, config: &Config, key: &str) -> bool {
     }
 
     // validation refuses the other overrides that a client does not have
-    let overrides = ["producer.override.", "consumer.override.", "admin.override."];
+    let overrides = [
+        "producer.override.",
+        "consumer.override.",
+        "admin.override.",
+    ];
     if let Some(name) = overrides.iter().find_map(|prefix| key.strip_prefix(prefix)) {
         return !SecuritySettings::is_misspelt(name);
     }
 
     match (plugin.open, key.strip_prefix("topic.creation.")) {
         (Open::Source(_), Some(rest)) => {
-            rest.starts_with("default.") || starts_with_one_of(rest, &config.list("topic.creation.groups"))
+            rest.starts_with("default.")
+                || starts_with_one_of(rest, &config.list("topic.creation.groups"))
         }
         _ => false,
     }

@@ -72,7 +72,8 @@ impl Worker {
         plugins: Vec<Plugin>,
         validators: Vec<Arc<dyn Validator>>,
     ) -> std::result::Result<Worker, StartError> {
-        let mut plugins = Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
+        let mut plugins =
+            Plugins::without(plugins, &config.values.list(DISABLED)).map_err(StartError)?;
         plugins.validators = validators;
         let login = match config.login.clone() {
             Some(login) => login,
@@ -80,14 +81,20 @@ impl Worker {
                 .await
                 .map_err(StartError)?,
         };
-        let protection = login.protection(runtime, "connect", &config.http, &config.listeners).await;
+
+        let protection = login
+            .protection(runtime, "connect", &config.http, &config.listeners)
+            .await;
         let protection = protection.map_err(StartError)?;
-        let (api, mut servers) = (Arc::new(Api(runtime.shared(None))), Vec::new());
+        let api = Arc::new(Api(runtime.shared(None)));
+        let mut servers = Vec::new();
         for at in &config.listeners {
             let server =
-                Server::start_protected(runtime, at, &config.http, api.clone(), protection.clone()).await;
+                Server::start_protected(runtime, at, &config.http, api.clone(), protection.clone())
+                    .await;
             servers.push(server.map_err(|error| StartError(error.to_string()))?);
         }
+
         let id = worker_id(&config, servers.first().map(Server::address));
         let mut retry = LoadRetry::new(runtime, "Connect waits for its topics", RETRY_INTERVAL);
         let inner = loop {
@@ -98,15 +105,31 @@ impl Worker {
             }
         };
         api.0.with_now(|worker| *worker = Some(inner.clone()));
-        runtime.spawn(Lane::Data, "connect supervisor", supervisor::run(inner.clone()));
+        runtime.spawn(
+            Lane::Data,
+            "connect supervisor",
+            supervisor::run(inner.clone()),
+        );
+
         // heartbeats must not wait for busy tasks
-        let membership = Some(runtime.spawn(Lane::Control, "connect membership", group::run(inner.clone())));
+        let membership = Some(runtime.spawn(
+            Lane::Control,
+            "connect membership",
+            group::run(inner.clone()),
+        ));
         let others = vec![
             runtime.spawn(Lane::Data, "connect configs", follow_configs(inner.clone())),
             runtime.spawn(Lane::Data, "connect offsets", follow_offsets(inner.clone())),
             runtime.spawn(Lane::Data, "connect reporter", reporter::run(inner.clone())),
         ];
-        Ok(Worker { inner, servers, scheme: protection.scheme(), membership, others })
+
+        Ok(Worker {
+            inner,
+            servers,
+            scheme: protection.scheme(),
+            membership,
+            others,
+        })
     }
 
     /// The bound addresses of the REST API.
@@ -137,11 +160,29 @@ impl Drop for Worker {
 }
 
 fn worker_id(config: &WorkerConfig, bound: Option<SocketAddr>) -> String {
-    let named = config.listeners.first().map(|at| at.host.as_str()).filter(|host| !host.is_empty());
-    let host = config.values.get("rest.advertised.host.name").or(named).map(str::to_owned);
-    let host = host.or(bound.map(|at| at.ip().to_string())).unwrap_or_default();
-    let port = config.values.parse("rest.advertised.port").ok().or(bound.map(|at| at.port()));
-    Endpoint { host, port: port.unwrap_or_default() }.to_string()
+    let named = config
+        .listeners
+        .first()
+        .map(|at| at.host.as_str())
+        .filter(|host| !host.is_empty());
+    let host = config
+        .values
+        .get("rest.advertised.host.name")
+        .or(named)
+        .map(str::to_owned);
+    let host = host
+        .or(bound.map(|at| at.ip().to_string()))
+        .unwrap_or_default();
+    let port = config
+        .values
+        .parse("rest.advertised.port")
+        .ok()
+        .or(bound.map(|at| at.port()));
+    Endpoint {
+        host,
+        port: port.unwrap_or_default(),
+    }
+    .to_string()
 }
 
 /// Opens the three topics, and reads the configurations.
@@ -155,7 +196,10 @@ async fn load(
     let client = client(runtime, login, Lane::Data);
     let configs = Store::open(&client, &config.configs).await?;
     if configs.partitions().len() != 1 {
-        return Err(Error::Fatal(format!("topic {} must have one partition", configs.name())));
+        return Err(Error::Fatal(format!(
+            "topic {} must have one partition",
+            configs.name()
+        )));
     }
     let offsets = Arc::new(Store::open(&client, &config.offsets).await?);
     let statuses = Store::open(&client, &config.statuses).await?;
@@ -163,7 +207,9 @@ async fn load(
 
     let rules = confinement::rules(config, login, &client).await?;
     let mut config = config.clone();
-    config.providers.confine(rules.clone(), config.own_secrets.clone());
+    config
+        .providers
+        .confine(rules.clone(), config.own_secrets.clone());
 
     Ok(Inner {
         runtime: runtime.clone(),
@@ -185,10 +231,15 @@ async fn load(
 async fn follow_configs(worker: Arc<Inner>) {
     let client = client(&worker.runtime, &worker.login, Lane::Data);
     loop {
-        if let Err(error) = worker.configs.poll(&client, PartitionIndex(0), Duration::from_secs(2)).await {
+        if let Err(error) = worker
+            .configs
+            .poll(&client, PartitionIndex(0), Duration::from_secs(2))
+            .await
+        {
             tracing::warn!("Connect cannot read its configurations: {error}");
             worker.runtime.sleep(RETRY_INTERVAL).await;
         }
+
         worker.changed.raise();
     }
 }

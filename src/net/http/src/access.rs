@@ -23,18 +23,27 @@ impl Credentials {
         if scheme.eq_ignore_ascii_case("bearer") {
             return Some(Credentials::Token(Secret::new(given.trim())));
         }
-        let decoded =
-            BASE64_STANDARD.decode(given.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
+
+        let decoded = BASE64_STANDARD
+            .decode(given.trim())
+            .ok()
+            .filter(|_| scheme.eq_ignore_ascii_case("basic"));
         let decoded = String::from_utf8(decoded?).ok()?;
         let (name, password) = decoded.split_once(':')?;
-        Some(Credentials::Password(HttpUser { name: name.to_owned(), password: password.to_owned() }))
+        Some(Credentials::Password(HttpUser {
+            name: name.to_owned(),
+            password: password.to_owned(),
+        }))
     }
 
     /// The value of the header.
     pub fn header(&self) -> String {
         match self {
             Credentials::Password(HttpUser { name, password }) => {
-                format!("Basic {}", BASE64_STANDARD.encode(format!("{name}:{password}")))
+                format!(
+                    "Basic {}",
+                    BASE64_STANDARD.encode(format!("{name}:{password}"))
+                )
             }
             Credentials::Token(token) => format!("Bearer {}", token.expose()),
         }
@@ -42,7 +51,10 @@ impl Credentials {
 
     /// The one of `users` that has this name and password.
     pub fn among<'u>(&self, users: &'u [HttpUser]) -> Option<&'u HttpUser> {
-        let Credentials::Password(given) = self else { return None };
+        let Credentials::Password(given) = self else {
+            return None;
+        };
+
         users.iter().find(|user| {
             same_in_constant_time(user.name.as_bytes(), given.name.as_bytes())
                 & same_in_constant_time(user.password.as_bytes(), given.password.as_bytes())
@@ -55,7 +67,10 @@ pub(crate) fn is_authenticated(headers: &HeaderMap, users: &[HttpUser]) -> bool 
 }
 
 fn same_in_constant_time(one: &[u8], other: &[u8]) -> bool {
-    let difference = one.iter().zip(other).fold(0, |sum, (a, b)| std::hint::black_box(sum | (a ^ b)));
+    let difference = one
+        .iter()
+        .zip(other)
+        .fold(0, |sum, (a, b)| std::hint::black_box(sum | (a ^ b)));
     (difference == 0) & (one.len() == other.len())
 }
 
@@ -64,15 +79,29 @@ pub(crate) fn is_from_other_site(headers: &HeaderMap, allowed: &[String], scheme
     if !headers.contains_key("origin") {
         return matches!(text(headers, "sec-fetch-site"), "cross-site" | "same-site");
     }
-    let (origin, host) = (text(headers, "origin"), text(headers, "host"));
+
+    let origin = text(headers, "origin");
+    let host = text(headers, "host");
+
     // Any site can point its own name at this address (DNS rebinding), so a matching name proves nothing.
     let is_address = host.parse::<Authority>().is_ok_and(|host| {
-        host.host() == "localhost" || host.host().trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+        host.host() == "localhost"
+            || host
+                .host()
+                .trim_matches(['[', ']'])
+                .parse::<IpAddr>()
+                .is_ok()
     });
     let is_own = is_address && origin.split_once("://") == Some((scheme, host));
-    !is_own && !allowed.iter().any(|allowed| allowed.trim_end_matches('/').eq_ignore_ascii_case(origin))
+    !is_own
+        && !allowed
+            .iter()
+            .any(|allowed| allowed.trim_end_matches('/').eq_ignore_ascii_case(origin))
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    headers
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }

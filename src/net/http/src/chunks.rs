@@ -26,7 +26,9 @@ pub fn streamed(runtime: &Runtime, content_type: &'static str) -> (Response, mps
     let (sender, receiver) = mpsc::channel(PIECES_MAX);
     let mut response = response(StatusCode::OK, content_type, "");
     // no `Connection: close`: ksqlDB's command line drops the rows that it has not shown when the connection ends
-    response.extensions_mut().insert(Pieces(runtime.shared(Some(receiver))));
+    response
+        .extensions_mut()
+        .insert(Pieces(runtime.shared(Some(receiver))));
     (response, sender)
 }
 
@@ -50,9 +52,18 @@ impl Outgoing {
         runtime: &Runtime,
         activity: &Shared<Activity>,
     ) -> hyper::Response<Outgoing> {
-        let pieces = response.extensions_mut().remove::<Pieces>().and_then(|it| it.0.with_now(Option::take));
-        let (idle_since, is_streaming) = (Some(runtime.clock.now()), pieces.is_some());
-        activity.with_now(|activity| *activity = Activity { idle_since, is_streaming });
+        let pieces = response
+            .extensions_mut()
+            .remove::<Pieces>()
+            .and_then(|it| it.0.with_now(Option::take));
+        let idle_since = Some(runtime.clock.now());
+        let is_streaming = pieces.is_some();
+        activity.with_now(|activity| {
+            *activity = Activity {
+                idle_since,
+                is_streaming,
+            }
+        });
         response.map(|body| match pieces {
             Some(receiver) => Outgoing::Pieces(receiver, runtime.clone(), activity.clone()),
             None => Outgoing::Whole(Some(body).filter(|body| !body.is_empty())),
@@ -72,7 +83,8 @@ impl Body for Outgoing {
             Outgoing::Whole(body) => body.take(),
             Outgoing::Pieces(receiver, runtime, activity) => {
                 let polled = receiver.poll_recv(cx);
-                activity.with_now(|it| it.idle_since = polled.is_ready().then(|| runtime.clock.now()));
+                activity
+                    .with_now(|it| it.idle_since = polled.is_ready().then(|| runtime.clock.now()));
                 ready!(polled)
             }
         };
@@ -85,7 +97,9 @@ impl Body for Outgoing {
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Outgoing::Whole(body) => SizeHint::with_exact(body.as_ref().map_or(0, |body| body.len() as u64)),
+            Outgoing::Whole(body) => {
+                SizeHint::with_exact(body.as_ref().map_or(0, |body| body.len() as u64))
+            }
             Outgoing::Pieces(..) => SizeHint::default(),
         }
     }
@@ -106,14 +120,23 @@ impl hyper::rt::Read for Watched<'_> {
 }
 
 impl hyper::rt::Write for Watched<'_> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<Result<usize>> {
         Pin::new(&mut *self.0).poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        if self.1.with_now(|it| it.is_streaming && it.idle_since.is_none()) && self.0.has_ended(cx)? {
+        if self
+            .1
+            .with_now(|it| it.is_streaming && it.idle_since.is_none())
+            && self.0.has_ended(cx)?
+        {
             return Poll::Ready(Err(Error::from(ErrorKind::BrokenPipe)));
         }
+
         Pin::new(&mut *self.0).poll_flush(cx)
     }
 

@@ -42,7 +42,12 @@ pub struct HttpClient {
 impl HttpClient {
     /// A client of the service at `url`. `timeout` limits each request, with its connection setup.
     pub fn new(runtime: &Runtime, url: Url, timeout: Duration) -> HttpClient {
-        HttpClient { runtime: runtime.clone(), url, timeout, headers: Vec::new() }
+        HttpClient {
+            runtime: runtime.clone(),
+            url,
+            timeout,
+            headers: Vec::new(),
+        }
     }
 
     /// The same client with a further header in each request.
@@ -67,7 +72,9 @@ impl HttpClient {
     ) -> Result<Response, HttpError> {
         let call = self.exchange(method, target, body, |response| async {
             let (head, body) = response.into_parts();
-            let body = read_body(body, RESPONSE_BYTES_MAX).await.map_err(|(_, reason)| reason)?;
+            let body = read_body(body, RESPONSE_BYTES_MAX)
+                .await
+                .map_err(|(_, reason)| reason)?;
             Ok(Response::from_parts(head, body))
         });
         let answer = self.runtime.timeout(self.timeout, call).await;
@@ -86,11 +93,15 @@ impl HttpClient {
     ) -> Result<StatusCode, HttpError> {
         let read = |mut response: hyper::Response<Incoming>| async move {
             while let Some(frame) = response.body_mut().frame().await {
-                let piece = frame.map_err(|error| error.to_string())?.into_data().unwrap_or_default();
+                let piece = frame
+                    .map_err(|error| error.to_string())?
+                    .into_data()
+                    .unwrap_or_default();
                 if !receive(response.status(), &piece) {
                     break;
                 }
             }
+
             Ok(response.status())
         };
         self.exchange(method, target, body, read).await
@@ -99,13 +110,24 @@ impl HttpClient {
     async fn connect(&self) -> Result<Connection, HttpError> {
         let Url { endpoint, tls, .. } = &self.url;
         let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
-        let connection = self.runtime.network.connect(&endpoint.host, endpoint.port).await;
+        let connection = self
+            .runtime
+            .network
+            .connect(&endpoint.host, endpoint.port)
+            .await;
         let connection = connection.map_err(|error| unsent(error.to_string()))?;
-        let Some(tls) = tls else { return Ok(connection) };
-        tls.connect(&self.runtime, connection, &endpoint.host).await.map_err(|error| match error {
-            HandshakeError::Refused(reason) => HttpError::Insecure(self.url.to_string(), reason),
-            error => unsent(error.to_string()),
-        })
+        let Some(tls) = tls else {
+            return Ok(connection);
+        };
+
+        tls.connect(&self.runtime, connection, &endpoint.host)
+            .await
+            .map_err(|error| match error {
+                HandshakeError::Refused(reason) => {
+                    HttpError::Insecure(self.url.to_string(), reason)
+                }
+                error => unsent(error.to_string()),
+            })
     }
 
     async fn exchange<T, F: Future<Output = Result<T, String>>>(
@@ -115,28 +137,48 @@ impl HttpClient {
         body: Option<(&str, Bytes)>,
         read: impl FnOnce(hyper::Response<Incoming>) -> F,
     ) -> Result<T, HttpError> {
-        let Url { prefix, credentials, .. } = &self.url;
+        let Url {
+            prefix,
+            credentials,
+            ..
+        } = &self.url;
         let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
         let unanswered = |reason: String| HttpError::Unanswered(self.url.to_string(), reason);
-        let mut head = hyper::Request::builder().method(method).uri(format!("{prefix}{target}"));
-        head = head.header(header::HOST, self.url.host_header()).header(header::CONNECTION, "close");
+        let mut head = hyper::Request::builder()
+            .method(method)
+            .uri(format!("{prefix}{target}"));
+        head = head
+            .header(header::HOST, self.url.host_header())
+            .header(header::CONNECTION, "close");
         for (name, value) in &self.headers {
             head = head.header(name, value);
         }
+
         if let Some(credentials) = credentials {
             head = head.header(header::AUTHORIZATION, credentials.header());
         }
+
         let request = match body {
-            Some((media_type, bytes)) => head.header(header::CONTENT_TYPE, media_type).body(Full::new(bytes)),
+            Some((media_type, bytes)) => head
+                .header(header::CONTENT_TYPE, media_type)
+                .body(Full::new(bytes)),
             None => head.body(Full::default()),
         };
+
         let request = request.map_err(|error| unsent(error.to_string()))?;
         let stream = Stream::new(self.connect().await?);
         let handshake = hyper::client::conn::http1::handshake(stream).await;
         let (mut sender, connection) = handshake.map_err(|error| unanswered(error.to_string()))?;
         let mut response = std::pin::pin!(async {
-            read(sender.send_request(request).await.map_err(|error| explain(&error))?).await
+            read(
+                sender
+                    .send_request(request)
+                    .await
+                    .map_err(|error| explain(&error))?,
+            )
+            .await
         });
+
         select! {
             response = &mut response => return response.map_err(unanswered),
             // an error of the connection also reaches the response
@@ -148,5 +190,6 @@ impl HttpClient {
 
 /// hyper's message leaves out the cause, such as a client certificate that the server has refused.
 fn explain(error: &hyper::Error) -> String {
-    std::error::Error::source(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+    std::error::Error::source(error)
+        .map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }

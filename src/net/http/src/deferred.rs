@@ -12,9 +12,16 @@ struct Later(Shared<Option<oneshot::Receiver<Response>>>);
 /// does not count the request as in progress meanwhile. So the service must limit both.
 pub fn deferred(runtime: &Runtime) -> (Response, oneshot::Sender<Response>) {
     let (sender, receiver) = oneshot::channel();
+
     // The client gets this one if the sender is dropped.
-    let mut placeholder = response(StatusCode::SERVICE_UNAVAILABLE, "text/plain", "The request did not end");
-    placeholder.extensions_mut().insert(Later(runtime.shared(Some(receiver))));
+    let mut placeholder = response(
+        StatusCode::SERVICE_UNAVAILABLE,
+        "text/plain",
+        "The request did not end",
+    );
+    placeholder
+        .extensions_mut()
+        .insert(Later(runtime.shared(Some(receiver))));
     (placeholder, sender)
 }
 

@@ -37,19 +37,31 @@ pub(crate) async fn serve(
     limits: Limits,
     respond: impl Fn(hyper::Request<Incoming>) -> BoxFuture<'static, Response> + Send + Sync + 'static,
 ) {
-    let requests = runtime.shared(Requests { open: BTreeMap::new(), next: 0, last_end: runtime.clock.now() });
-    let (respond, open, owned) = (Arc::new(respond), requests.clone(), runtime.clone());
+    let requests = runtime.shared(Requests {
+        open: BTreeMap::new(),
+        next: 0,
+        last_end: runtime.clock.now(),
+    });
+
+    let respond = Arc::new(respond);
+    let open = requests.clone();
+    let owned = runtime.clone();
     let service = hyper::service::service_fn(move |request| -> BoxFuture<'static, _> {
-        let (respond, open) = (respond.clone(), OpenRequest::new(&owned, &open));
+        let respond = respond.clone();
+        let open = OpenRequest::new(&owned, &open);
         Box::pin(async move {
             let response = respond(with_host_header(request)).await;
             let response = Outgoing::of(response, &open.runtime, &open.activity);
             Ok::<_, Infallible>(response.map(|body| Tracked { body, _open: open }))
         })
     });
+
     let mut builder = hyper::server::conn::http2::Builder::new(Spawner(runtime.clone()));
+
     // hyper's date header would use the system's clock
-    builder.auto_date_header(false).max_concurrent_streams(STREAMS_MAX);
+    builder
+        .auto_date_header(false)
+        .max_concurrent_streams(STREAMS_MAX);
     builder.max_header_list_size(limits.head_bytes);
     select! {
         _ = builder.serve_connection(stream, service) => {}
@@ -60,9 +72,13 @@ pub(crate) async fn serve(
 /// Services see the same request in both versions of HTTP: a path, and the host in a header.
 fn with_host_header(mut request: hyper::Request<Incoming>) -> hyper::Request<Incoming> {
     let uri = request.uri().clone();
-    if let Some(host) = uri.authority().and_then(|host| HeaderValue::from_str(host.as_str()).ok()) {
+    if let Some(host) = uri
+        .authority()
+        .and_then(|host| HeaderValue::from_str(host.as_str()).ok())
+    {
         request.headers_mut().insert(HOST, host);
     }
+
     if let Some(path) = uri.path_and_query() {
         *request.uri_mut() = path.clone().into();
     }
@@ -74,7 +90,9 @@ async fn idle_too_long(runtime: &Runtime, requests: &Shared<Requests>, timeout: 
         let now = runtime.clock.now();
         let (open, last_end) =
             requests.with_now(|it| (it.open.values().cloned().collect::<Vec<_>>(), it.last_end));
-        let waits = open.iter().map(|activity| activity.with_now(|it| it.idle_since.unwrap_or(now)));
+        let waits = open
+            .iter()
+            .map(|activity| activity.with_now(|it| it.idle_since.unwrap_or(now)));
         let deadline = waits.min().unwrap_or(last_end).after(timeout);
         if deadline <= now {
             return;
@@ -106,7 +124,12 @@ impl OpenRequest {
             requests.open.insert(requests.next, activity.clone());
             requests.next
         });
-        OpenRequest { runtime: runtime.clone(), requests: requests.clone(), number, activity }
+        OpenRequest {
+            runtime: runtime.clone(),
+            requests: requests.clone(),
+            number,
+            activity,
+        }
     }
 }
 

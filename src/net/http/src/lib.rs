@@ -41,9 +41,16 @@ pub type Request = hyper::Request<bytes::Bytes>;
 pub type Response = hyper::Response<bytes::Bytes>;
 
 /// A response with a body of the media type `content_type`.
-pub fn response(status: StatusCode, content_type: &'static str, body: impl Into<bytes::Bytes>) -> Response {
+pub fn response(
+    status: StatusCode,
+    content_type: &'static str,
+    body: impl Into<bytes::Bytes>,
+) -> Response {
     let mut response = Response::new(body.into());
     *response.status_mut() = status;
-    response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(content_type));
+    response.headers_mut().insert(
+        header::CONTENT_TYPE,
+        header::HeaderValue::from_static(content_type),
+    );
     response
 }

@@ -26,8 +26,10 @@ impl OwnHosts {
         config: &HttpConfig,
         has_gate: bool,
     ) -> Option<OwnHosts> {
-        let needs_certificate =
-            config.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+        let needs_certificate = config
+            .tls
+            .as_ref()
+            .is_some_and(|tls| tls.client_auth == ClientAuth::Required);
         if has_gate || needs_certificate || !config.users.is_empty() {
             return None;
         }
@@ -42,19 +44,36 @@ impl OwnHosts {
     fn new(at: &Endpoint, config: &HttpConfig) -> OwnHosts {
         let mut texts = vec![at.host.as_str()];
         texts.extend(config.allowed_hosts.iter().map(String::as_str));
+
         for origin in &config.allowed_origins {
-            texts.extend(origin.trim_end_matches('/').split_once("://").map(|(_, authority)| authority));
+            texts.extend(
+                origin
+                    .trim_end_matches('/')
+                    .split_once("://")
+                    .map(|(_, authority)| authority),
+            );
         }
+
         OwnHosts {
-            names: texts.into_iter().filter_map(|text| name_in(text.as_bytes())).collect(),
+            names: texts
+                .into_iter()
+                .filter_map(|text| name_in(text.as_bytes()))
+                .collect(),
             allows_all: config.allowed_hosts.iter().any(|host| host == "*"),
         }
     }
 
     /// Whether the request names no other host. One that names none does not come from a browser.
     pub fn are_named_by(&self, head: &Head) -> bool {
-        let in_headers = head.headers.get_all(HOST).into_iter().map(|value| value.as_bytes());
-        let in_target = head.uri.authority().map(|authority| authority.as_str().as_bytes());
+        let in_headers = head
+            .headers
+            .get_all(HOST)
+            .into_iter()
+            .map(|value| value.as_bytes());
+        let in_target = head
+            .uri
+            .authority()
+            .map(|authority| authority.as_str().as_bytes());
         let mut named = in_headers.chain(in_target).filter(|text| !text.is_empty());
         self.allows_all || named.all(|text| name_in(text).is_some_and(|name| self.contains(&name)))
     }

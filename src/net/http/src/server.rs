@@ -46,7 +46,11 @@ pub trait Service: Send + Sync + 'static {
 pub trait Gate: Send + Sync + 'static {
     /// Lets the request from `peer` in, or refuses it with a status and a sentence. It may add extensions to
     /// `head` for the service. The future is dropped if the client disconnects.
-    fn admit<'a>(&'a self, peer: SocketAddr, head: &'a mut Head) -> BoxFuture<'a, Result<(), Refusal>>;
+    fn admit<'a>(
+        &'a self,
+        peer: SocketAddr,
+        head: &'a mut Head,
+    ) -> BoxFuture<'a, Result<(), Refusal>>;
 }
 
 /// What protects a listener. The default is plain HTTP, with the users of `milena.http.users`.
@@ -93,7 +97,8 @@ impl Server {
         protection.tls = protection.tls.map(|tls| tls.with_alpn(&["h2", "http/1.1"]));
         let listener = runtime.network.listen(&at.host, at.port).await?;
         let address = listener.local_addr();
-        let [requests, open_bodies] = [(); 2].map(|()| Arc::new(Semaphore::new(config.max_requests)));
+        let [requests, open_bodies] =
+            [(); 2].map(|()| Arc::new(Semaphore::new(config.max_requests)));
         let own_hosts = OwnHosts::of_listener(at, address.ip(), config, protection.gate.is_some());
 
         let port = Arc::new(Port {
@@ -106,7 +111,10 @@ impl Server {
             requests,
             open_bodies,
         });
-        Ok(Server { address, accepting: runtime.spawn(Lane::Data, "http listener", port.accept(listener)) })
+        Ok(Server {
+            address,
+            accepting: runtime.spawn(Lane::Data, "http listener", port.accept(listener)),
+        })
     }
 
     /// The bound address.
@@ -143,6 +151,7 @@ impl Port {
     async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
         let admitted = Arc::new(Semaphore::new(self.config.max_connections));
         let refused = Arc::new(Semaphore::new(REFUSALS_MAX));
+
         loop {
             let connection = match listener.accept().await {
                 Ok(connection) => connection,
@@ -152,34 +161,56 @@ impl Port {
                     continue;
                 }
             };
+
             let permit = admitted.clone().try_acquire_owned();
             let is_admitted = permit.is_ok();
-            let Ok(permit) = permit.or_else(|_| refused.clone().try_acquire_owned()) else { continue };
+            let Ok(permit) = permit.or_else(|_| refused.clone().try_acquire_owned()) else {
+                continue;
+            };
+
             let port = self.clone();
-            self.runtime.spawn(Lane::Data, "http connection", async move {
-                if let Some(connection) = port.secure(connection).await {
-                    port.serve(Stream::new(connection), is_admitted).await;
-                }
-                drop(permit);
-            });
+            self.runtime
+                .spawn(Lane::Data, "http connection", async move {
+                    if let Some(connection) = port.secure(connection).await {
+                        port.serve(Stream::new(connection), is_admitted).await;
+                    }
+                    drop(permit);
+                });
         }
     }
 
     /// `None` if the TLS handshake fails or takes too long.
     async fn secure(&self, connection: Connection) -> Option<Connection> {
-        let Some(tls) = &self.protection.tls else { return Some(connection) };
-        let (peer, timeout) = (connection.peer, self.config.timeout.min(HANDSHAKE_TIMEOUT));
-        let accepted = self.runtime.timeout(timeout, tls.accept(connection)).await.ok()?;
-        accepted.inspect_err(|error| tls.log_failure(peer, error)).ok()
+        let Some(tls) = &self.protection.tls else {
+            return Some(connection);
+        };
+
+        let peer = connection.peer;
+        let timeout = self.config.timeout.min(HANDSHAKE_TIMEOUT);
+        let accepted = self
+            .runtime
+            .timeout(timeout, tls.accept(connection))
+            .await
+            .ok()?;
+        accepted
+            .inspect_err(|error| tls.log_failure(peer, error))
+            .ok()
     }
 
     async fn serve(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {
         let peer = stream.connection.peer;
-        let (runtime, timeout) = (self.runtime.clone(), self.config.timeout);
-        match runtime.timeout(timeout, stream.starts_with(http2::PREFACE)).await {
+        let runtime = self.runtime.clone();
+        let timeout = self.config.timeout;
+        match runtime
+            .timeout(timeout, stream.starts_with(http2::PREFACE))
+            .await
+        {
             Ok(Ok(false)) => self.serve_http1(stream, is_admitted).await,
             Ok(Ok(true)) if is_admitted => {
-                let limits = http2::Limits { head_bytes: HEAD_BYTES_MAX as u32, timeout };
+                let limits = http2::Limits {
+                    head_bytes: HEAD_BYTES_MAX as u32,
+                    timeout,
+                };
                 let respond = move |request| -> BoxFuture<'static, _> {
                     let port = self.clone();
                     Box::pin(async move { port.respond(request, peer, true).await })
@@ -192,29 +223,44 @@ impl Port {
 
     async fn serve_http1(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {
         let idle_since = Some(self.runtime.clock.now());
-        let activity = self.runtime.shared(Activity { idle_since, is_streaming: false });
-        let (port, idle, peer) = (self.clone(), activity.clone(), stream.connection.peer);
+        let activity = self.runtime.shared(Activity {
+            idle_since,
+            is_streaming: false,
+        });
+
+        let port = self.clone();
+        let idle = activity.clone();
+        let peer = stream.connection.peer;
         let service = hyper::service::service_fn(move |request| -> BoxFuture<'static, _> {
-            let (port, idle) = (port.clone(), idle.clone());
+            let port = port.clone();
+            let idle = idle.clone();
             Box::pin(async move {
                 idle.with_now(|activity| *activity = Activity::default());
                 let response = port.respond(request, peer, is_admitted).await;
                 Ok::<_, Infallible>(Outgoing::of(response, &port.runtime, &idle))
             })
         });
+
         let mut builder = hyper::server::conn::http1::Builder::new();
+
         // hyper's date header and timeout would use the system's clocks
         builder.auto_date_header(false).header_read_timeout(None);
-        builder.max_buf_size(HEAD_BYTES_MAX).half_close(true).keep_alive(is_admitted);
+        builder
+            .max_buf_size(HEAD_BYTES_MAX)
+            .half_close(true)
+            .keep_alive(is_admitted);
         select! {
             _ = builder.serve_connection(Watched(&mut stream, activity.clone()), service) => {}
             () = self.idle_too_long(&activity) => return,
         }
+
         let mut discarded = vec![0; 8192];
         let until = self.runtime.clock.now().after(LINGER);
         while self.runtime.clock.now() < until
             && matches!(
-                self.runtime.timeout(LINGER, stream.connection.read.read(&mut discarded)).await,
+                self.runtime
+                    .timeout(LINGER, stream.connection.read.read(&mut discarded))
+                    .await,
                 Ok(Ok(1..))
             )
         {}
@@ -224,7 +270,9 @@ impl Port {
     async fn idle_too_long(&self, activity: &Shared<Activity>) {
         loop {
             let now = self.runtime.clock.now();
-            let deadline = activity.with_now(|it| it.idle_since.unwrap_or(now)).after(self.config.timeout);
+            let deadline = activity
+                .with_now(|it| it.idle_since.unwrap_or(now))
+                .after(self.config.timeout);
             if deadline <= now {
                 return;
             }
@@ -243,22 +291,42 @@ impl Port {
             Ok(()) => self.handle(head, body).await,
             Err(refusal) => Err(refusal),
         };
-        let mut response = handled.unwrap_or_else(|(status, message)| self.service.refusal(status, &message));
+        let mut response =
+            handled.unwrap_or_else(|(status, message)| self.service.refusal(status, &message));
         response = crate::deferred::resolve(response).await;
+
         if response.status() == StatusCode::UNAUTHORIZED {
-            response
-                .headers_mut()
-                .insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"milena\""));
+            response.headers_mut().insert(
+                WWW_AUTHENTICATE,
+                HeaderValue::from_static("Basic realm=\"milena\""),
+            );
         }
-        response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+
+        response
+            .headers_mut()
+            .insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         response
     }
 
-    async fn admit(&self, head: &mut Head, peer: SocketAddr, is_admitted: bool) -> Result<(), Refusal> {
-        let (headers, config, scheme) = (&head.headers, &self.config, self.protection.scheme());
+    async fn admit(
+        &self,
+        head: &mut Head,
+        peer: SocketAddr,
+        is_admitted: bool,
+    ) -> Result<(), Refusal> {
+        let headers = &head.headers;
+        let config = &self.config;
+        let scheme = self.protection.scheme();
         let (status, message) = if !is_admitted {
-            (StatusCode::SERVICE_UNAVAILABLE, "Too many connections are open (milena.http.max.connections)")
-        } else if self.own_hosts.as_ref().is_some_and(|own| !own.are_named_by(head)) {
+            (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Too many connections are open (milena.http.max.connections)",
+            )
+        } else if self
+            .own_hosts
+            .as_ref()
+            .is_some_and(|own| !own.are_named_by(head))
+        {
             (
                 StatusCode::FORBIDDEN,
                 "This listener does not answer to that host name (milena.http.allowed.hosts)",
@@ -266,14 +334,27 @@ impl Port {
         } else if !head.method.is_safe()
             && access::is_from_other_site(headers, &config.allowed_origins, scheme)
         {
-            (StatusCode::FORBIDDEN, "Pages of other sites cannot make changes (milena.http.allowed.origins)")
+            (
+                StatusCode::FORBIDDEN,
+                "Pages of other sites cannot make changes (milena.http.allowed.origins)",
+            )
         } else if let Some(gate) = &self.protection.gate {
-            match self.runtime.timeout(config.timeout, gate.admit(peer, head)).await {
+            match self
+                .runtime
+                .timeout(config.timeout, gate.admit(peer, head))
+                .await
+            {
                 Ok(verdict) => return verdict,
-                Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "The credentials could not be checked in time"),
+                Err(_) => (
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    "The credentials could not be checked in time",
+                ),
             }
         } else if !access::is_authenticated(headers, &config.users) {
-            (StatusCode::UNAUTHORIZED, "Unauthorized: the user name or password is missing or wrong")
+            (
+                StatusCode::UNAUTHORIZED,
+                "Unauthorized: the user name or password is missing or wrong",
+            )
         } else {
             return Ok(());
         };
@@ -308,23 +389,36 @@ impl Port {
         let (request, upload_permit) = self.read(head, body).await?;
 
         let timeout = self.config.timeout;
-        let late = |status, what: &str| (status, format!("{what} within {} ms", timeout.as_millis()));
-        let Ok(Ok(permit)) = self.runtime.timeout(timeout, self.requests.clone().acquire_owned()).await
+        let late =
+            |status, what: &str| (status, format!("{what} within {} ms", timeout.as_millis()));
+        let Ok(Ok(permit)) = self
+            .runtime
+            .timeout(timeout, self.requests.clone().acquire_owned())
+            .await
         else {
             let message = "Too many requests are in progress (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
 
-        let (service, (sender, receiver)) = (self.service.clone(), oneshot::channel());
+        let service = self.service.clone();
+        let (sender, receiver) = oneshot::channel();
         self.runtime.spawn(Lane::Data, "http request", async move {
             // sending fails if the client has gone
             let _ = sender.send(service.call(request).await);
             drop(permit);
             drop(upload_permit);
         });
-        let answer = self.runtime.timeout(timeout, receiver).await.ok().and_then(Result::ok);
+        let answer = self
+            .runtime
+            .timeout(timeout, receiver)
+            .await
+            .ok()
+            .and_then(Result::ok);
         answer.ok_or_else(|| {
-            late(StatusCode::SERVICE_UNAVAILABLE, "The request may still take effect, but did not end")
+            late(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "The request may still take effect, but did not end",
+            )
         })
     }
 }

@@ -16,7 +16,10 @@ pub(crate) struct Stream {
 
 impl Stream {
     pub fn new(connection: Connection) -> Stream {
-        Stream { connection, unread: Vec::new() }
+        Stream {
+            connection,
+            unread: Vec::new(),
+        }
     }
 
     /// Reads until it is clear whether the input starts with `prefix`. Consumes nothing.
@@ -41,6 +44,7 @@ impl Stream {
                 Poll::Pending => break,
             }
         }
+
         Ok(false)
     }
 }
@@ -57,6 +61,7 @@ impl hyper::rt::Read for Stream {
             self.unread = self.unread.split_off(length);
             return Poll::Ready(Ok(()));
         }
+
         // reading straight into hyper's buffer would need unsafe code
         let mut chunk = [0; CHUNK_BYTES];
         let room = into.remaining().min(chunk.len());
@@ -68,7 +73,11 @@ impl hyper::rt::Read for Stream {
 }
 
 impl hyper::rt::Write for Stream {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<Result<usize>> {
         Pin::new(&mut self.connection.write).poll_write(cx, bytes)
     }
 

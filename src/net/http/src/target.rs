@@ -17,9 +17,18 @@ impl Target {
             let (name, value) = text.split_once('=').unwrap_or((text, ""));
             Some((decode(name)?, decode(value)?))
         };
+
         Some(Target {
-            segments: path.trim_matches('/').split_terminator('/').map(decode).collect::<Option<_>>()?,
-            query: query.replace('+', " ").split_terminator('&').map(pair).collect::<Option<_>>()?,
+            segments: path
+                .trim_matches('/')
+                .split_terminator('/')
+                .map(decode)
+                .collect::<Option<_>>()?,
+            query: query
+                .replace('+', " ")
+                .split_terminator('&')
+                .map(pair)
+                .collect::<Option<_>>()?,
         })
     }
 
@@ -30,7 +39,10 @@ impl Target {
 
     /// All values of the query parameter `name`.
     pub fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
-        self.query.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+        self.query
+            .iter()
+            .filter(move |(key, _)| key == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// The first value of the query parameter `name`.
@@ -40,16 +52,24 @@ impl Target {
 
     /// Whether the query parameter `name` is `true`, in any case.
     pub fn flag(&self, name: &'static str) -> bool {
-        self.value(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        self.value(name)
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 }
 
 /// Encodes `text` as one segment of a path or one value of a query.
 pub fn encode(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
 pub(crate) fn decode(text: &str) -> Option<String> {
-    percent_decode_str(text).decode_utf8().ok().map(String::from)
+    percent_decode_str(text)
+        .decode_utf8()
+        .ok()
+        .map(String::from)
 }

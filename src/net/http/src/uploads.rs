@@ -53,9 +53,15 @@ impl Uploads {
     pub async fn read(&self, mut body: Incoming) -> Result<Upload, Refusal> {
         let mut bytes = Vec::new();
         let start = read_beyond(&mut body, &mut bytes, SMALL_BYTES_MAX, self.bytes_max);
-        self.runtime.timeout(self.timeout, start).await.map_err(|_| too_late(self.timeout))??;
+        self.runtime
+            .timeout(self.timeout, start)
+            .await
+            .map_err(|_| too_late(self.timeout))??;
         if bytes.len() <= SMALL_BYTES_MAX {
-            return Ok(Upload { bytes: bytes.into(), permit: None });
+            return Ok(Upload {
+                bytes: bytes.into(),
+                permit: None,
+            });
         }
 
         let permit = self.wait_for_permit().await?;
@@ -64,8 +70,15 @@ impl Uploads {
         loop {
             let length_before = bytes.len();
             let rest = read_beyond(&mut body, &mut bytes, self.bytes_max, self.bytes_max);
-            if let Ok(ended) = self.runtime.timeout(PROGRESS_INTERVAL.min(self.timeout), rest).await {
-                return ended.map(|()| Upload { bytes: bytes.into(), permit: Some(permit) });
+            if let Ok(ended) = self
+                .runtime
+                .timeout(PROGRESS_INTERVAL.min(self.timeout), rest)
+                .await
+            {
+                return ended.map(|()| Upload {
+                    bytes: bytes.into(),
+                    permit: Some(permit),
+                });
             }
 
             if self.runtime.clock.now() >= deadline {
@@ -73,7 +86,8 @@ impl Uploads {
             }
             let is_stalled = bytes.len() - length_before < PROGRESS_BYTES_MIN;
             if is_stalled && self.waiting.with_now(|waiting| *waiting > 0) {
-                let message = "The body arrived too slowly while others waited (milena.http.max.requests)";
+                let message =
+                    "The body arrived too slowly while others waited (milena.http.max.requests)";
                 return Err((StatusCode::REQUEST_TIMEOUT, message.to_owned()));
             }
         }
@@ -83,8 +97,13 @@ impl Uploads {
         if let Ok(permit) = self.permits.clone().try_acquire_owned() {
             return Ok(permit);
         }
+
         let _waiter = Waiter::new(&self.waiting);
-        match self.runtime.timeout(self.timeout, self.permits.clone().acquire_owned()).await {
+        match self
+            .runtime
+            .timeout(self.timeout, self.permits.clone().acquire_owned())
+            .await
+        {
             Ok(Ok(permit)) => Ok(permit),
             _ => {
                 let message = "Too many large requests are in progress (milena.http.max.requests)";
@@ -111,7 +130,10 @@ impl Drop for Waiter<'_> {
 }
 
 pub(crate) fn too_late(timeout: Duration) -> Refusal {
-    (StatusCode::REQUEST_TIMEOUT, format!("The body did not arrive within {} ms", timeout.as_millis()))
+    (
+        StatusCode::REQUEST_TIMEOUT,
+        format!("The body did not arrive within {} ms", timeout.as_millis()),
+    )
 }
 
 /// Appends to `bytes` until the body ends, or they are more than `enough`. A body of more than `max` bytes is an
@@ -124,16 +146,24 @@ pub(crate) async fn read_beyond(
 ) -> Result<(), Refusal> {
     loop {
         if body.size_hint().lower().saturating_add(bytes.len() as u64) > max as u64 {
-            return Err((StatusCode::PAYLOAD_TOO_LARGE, format!("The body has more than {max} bytes")));
+            return Err((
+                StatusCode::PAYLOAD_TOO_LARGE,
+                format!("The body has more than {max} bytes"),
+            ));
         }
+
         if bytes.len() > enough {
             return Ok(());
         }
+
         match body.frame().await {
             None => return Ok(()),
             Some(Ok(frame)) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
             Some(Err(error)) => {
-                return Err((StatusCode::BAD_REQUEST, format!("The body is broken: {error}")));
+                return Err((
+                    StatusCode::BAD_REQUEST,
+                    format!("The body is broken: {error}"),
+                ));
             }
         }
     }

@@ -33,24 +33,39 @@ pub struct InvalidUrl(&'static str);
 impl Url {
     /// The same address with these credentials for basic authentication.
     pub fn with_user(self, name: &str, password: &str) -> Url {
-        let user = HttpUser { name: name.to_owned(), password: password.to_owned() };
-        Url { credentials: Some(Credentials::Password(user)), ..self }
+        let user = HttpUser {
+            name: name.to_owned(),
+            password: password.to_owned(),
+        };
+        Url {
+            credentials: Some(Credentials::Password(user)),
+            ..self
+        }
     }
 
     /// The same address with this bearer token.
     pub fn with_token(self, token: &str) -> Url {
-        Url { credentials: Some(Credentials::Token(Secret::new(token))), ..self }
+        Url {
+            credentials: Some(Credentials::Token(Secret::new(token))),
+            ..self
+        }
     }
 
     /// The same address without a password or a token.
     pub fn without_credentials(self) -> Url {
-        Url { credentials: None, ..self }
+        Url {
+            credentials: None,
+            ..self
+        }
     }
 
     /// The same address with other TLS settings than the default, which trusts the authorities of the system.
     /// An http address stays one.
     pub fn with_tls(self, tls: TlsConnector) -> Url {
-        Url { tls: self.tls.and(Some(tls)), ..self }
+        Url {
+            tls: self.tls.and(Some(tls)),
+            ..self
+        }
     }
 
     /// Whether connections use TLS.
@@ -63,7 +78,10 @@ impl Url {
     pub(crate) fn host_header(&self) -> String {
         let address = self.endpoint.to_string();
         let default_port = if self.is_https() { ":443" } else { ":80" };
-        address.strip_suffix(default_port).unwrap_or(&address).to_owned()
+        address
+            .strip_suffix(default_port)
+            .unwrap_or(&address)
+            .to_owned()
     }
 
     /// Whether requests carry a password or a token.
@@ -73,30 +91,46 @@ impl Url {
 
     /// Whether [`Url::with_settings`] reads `key`.
     pub fn is_key(key: &str) -> bool {
-        ["ssl.", "basic.auth.", "bearer.auth."].iter().any(|prefix| key.starts_with(prefix))
+        ["ssl.", "basic.auth.", "bearer.auth."]
+            .iter()
+            .any(|prefix| key.starts_with(prefix))
     }
 
     /// Applies `ssl.*`, `basic.auth.*` and `bearer.auth.*` as the clients of Confluent's registry name them, and
     /// ignores other keys. The error is one sentence without secrets.
     pub fn with_settings(mut self, settings: &BTreeMap<String, String>) -> Result<Url, String> {
-        let get = |key| settings.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
+        let get = |key| {
+            settings
+                .get(key)
+                .map(|value| value.trim())
+                .filter(|value| !value.is_empty())
+        };
+
         if settings.keys().any(|key| key.starts_with("ssl.")) {
             let tls = TlsSettings::from_properties(settings).map_err(|error| error.to_string())?;
             self = self.with_tls(TlsConnector::new(tls));
         }
+
         match get(SOURCE).map(str::to_ascii_uppercase).as_deref() {
             None | Some("URL") => {}
             Some("USER_INFO") => {
                 let user = get(USER_INFO).and_then(|user| user.split_once(':'));
-                let (name, password) = user.ok_or_else(|| format!("{USER_INFO} must be name:password"))?;
+                let (name, password) =
+                    user.ok_or_else(|| format!("{USER_INFO} must be name:password"))?;
                 self = self.with_user(name, password);
             }
             Some(_) => return Err(format!("{SOURCE} must be URL or USER_INFO")),
         }
-        match (get(TOKEN_SOURCE).map(str::to_ascii_uppercase).as_deref(), get(TOKEN)) {
+
+        match (
+            get(TOKEN_SOURCE).map(str::to_ascii_uppercase).as_deref(),
+            get(TOKEN),
+        ) {
             (None, None) => Ok(self),
             (None | Some("STATIC_TOKEN"), Some(token)) => Ok(self.with_token(token)),
-            _ => Err(format!("{TOKEN_SOURCE} must be STATIC_TOKEN, with the token in {TOKEN}")),
+            _ => Err(format!(
+                "{TOKEN_SOURCE} must be STATIC_TOKEN, with the token in {TOKEN}"
+            )),
         }
     }
 }
@@ -104,8 +138,17 @@ impl Url {
 /// The TLS settings are not compared.
 impl PartialEq for Url {
     fn eq(&self, other: &Url) -> bool {
-        (&self.endpoint, &self.prefix, &self.credentials, self.is_https())
-            == (&other.endpoint, &other.prefix, &other.credentials, other.is_https())
+        (
+            &self.endpoint,
+            &self.prefix,
+            &self.credentials,
+            self.is_https(),
+        ) == (
+            &other.endpoint,
+            &other.prefix,
+            &other.credentials,
+            other.is_https(),
+        )
     }
 }
 
@@ -115,25 +158,40 @@ impl FromStr for Url {
     type Err = InvalidUrl;
 
     fn from_str(text: &str) -> Result<Url, InvalidUrl> {
-        let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
+        let (scheme, rest) = text
+            .trim()
+            .split_once("://")
+            .unwrap_or(("http", text.trim()));
         let (tls, port) = match scheme.to_ascii_lowercase().as_str() {
             "http" => (None, 80),
             "https" => (Some(TlsConnector::new(TlsSettings::default())), 443),
             _ => return Err(InvalidUrl("only http:// and https:// are supported")),
         };
         if rest.contains(['?', '#']) || !rest.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(InvalidUrl("the URL has a query, a fragment or a character that must be encoded"));
+            return Err(InvalidUrl(
+                "the URL has a query, a fragment or a character that must be encoded",
+            ));
         }
+
         let (authority, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (user, address) = authority.rsplit_once('@').unwrap_or(("", authority));
-        let endpoint = Endpoint::parse(address).or_else(|_| Endpoint::parse(&format!("{address}:{port}")));
+        let endpoint =
+            Endpoint::parse(address).or_else(|_| Endpoint::parse(&format!("{address}:{port}")));
         let endpoint = endpoint.ok().filter(|endpoint| !endpoint.host.is_empty());
         let endpoint = endpoint.ok_or(InvalidUrl("the host or port is invalid"))?;
-        let url = Url { endpoint, prefix: prefix.trim_end_matches('/').to_owned(), credentials: None, tls };
+        let url = Url {
+            endpoint,
+            prefix: prefix.trim_end_matches('/').to_owned(),
+            credentials: None,
+            tls,
+        };
         if user.is_empty() {
             return Ok(url);
         }
-        let user = user.split_once(':').and_then(|(name, password)| decode(name).zip(decode(password)));
+
+        let user = user
+            .split_once(':')
+            .and_then(|(name, password)| decode(name).zip(decode(password)));
         let (name, password) = user.ok_or(InvalidUrl("the text before @ is not name:password"))?;
         Ok(url.with_user(&name, &password))
     }

@@ -20,29 +20,43 @@ pub(crate) struct Address {
 
 impl Address {
     pub(crate) fn parse(url: &str) -> Result<Address, String> {
-        let (scheme, rest) =
-            url.split_once("://").ok_or("the URL must start with https://, http:// or file:")?;
+        let (scheme, rest) = url
+            .split_once("://")
+            .ok_or("the URL must start with https://, http:// or file:")?;
         let rest = without_fragment(rest);
         let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         if !target.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err("the URL has a character that must be encoded".to_owned());
         }
 
-        let origin = format!("{scheme}://{authority}").parse::<Url>().map_err(|error| error.to_string())?;
-        let target = if target.starts_with('/') { target.to_owned() } else { format!("/{target}") };
+        let origin = format!("{scheme}://{authority}")
+            .parse::<Url>()
+            .map_err(|error| error.to_string())?;
+        let target = if target.starts_with('/') {
+            target.to_owned()
+        } else {
+            format!("/{target}")
+        };
         Ok(Address { origin, target })
     }
 
     /// Where the header `Location` leads from here.
     pub(crate) fn redirected(&self, location: &str) -> Result<Address, String> {
-        let location = utf8_percent_encode(without_fragment(location.trim()), UNSENDABLE).to_string();
-        let has_scheme = location.split(['/', '?']).next().is_some_and(|start| start.contains(':'));
+        let location =
+            utf8_percent_encode(without_fragment(location.trim()), UNSENDABLE).to_string();
+        let has_scheme = location
+            .split(['/', '?'])
+            .next()
+            .is_some_and(|start| start.contains(':'));
         let Address { origin, target } = self;
 
         let absolute = if has_scheme {
             location
         } else if location.starts_with("//") {
-            format!("{}:{location}", if origin.is_https() { "https" } else { "http" })
+            format!(
+                "{}:{location}",
+                if origin.is_https() { "https" } else { "http" }
+            )
         } else if location.starts_with('/') {
             format!("{origin}{location}")
         } else if location.is_empty() {
@@ -68,7 +82,9 @@ impl Address {
 
     /// Whether both have the same scheme, host and port.
     pub(crate) fn has_origin_of(&self, other: &Address) -> bool {
-        self.origin.to_string().eq_ignore_ascii_case(&other.origin.to_string())
+        self.origin
+            .to_string()
+            .eq_ignore_ascii_case(&other.origin.to_string())
     }
 
     fn path(&self) -> &str {
@@ -98,9 +114,11 @@ fn without_dot_segments(path: &str) -> String {
             _ => kept.push(segment),
         }
     }
+
     if path.ends_with("/.") || path.ends_with("/..") {
         kept.push("");
     }
+
     format!("/{}", kept.join("/"))
 }
 
@@ -112,14 +130,19 @@ mod tests {
     use super::*;
 
     fn from_provider(location: &str) -> Result<Address, String> {
-        Address::parse("https://user:password@a.example/b/c/d?q#f").unwrap().redirected(location)
+        Address::parse("https://user:password@a.example/b/c/d?q#f")
+            .unwrap()
+            .redirected(location)
     }
 
     #[test]
     fn a_location_is_resolved_against_the_request() {
         for (location, expected) in [
             ("g", "https://a.example/b/c/g"),
-            ("g?to=http://x/../y#z", "https://a.example/b/c/g?to=http://x/../y"),
+            (
+                "g?to=http://x/../y#z",
+                "https://a.example/b/c/g?to=http://x/../y",
+            ),
             ("../g/", "https://a.example/b/g/"),
             ("../../../g", "https://a.example/g"),
             ("..", "https://a.example/b/"),
@@ -129,7 +152,11 @@ mod tests {
             ("//b.example", "https://b.example/"),
             ("HTTPS://[::1]:8443?x", "https://[::1]:8443/?x"),
         ] {
-            assert_eq!(from_provider(location), Address::parse(expected), "{location}");
+            assert_eq!(
+                from_provider(location),
+                Address::parse(expected),
+                "{location}"
+            );
         }
     }
 

@@ -34,7 +34,11 @@ pub async fn load_key_set(
         let pause = exponential_backoff(settings.backoff, Duration::MAX, failures);
         match load(&location).await {
             Ok(keys) => break keys,
-            Err(error) if is_web && error.is_retriable() && runtime.clock.now().after(pause) < deadline => {
+            Err(error)
+                if is_web
+                    && error.is_retriable()
+                    && runtime.clock.now().after(pause) < deadline =>
+            {
                 runtime.sleep(pause).await;
                 failures = failures.saturating_add(1);
             }
@@ -46,9 +50,19 @@ pub async fn load_key_set(
             "{location} has no signing key of RSA with 2048 bits or more, P-256, P-384 or Ed25519"
         )));
     }
-    let state = runtime.shared(State { keys: Arc::new(keys), requested: 0, served: 0, last_request: None });
-    let loader =
-        Arc::new(Loader { runtime: runtime.clone(), location, settings, state, changed: Signal::new() });
+    let state = runtime.shared(State {
+        keys: Arc::new(keys),
+        requested: 0,
+        served: 0,
+        last_request: None,
+    });
+    let loader = Arc::new(Loader {
+        runtime: runtime.clone(),
+        location,
+        settings,
+        state,
+        changed: Signal::new(),
+    });
     let task = runtime.spawn(Lane::Data, "key set", loader.clone().run());
     Ok(Arc::new(Current { loader, task }))
 }
@@ -76,14 +90,22 @@ struct State {
 
 impl Loader {
     async fn run(self: Arc<Loader>) {
-        let KeySetSettings { refresh, backoff, max_backoff, .. } = self.settings;
+        let KeySetSettings {
+            refresh,
+            backoff,
+            max_backoff,
+            ..
+        } = self.settings;
+
         let mut failures: u32 = 0;
         loop {
             let pause = match failures {
                 0 => refresh,
                 _ => exponential_backoff(backoff, max_backoff, failures - 1),
             };
-            let wanted = self.changed.until(|| self.state.with_now(|state| state.served < state.requested));
+            let wanted = self
+                .changed
+                .until(|| self.state.with_now(|state| state.served < state.requested));
             // either the time is up or a login waits
             let _ = self.runtime.timeout(pause, wanted).await;
 
@@ -107,14 +129,18 @@ impl Loader {
 
     fn replace(&self, keys: KeySet) {
         let keys = Arc::new(keys);
-        if self.state.with_now(|state| std::mem::replace(&mut state.keys, keys.clone())) == keys {
+        if self
+            .state
+            .with_now(|state| std::mem::replace(&mut state.keys, keys.clone()))
+            == keys
+        {
             return;
         }
-        match keys.is_empty() {
-            true => {
-                tracing::warn!(location = %self.location, "the key set has no usable key, so every token is refused")
-            }
-            false => tracing::info!(location = %self.location, "the key set has changed"),
+
+        if keys.is_empty() {
+            tracing::warn!(location = %self.location, "the key set has no usable key, so every token is refused")
+        } else {
+            tracing::info!(location = %self.location, "the key set has changed")
         }
     }
 }
@@ -131,18 +157,30 @@ impl KeySource for Current {
 
     fn refresh(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            let Loader { runtime, state, changed, .. } = &*self.loader;
+            let Loader {
+                runtime,
+                state,
+                changed,
+                ..
+            } = &*self.loader;
+
             let now = runtime.clock.now();
             let (wanted, since) = state.with_now(|state| {
-                let last = state.last_request.filter(|last| now.since(*last) < UNKNOWN_KEY_PAUSE);
+                let last = state
+                    .last_request
+                    .filter(|last| now.since(*last) < UNKNOWN_KEY_PAUSE);
                 state.requested += u64::from(last.is_none());
                 let since = *state.last_request.insert(last.unwrap_or(now));
                 (state.requested, since)
             });
+
             changed.raise();
             let loaded = changed.until(|| state.with_now(|state| state.served >= wanted));
+
             // after the wait, the token is checked with the keys that there are
-            let _ = runtime.timeout(since.after(UNKNOWN_KEY_WAIT).since(now), loaded).await;
+            let _ = runtime
+                .timeout(since.after(UNKNOWN_KEY_WAIT).since(now), loaded)
+                .await;
         })
     }
 }

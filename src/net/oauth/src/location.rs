@@ -21,17 +21,24 @@ impl Location {
         endpoint: &Endpoint,
         user: Option<(&str, &str)>,
     ) -> Result<Location, SettingsError> {
-        let wrong = |reason: &dyn fmt::Display| SettingsError(format!("{}: {reason}", endpoint.key));
+        let wrong =
+            |reason: &dyn fmt::Display| SettingsError(format!("{}: {reason}", endpoint.key));
+
         if let Some(rest) = endpoint.url.strip_prefix("file:") {
-            let path = rest.strip_prefix("//localhost").or_else(|| rest.strip_prefix("//")).unwrap_or(rest);
+            let path = rest
+                .strip_prefix("//localhost")
+                .or_else(|| rest.strip_prefix("//"))
+                .unwrap_or(rest);
             let path = percent_encoding::percent_decode_str(path)
                 .decode_utf8()
                 .ok()
                 .filter(|path| path.starts_with('/'));
-            let path =
-                path.ok_or_else(|| wrong(&"expected an absolute path, as in file:///etc/kafka/keys.json"))?;
+            let path = path.ok_or_else(|| {
+                wrong(&"expected an absolute path, as in file:///etc/kafka/keys.json")
+            })?;
             return Ok(Location::File(runtime.clone(), path.into_owned()));
         }
+
         let provider = Provider::new(runtime, endpoint, user).map_err(|reason| wrong(&reason))?;
         Ok(Location::Web(Box::new(provider)))
     }
@@ -43,7 +50,9 @@ impl Location {
                 // a file may be missing for a moment while it is replaced
                 let content = milena_tls::read_file(runtime, path)
                     .await
-                    .map_err(|error| ClientError::Unavailable(format!("{path} cannot be read: {error}")))?;
+                    .map_err(|error| {
+                        ClientError::Unavailable(format!("{path} cannot be read: {error}"))
+                    })?;
                 self.decode(&content, UTF_8)
             }
             Location::Web(provider) => {
@@ -74,7 +83,13 @@ impl fmt::Display for Location {
 
 /// The encoding that `Content-Type` names.
 fn charset(response: &Response) -> Option<&'static Encoding> {
-    let media_type = response.headers().get(header::CONTENT_TYPE)?.to_str().ok()?;
-    let label = media_type.split(';').find_map(|parameter| parameter.trim().strip_prefix("charset="))?;
+    let media_type = response
+        .headers()
+        .get(header::CONTENT_TYPE)?
+        .to_str()
+        .ok()?;
+    let label = media_type
+        .split(';')
+        .find_map(|parameter| parameter.trim().strip_prefix("charset="))?;
     Encoding::for_label(label.trim_matches('"').as_bytes())
 }

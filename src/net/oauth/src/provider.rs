@@ -36,7 +36,9 @@ impl Resource<'_> {
     fn is_in(self, response: &Response) -> bool {
         match self {
             Resource::KeySet => response.status() == StatusCode::OK,
-            Resource::Token(_) => [StatusCode::OK, StatusCode::CREATED].contains(&response.status()),
+            Resource::Token(_) => {
+                [StatusCode::OK, StatusCode::CREATED].contains(&response.status())
+            }
         }
     }
 
@@ -73,7 +75,11 @@ impl Provider {
             origin = origin.with_user(name, password);
         }
 
-        let anonymous = TlsSettings { keystore_location: None, keystore_key: None, ..tls };
+        let anonymous = TlsSettings {
+            keystore_location: None,
+            keystore_key: None,
+            ..tls
+        };
         Ok(Provider {
             runtime: runtime.clone(),
             address: Address { origin, target },
@@ -112,7 +118,9 @@ impl Provider {
                 address.origin = address.origin.without_credentials();
             }
         }
-        Err(ClientError::Unavailable(format!("{self} leads to {MAX_REQUESTS} redirects or more")))
+        Err(ClientError::Unavailable(format!(
+            "{self} leads to {MAX_REQUESTS} redirects or more"
+        )))
     }
 
     async fn send(
@@ -130,12 +138,19 @@ impl Provider {
             .with_header(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"))
             .with_header(header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
 
-        let method = if form.is_some() { Method::POST } else { Method::GET };
+        let method = if form.is_some() {
+            Method::POST
+        } else {
+            Method::GET
+        };
         let body = form.map(|form| ("application/x-www-form-urlencoded", form));
-        client.send(method, &address.target, body).await.map_err(|error| match error {
-            HttpError::Insecure(..) => ClientError::Refused(error.to_string()),
-            _ => ClientError::Unavailable(error.to_string()),
-        })
+        client
+            .send(method, &address.target, body)
+            .await
+            .map_err(|error| match error {
+                HttpError::Insecure(..) => ClientError::Refused(error.to_string()),
+                _ => ClientError::Unavailable(error.to_string()),
+            })
     }
 
     /// `response`, which came from `address`, if it has `resource`.
@@ -160,9 +175,10 @@ impl Provider {
         if self.address.origin.has_credentials() && !address.origin.has_credentials() {
             message += &format!("; credentials do not follow the redirect from {self}");
         }
-        match resource.is_refused_by(status) {
-            true => Err(ClientError::Refused(message)),
-            false => Err(ClientError::Unavailable(message)),
+        if resource.is_refused_by(status) {
+            Err(ClientError::Refused(message))
+        } else {
+            Err(ClientError::Unavailable(message))
         }
     }
 }
@@ -184,7 +200,9 @@ fn redirect_of(response: &Response) -> Option<String> {
 fn error_code(body: &[u8]) -> Option<String> {
     let body: Value = serde_json::from_slice(&body[..body.len().min(MAX_BYTES)]).ok()?;
     let code = body["error"].as_str()?;
-    let is_code =
-        code.len() <= MAX_CODE_CHARS && code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    let is_code = code.len() <= MAX_CODE_CHARS
+        && code
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte == b'_');
     is_code.then(|| code.to_owned())
 }

@@ -28,14 +28,28 @@ const RENEWAL_WAIT: Duration = Duration::from_millis(500);
 /// Gives `client` the source of tokens that its settings name. Any other client is returned as it is. Nothing
 /// is requested before the first login.
 pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, SettingsError> {
-    let Some(settings) = client.token_settings() else { return Ok(client) };
+    let Some(settings) = client.token_settings() else {
+        return Ok(client);
+    };
     let Some(credentials) = &settings.client else {
         let file = TokenFile(Location::new(runtime, &settings.endpoint, None)?);
         return Ok(client.with_token_source(Arc::new(file)));
     };
-    let written = |text: &str| if credentials.is_encoded { encode(text) } else { text.to_owned() };
-    let scope =
-        credentials.scope.as_deref().map(|scope| format!("&scope={}", encode(scope))).unwrap_or_default();
+
+    let written = |text: &str| {
+        if credentials.is_encoded {
+            encode(text)
+        } else {
+            text.to_owned()
+        }
+    };
+
+    let scope = credentials
+        .scope
+        .as_deref()
+        .map(|scope| format!("&scope={}", encode(scope)))
+        .unwrap_or_default();
+
     let endpoint = TokenEndpoint {
         runtime: runtime.clone(),
         location: Location::new(
@@ -47,6 +61,7 @@ pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, Setti
         refresh_factor: settings.refresh_factor,
         last: runtime.shared(None),
     };
+
     Ok(client.with_token_source(Arc::new(RemoteTokens {
         endpoint: Arc::new(endpoint),
         requesting: Arc::default(),
@@ -59,7 +74,10 @@ impl TokenSource for TokenFile {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
             match self.0.read(Resource::Token(&Bytes::new())).await?.trim() {
-                "" => Err(ClientError::Unavailable(format!("the token file {} is empty", self.0))),
+                "" => Err(ClientError::Unavailable(format!(
+                    "the token file {} is empty",
+                    self.0
+                ))),
                 token => Ok(token.to_owned()),
             }
         })
@@ -90,32 +108,61 @@ impl TokenEndpoint {
     async fn request(&self) -> Result<Issued, ClientError> {
         let answer = self.location.read(Resource::Token(&self.form)).await?;
         let answer: Value = serde_json::from_str(&answer).unwrap_or_default();
-        let field = |name: &str| answer[name].as_str().map(str::trim).filter(|token| !token.is_empty());
+        let field = |name: &str| {
+            answer[name]
+                .as_str()
+                .map(str::trim)
+                .filter(|token| !token.is_empty())
+        };
         let token = field("access_token").or_else(|| field("id_token"));
         let token = token.ok_or_else(|| {
-            ClientError::Refused(format!("the answer of {} has no access_token", self.location))
+            ClientError::Refused(format!(
+                "the answer of {} has no access_token",
+                self.location
+            ))
         })?;
+
         let now = self.runtime.now();
-        let remaining = expiry_of_jwt(token)
-            .map(|expires| expires.get().saturating_sub(now.wall.get()).max(0).unsigned_abs());
-        let lifetimes =
-            [remaining.map(Duration::from_millis), answer["expires_in"].as_u64().map(Duration::from_secs)];
-        let lifetime = lifetimes.into_iter().flatten().min().unwrap_or(DEFAULT_LIFETIME).min(MAX_LIFETIME);
+        let remaining = expiry_of_jwt(token).map(|expires| {
+            expires
+                .get()
+                .saturating_sub(now.wall.get())
+                .max(0)
+                .unsigned_abs()
+        });
+
+        let lifetimes = [
+            remaining.map(Duration::from_millis),
+            answer["expires_in"].as_u64().map(Duration::from_secs),
+        ];
+        let lifetime = lifetimes
+            .into_iter()
+            .flatten()
+            .min()
+            .unwrap_or(DEFAULT_LIFETIME)
+            .min(MAX_LIFETIME);
         let renew = now.monotonic.after(lifetime.mul_f64(self.refresh_factor));
-        Ok(Issued { token: token.to_owned(), renew, expires: now.monotonic.after(lifetime) })
+        Ok(Issued {
+            token: token.to_owned(),
+            renew,
+            expires: now.monotonic.after(lifetime),
+        })
     }
 
     /// The last token, unless the time that `end` picks has come.
     fn last_before(&self, end: fn(&Issued) -> Instant) -> Option<String> {
         let now = self.runtime.clock.now();
         self.last.with_now(|last| {
-            last.as_ref().filter(|issued| now < end(issued)).map(|issued| issued.token.clone())
+            last.as_ref()
+                .filter(|issued| now < end(issued))
+                .map(|issued| issued.token.clone())
         })
     }
 
     /// Replaces the last token, or keeps it if that fails while it is still valid.
     async fn renew(&self) -> Result<String, ClientError> {
-        let (answer, now) = (self.request().await, self.runtime.clock.now());
+        let answer = self.request().await;
+        let now = self.runtime.clock.now();
         self.last.with_now(|last| {
             let error = match answer {
                 Ok(issued) => return Ok(last.insert(issued).token.clone()),
@@ -131,17 +178,23 @@ impl TokenEndpoint {
 
 impl RemoteTokens {
     async fn renewed(&self) -> Result<String, ClientError> {
-        let (endpoint, requesting) = (self.endpoint.clone(), self.requesting.clone().lock_owned().await);
+        let endpoint = self.endpoint.clone();
+        let requesting = self.requesting.clone().lock_owned().await;
         if let Some(token) = endpoint.last_before(|issued| issued.renew) {
             return Ok(token);
         }
+
         // a task, so that the next login gets the token if this one times out; voters may wait for it
         let (sender, receiver) = oneshot::channel();
-        self.endpoint.runtime.spawn(Lane::Control, "token request", async move {
-            let _ = sender.send(endpoint.renew().await);
-            drop(requesting);
-        });
-        receiver.await.unwrap_or_else(|_| Err(ClientError::Unavailable("the client is closing".to_owned())))
+        self.endpoint
+            .runtime
+            .spawn(Lane::Control, "token request", async move {
+                let _ = sender.send(endpoint.renew().await);
+                drop(requesting);
+            });
+        receiver
+            .await
+            .unwrap_or_else(|_| Err(ClientError::Unavailable("the client is closing".to_owned())))
     }
 }
 
@@ -149,9 +202,15 @@ impl TokenSource for RemoteTokens {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
             let mut renewed = pin!(self.renewed());
-            if let Ok(answer) = self.endpoint.runtime.timeout(RENEWAL_WAIT, &mut renewed).await {
+            if let Ok(answer) = self
+                .endpoint
+                .runtime
+                .timeout(RENEWAL_WAIT, &mut renewed)
+                .await
+            {
                 return answer;
             }
+
             match self.endpoint.last_before(|issued| issued.expires) {
                 Some(token) => Ok(token),
                 None => renewed.await,

@@ -22,10 +22,16 @@ pub(crate) enum Admission {
 }
 
 /// Checks the header of `frame`.
-pub(crate) fn admit(mut frame: Bytes, connection: &Arc<ConnectionInfo>, service: &dyn Service) -> Admission {
+pub(crate) fn admit(
+    mut frame: Bytes,
+    connection: &Arc<ConnectionInfo>,
+    service: &dyn Service,
+) -> Admission {
     let header = match frame::decode_request_header(&mut frame) {
         Ok(header) => header,
-        Err(error) => return Admission::Refuse(format!("a request header cannot be decoded: {error}")),
+        Err(error) => {
+            return Admission::Refuse(format!("a request header cannot be decoded: {error}"));
+        }
     };
     let Some(key) = ApiKey::from_wire(header.api_key) else {
         return Admission::Refuse(format!("unknown API key {}", header.api_key));
@@ -33,6 +39,7 @@ pub(crate) fn admit(mut frame: Bytes, connection: &Arc<ConnectionInfo>, service:
     let Some(versions) = service.supports(key) else {
         return Admission::Refuse(format!("{} is not served on this listener", key.name()));
     };
+
     if versions.contains(&header.api_version) {
         return Admission::Call(Request {
             key,
@@ -43,14 +50,17 @@ pub(crate) fn admit(mut frame: Bytes, connection: &Arc<ConnectionInfo>, service:
             connection: connection.clone(),
         });
     }
+
     if key != ApiKey::ApiVersions {
-        let (low, high) = (versions.start(), versions.end());
+        let low = versions.start();
+        let high = versions.end();
         return Admission::Refuse(format!(
             "{} version {} is not supported, versions {low} to {high} are",
             key.name(),
             header.api_version
         ));
     }
+
     // as in Kafka, this answer has only the versions of ApiVersions
     let answer = ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion.code(),
@@ -62,5 +72,13 @@ pub(crate) fn admit(mut frame: Bytes, connection: &Arc<ConnectionInfo>, service:
         }],
         ..ApiVersionsResponse::default()
     };
-    Admission::Answer(Reply::of(Ticket { key, version: 0, correlation_id: header.correlation_id }, &answer))
+
+    Admission::Answer(Reply::of(
+        Ticket {
+            key,
+            version: 0,
+            correlation_id: header.correlation_id,
+        },
+        &answer,
+    ))
 }

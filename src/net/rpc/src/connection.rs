@@ -20,7 +20,8 @@ use crate::open_connections::{Idle, OpenConnection};
 use crate::outbox::Outbox;
 use crate::reply::Answer;
 use crate::{
-    Call, ConnectionInfo, Cut, FrameCutter, Limits, MemoryPermit, ReplyFuture, RequestMemory, Service,
+    Call, ConnectionInfo, Cut, FrameCutter, Limits, MemoryPermit, ReplyFuture, RequestMemory,
+    Service,
 };
 
 /// No request is started while this many bytes of replies are not sent yet.
@@ -52,7 +53,10 @@ pub(crate) enum End {
 impl End {
     /// Whether pending replies are still sent.
     fn is_orderly(&self) -> bool {
-        matches!(self, End::Refused(_) | End::Expired | End::LoginFailed | End::Replaced | End::Stopped)
+        matches!(
+            self,
+            End::Refused(_) | End::Expired | End::LoginFailed | End::Replaced | End::Stopped
+        )
     }
 }
 
@@ -62,14 +66,18 @@ impl fmt::Display for End {
             End::Peer => f.write_str("closed by the client"),
             End::Failed(error) => write!(f, "{error}"),
             End::Refused(reason) => f.write_str(reason),
-            End::Expired => {
-                f.write_str("its SASL session has expired, and the client did not authenticate again")
-            }
+            End::Expired => f.write_str(
+                "its SASL session has expired, and the client did not authenticate again",
+            ),
             End::LoginFailed => f.write_str("its re-authentication has failed"),
             End::Idle(span) => write!(f, "idle for {} s", span.as_secs_f64()),
             End::Replaced => f.write_str("idle, and replaced by a new connection"),
             End::Stalled(span) => {
-                write!(f, "too little of a started request received for {} s", span.as_secs_f64())
+                write!(
+                    f,
+                    "too little of a started request received for {} s",
+                    span.as_secs_f64()
+                )
             }
             End::Stopped => f.write_str("the server is stopping"),
         }
@@ -79,7 +87,12 @@ impl fmt::Display for End {
 /// Serves one connection until it ends.
 pub(crate) async fn run(
     runtime: Runtime,
-    Established { read, write, info, session }: Established,
+    Established {
+        read,
+        write,
+        info,
+        session,
+    }: Established,
     service: Arc<dyn Service>,
     limits: Limits,
     stop: Latch,
@@ -168,6 +181,7 @@ impl Running<'_> {
             if let Poll::Ready(end) = self.poll_end() {
                 return Poll::Ready(end);
             }
+
             // a reply that was sent may allow a request that is already in the buffer
             if called || replied || self.poll_read(cx) {
                 continue;
@@ -184,25 +198,33 @@ impl Running<'_> {
         let mut progress = false;
         loop {
             if let Some(call) = &mut self.call {
-                let Poll::Ready(call) = call.as_mut().poll(cx) else { return progress };
+                let Poll::Ready(call) = call.as_mut().poll(cx) else {
+                    return progress;
+                };
                 self.call = None;
                 self.sequenced(call, cx);
                 progress = true;
             }
+
             if let Some(barrier) = &mut self.barrier {
-                let Poll::Ready(reply) = barrier.as_mut().poll(cx) else { return progress };
+                let Poll::Ready(reply) = barrier.as_mut().poll(cx) else {
+                    return progress;
+                };
                 self.barrier = None;
                 self.outbox.push(Answer::Ready(reply));
                 progress = true;
             }
+
             if self.session.as_ref().is_some_and(Session::has_failed) && self.takes {
                 self.end(End::LoginFailed);
                 progress = true;
             }
+
             self.poll_mute(cx);
             if !self.takes_requests() || !self.poll_start(cx) {
                 return progress;
             }
+
             progress = true;
         }
     }
@@ -213,10 +235,17 @@ impl Running<'_> {
         if !self.sends || self.closing {
             return;
         }
+
         match call {
             // poll the barrier separately, because the replies before it may take longer
-            Call { answer: Answer::Waiting(reply), barrier: true } => self.barrier = Some(reply),
-            Call { answer: Answer::Waiting(mut reply), .. } => match reply.as_mut().poll(cx) {
+            Call {
+                answer: Answer::Waiting(reply),
+                barrier: true,
+            } => self.barrier = Some(reply),
+            Call {
+                answer: Answer::Waiting(mut reply),
+                ..
+            } => match reply.as_mut().poll(cx) {
                 // a reply that is ready counts as held memory
                 Poll::Ready(reply) => self.outbox.push(Answer::Ready(reply)),
                 Poll::Pending => self.outbox.push(Answer::Waiting(reply)),
@@ -232,6 +261,7 @@ impl Running<'_> {
             self.muted = None;
             return;
         }
+
         loop {
             if let Some(muted) = &mut self.muted {
                 if muted.as_mut().poll(cx).is_pending() {
@@ -240,16 +270,26 @@ impl Running<'_> {
                 self.muted = None;
                 self.last_active = self.runtime.clock.now();
             }
-            let Some(until) = self.info.mute.take() else { return };
+
+            let Some(until) = self.info.mute.take() else {
+                return;
+            };
             self.muted = Some(self.runtime.sleep_until(until));
         }
     }
 
     fn takes_requests(&self) -> bool {
         let room = self.outbox.in_flight() < self.limits.max_in_flight_per_connection;
-        sometimes!("a connection has reached its limit of requests in flight", !room);
+        sometimes!(
+            "a connection has reached its limit of requests in flight",
+            !room
+        );
+
         let is_read = self.outbox.held() < UNREAD_MAX;
-        sometimes!("a client does not read its replies, and no new requests are started", !is_read);
+        sometimes!(
+            "a client does not read its replies, and no new requests are started",
+            !is_read
+        );
         let waits = self.call.is_some() || self.barrier.is_some() || self.muted.is_some();
         self.takes && !waits && room && is_read
     }
@@ -258,15 +298,27 @@ impl Running<'_> {
     /// changed.
     fn poll_start(&mut self, cx: &mut Context<'_>) -> bool {
         always!(self.call.is_none(), "only one request may be unsequenced");
-        always!(self.barrier.is_none(), "no request starts before an earlier barrier is ready");
+        always!(
+            self.barrier.is_none(),
+            "no request starts before an earlier barrier is ready"
+        );
+
         if let Some(claim) = &mut self.claim {
-            let Poll::Ready(permit) = claim.as_mut().poll(cx) else { return false };
+            let Poll::Ready(permit) = claim.as_mut().poll(cx) else {
+                return false;
+            };
             self.claim = None;
             self.grant(permit);
         }
+
         match self.cutter.cut() {
             Ok(Cut::Frame(frame)) => self.start(frame),
-            Ok(Cut::Claim(bytes)) if self.session.as_ref().is_some_and(|session| session.forbids(bytes)) => {
+            Ok(Cut::Claim(bytes))
+                if self
+                    .session
+                    .as_ref()
+                    .is_some_and(|session| session.forbids(bytes)) =>
+            {
                 self.end(End::Expired);
             }
             Ok(Cut::Claim(bytes)) => match self.limits.memory.try_claim(bytes) {
@@ -281,6 +333,7 @@ impl Running<'_> {
             Ok(Cut::Incomplete) => return false,
             Err(error) => self.end(End::Refused(error.to_string())),
         }
+
         true
     }
 
@@ -293,6 +346,7 @@ impl Running<'_> {
                 Verdict::Expired => return self.end(End::Expired),
             },
         };
+
         match admit(frame, &self.info, self.service) {
             Admission::Call(request) => self.call = Some(self.service.call(request)),
             Admission::Answer(reply) => self.outbox.push(Answer::Ready(reply)),
@@ -311,6 +365,7 @@ impl Running<'_> {
         if !self.sends {
             return false;
         }
+
         let mut progress = false;
         loop {
             let in_flight = self.outbox.in_flight();
@@ -320,10 +375,12 @@ impl Running<'_> {
                 self.end(End::Refused(reason));
                 progress = true;
             }
+
             progress |= self.outbox.in_flight() < in_flight;
             if self.outbox.is_sent() {
                 return progress;
             }
+
             match self.outbox.poll_send(cx, &mut *self.write) {
                 Poll::Ready(Ok(sent)) => {
                     always!(sent > 0 || self.outbox.is_sent(), "a send makes progress");
@@ -345,14 +402,20 @@ impl Running<'_> {
         if self.ending.is_some() || self.claim.is_some() || self.call.is_some() {
             return false;
         }
+
         let ahead = !self.takes_requests();
-        let space = if ahead { self.cutter.space_ahead() } else { Some(self.cutter.space()) };
+        let space = if ahead {
+            self.cutter.space_ahead()
+        } else {
+            Some(self.cutter.space())
+        };
         let Some(mut space) = space else { return false };
         let offered = space.remaining_mut();
         let Poll::Ready(read) = pin!(self.read.read_buf(&mut space)).poll(cx) else {
             self.cutter.release();
             return false;
         };
+
         match read {
             Ok(0) => {
                 sometimes!("a peer leaves while its request waits", ahead);
@@ -365,6 +428,7 @@ impl Running<'_> {
                 self.cutter.was_read(offered, read);
                 self.last_active = self.runtime.clock.now();
                 self.uploaded += read;
+
                 if self.uploaded >= self.cutter.stride() {
                     self.uploaded = 0;
                     self.last_part = self.last_active;
@@ -372,6 +436,7 @@ impl Running<'_> {
             }
             Err(error) => self.fail(End::Failed(error)),
         }
+
         true
     }
 
@@ -387,12 +452,14 @@ impl Running<'_> {
             }
             return true;
         }
+
         if self.poll_stall(cx) {
             return true;
         }
         if self.timer.as_mut().poll(cx).is_pending() {
             return false;
         }
+
         let now = self.runtime.clock.now();
         if self.ending.is_some() {
             // the deadline has passed: pending replies are not sent, but a running request is finished
@@ -400,21 +467,29 @@ impl Running<'_> {
             self.timer = Box::pin(std::future::pending());
             return true;
         }
+
         // with a full buffer, a muted connection cannot see that its client has left, and a mute can last for days
         if self.is_busy() || (self.muted.is_some() && self.cutter.space_ahead().is_some()) {
             self.last_active = now;
         }
+
         if now.since(self.last_active) >= self.limits.idle {
             self.fail(End::Idle(self.limits.idle));
         } else {
-            self.timer = self.runtime.sleep_until(self.last_active.after(self.limits.idle));
+            self.timer = self
+                .runtime
+                .sleep_until(self.last_active.after(self.limits.idle));
         }
+
         true
     }
 
     fn idle(&self) -> Option<Idle> {
         let is_partial = self.outbox.in_flight() > 0 || !self.cutter.is_between_frames();
-        (!self.client_waits()).then_some(Idle { since: self.last_active, is_partial })
+        (!self.client_waits()).then_some(Idle {
+            since: self.last_active,
+            is_partial,
+        })
     }
 
     /// Whether the client is waiting for the server. Such a connection is not idle; one whose client does not
@@ -437,16 +512,21 @@ impl Running<'_> {
         if self.ending.is_some() || !self.cutter.holds_memory() {
             return false;
         }
+
         let until = self.last_part.after(self.limits.upload_stall);
-        let stall = self.stall.get_or_insert_with(|| self.runtime.sleep_until(until));
+        let stall = self
+            .stall
+            .get_or_insert_with(|| self.runtime.sleep_until(until));
         if stall.as_mut().poll(cx).is_pending() {
             return false;
         }
+
         self.stall = None;
         if self.runtime.clock.now() >= until {
             sometimes!("an upload stalls");
             self.fail(End::Stalled(self.limits.upload_stall));
         }
+
         true
     }
 
@@ -454,6 +534,7 @@ impl Running<'_> {
     fn end(&mut self, end: End) {
         always!(end.is_orderly());
         self.takes = false;
+
         if self.ending.is_none() {
             self.claim = None;
             self.ending = Some(end);
@@ -469,7 +550,10 @@ impl Running<'_> {
         self.outbox = Outbox::default();
         self.sends = false;
         self.ending.get_or_insert(end);
-        sometimes!("a connection ends while a request runs", self.call.is_some());
+        sometimes!(
+            "a connection ends while a request runs",
+            self.call.is_some()
+        );
     }
 
     fn poll_end(&mut self) -> Poll<End> {

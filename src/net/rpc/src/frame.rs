@@ -34,7 +34,9 @@ pub enum FrameError {
     #[error("a frame has the invalid length {0}")]
     Negative(i32),
     /// A length above the limit.
-    #[error("a frame has a length of {len} bytes, but the maximum is {max} (is this the right port?)")]
+    #[error(
+        "a frame has a length of {len} bytes, but the maximum is {max} (is this the right port?)"
+    )]
     TooLong {
         /// The length in the frame.
         len: usize,
@@ -42,7 +44,9 @@ pub enum FrameError {
         max: usize,
     },
     /// The start of a TLS record.
-    #[error("the other side uses TLS, but this side does not: check security.protocol and the port")]
+    #[error(
+        "the other side uses TLS, but this side does not: check security.protocol and the port"
+    )]
     Tls,
 }
 
@@ -83,7 +87,10 @@ impl Claimed {
     /// `bytes`, which keep `permit` until their last slice is dropped.
     pub(crate) fn wrap(bytes: Bytes, permit: Option<MemoryPermit>) -> Bytes {
         match permit {
-            Some(permit) => Bytes::from_owner(Claimed { bytes, _permit: permit }),
+            Some(permit) => Bytes::from_owner(Claimed {
+                bytes,
+                _permit: permit,
+            }),
             None => bytes,
         }
     }
@@ -98,7 +105,11 @@ impl AsRef<[u8]> for Claimed {
 impl FrameCutter {
     /// Accepts frames of up to `max_frame` bytes. Frames above `claims_above` bytes must be granted memory.
     pub fn new(max_frame: usize, claims_above: usize) -> FrameCutter {
-        always!(max_frame <= i32::MAX as usize, "a frame's length has 31 bits");
+        always!(
+            max_frame <= i32::MAX as usize,
+            "a frame's length has 31 bits"
+        );
+
         FrameCutter {
             buffer: BytesMut::new(),
             front: None,
@@ -112,13 +123,16 @@ impl FrameCutter {
 
     /// Returns the first frame, or what is needed to get it.
     pub fn cut(&mut self) -> Result<Cut, FrameError> {
-        let Some(len) = self.front_len()? else { return Ok(Cut::Incomplete) };
+        let Some(len) = self.front_len()? else {
+            return Ok(Cut::Incomplete);
+        };
         if len > self.claims_above && self.permit.is_none() {
             return Ok(Cut::Claim(len));
         }
         if self.buffer.len() < PREFIX + len {
             return Ok(Cut::Incomplete);
         }
+
         let frame = self.take(len);
         self.front = None;
         always!(frame.len() == len, "a frame has the length in its header");
@@ -127,7 +141,10 @@ impl FrameCutter {
 
     /// Provides the memory for [`Cut::Claim`]. It is released with the last slice of the frame.
     pub fn grant(&mut self, permit: MemoryPermit) {
-        always!(self.front.is_some_and(|len| len > self.claims_above), "only a large frame claims memory");
+        always!(
+            self.front.is_some_and(|len| len > self.claims_above),
+            "only a large frame claims memory"
+        );
         always!(self.permit.is_none(), "a frame claims memory once");
         self.permit = Some(permit);
     }
@@ -135,26 +152,41 @@ impl FrameCutter {
     /// The buffer for the next read, with at least one free byte. Call it only after [`FrameCutter::cut`] has
     /// returned `Incomplete`.
     pub fn space(&mut self) -> Limit<&mut BytesMut> {
-        let missing = self.front.map_or(0, |len| (PREFIX + len).saturating_sub(self.buffer.len()));
-        always!(self.front.is_none() || missing > 0, "a complete frame is returned before more is read");
+        let missing = self
+            .front
+            .map_or(0, |len| (PREFIX + len).saturating_sub(self.buffer.len()));
+        always!(
+            self.front.is_none() || missing > 0,
+            "a complete frame is returned before more is read"
+        );
         if self.buffer.is_empty() && self.buffer.capacity() > 2 * self.read_size {
             self.buffer = BytesMut::new();
         }
+
         let total = self.front.map_or(0, |len| PREFIX + len);
         if total > READ_MAX {
             // a large frame gets a separate buffer of exactly its size, which is released with it
             self.buffer.reserve(missing);
             return (&mut self.buffer).limit(missing);
         }
+
         let spare = self.buffer.capacity() - self.buffer.len();
         if self.buffer.is_empty() || spare < missing.max(1) {
             self.buffer.reserve(missing.max(self.read_size));
         }
+
         let spare = self.buffer.capacity() - self.buffer.len();
-        always!(spare >= missing.max(1), "reserve allocates at least the requested size");
+        always!(
+            spare >= missing.max(1),
+            "reserve allocates at least the requested size"
+        );
+
         // the buffer never exceeds READ_MAX, because larger frames have a separate buffer
         let room = READ_MAX - self.buffer.len();
-        always!(room >= missing.max(1), "the frame fits into the shared buffer");
+        always!(
+            room >= missing.max(1),
+            "the frame fits into the shared buffer"
+        );
         (&mut self.buffer).limit(spare.min(room))
     }
 
@@ -164,9 +196,11 @@ impl FrameCutter {
         if self.front.is_some() || self.buffer.len() >= READ_MAX {
             return None;
         }
+
         if self.buffer.capacity() == self.buffer.len() {
             self.buffer.reserve(self.read_size);
         }
+
         let spare = self.buffer.capacity() - self.buffer.len();
         let room = READ_MAX - self.buffer.len();
         Some((&mut self.buffer).limit(spare.min(room)))
@@ -207,6 +241,7 @@ impl FrameCutter {
         } else {
             self.small_reads = 0;
         }
+
         always!((READ_MIN..=READ_MAX).contains(&self.read_size));
     }
 
@@ -217,18 +252,26 @@ impl FrameCutter {
 
     fn front_len(&mut self) -> Result<Option<usize>, FrameError> {
         if self.front.is_none() && self.buffer.len() >= PREFIX {
-            self.front = Some(checked_len((&self.buffer[..PREFIX]).get_i32(), self.max_frame)?);
+            self.front = Some(checked_len(
+                (&self.buffer[..PREFIX]).get_i32(),
+                self.max_frame,
+            )?);
         }
         Ok(self.front)
     }
 
     fn take(&mut self, len: usize) -> Bytes {
         if PREFIX + len > READ_MAX {
-            always!(self.buffer.len() == PREFIX + len, "no data is read after a large frame");
+            always!(
+                self.buffer.len() == PREFIX + len,
+                "no data is read after a large frame"
+            );
+
             let mut whole = std::mem::take(&mut self.buffer);
             whole.advance(PREFIX);
             return whole.freeze();
         }
+
         self.buffer.advance(PREFIX);
         self.buffer.split_to(len).freeze()
     }
@@ -241,7 +284,11 @@ mod tests {
     use proptest::prelude::*;
 
     /// Passes `stream` to the cutter in pieces of `sizes` bytes, and returns all frames.
-    fn cut_all(cutter: &mut FrameCutter, stream: &[u8], sizes: &[usize]) -> Result<Vec<Bytes>, FrameError> {
+    fn cut_all(
+        cutter: &mut FrameCutter,
+        stream: &[u8],
+        sizes: &[usize],
+    ) -> Result<Vec<Bytes>, FrameError> {
         let memory = RequestMemory::new(u32::MAX.into());
         let mut frames = Vec::new();
         let mut rest = stream;
@@ -304,9 +351,11 @@ mod tests {
             let frames = [vec![1; 61_000], vec![2; len], vec![3; 10]];
             for first in [61_004 + 3, 61_004 + 1, 61_004] {
                 let mut cutter = FrameCutter::new(1 << 20, 4096);
-                let cut = cut_all(&mut cutter, &stream_of(&frames), &[first, 1 << 20, 1 << 20]).unwrap();
+                let cut =
+                    cut_all(&mut cutter, &stream_of(&frames), &[first, 1 << 20, 1 << 20]).unwrap();
                 assert_eq!(cut, frames, "{len} {first}");
             }
+
             let mut cutter = FrameCutter::new(1 << 20, 4096);
             cutter.read_size = READ_MAX;
             let cut = cut_all(&mut cutter, &stream_of(&frames[1..]), &[3, 1 << 20]).unwrap();
@@ -316,7 +365,11 @@ mod tests {
 
     #[test]
     fn data_that_is_read_ahead_is_limited_and_returned_later() {
-        let frames: Vec<Vec<u8>> = (0..40).map(|i| vec![i; 3000]).chain([vec![9; 200_000]]).collect();
+        let frames: Vec<Vec<u8>> = (0..40)
+            .map(|i| vec![i; 3000])
+            .chain([vec![9; 200_000]])
+            .collect();
+
         let stream = stream_of(&frames);
         let mut cutter = FrameCutter::new(1 << 20, 4096);
         let mut rest = &stream[..];
@@ -326,6 +379,7 @@ mod tests {
             space.put_slice(&rest[..size]);
             rest = &rest[size..];
         }
+
         assert_eq!(stream.len() - rest.len(), READ_MAX);
         assert_eq!(cut_all(&mut cutter, rest, &[4096]).unwrap(), frames);
     }
@@ -348,6 +402,7 @@ mod tests {
         for _ in 0..100 {
             assert_eq!(cut_all(&mut cutter, &one, &[4096]).unwrap().len(), 1);
         }
+
         let last = cut_all(&mut cutter, &one, &[4096]).unwrap()[0].as_ptr();
         assert_eq!(first, last, "there is no allocation per frame");
     }
@@ -356,9 +411,16 @@ mod tests {
     fn a_buffer_is_released_only_between_frames() {
         let mut cutter = FrameCutter::new(1 << 20, 4096);
         let stream = stream_of(&[vec![7; 100]]);
-        assert!(cut_all(&mut cutter, &stream[..50], &[4096]).unwrap().is_empty());
+        assert!(
+            cut_all(&mut cutter, &stream[..50], &[4096])
+                .unwrap()
+                .is_empty()
+        );
         cutter.release();
-        assert_eq!(cut_all(&mut cutter, &stream[50..], &[4096]).unwrap(), [vec![7; 100]]);
+        assert_eq!(
+            cut_all(&mut cutter, &stream[50..], &[4096]).unwrap(),
+            [vec![7; 100]]
+        );
         cutter.release();
         assert_eq!(cutter.buffer.capacity(), 0);
     }
@@ -366,10 +428,21 @@ mod tests {
     #[test]
     fn lengths_are_checked_before_anything_is_allocated() {
         let mut cutter = FrameCutter::new(100, 4096);
-        assert_eq!(cut_all(&mut cutter, &(-1i32).to_be_bytes(), &[4]).unwrap_err(), FrameError::Negative(-1));
+        assert_eq!(
+            cut_all(&mut cutter, &(-1i32).to_be_bytes(), &[4]).unwrap_err(),
+            FrameError::Negative(-1)
+        );
+
         let mut cutter = FrameCutter::new(100, 4096);
         let error = cut_all(&mut cutter, b"GET / HTTP/1.1\r\n", &[16]).unwrap_err();
-        assert_eq!(error, FrameError::TooLong { len: 0x4745_5420, max: 100 });
+        assert_eq!(
+            error,
+            FrameError::TooLong {
+                len: 0x4745_5420,
+                max: 100
+            }
+        );
+
         assert!(cutter.buffer.capacity() <= READ_MAX);
     }
 
@@ -379,11 +452,22 @@ mod tests {
         let mut cutter = FrameCutter::new(1 << 20, 4096);
         let stream = stream_of(&[vec![1; 5000]]);
         cutter.space().put_slice(&stream[..100]);
-        let Ok(Cut::Claim(5000)) = cutter.cut() else { panic!("expected a claim") };
-        assert!(matches!(cutter.cut(), Ok(Cut::Claim(5000))), "the claim is repeated until it is granted");
+
+        let Ok(Cut::Claim(5000)) = cutter.cut() else {
+            panic!("expected a claim")
+        };
+
+        assert!(
+            matches!(cutter.cut(), Ok(Cut::Claim(5000))),
+            "the claim is repeated until it is granted"
+        );
         cutter.grant(memory.try_claim(5000).unwrap());
         cutter.space().put_slice(&stream[100..]);
-        let Ok(Cut::Frame(frame)) = cutter.cut() else { panic!("expected a frame") };
+
+        let Ok(Cut::Frame(frame)) = cutter.cut() else {
+            panic!("expected a frame")
+        };
+
         let slice = frame.slice(10..20);
         drop(frame);
         drop(cutter);

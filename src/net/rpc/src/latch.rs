@@ -25,6 +25,8 @@ impl Latch {
     /// Waits until the flag is set.
     pub(crate) fn wait(&self) -> BoxFuture<'static, ()> {
         let never_granted = self.0.clone().acquire_owned();
-        Box::pin(async move { milena_probe::always!(never_granted.await.is_err(), "a latch has no permits") })
+        Box::pin(async move {
+            milena_probe::always!(never_granted.await.is_err(), "a latch has no permits")
+        })
     }
 }

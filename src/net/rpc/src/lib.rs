@@ -17,7 +17,10 @@
 //! no spawn, channel, timer or thread switch. Small requests share one read, and ready replies share one
 //! vectored write. This crate does not know the meaning of requests.
 
-#![cfg_attr(not(feature = "security"), allow(dead_code, reason = "only the server uses some parts"))]
+#![cfg_attr(
+    not(feature = "security"),
+    allow(dead_code, reason = "only the server uses some parts")
+)]
 
 #[cfg(feature = "security")]
 mod admission;
@@ -45,8 +48,8 @@ pub use authentication::{ListenerSecurity, SaslListener};
 #[cfg(feature = "security")]
 pub use client::SecurityError;
 pub use client::{
-    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest, Versions,
-    forgotten_topics,
+    ClientSecurity, FetchSession, Pending, RpcClient, RpcConfig, RpcError, SessionRequest,
+    Versions, forgotten_topics,
 };
 pub use frame::{Cut, FrameCutter, FrameError};
 pub use limits::{Limits, MemoryPermit, RequestMemory};

@@ -91,8 +91,13 @@ impl RequestMemory {
 
     /// A budget of `bytes`, counted in units of 1 KiB, at least one.
     pub fn new(bytes: u64) -> RequestMemory {
-        let total_kib = u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX).max(1);
-        RequestMemory { permits: Arc::new(Semaphore::new(total_kib as usize)), total_kib }
+        let total_kib = u32::try_from(bytes.div_ceil(1024))
+            .unwrap_or(u32::MAX)
+            .max(1);
+        RequestMemory {
+            permits: Arc::new(Semaphore::new(total_kib as usize)),
+            total_kib,
+        }
     }
 
     /// The free memory in bytes.
@@ -102,7 +107,11 @@ impl RequestMemory {
 
     /// Claims `bytes` if they are free and no other claim is waiting.
     pub(crate) fn try_claim(&self, bytes: usize) -> Option<MemoryPermit> {
-        self.permits.clone().try_acquire_many_owned(self.kib(bytes)).ok().map(MemoryPermit)
+        self.permits
+            .clone()
+            .try_acquire_many_owned(self.kib(bytes))
+            .ok()
+            .map(MemoryPermit)
     }
 
     /// Waits until `bytes` are free, and claims them.
@@ -112,7 +121,9 @@ impl RequestMemory {
     }
 
     fn kib(&self, bytes: usize) -> u32 {
-        u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX).min(self.total_kib)
+        u32::try_from(bytes.div_ceil(1024))
+            .unwrap_or(u32::MAX)
+            .min(self.total_kib)
     }
 }
 
@@ -123,7 +134,9 @@ mod tests {
     #[test]
     fn a_frame_longer_than_the_budget_takes_all_of_it() {
         let memory = RequestMemory::new(64 * 1024);
-        let all = memory.try_claim(1024 * 1024).expect("nothing else is claimed");
+        let all = memory
+            .try_claim(1024 * 1024)
+            .expect("nothing else is claimed");
         assert_eq!(memory.free_bytes(), 0);
         assert!(memory.try_claim(5000).is_none());
         drop(all);

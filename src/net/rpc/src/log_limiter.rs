@@ -31,7 +31,11 @@ impl LogLimiter {
 
     /// Allows `lines` lines in each interval.
     pub(crate) fn with_lines(runtime: &Runtime, lines: u32) -> LogLimiter {
-        LogLimiter { runtime: runtime.clone(), lines, state: runtime.shared(State::default()) }
+        LogLimiter {
+            runtime: runtime.clone(),
+            lines,
+            state: runtime.shared(State::default()),
+        }
     }
 
     /// Calls `log` with the number of suppressed lines, or suppresses this one.
@@ -40,12 +44,15 @@ impl LogLimiter {
         let suppressed = self
             .state
             .with(|state| {
-                let current = state.interval.filter(|(start, _)| now.since(*start) < INTERVAL);
+                let current = state
+                    .interval
+                    .filter(|(start, _)| now.since(*start) < INTERVAL);
                 let (start, logged) = current.unwrap_or((now, 0));
                 if logged >= self.lines {
                     state.suppressed += 1;
                     return None;
                 }
+
                 state.interval = Some((start, logged + 1));
                 Some(std::mem::take(&mut state.suppressed))
             })

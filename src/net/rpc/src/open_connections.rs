@@ -76,20 +76,32 @@ pub(crate) struct Idle {
 
 impl OpenConnections {
     pub(crate) fn new(runtime: &Runtime) -> OpenConnections {
-        let (open, logins) = (runtime.shared(BTreeMap::new()), runtime.shared(BTreeMap::new()));
-        OpenConnections { runtime: runtime.clone(), open, logins }
+        let open = runtime.shared(BTreeMap::new());
+        let logins = runtime.shared(BTreeMap::new());
+        OpenConnections {
+            runtime: runtime.clone(),
+            open,
+            logins,
+        }
     }
 
     /// Notes that the client of `connection` has yet to authenticate.
     pub(crate) fn begin_login(&self, id: ConnectionId, connection: &OpenConnection) {
-        let (since, must_end) = (self.runtime.clock.now(), connection.must_end.clone());
-        let login = Login { since, is_protected: id.is_protected, must_end };
-        self.logins.with_now(|logins| logins.entry(id.listener).or_default().insert(id.id, login));
+        let since = self.runtime.clock.now();
+        let must_end = connection.must_end.clone();
+        let login = Login {
+            since,
+            is_protected: id.is_protected,
+            must_end,
+        };
+        self.logins
+            .with_now(|logins| logins.entry(id.listener).or_default().insert(id.id, login));
     }
 
     /// Notes that the authentication has succeeded or failed.
     pub(crate) fn end_login(&self, id: ConnectionId) {
-        self.logins.with_now(|logins| logins.get_mut(&id.listener)?.remove(&id.id));
+        self.logins
+            .with_now(|logins| logins.get_mut(&id.listener)?.remove(&id.id));
     }
 
     /// Ends the oldest connection that is not authenticated, on one listener or (`None`) on any. Returns whether
@@ -101,7 +113,8 @@ impl OpenConnections {
                 let may_end = match listener {
                     Some(listener) => listener == *number,
                     None => {
-                        !first.is_protected || self.runtime.clock.now().since(first.since) >= PROTECTED_LOGIN
+                        !first.is_protected
+                            || self.runtime.clock.now().since(first.since) >= PROTECTED_LOGIN
                     }
                 };
                 may_end.then_some((first.since, *number))
@@ -113,8 +126,13 @@ impl OpenConnections {
     }
 
     pub(crate) async fn add(&self, id: ConnectionId) -> OpenConnection {
-        let connection = OpenConnection { idle: self.runtime.shared(None), must_end: Latch::new() };
-        self.open.with(|open| open.insert(id, connection.clone())).await;
+        let connection = OpenConnection {
+            idle: self.runtime.shared(None),
+            must_end: Latch::new(),
+        };
+        self.open
+            .with(|open| open.insert(id, connection.clone()))
+            .await;
         connection
     }
 
@@ -130,10 +148,19 @@ impl OpenConnections {
             let candidate = |(id, connection): (&ConnectionId, &OpenConnection)| {
                 Some((connection.replaceable_at(at_least)?, *id))
             };
-            match open.iter().filter(|(id, _)| scope.has(id)).filter_map(candidate).min() {
-                Some((at, id)) if at <= now => Ok(open.remove(&id).expect("the connection was just found")),
+            match open
+                .iter()
+                .filter(|(id, _)| scope.has(id))
+                .filter_map(candidate)
+                .min()
+            {
+                Some((at, id)) if at <= now => {
+                    Ok(open.remove(&id).expect("the connection was just found"))
+                }
                 // a connection that is active now cannot qualify earlier than this
-                next => Err(next.map_or(now.after(at_least), |(at, _)| at.min(now.after(at_least)))),
+                next => {
+                    Err(next.map_or(now.after(at_least), |(at, _)| at.min(now.after(at_least))))
+                }
             }
         };
         let connection = self.open.with(longest_idle).await?;
@@ -144,7 +171,9 @@ impl OpenConnections {
     /// Ends all connections in `scope`.
     pub(crate) async fn clear(&self, scope: Scope) {
         let clear = |open: &mut BTreeMap<ConnectionId, OpenConnection>| {
-            open.iter().filter(|(id, _)| scope.has(id)).for_each(|(_, connection)| connection.must_end.set());
+            open.iter()
+                .filter(|(id, _)| scope.has(id))
+                .for_each(|(_, connection)| connection.must_end.set());
         };
         self.open.with(clear).await;
     }
@@ -162,6 +191,10 @@ impl OpenConnection {
 
     fn replaceable_at(&self, at_least: Duration) -> Option<Instant> {
         let idle = self.idle.with_now(|idle| *idle)?;
-        Some(idle.since.after(if idle.is_partial { at_least.max(PARTIAL_GRACE) } else { at_least }))
+        Some(idle.since.after(if idle.is_partial {
+            at_least.max(PARTIAL_GRACE)
+        } else {
+            at_least
+        }))
     }
 }

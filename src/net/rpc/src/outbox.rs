@@ -75,6 +75,7 @@ impl Outbox {
                         );
                         self.held_waiting -= held_by(response);
                     }
+
                     reply
                 }
                 Answer::Waiting(mut waiting) => {
@@ -85,6 +86,7 @@ impl Outbox {
                     reply
                 }
             };
+
             match reply {
                 Reply::Send(response) => self.gather(response),
                 Reply::Nothing => {}
@@ -95,6 +97,7 @@ impl Outbox {
                 }
             }
         }
+
         None
     }
 
@@ -111,7 +114,11 @@ impl Outbox {
 
     /// Sends the collected replies. Returns the number of sent bytes when everything is sent, or when the
     /// socket is full after some progress. It is pending only if nothing could be sent.
-    pub(crate) fn poll_send(&mut self, cx: &mut Context<'_>, to: &mut dyn WriteHalf) -> Poll<Result<usize>> {
+    pub(crate) fn poll_send(
+        &mut self,
+        cx: &mut Context<'_>,
+        to: &mut dyn WriteHalf,
+    ) -> Poll<Result<usize>> {
         let mut sent = 0;
         while !self.pieces.is_empty() {
             match self.poll_send_some(cx, to) {
@@ -121,9 +128,11 @@ impl Outbox {
                 Poll::Pending => return Poll::Pending,
             }
         }
+
         always!(self.bytes == 0, "there are no bytes without pieces");
         self.gathered = 0;
         self.held_gathered = 0;
+
         if self.unflushed {
             match Pin::new(to).poll_flush(cx) {
                 Poll::Ready(flushed) => flushed?,
@@ -132,40 +141,53 @@ impl Outbox {
             }
             self.unflushed = false;
         }
+
         Poll::Ready(Ok(sent))
     }
 
-    fn poll_send_some(&mut self, cx: &mut Context<'_>, to: &mut dyn WriteHalf) -> Poll<Result<usize>> {
+    fn poll_send_some(
+        &mut self,
+        cx: &mut Context<'_>,
+        to: &mut dyn WriteHalf,
+    ) -> Poll<Result<usize>> {
         if let Some(ResponsePiece::File { file, offset, len }) = self.pieces.front_mut() {
             let sent = ready!(to.poll_send_file(cx, &**file, *offset, *len))?;
             if sent == 0 {
                 // the length field has already been sent, so the connection must end
                 return Poll::Ready(Err(ErrorKind::UnexpectedEof.into()));
             }
+
             always!(sent <= *len, "a send does not exceed its limit");
             *offset += sent as u64;
             *len -= sent;
             if *len == 0 {
                 self.pieces.pop_front();
             }
+
             return Poll::Ready(Ok(self.sent(sent)));
         }
+
         let mut slices = [IoSlice::new(&[]); SLICES];
         let mut used = 0;
         for (slice, piece) in slices.iter_mut().zip(&self.pieces) {
-            let ResponsePiece::Bytes(bytes) = piece else { break };
+            let ResponsePiece::Bytes(bytes) = piece else {
+                break;
+            };
             *slice = IoSlice::new(bytes);
             used += 1;
         }
+
         let mut sent = ready!(Pin::new(to).poll_write_vectored(cx, &slices[..used]))?;
         if sent == 0 {
             return Poll::Ready(Err(Error::from(ErrorKind::WriteZero)));
         }
+
         let counted = self.sent(sent);
         while sent > 0 {
             let Some(ResponsePiece::Bytes(bytes)) = self.pieces.front_mut() else {
                 unreachable!("the write contained only pieces in memory")
             };
+
             let part = sent.min(bytes.len());
             sent -= part;
             bytes.advance(part);
@@ -173,6 +195,7 @@ impl Outbox {
                 self.pieces.pop_front();
             }
         }
+
         Poll::Ready(Ok(counted))
     }
 

@@ -113,7 +113,8 @@ impl ConnectionQuotas {
 
     /// Whether `address` may open another connection.
     pub(crate) fn check_address(&self, address: IpAddr) -> Result<(), Full> {
-        self.counts.with_now(|counts| self.limits.check_address(counts, address))
+        self.counts
+            .with_now(|counts| self.limits.check_address(counts, address))
     }
 
     /// Counts a new connection. A protected listener ignores the node's total limit.
@@ -123,9 +124,13 @@ impl ConnectionQuotas {
             if counts.all >= self.limits.max && !is_protected {
                 return Err(Full::Node(self.limits.max));
             }
+
             counts.all += 1;
             *counts.by_address.entry(address).or_default() += 1;
-            Ok(QuotaPermit { quotas: self.clone(), address })
+            Ok(QuotaPermit {
+                quotas: self.clone(),
+                address,
+            })
         })
     }
 
@@ -136,7 +141,9 @@ impl ConnectionQuotas {
 
     /// Ends the connection that has been idle for the longest time, among those of unprotected listeners.
     pub(crate) async fn end_idlest(&self, at_least: Duration) -> Result<(), Instant> {
-        self.connections.end_idlest(Scope::Unprotected, at_least).await
+        self.connections
+            .end_idlest(Scope::Unprotected, at_least)
+            .await
     }
 
     /// How long a new connection must be delayed to respect the rate.
@@ -150,10 +157,16 @@ impl ConnectionQuotas {
 
 impl ConnectionLimits {
     fn check_address(&self, counts: &Counts, address: IpAddr) -> Result<(), Full> {
-        let most = self.overrides.get(&address).copied().unwrap_or(self.max_per_address);
-        match counts.by_address.get(&address).copied().unwrap_or(0) >= most {
-            true => Err(Full::Address(most)),
-            false => Ok(()),
+        let most = self
+            .overrides
+            .get(&address)
+            .copied()
+            .unwrap_or(self.max_per_address);
+
+        if counts.by_address.get(&address).copied().unwrap_or(0) >= most {
+            Err(Full::Address(most))
+        } else {
+            Ok(())
         }
     }
 }
@@ -169,6 +182,7 @@ impl Drop for QuotaPermit {
                 }
             }
         });
+
         self.quotas.left.notify_waiters();
     }
 }

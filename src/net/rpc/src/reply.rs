@@ -30,26 +30,38 @@ pub(crate) enum Answer {
 impl Call {
     /// A reply that is ready.
     pub fn ready(reply: Reply) -> Call {
-        Call { answer: Answer::Ready(reply), barrier: false }
+        Call {
+            answer: Answer::Ready(reply),
+            barrier: false,
+        }
     }
 
     /// The connection's next request starts only when `reply` is ready. This is what clients expect of most
     /// APIs.
     pub fn barrier(reply: ReplyFuture) -> Call {
-        Call { answer: Answer::Waiting(reply), barrier: true }
+        Call {
+            answer: Answer::Waiting(reply),
+            barrier: true,
+        }
     }
 
     /// The connection's next request starts at once. Its reply is still sent after this one. This is for
     /// Produce.
     pub fn pipelined(reply: ReplyFuture) -> Call {
-        Call { answer: Answer::Waiting(reply), barrier: false }
+        Call {
+            answer: Answer::Waiting(reply),
+            barrier: false,
+        }
     }
 
     /// Wraps the future of the reply. A ready reply becomes a barrier; other calls keep their kind.
     pub fn map_reply(self, wrap: impl FnOnce(ReplyFuture) -> ReplyFuture) -> Call {
         match self.answer {
             Answer::Ready(reply) => Call::barrier(wrap(reply.ready())),
-            Answer::Waiting(reply) => Call { answer: Answer::Waiting(wrap(reply)), barrier: self.barrier },
+            Answer::Waiting(reply) => Call {
+                answer: Answer::Waiting(wrap(reply)),
+                barrier: self.barrier,
+            },
         }
     }
 }
@@ -97,7 +109,9 @@ impl From<Result<Response, EncodeError>> for Reply {
     fn from(encoded: Result<Response, EncodeError>) -> Reply {
         match encoded {
             Ok(response) => Reply::Send(response),
-            Err(error) => Reply::Close { reason: format!("the reply cannot be encoded: {error}") },
+            Err(error) => Reply::Close {
+                reason: format!("the reply cannot be encoded: {error}"),
+            },
         }
     }
 }
@@ -160,7 +174,10 @@ impl Response {
     ) -> Result<Response, EncodeError> {
         let to = to.into();
         let encoded = frame::encode_response(to.key, to.version, to.correlation_id, message)?;
-        let pieces = encoded.into_iter().map(|piece| ResponsePiece::fill(piece, &files)).collect();
+        let pieces = encoded
+            .into_iter()
+            .map(|piece| ResponsePiece::fill(piece, &files))
+            .collect();
         Ok(Response { pieces })
     }
 
@@ -180,13 +197,19 @@ impl ResponsePiece {
         match piece {
             Piece::Bytes(bytes) => ResponsePiece::Bytes(bytes),
             Piece::Hole { id, len } => {
-                let range = files.get(id as usize).expect("every hole of a reply has a file range");
+                let range = files
+                    .get(id as usize)
+                    .expect("every hole of a reply has a file range");
                 always!(
                     range.len == len as usize,
                     "hole {id} has {len} bytes, but its file range has {}",
                     range.len
                 );
-                ResponsePiece::File { file: range.file.clone(), offset: range.offset, len: range.len }
+                ResponsePiece::File {
+                    file: range.file.clone(),
+                    offset: range.offset,
+                    len: range.len,
+                }
             }
         }
     }

@@ -16,7 +16,9 @@ use crate::latch::Latch;
 use crate::log_limiter::LogLimiter;
 use crate::open_connections::{ConnectionId, OpenConnection, Scope};
 use crate::quotas::{Full, Pace, QuotaPermit};
-use crate::{ConnectionInfo, ConnectionLimits, ConnectionQuotas, Limits, ListenerSecurity, Mute, Service};
+use crate::{
+    ConnectionInfo, ConnectionLimits, ConnectionQuotas, Limits, ListenerSecurity, Mute, Service,
+};
 
 /// The pause after a failed accept, for example because there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -52,7 +54,14 @@ pub fn serve(
     service: Arc<dyn Service>,
     limits: Limits,
 ) -> Server {
-    serve_secured(runtime, name, listener, service, limits, ListenerSecurity::default())
+    serve_secured(
+        runtime,
+        name,
+        listener,
+        service,
+        limits,
+        ListenerSecurity::default(),
+    )
 }
 
 /// Like [`serve`], with TLS, SASL or both. At a limit of connections, the oldest one whose client has not
@@ -65,14 +74,20 @@ pub fn serve_secured(
     limits: Limits,
     security: ListenerSecurity,
 ) -> Server {
-    always!(limits.max_in_flight_per_connection > 0, "the limit of requests in flight is at least 1");
+    always!(
+        limits.max_in_flight_per_connection > 0,
+        "the limit of requests in flight is at least 1"
+    );
+
     let max_connections = u32::try_from(limits.max_connections).unwrap_or(u32::MAX);
-    let (local, stop) = (listener.local_addr(), Latch::new());
+    let local = listener.local_addr();
+    let stop = Latch::new();
     let slots = Arc::new(Semaphore::new(max_connections as usize));
     let quotas = match &limits.quotas {
         Some(quotas) => quotas.clone(),
         None => ConnectionQuotas::new(runtime, ConnectionLimits::default()),
     };
+
     let acceptor = Acceptor {
         runtime: runtime.clone(),
         name: name.to_owned(),
@@ -91,9 +106,17 @@ pub fn serve_secured(
         limits,
         accepted: 0,
     };
+
     let lane = acceptor.limits.lane;
     let accepting = runtime.spawn(lane, "rpc-accept", acceptor.run(listener));
-    Server { name: name.to_owned(), local, stop, slots, max_connections, accepting }
+    Server {
+        name: name.to_owned(),
+        local,
+        stop,
+        slots,
+        max_connections,
+        accepting,
+    }
 }
 
 impl Server {
@@ -157,11 +180,13 @@ impl Acceptor {
     async fn run(mut self, mut listener: Box<dyn Listener>) {
         let mut stopped = self.stop.wait();
         let own = Scope::Listener(self.listener);
+
         loop {
             let accepted = milena_runtime::select! {
                 () = &mut stopped => return self.quotas.connections.clear(own).await,
                 accepted = listener.accept() => accepted,
             };
+
             let connection = match accepted {
                 Ok(connection) => connection,
                 Err(error) => {
@@ -175,10 +200,12 @@ impl Acceptor {
                     continue;
                 }
             };
+
             if let Err(delay) = self.service.admits(connection.peer.ip()) {
                 self.close_later(connection, delay).await;
                 continue;
             }
+
             let wait = self.wait();
             if !wait.is_zero() {
                 milena_runtime::select! {
@@ -186,41 +213,62 @@ impl Acceptor {
                     () = self.runtime.sleep(wait) => {}
                 }
             }
+
             self.admit(connection).await;
         }
     }
 
     /// Closes a connection after `delay`, so that its client does not try again at once.
     async fn close_later(&self, connection: Connection, delay: Duration) {
-        let (listener, peer) = (&self.name, connection.peer);
+        let listener = &self.name;
+        let peer = connection.peer;
         let reason = "its address exceeds its connection_creation_rate";
         let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection rejected: {reason}");
         self.full.log(log).await;
-        let Ok(place) = self.delayed.clone().try_acquire_owned() else { return };
-        let (stopped, passed) = (self.stop.wait(), self.runtime.sleep(delay));
-        self.runtime.spawn(self.limits.lane, "rpc-delayed-close", async move {
-            milena_runtime::select! {
-                () = stopped => {}
-                () = passed => {}
-            }
-            drop((connection, place));
-        });
+
+        let Ok(place) = self.delayed.clone().try_acquire_owned() else {
+            return;
+        };
+
+        let stopped = self.stop.wait();
+        let passed = self.runtime.sleep(delay);
+        self.runtime
+            .spawn(self.limits.lane, "rpc-delayed-close", async move {
+                milena_runtime::select! {
+                    () = stopped => {}
+                    () = passed => {}
+                }
+                drop((connection, place));
+            });
     }
 
     /// How long to delay a new connection, because of the rate limit of this listener or of all unprotected
     /// ones.
     fn wait(&mut self) -> Duration {
         let now = self.runtime.clock.now();
-        let own = self.limits.max_connection_rate.map_or(Duration::ZERO, |rate| self.pace.next(now, rate));
-        let all = if self.limits.is_protected { Duration::ZERO } else { self.quotas.wait(now) };
+        let own = self
+            .limits
+            .max_connection_rate
+            .map_or(Duration::ZERO, |rate| self.pace.next(now, rate));
+        let all = if self.limits.is_protected {
+            Duration::ZERO
+        } else {
+            self.quotas.wait(now)
+        };
         own.max(all)
     }
 
     /// Reserves a place for a new connection from `address`.
-    async fn place(&mut self, address: IpAddr) -> Result<(QuotaPermit, OwnedSemaphorePermit), Full> {
+    async fn place(
+        &mut self,
+        address: IpAddr,
+    ) -> Result<(QuotaPermit, OwnedSemaphorePermit), Full> {
         // an address that has reached its limit must not replace other connections
         self.quotas.check_address(address)?;
-        let slot = self.slot().await.ok_or(Full::Listener(self.limits.max_connections))?;
+        let slot = self
+            .slot()
+            .await
+            .ok_or(Full::Listener(self.limits.max_connections))?;
         let is_protected = self.limits.is_protected;
         let place = match self.quotas.enter(address, is_protected) {
             Err(Full::Node(max)) => self.replace_connection(address, max).await?,
@@ -229,6 +277,7 @@ impl Acceptor {
         if is_protected && self.authenticator.is_none() {
             make_room(&self.quotas).await;
         }
+
         Ok((place, slot))
     }
 
@@ -237,19 +286,26 @@ impl Acceptor {
         if let Ok(slot) = self.slots.clone().try_acquire_owned() {
             return Some(slot);
         }
+
         let connections = &self.quotas.connections;
         if !connections.end_oldest_login(Some(self.listener)) {
             if self.runtime.clock.now() < self.full_until {
                 return None;
             }
+
             let own = Scope::Listener(self.listener);
-            if let Err(until) = connections.end_idlest(own, self.limits.replace_idle_after).await {
+            if let Err(until) = connections
+                .end_idlest(own, self.limits.replace_idle_after)
+                .await
+            {
                 self.full_until = until;
                 return None;
             }
         }
+
         sometimes!("an idle connection was replaced by a new one");
-        self.log_replacement(Full::Listener(self.limits.max_connections)).await;
+        self.log_replacement(Full::Listener(self.limits.max_connections))
+            .await;
         milena_runtime::select! {
             slot = self.slots.clone().acquire_owned() => slot.ok(),
             () = self.runtime.sleep(REPLACE_TIMEOUT) => None,
@@ -257,7 +313,11 @@ impl Acceptor {
     }
 
     /// The place of an idle connection of any unprotected listener, after the node's limit `max` is reached.
-    async fn replace_connection(&mut self, address: IpAddr, max: usize) -> Result<QuotaPermit, Full> {
+    async fn replace_connection(
+        &mut self,
+        address: IpAddr,
+        max: usize,
+    ) -> Result<QuotaPermit, Full> {
         if !self.quotas.connections.end_oldest_login(None) {
             if self.runtime.clock.now() < self.node_full_until {
                 return Err(Full::Node(max));
@@ -267,15 +327,18 @@ impl Acceptor {
                 return Err(Full::Node(max));
             }
         }
+
         self.log_replacement(Full::Node(max)).await;
         let mut late = self.runtime.sleep(REPLACE_TIMEOUT);
         loop {
             let mut left = std::pin::pin!(self.quotas.left.notified());
             left.as_mut().enable();
+
             match self.quotas.enter(address, false) {
                 Err(Full::Node(_)) => {}
                 entered => return entered,
             }
+
             milena_runtime::select! {
                 () = left => {}
                 () = &mut late => return Err(Full::Node(max)),
@@ -300,7 +363,8 @@ impl Acceptor {
         let place = match self.place(connection.peer.ip()).await {
             Ok(place) => place,
             Err(full) => {
-                let (name, peer) = (&self.name, connection.peer);
+                let name = &self.name;
+                let peer = connection.peer;
                 self.full
                     .log(
                         |suppressed| tracing::warn!(listener = name, %peer, suppressed, "connection rejected: {full}"),
@@ -309,6 +373,7 @@ impl Acceptor {
                 return;
             }
         };
+
         self.accepted += 1;
         let id = ConnectionId {
             listener: self.listener,
@@ -319,6 +384,7 @@ impl Acceptor {
         if self.authenticator.is_some() {
             self.quotas.connections.begin_login(id, &open);
         }
+
         let accepted = Accepted {
             runtime: self.runtime.clone(),
             listener: self.name.clone(),
@@ -330,10 +396,12 @@ impl Acceptor {
             quotas: self.quotas.clone(),
             id,
         };
-        self.runtime.spawn(self.limits.lane, "rpc-connection", async move {
-            accepted.run(connection, open).await;
-            drop(place);
-        });
+
+        self.runtime
+            .spawn(self.limits.lane, "rpc-connection", async move {
+                accepted.run(connection, open).await;
+                drop(place);
+            });
     }
 }
 
@@ -364,7 +432,18 @@ impl Accepted {
         let Some(established) = self.establish(connection, &open).await else {
             return self.quotas.connections.remove(self.id).await;
         };
-        let Accepted { runtime, service, limits, stop, refusals, quotas, id, .. } = self;
+
+        let Accepted {
+            runtime,
+            service,
+            limits,
+            stop,
+            refusals,
+            quotas,
+            id,
+            ..
+        } = self;
+
         let info = established.info.clone();
         service.connected(&info);
         let end = connection::run(runtime, established, service.clone(), limits, stop, open).await;
@@ -374,7 +453,11 @@ impl Accepted {
     }
 
     /// Authenticates the client if the listener requires that. `None` if it fails.
-    async fn establish(&self, connection: Connection, open: &OpenConnection) -> Option<Established> {
+    async fn establish(
+        &self,
+        connection: Connection,
+        open: &OpenConnection,
+    ) -> Option<Established> {
         let info = ConnectionInfo {
             id: self.id.id,
             peer: connection.peer,
@@ -385,27 +468,39 @@ impl Accepted {
             is_authenticated: true,
             mute: Mute::default(),
         };
+
         let Some(authenticator) = &self.authenticator else {
             let Connection { read, write, .. } = connection;
-            return Some(Established { read, write, info: Arc::new(info), session: None });
+            return Some(Established {
+                read,
+                write,
+                info: Arc::new(info),
+                session: None,
+            });
         };
+
         let established = milena_runtime::select! {
             () = open.must_end() => None,
             // boxed, so that the task does not keep its memory after the login
             established = Box::pin(authenticator.authenticate(connection, info, &*self.service)) => established,
         };
         self.quotas.connections.end_login(self.id);
+
         // only now, so that anonymous connections to a protected listener cannot disconnect clients
         if established.is_some() && self.limits.is_protected {
             make_room(&self.quotas).await;
         }
+
         established
     }
 }
 
 async fn report(info: &ConnectionInfo, end: End, refusals: LogLimiter) {
-    let (listener, peer, id) = (&info.listener, info.peer, info.id);
+    let listener = &info.listener;
+    let peer = info.peer;
+    let id = info.id;
     tracing::debug!(listener, %peer, id, "connection closed: {end}");
+
     if matches!(end, End::Refused(_) | End::Expired) {
         refusals
             .log(|suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {end}"))

@@ -67,7 +67,10 @@ pub struct ConnectionInfo {
 impl ConnectionInfo {
     /// The same connection with another identity.
     pub fn with_identity(&self, identity: Identity) -> ConnectionInfo {
-        ConnectionInfo { identity, ..self.clone() }
+        ConnectionInfo {
+            identity,
+            ..self.clone()
+        }
     }
 
     /// Starts no further request of this connection before `until`: Kafka's throttling. Replies are still sent.
@@ -116,7 +119,11 @@ impl Request {
 
     /// The parts of the request that its reply needs, without the body.
     pub fn ticket(&self) -> Ticket {
-        Ticket { key: self.key, version: self.version, correlation_id: self.correlation_id }
+        Ticket {
+            key: self.key,
+            version: self.version,
+            correlation_id: self.correlation_id,
+        }
     }
 }
 

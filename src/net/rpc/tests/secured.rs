@@ -34,11 +34,19 @@ use milena_world::{Side, SteppedWorld};
 pub const PORT: u16 = 9092;
 /// `connection.failed.authentication.delay.ms`.
 pub const DELAY: Duration = Duration::from_millis(100);
-const SERVED: [ApiKey; 5] =
-    [ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce, ApiKey::SaslHandshake, ApiKey::SaslAuthenticate];
+const SERVED: [ApiKey; 5] = [
+    ApiKey::ApiVersions,
+    ApiKey::Metadata,
+    ApiKey::Produce,
+    ApiKey::SaslHandshake,
+    ApiKey::SaslAuthenticate,
+];
 
 pub fn properties(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-    pairs.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect()
+    pairs
+        .iter()
+        .map(|(key, value)| (key.to_string(), value.to_string()))
+        .collect()
 }
 
 /// Answers Metadata at once. Produce is answered after its `timeout_ms`; with `acks=0`, it mutes the connection for
@@ -62,25 +70,37 @@ impl Recorder {
                     max_version: *key.versions().end(),
                     ..Default::default()
                 };
+
                 Reply::of(
                     ticket,
-                    &ApiVersionsResponse { api_keys: SERVED.map(api).into(), ..Default::default() },
+                    &ApiVersionsResponse {
+                        api_keys: SERVED.map(api).into(),
+                        ..Default::default()
+                    },
                 )
             }
             ApiKey::Metadata => Reply::of(ticket, &MetadataResponse::default()),
             ApiKey::Produce => {
                 let produce: ProduceRequest = request.decode().unwrap();
-                let until = self.runtime.clock.now().after(Duration::from_millis(produce.timeout_ms as u64));
+                let until = self
+                    .runtime
+                    .clock
+                    .now()
+                    .after(Duration::from_millis(produce.timeout_ms as u64));
                 if produce.acks == 0 {
                     request.connection.mute_until(until);
                     return Reply::Nothing.into();
                 }
+
                 if produce.acks == 2 {
                     request.connection.mute_until(until);
-                    let throttled =
-                        ProduceResponse { throttle_time_ms: produce.timeout_ms, ..Default::default() };
+                    let throttled = ProduceResponse {
+                        throttle_time_ms: produce.timeout_ms,
+                        ..Default::default()
+                    };
                     return Reply::of(ticket, &throttled).into();
                 }
+
                 let wait = self.runtime.sleep_until(until);
                 return Call::pipelined(Box::pin(async move {
                     wait.await;
@@ -89,7 +109,13 @@ impl Recorder {
             }
             _ => {
                 let error_code = ErrorCode::IllegalSaslState.code();
-                Reply::of(ticket, &SaslHandshakeResponse { error_code, mechanisms: Vec::new() })
+                Reply::of(
+                    ticket,
+                    &SaslHandshakeResponse {
+                        error_code,
+                        mechanisms: Vec::new(),
+                    },
+                )
             }
         }
         .into()
@@ -103,8 +129,15 @@ impl Service for Recorder {
 
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
         let info = &request.connection;
-        let caller = if info.is_authenticated { info.identity.principal.as_str() } else { "unauthenticated" };
-        self.calls.lock().unwrap().push(format!("{} by {caller}", request.key.name()));
+        let caller = if info.is_authenticated {
+            info.identity.principal.as_str()
+        } else {
+            "unauthenticated"
+        };
+        self.calls
+            .lock()
+            .unwrap()
+            .push(format!("{} by {caller}", request.key.name()));
         Box::pin(std::future::ready(self.answer(&request)))
     }
 
@@ -120,7 +153,12 @@ pub struct Users(pub Mutex<Option<&'static str>>);
 impl Credentials for Users {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let password = self.0.lock().unwrap().filter(|_| user == "ann")?;
-        Some(ScramCredential::from_password(mechanism, password, Bytes::from("salt"), 4096))
+        Some(ScramCredential::from_password(
+            mechanism,
+            password,
+            Bytes::from("salt"),
+            4096,
+        ))
     }
 
     fn token(&self, _: &str) -> Option<DelegationToken> {
@@ -134,32 +172,49 @@ pub fn sasl(users: Arc<Users>, max_reauth: Option<Duration>) -> SaslListener {
                  user_ann=\"ann-secret\" user_bob=\"bob-secret\";";
     let bearer = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
     let scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
-    let all = [("PLAIN", plain), ("SCRAM-SHA-256", scram), ("OAUTHBEARER", bearer)].map(|(name, jaas)| {
-        SaslSettings {
-            mechanism: name.to_owned(),
-            values: properties(&[("sasl.jaas.config", jaas)]),
-            max_reauth,
-        }
+    let all = [
+        ("PLAIN", plain),
+        ("SCRAM-SHA-256", scram),
+        ("OAUTHBEARER", bearer),
+    ]
+    .map(|(name, jaas)| SaslSettings {
+        mechanism: name.to_owned(),
+        values: properties(&[("sasl.jaas.config", jaas)]),
+        max_reauth,
     });
+
     SaslListener {
         server: SaslServer::new("SECURE", &all, ServerParts::default()).unwrap(),
         credentials: users,
         max_receive_bytes: 512 * 1024,
-        max_reauth: all.into_iter().filter_map(|one| Some((one.mechanism, one.max_reauth?))).collect(),
+        max_reauth: all
+            .into_iter()
+            .filter_map(|one| Some((one.mechanism, one.max_reauth?)))
+            .collect(),
     }
 }
 
 pub fn sasl_only(max_reauth: Option<Duration>) -> ListenerSecurity {
-    ListenerSecurity { sasl: Some(sasl(Arc::default(), max_reauth)), ..Default::default() }
+    ListenerSecurity {
+        sasl: Some(sasl(Arc::default(), max_reauth)),
+        ..Default::default()
+    }
 }
 
-pub const TRUST: (&str, &str) = ("ssl.truststore.certificates", include_str!("certificates/ca.crt"));
+pub const TRUST: (&str, &str) = (
+    "ssl.truststore.certificates",
+    include_str!("certificates/ca.crt"),
+);
 
 /// The server's certificate, with `more` settings.
 pub fn tls(world: &SteppedWorld, more: &[(&str, &str)]) -> TlsAcceptor {
     let key = ("ssl.keystore.key", include_str!("certificates/server.key"));
-    let chain = ("ssl.keystore.certificate.chain", include_str!("certificates/server.crt"));
-    let settings = TlsSettings::from_properties(&properties(&[&[key, chain, TRUST], more].concat())).unwrap();
+    let chain = (
+        "ssl.keystore.certificate.chain",
+        include_str!("certificates/server.crt"),
+    );
+    let settings =
+        TlsSettings::from_properties(&properties(&[&[key, chain, TRUST], more].concat())).unwrap();
     let runtime = world.runtime();
     world.run(async move { TlsAcceptor::load(&runtime, settings).await.unwrap() })
 }
@@ -176,17 +231,38 @@ impl Secured {
         Secured::on(SteppedWorld::new(), PORT, Limits::default(), security)
     }
 
-    pub fn on(world: SteppedWorld, port: u16, limits: Limits, security: ListenerSecurity) -> Secured {
+    pub fn on(
+        world: SteppedWorld,
+        port: u16,
+        limits: Limits,
+        security: ListenerSecurity,
+    ) -> Secured {
         capture_log();
         let runtime = world.runtime();
-        let listener = world.run(runtime.network.listen("localhost", port)).unwrap();
+        let listener = world
+            .run(runtime.network.listen("localhost", port))
+            .unwrap();
         let service = Arc::new(Recorder {
             runtime: world.runtime(),
             calls: Mutex::default(),
             refuses: Mutex::default(),
         });
-        let server = serve_secured(&world.runtime(), "SECURE", listener, service.clone(), limits, security);
-        Secured { world, service, server, port }
+
+        let server = serve_secured(
+            &world.runtime(),
+            "SECURE",
+            listener,
+            service.clone(),
+            limits,
+            security,
+        );
+
+        Secured {
+            world,
+            service,
+            server,
+            port,
+        }
     }
 
     /// The service's requests since the last call.
@@ -196,10 +272,18 @@ impl Secured {
     }
 
     pub fn raw(&self) -> Raw {
-        let (runtime, port) = (self.world.runtime(), self.port);
-        let open = self.world.run(runtime.network.connect("localhost", port)).unwrap();
+        let runtime = self.world.runtime();
+        let port = self.port;
+        let open = self
+            .world
+            .run(runtime.network.connect("localhost", port))
+            .unwrap();
         self.world.settle();
-        Raw { world: self.world.clone(), side: self.world.sides(port).pop().unwrap(), _open: open }
+        Raw {
+            world: self.world.clone(),
+            side: self.world.sides(port).pop().unwrap(),
+            _open: open,
+        }
     }
 
     /// A raw connection on which `ann` has logged in.
@@ -210,18 +294,35 @@ impl Secured {
     }
 
     /// Connects as a client with these properties.
-    pub fn client(&self, host: &'static str, pairs: &[(&str, &str)]) -> Result<RpcClient, RpcError> {
-        let (runtime, pairs, port) = (self.world.runtime(), properties(pairs), self.port);
+    pub fn client(
+        &self,
+        host: &'static str,
+        pairs: &[(&str, &str)],
+    ) -> Result<RpcClient, RpcError> {
+        let runtime = self.world.runtime();
+        let pairs = properties(pairs);
+        let port = self.port;
         self.world.run(async move {
-            let security = ClientSecurity::from_properties(&runtime, &pairs).await.unwrap();
-            RpcClient::connect_with(&runtime, host, port, &RpcConfig { security, ..RpcConfig::new("test") })
+            let security = ClientSecurity::from_properties(&runtime, &pairs)
                 .await
+                .unwrap();
+            RpcClient::connect_with(
+                &runtime,
+                host,
+                port,
+                &RpcConfig {
+                    security,
+                    ..RpcConfig::new("test")
+                },
+            )
+            .await
         })
     }
 
     pub fn metadata(&self, client: &RpcClient) -> Result<(), RpcError> {
         let client = client.clone();
-        self.world.run(async move { client.call(&MetadataRequest::default()).await.map(drop) })
+        self.world
+            .run(async move { client.call(&MetadataRequest::default()).await.map(drop) })
     }
 }
 
@@ -237,15 +338,24 @@ pub fn encoded<R: milena_wire::Request>(version: i16, request: &R) -> Vec<u8> {
         Piece::Bytes(bytes) => bytes.to_vec(),
         Piece::Hole { .. } => panic!("no holes in requests"),
     };
-    frame::encode_request(7, Some("test"), version, request).unwrap().into_iter().flat_map(bytes).collect()
+    frame::encode_request(7, Some("test"), version, request)
+        .unwrap()
+        .into_iter()
+        .flat_map(bytes)
+        .collect()
 }
 
 pub fn handshake(mechanism: &str) -> SaslHandshakeRequest {
-    SaslHandshakeRequest { mechanism: Str::copy_from(mechanism) }
+    SaslHandshakeRequest {
+        mechanism: Str::copy_from(mechanism),
+    }
 }
 
 pub fn plain(user: &str, password: &str) -> SaslAuthenticateRequest {
-    SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() }
+    SaslAuthenticateRequest {
+        auth_bytes: format!("\0{user}\0{password}").into(),
+        ..Default::default()
+    }
 }
 
 impl Raw {
@@ -262,7 +372,10 @@ impl Raw {
 
     pub fn reply<R: milena_wire::Request>(&self, version: i16) -> Option<R::Response> {
         let mut frame = self.frame()?;
-        assert_eq!(frame::decode_response_header(&mut frame, R::KEY, version).unwrap(), 7);
+        assert_eq!(
+            frame::decode_response_header(&mut frame, R::KEY, version).unwrap(),
+            7
+        );
         Some(milena_wire::decode(frame, version).unwrap())
     }
 
@@ -311,19 +424,31 @@ impl std::io::Write for ThreadLog {
 /// A world runs on the thread of its test, so each test gets its own lines.
 fn capture_log() {
     static INSTALLED: Once = Once::new();
+
     INSTALLED.call_once(|| {
-        tracing_subscriber::fmt().without_time().with_ansi(false).with_writer(|| ThreadLog).init()
+        tracing_subscriber::fmt()
+            .without_time()
+            .with_ansi(false)
+            .with_writer(|| ThreadLog)
+            .init()
     });
 }
 
 /// The lines that this thread has logged since the last call.
 pub fn log() -> Vec<String> {
-    String::from_utf8(LOG.take()).unwrap().lines().map(str::to_owned).collect()
+    String::from_utf8(LOG.take())
+        .unwrap()
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Asserts that one line was logged, with all of `parts`.
 #[track_caller]
 pub fn assert_logged(parts: &[&str]) {
     let lines = log();
-    assert!(lines.len() == 1 && parts.iter().all(|part| lines[0].contains(part)), "{parts:?} in {lines:?}");
+    assert!(
+        lines.len() == 1 && parts.iter().all(|part| lines[0].contains(part)),
+        "{parts:?} in {lines:?}"
+    );
 }

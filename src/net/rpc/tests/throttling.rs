@@ -14,16 +14,36 @@ const SECOND: Duration = Duration::from_secs(1);
 /// A connection that is muted for 20 seconds, with one more request in its buffer.
 fn muted(test: &Secured) -> Raw {
     let raw = test.raw();
-    let produce = ProduceRequest { acks: 0, timeout_ms: 20_000, ..Default::default() };
-    raw.push(&[encoded(12, &produce), encoded(12, &MetadataRequest::default())].concat());
+    let produce = ProduceRequest {
+        acks: 0,
+        timeout_ms: 20_000,
+        ..Default::default()
+    };
+
+    raw.push(
+        &[
+            encoded(12, &produce),
+            encoded(12, &MetadataRequest::default()),
+        ]
+        .concat(),
+    );
+
     assert_eq!(test.calls(), ["Produce by User:ANONYMOUS"]);
     raw
 }
 
 #[test]
 fn a_muted_connection_starts_no_request_and_is_not_idle() {
-    let limits = Limits { idle: 5 * SECOND, ..Limits::default() };
-    let test = Secured::on(SteppedWorld::new(), PORT, limits, ListenerSecurity::default());
+    let limits = Limits {
+        idle: 5 * SECOND,
+        ..Limits::default()
+    };
+    let test = Secured::on(
+        SteppedWorld::new(),
+        PORT,
+        limits,
+        ListenerSecurity::default(),
+    );
     let raw = muted(&test);
     test.world.advance(19 * SECOND);
     assert!(test.calls().is_empty() && test.raw().is_served());
@@ -33,8 +53,16 @@ fn a_muted_connection_starts_no_request_and_is_not_idle() {
 
 #[test]
 fn a_muted_connection_with_a_full_buffer_is_closed_as_idle() {
-    let limits = Limits { idle: 5 * SECOND, ..Limits::default() };
-    let test = Secured::on(SteppedWorld::new(), PORT, limits, ListenerSecurity::default());
+    let limits = Limits {
+        idle: 5 * SECOND,
+        ..Limits::default()
+    };
+    let test = Secured::on(
+        SteppedWorld::new(),
+        PORT,
+        limits,
+        ListenerSecurity::default(),
+    );
     let raw = muted(&test);
     raw.push(&encoded(12, &MetadataRequest::default()).repeat(5000));
     test.world.advance(4 * SECOND);
@@ -47,10 +75,18 @@ fn a_muted_connection_with_a_full_buffer_is_closed_as_idle() {
 fn a_client_waits_out_a_throttle_that_it_was_told_of() {
     let test = Secured::new(ListenerSecurity::default());
     let client = test.client("localhost", &[]).unwrap();
-    let produce = |acks| ProduceRequest { acks, timeout_ms: 100_000, ..Default::default() };
+    let produce = |acks| ProduceRequest {
+        acks,
+        timeout_ms: 100_000,
+        ..Default::default()
+    };
+
     let (throttled, slow) = test.world.run(async move {
         client.call(&produce(2)).await.unwrap();
-        (client.call(&MetadataRequest::default()).await, client.call(&produce(1)).await)
+        (
+            client.call(&MetadataRequest::default()).await,
+            client.call(&produce(1)).await,
+        )
     });
     assert!(throttled.is_ok(), "{throttled:?}");
     assert!(matches!(slow, Err(RpcError::TimedOut { .. })), "{slow:?}");
@@ -62,6 +98,7 @@ fn muting_loses_no_request_and_delays_no_end() {
     drop(muted(&test));
     assert_eq!(test.calls(), ["Metadata by User:ANONYMOUS"]);
     assert_eq!(test.server.connections(), 0);
+
     let raw = muted(&test);
     test.world.start(test.server.stop());
     assert!(raw.is_closed());
@@ -72,7 +109,10 @@ fn a_connection_above_the_rate_is_left_unread_and_closed_later() {
     let test = Secured::new(ListenerSecurity::default());
     *test.service.refuses.lock().unwrap() = Some(SECOND);
     let delayed: Vec<Raw> = (0..1000).map(|_| test.raw()).collect();
-    assert!(test.raw().is_closed(), "the number of such connections is limited");
+    assert!(
+        test.raw().is_closed(),
+        "the number of such connections is limited"
+    );
     *test.service.refuses.lock().unwrap() = None;
     assert!(test.raw().is_served() && !delayed[0].is_served() && !delayed[0].is_closed());
     test.world.advance(SECOND);

@@ -44,10 +44,15 @@ impl TlsAcceptor {
         TlsAcceptor::with(runtime, settings, Peers::Nodes).await
     }
 
-    async fn with(runtime: &Runtime, settings: TlsSettings, peers: Peers) -> Result<TlsAcceptor, TlsError> {
+    async fn with(
+        runtime: &Runtime,
+        settings: TlsSettings,
+        peers: Peers,
+    ) -> Result<TlsAcceptor, TlsError> {
         let rules = Arc::new(MappingRules::parse(&settings.principal_mapping_rules)?);
         let stores = Arc::new(Reloading::new(settings, peers));
         stores.config(runtime).await?;
+
         Ok(TlsAcceptor {
             runtime: runtime.clone(),
             stores,
@@ -60,7 +65,13 @@ impl TlsAcceptor {
     /// An acceptor with the same stores that offers these application protocols, the preferred one first.
     #[must_use]
     pub fn with_alpn(&self, protocols: &[&str]) -> TlsAcceptor {
-        TlsAcceptor { alpn: protocols.iter().map(|name| name.as_bytes().to_vec()).collect(), ..self.clone() }
+        TlsAcceptor {
+            alpn: protocols
+                .iter()
+                .map(|name| name.as_bytes().to_vec())
+                .collect(),
+            ..self.clone()
+        }
     }
 
     /// Does the handshake. The result has the distinguished name of the client's certificate, if it showed one.
@@ -70,7 +81,13 @@ impl TlsAcceptor {
         if !self.alpn.is_empty() {
             Arc::make_mut(&mut config).alpn_protocols = self.alpn.to_vec();
         }
-        handshake(&self.runtime, ServerConnection::new(config)?.into(), connection).await
+
+        handshake(
+            &self.runtime,
+            ServerConnection::new(config)?.into(),
+            connection,
+        )
+        .await
     }
 
     /// Logs why the handshake with `client` failed, for a server that has no audit log. A refusal is a warning, at most
@@ -79,7 +96,8 @@ impl TlsAcceptor {
         let now = self.runtime.clock.now();
         let is_refusal = matches!(error, HandshakeError::Refused(_));
         if is_refusal && self.next_warning.with_now(|next| *next <= now) {
-            self.next_warning.with_now(|next| *next = now.after(WARNING_PAUSE));
+            self.next_warning
+                .with_now(|next| *next = now.after(WARNING_PAUSE));
             tracing::warn!("no TLS with the client at {client}: {error}");
         } else {
             tracing::debug!("no TLS with the client at {client}: {error}");

@@ -74,26 +74,45 @@ impl Parts {
             Some(bytes) => keys::certified_keys(&Store::of_keys(settings, bytes)?, time.now())?,
             None => Vec::new(),
         };
+
         let own = keys.first().and_then(|key| key.cert.split_first());
         let trust = match (&contents.truststore, own) {
             (Some(bytes), _) => {
                 let certificates = Store::of_trust(settings, bytes)?.certificates;
-                let source = if has_trust_store(settings) { Source::Settings } else { Source::System };
+                let source = if has_trust_store(settings) {
+                    Source::Settings
+                } else {
+                    Source::System
+                };
                 Some(Trust::new(certificates, source, &provider))
             }
-            (None, Some((leaf, _))) if peers == Peers::Itself => Some(Trust::only(leaf.clone(), &provider)),
+            (None, Some((leaf, _))) if peers == Peers::Itself => {
+                Some(Trust::only(leaf.clone(), &provider))
+            }
             (None, _) if peers == Peers::Unchecked => Some(Trust::everything(&provider)),
             (None, _) => None,
         };
+
         if let (Peers::Nodes, Some(trust), Some((leaf, intermediates))) = (peers, &trust, own) {
             let as_client = (settings.client_auth != ClientAuth::None).then_some(Purpose::Client);
             for purpose in [Purpose::Server].into_iter().chain(as_client) {
-                trust.verify(leaf, intermediates, purpose, time.now()).map_err(|error| {
-                    TlsError(format!("brokers would not accept each other with this key store: {error}"))
-                })?;
+                trust
+                    .verify(leaf, intermediates, purpose, time.now())
+                    .map_err(|error| {
+                        TlsError(format!(
+                            "brokers would not accept each other with this key store: {error}"
+                        ))
+                    })?;
             }
         }
-        Ok(Parts { keys, trust, provider, versions, time })
+
+        Ok(Parts {
+            keys,
+            trust,
+            provider,
+            versions,
+            time,
+        })
     }
 }
 
@@ -112,9 +131,15 @@ impl Side for ServerConfig {
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ServerConfig, TlsError> {
         let key = parts.keys.first().cloned();
         let key = key.ok_or_else(|| TlsError("a TLS server needs ssl.keystore.location".into()))?;
+
         let builder = ServerConfig::builder_with_details(parts.provider, parts.time);
-        let builder = builder.with_protocol_versions(&parts.versions).map_err(unusable)?;
-        let builder = match parts.trust.filter(|_| settings.client_auth != ClientAuth::None) {
+        let builder = builder
+            .with_protocol_versions(&parts.versions)
+            .map_err(unusable)?;
+        let builder = match parts
+            .trust
+            .filter(|_| settings.client_auth != ClientAuth::None)
+        {
             Some(trust) => {
                 let verifier = OfClients::new(trust, settings.client_auth == ClientAuth::Required);
                 builder.with_client_cert_verifier(Arc::new(verifier))
@@ -135,11 +160,20 @@ impl Side for ClientConfig {
     }
 
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ClientConfig, TlsError> {
-        let trust = parts.trust.ok_or_else(|| TlsError("ssl.keystore.location is not set".into()))?;
-        let verifier = Arc::new(OfServers { trust, checks_host_name: settings.checks_host_name });
+        let trust = parts
+            .trust
+            .ok_or_else(|| TlsError("ssl.keystore.location is not set".into()))?;
+        let verifier = Arc::new(OfServers {
+            trust,
+            checks_host_name: settings.checks_host_name,
+        });
         let builder = ClientConfig::builder_with_details(parts.provider, parts.time);
-        let builder = builder.with_protocol_versions(&parts.versions).map_err(unusable)?;
-        let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+        let builder = builder
+            .with_protocol_versions(&parts.versions)
+            .map_err(unusable)?;
+        let builder = builder
+            .dangerous()
+            .with_custom_certificate_verifier(verifier);
         let mut config = builder.with_client_cert_resolver(Arc::new(ClientKeys(parts.keys)));
         config.resumption = Resumption::disabled();
         Ok(config)
@@ -155,7 +189,10 @@ fn unusable(error: rustls::Error) -> TlsError {
     TlsError(format!("the TLS settings cannot be used: {error}"))
 }
 
-#[allow(deprecated, reason = "ring has no post-quantum key exchange, which the docs say")]
+#[allow(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, which the docs say"
+)]
 pub(crate) fn all_of_ring() -> CryptoProvider {
     ring::default_provider()
 }
@@ -166,15 +203,25 @@ fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsError> {
     if settings.cipher_suites.is_empty() {
         return Ok(provider);
     }
-    let name =
-        |suite: &SupportedCipherSuite| suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_");
+
+    let name = |suite: &SupportedCipherSuite| {
+        suite
+            .suite()
+            .as_str()
+            .unwrap_or_default()
+            .replace("TLS13_", "TLS_")
+    };
+
     let all = provider.cipher_suites;
     let find = |wanted: &String| all.iter().find(|suite| name(suite) == *wanted).copied();
     provider.cipher_suites = settings.cipher_suites.iter().filter_map(find).collect();
     if provider.cipher_suites.is_empty() {
         let names = all.iter().map(name).collect::<Vec<_>>().join(", ");
-        return Err(TlsError(format!("ssl.cipher.suites has none of the supported suites: {names}")));
+        return Err(TlsError(format!(
+            "ssl.cipher.suites has none of the supported suites: {names}"
+        )));
     }
+
     Ok(provider)
 }
 
@@ -185,24 +232,38 @@ fn versions(
 ) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
     let known = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)];
     let wanted = &settings.enabled_protocols;
-    let is_unknown =
-        |name: &&String| !OLD_VERSIONS.contains(&name.as_str()) && known.iter().all(|one| one.0 != *name);
+    let is_unknown = |name: &&String| {
+        !OLD_VERSIONS.contains(&name.as_str()) && known.iter().all(|one| one.0 != *name)
+    };
     if let Some(name) = wanted.iter().find(is_unknown) {
         return Err(TlsError(format!(
             "ssl.enabled.protocols has `{name}`; the versions are TLSv1.2 and TLSv1.3"
         )));
     }
-    let enabled = known.iter().filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|one| one == name));
+
+    let enabled = known
+        .iter()
+        .filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|one| one == name));
     let mut versions: Vec<_> = enabled.map(|(_, version)| *version).collect();
     if versions.is_empty() {
-        return Err(TlsError("ssl.enabled.protocols must contain TLSv1.2 or TLSv1.3".into()));
+        return Err(TlsError(
+            "ssl.enabled.protocols must contain TLSv1.2 or TLSv1.3".into(),
+        ));
     }
-    versions.retain(|version| provider.cipher_suites.iter().any(|suite| suite.version() == *version));
-    match versions.is_empty() {
-        true => {
-            Err(TlsError("ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".into()))
-        }
-        false => Ok(versions),
+
+    versions.retain(|version| {
+        provider
+            .cipher_suites
+            .iter()
+            .any(|suite| suite.version() == *version)
+    });
+
+    if versions.is_empty() {
+        Err(TlsError(
+            "ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".into(),
+        ))
+    } else {
+        Ok(versions)
     }
 }
 
@@ -211,7 +272,9 @@ struct WallClock(Arc<dyn Clock>);
 
 impl WallClock {
     fn now(&self) -> UnixTime {
-        UnixTime::since_unix_epoch(Duration::from_millis(u64::try_from(self.0.wall().0).unwrap_or(0)))
+        UnixTime::since_unix_epoch(Duration::from_millis(
+            u64::try_from(self.0.wall().0).unwrap_or(0),
+        ))
     }
 }
 

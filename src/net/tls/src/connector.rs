@@ -33,17 +33,31 @@ impl TlsConnector {
 
     /// Trusts only a server that has the certificate in the key store of `settings`, under any host name.
     pub fn pinned(settings: TlsSettings) -> TlsConnector {
-        TlsConnector::with(TlsSettings { checks_host_name: false, ..settings }, Peers::Itself)
+        TlsConnector::with(
+            TlsSettings {
+                checks_host_name: false,
+                ..settings
+            },
+            Peers::Itself,
+        )
     }
 
     /// Encrypts without checking the server's certificate, as Postgres does with `sslmode=require`. It does not
     /// protect against a false server.
     pub fn trusting_any(settings: TlsSettings) -> TlsConnector {
-        TlsConnector::with(TlsSettings { checks_host_name: false, ..settings }, Peers::Unchecked)
+        TlsConnector::with(
+            TlsSettings {
+                checks_host_name: false,
+                ..settings
+            },
+            Peers::Unchecked,
+        )
     }
 
     fn with(settings: TlsSettings, peers: Peers) -> TlsConnector {
-        TlsConnector { stores: Arc::new(Reloading::new(settings, peers)) }
+        TlsConnector {
+            stores: Arc::new(Reloading::new(settings, peers)),
+        }
     }
 
     /// Reads and checks the stores now, so that a mistake is reported before the first connection.
@@ -63,9 +77,16 @@ impl TlsConnector {
         host: &str,
     ) -> Result<Connection, HandshakeError> {
         let config = self.stores.config(runtime).await?;
-        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())
-            .map_err(|_| HandshakeError::Refused(format!("`{host}` is not a valid host name for TLS")))?;
-        handshake(runtime, ClientConnection::new(config, name)?.into(), connection).await
+        let name =
+            ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(|_| {
+                HandshakeError::Refused(format!("`{host}` is not a valid host name for TLS"))
+            })?;
+        handshake(
+            runtime,
+            ClientConnection::new(config, name)?.into(),
+            connection,
+        )
+        .await
     }
 
     /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier ones stay, and the

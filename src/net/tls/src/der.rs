@@ -27,7 +27,11 @@ impl<'a> Value<'a> {
     pub(crate) fn first(bytes: &'a [u8]) -> Option<Value<'a>> {
         let (rest, any) = Any::from_ber(bytes).ok()?;
         let encoded = &bytes[..bytes.len() - rest.len()];
-        Some(Value { tag: *encoded.first()?, content: any.data, encoded })
+        Some(Value {
+            tag: *encoded.first()?,
+            content: any.data,
+            encoded,
+        })
     }
 
     /// The values in a sequence, a set or an explicit tag.
@@ -35,6 +39,7 @@ impl<'a> Value<'a> {
         if self.tag & CONSTRUCTED == 0 {
             return None;
         }
+
         let mut parts = Vec::new();
         let mut rest = self.content;
         while !rest.is_empty() {
@@ -55,6 +60,7 @@ impl<'a> Value<'a> {
         if self.tag & CONSTRUCTED == 0 {
             return Some(self.content.to_vec());
         }
+
         let mut octets = Vec::new();
         for piece in self.parts()? {
             if piece.tag != OCTET_STRING {
@@ -99,12 +105,17 @@ pub(crate) fn value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     match u8::try_from(content.len()) {
         Ok(short) if short < 0x80 => encoded.push(short),
         _ => {
-            let digits: Vec<u8> =
-                content.len().to_be_bytes().into_iter().skip_while(|byte| *byte == 0).collect();
+            let digits: Vec<u8> = content
+                .len()
+                .to_be_bytes()
+                .into_iter()
+                .skip_while(|byte| *byte == 0)
+                .collect();
             encoded.push(0x80 | digits.len() as u8);
             encoded.extend(digits);
         }
     }
+
     encoded.extend(content);
     encoded
 }

@@ -51,7 +51,9 @@ impl From<Error> for HandshakeError {
 /// The error of a read after the handshake. With TLS 1.3, a client learns only now that it was refused.
 pub(crate) fn of_stream(error: &Error) -> io::Error {
     let kind = match error {
-        Error::AlertReceived(alert) if is_about_certificate(*alert) => io::ErrorKind::PermissionDenied,
+        Error::AlertReceived(alert) if is_about_certificate(*alert) => {
+            io::ErrorKind::PermissionDenied
+        }
         _ => io::ErrorKind::InvalidData,
     };
     io::Error::new(kind, sentence(error))
@@ -62,6 +64,7 @@ fn is_about_certificate(alert: AlertDescription) -> bool {
         AccessDenied, BadCertificate, CertificateExpired, CertificateRequired, CertificateRevoked,
         CertificateUnknown, UnknownCA, UnsupportedCertificate,
     };
+
     matches!(
         alert,
         AccessDenied
@@ -77,9 +80,11 @@ fn is_about_certificate(alert: AlertDescription) -> bool {
 
 fn sentence(error: &Error) -> String {
     use PeerIncompatible::{
-        NoCipherSuitesInCommon, ServerDoesNotSupportTls12Or13, ServerTlsVersionIsDisabledByOurConfig,
-        SupportedVersionsExtensionRequired, Tls12NotOffered, Tls12NotOfferedOrEnabled,
+        NoCipherSuitesInCommon, ServerDoesNotSupportTls12Or13,
+        ServerTlsVersionIsDisabledByOurConfig, SupportedVersionsExtensionRequired, Tls12NotOffered,
+        Tls12NotOfferedOrEnabled,
     };
+
     match error {
         Error::InvalidCertificate(CertificateError::Other(cause)) => cause.to_string(),
         Error::NoCertificatesPresented => {

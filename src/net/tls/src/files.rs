@@ -22,11 +22,20 @@ pub async fn read_file(runtime: &Runtime, path: &str) -> io::Result<Vec<u8>> {
         Some(parts) => parts,
         None => (".", path),
     };
-    let file = runtime.storage.attach(directory, false).await?.open(name, Open::Read).await?;
+    let file = runtime
+        .storage
+        .attach(directory, false)
+        .await?
+        .open(name, Open::Read)
+        .await?;
     let len = file.len().await?;
     if len > FILE_MAX {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("{path} is larger than 16 MiB")));
+        return Err(io::Error::new(
+            io::ErrorKind::FileTooLarge,
+            format!("{path} is larger than 16 MiB"),
+        ));
     }
+
     let mut bytes = vec![0; len as usize];
     let read = file.read_up_to_at(0, &mut bytes).await?;
     bytes.truncate(read);
@@ -49,27 +58,43 @@ impl Contents {
     ) -> Result<Contents, TlsError> {
         let keystore = match (&settings.keystore_key, &settings.keystore_location) {
             (Some(key), _) => {
-                let chain = settings.keystore_certificate_chain.as_ref().map_or("", |chain| chain.expose());
+                let chain = settings
+                    .keystore_certificate_chain
+                    .as_ref()
+                    .map_or("", |chain| chain.expose());
                 Some([key.expose(), chain].join("\n").into_bytes())
             }
             (None, Some(path)) => Some(named_by("ssl.keystore.location", runtime, path).await?),
             (None, None) => None,
         };
-        let truststore = match (&settings.truststore_certificates, &settings.truststore_location) {
+
+        let truststore = match (
+            &settings.truststore_certificates,
+            &settings.truststore_location,
+        ) {
             _ if !needs_trust => None,
             (Some(text), _) => Some(text.expose().as_bytes().to_vec()),
             (None, Some(path)) => Some(named_by("ssl.truststore.location", runtime, path).await?),
             (None, None) => Some(system_cas(runtime).await?),
         };
-        Ok(Contents { keystore, truststore })
+
+        Ok(Contents {
+            keystore,
+            truststore,
+        })
     }
 }
 
 async fn named_by(key: &str, runtime: &Runtime, path: &str) -> Result<Vec<u8>, TlsError> {
     if path.contains("-----BEGIN") {
-        return Err(TlsError(format!("{key} must be the path of a file, not PEM text")));
+        return Err(TlsError(format!(
+            "{key} must be the path of a file, not PEM text"
+        )));
     }
-    read_file(runtime, path).await.map_err(|error| TlsError(format!("{key}: {error}")))
+
+    read_file(runtime, path)
+        .await
+        .map_err(|error| TlsError(format!("{key}: {error}")))
 }
 
 async fn system_cas(runtime: &Runtime) -> Result<Vec<u8>, TlsError> {
@@ -78,5 +103,8 @@ async fn system_cas(runtime: &Runtime) -> Result<Vec<u8>, TlsError> {
             return Ok(bytes);
         }
     }
-    Err(TlsError("this system has no file of trusted CAs: set ssl.truststore.location".into()))
+
+    Err(TlsError(
+        "this system has no file of trusted CAs: set ssl.truststore.location".into(),
+    ))
 }

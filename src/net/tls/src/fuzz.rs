@@ -28,7 +28,11 @@ pub fn open_untrusted(bytes: &[u8], password: Option<&str>) {
     }
 
     if let Ok(store) = Store::of_trust(&settings, bytes) {
-        for certificate in store.certificates.iter().filter_map(|der| Certificate::parse(der).ok()) {
+        for certificate in store
+            .certificates
+            .iter()
+            .filter_map(|der| Certificate::parse(der).ok())
+        {
             _ = certificate.subject();
             _ = certificate.alternative_names();
             _ = certificate.check_extensions();

@@ -18,7 +18,14 @@ pub(crate) async fn handshake(
     mut tls: rustls::Connection,
     connection: Connection,
 ) -> Result<Connection, HandshakeError> {
-    let Connection { local, peer, read, mut write, .. } = connection;
+    let Connection {
+        local,
+        peer,
+        read,
+        mut write,
+        ..
+    } = connection;
+
     let mut incoming = Incoming::new(read);
     loop {
         poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await?;
@@ -28,28 +35,46 @@ pub(crate) async fn handshake(
         if incoming.is_empty() && poll_fn(|cx| incoming.poll_fill(cx, 0)).await? == 0 {
             return Err(closed(&tls).into());
         }
+
         if let Err(error) = incoming.feed(&mut tls) {
             let is_old = tls.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_2);
             if is_old
                 && matches!(
                     (&tls, &error),
-                    (rustls::Connection::Server(_), rustls::Error::NoCertificatesPresented)
+                    (
+                        rustls::Connection::Server(_),
+                        rustls::Error::NoCertificatesPresented
+                    )
                 )
             {
                 // rustls would send certificate_required, which TLS 1.2 does not have
                 let _ = write.write_all(&BAD_CERTIFICATE).await;
                 return Err(error.into());
             }
+
             // the alert tells the other side why; the first error matters more than one in sending it
             let _ = poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await;
             return Err(error.into());
         }
     }
+
     let leaf = tls.peer_certificates().and_then(<[_]>::first);
-    let tls_identity = leaf.map(|der| Certificate::parse(der).map(|leaf| leaf.subject())).transpose()?;
-    let security = ConnectionSecurity { protocol: SecurityProtocol::Ssl, tls_identity };
+    let tls_identity = leaf
+        .map(|der| Certificate::parse(der).map(|leaf| leaf.subject()))
+        .transpose()?;
+    let security = ConnectionSecurity {
+        protocol: SecurityProtocol::Ssl,
+        tls_identity,
+    };
+
     let (read, write) = stream::halves(runtime, tls, incoming, write);
-    Ok(Connection { local, peer, security, read, write })
+    Ok(Connection {
+        local,
+        peer,
+        security,
+        read,
+        write,
+    })
 }
 
 fn closed(tls: &rustls::Connection) -> io::Error {

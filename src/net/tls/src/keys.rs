@@ -16,8 +16,15 @@ use crate::x509::signature::{self, SignatureError};
 
 /// The keys of `store` that can be used now, in its order. There is at least one: a store that has grown over the
 /// years may also hold keys that have expired.
-pub(crate) fn certified_keys(store: &Store, now: UnixTime) -> Result<Vec<Arc<CertifiedKey>>, TlsError> {
-    let parsed: Result<Vec<_>, _> = store.certificates.iter().map(|der| Certificate::parse(der)).collect();
+pub(crate) fn certified_keys(
+    store: &Store,
+    now: UnixTime,
+) -> Result<Vec<Arc<CertifiedKey>>, TlsError> {
+    let parsed: Result<Vec<_>, _> = store
+        .certificates
+        .iter()
+        .map(|der| Certificate::parse(der))
+        .collect();
     let all = parsed.map_err(|_| store.refuse("has a certificate that cannot be parsed"))?;
 
     let mut usable = Vec::new();
@@ -30,7 +37,10 @@ pub(crate) fn certified_keys(store: &Store, now: UnixTime) -> Result<Vec<Arc<Cer
     }
 
     if usable.is_empty() {
-        return Err(problems.into_iter().next().unwrap_or_else(|| store.refuse("has no private key")));
+        return Err(problems
+            .into_iter()
+            .next()
+            .unwrap_or_else(|| store.refuse("has no private key")));
     }
     for problem in problems {
         tracing::warn!("one of several keys is not used: {problem}");
@@ -43,11 +53,20 @@ pub(crate) fn certified_keys(store: &Store, now: UnixTime) -> Result<Vec<Arc<Cer
 pub(crate) struct ClientKeys(pub(crate) Vec<Arc<CertifiedKey>>);
 
 impl ResolvesClientCert for ClientKeys {
-    fn resolve(&self, wanted_issuers: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+    fn resolve(
+        &self,
+        wanted_issuers: &[&[u8]],
+        _: &[SignatureScheme],
+    ) -> Option<Arc<CertifiedKey>> {
         let is_wanted = |der: &CertificateDer<'_>| {
-            Certificate::parse(der).is_ok_and(|link| wanted_issuers.contains(&link.x509.issuer().as_raw()))
+            Certificate::parse(der)
+                .is_ok_and(|link| wanted_issuers.contains(&link.x509.issuer().as_raw()))
         };
-        self.0.iter().find(|key| key.cert.iter().any(is_wanted)).or(self.0.first()).cloned()
+        self.0
+            .iter()
+            .find(|key| key.cert.iter().any(is_wanted))
+            .or(self.0.first())
+            .cloned()
     }
 
     fn has_certs(&self) -> bool {
@@ -64,23 +83,29 @@ fn certified_key(
     if all.is_empty() {
         return Err("has no certificate for its private key".to_owned());
     }
-    let matching = all.iter().find_map(|certificate| Some((certificate, signer(key, certificate)?)));
+    let matching = all
+        .iter()
+        .find_map(|certificate| Some((certificate, signer(key, certificate)?)));
     let Some((leaf, signer)) = matching else {
-        let is_supported = any_supported_type(key).is_ok() || all.iter().all(Certificate::has_supported_key);
-        return Err(String::from(match is_supported {
-            true => "has a private key that does not belong to its certificate",
-            false => {
-                "has an unsupported kind of key: use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
-            }
+        let is_supported =
+            any_supported_type(key).is_ok() || all.iter().all(Certificate::has_supported_key);
+        return Err(String::from(if is_supported {
+            "has a private key that does not belong to its certificate"
+        } else {
+            "has an unsupported kind of key: use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
         }));
     };
-    leaf.check_validity(now).map_err(|error| format!("cannot be used: {error}"))?;
+    leaf.check_validity(now)
+        .map_err(|error| format!("cannot be used: {error}"))?;
 
     let mut chain = vec![leaf];
     while let Some(issuer) = next_issuer(&chain, all, now) {
         chain.push(issuer);
     }
-    let chain = chain.iter().map(|certificate| CertificateDer::from(certificate.der.to_vec())).collect();
+    let chain = chain
+        .iter()
+        .map(|certificate| CertificateDer::from(certificate.der.to_vec()))
+        .collect();
     Ok(CertifiedKey::new(chain, signer))
 }
 
@@ -92,7 +117,9 @@ fn next_issuer<'a>(
 ) -> Option<&'a Certificate<'a>> {
     let last = chain.last()?;
     all.iter()
-        .filter(|issuer| last.names_issuer(issuer) && chain.iter().all(|link| link.der != issuer.der))
+        .filter(|issuer| {
+            last.names_issuer(issuer) && chain.iter().all(|link| link.der != issuer.der)
+        })
         // the other side may be able to check a signature that is unsupported here
         .filter(|issuer| signature::verify(last, issuer) != Err(SignatureError::Wrong))
         .min_by_key(|issuer| issuer.check_validity(now).is_err())
@@ -115,5 +142,7 @@ fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKey
     let version = der::value(INTEGER, &[&[1]]);
     let scalar = der::value(OCTET_STRING, &[der::element(sec1, 1)?]);
     let public = der::value(EXPLICIT + 1, &[&der::value(BIT_STRING, &[&[0], point])]);
-    Some(PrivateKeyDer::Sec1(der::value(SEQUENCE, &[&version, &scalar, &public]).into()))
+    Some(PrivateKeyDer::Sec1(
+        der::value(SEQUENCE, &[&version, &scalar, &public]).into(),
+    ))
 }

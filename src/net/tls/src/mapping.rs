@@ -22,20 +22,26 @@ type ChangeCase = fn(&str) -> String;
 
 impl MappingRules {
     pub(crate) fn parse(text: &str) -> Result<MappingRules, TlsError> {
-        let (mut rest, mut rules) = (text, Vec::new());
+        let mut rest = text;
+        let mut rules = Vec::new();
         loop {
             rest = rest.trim_start_matches(|c: char| c == ',' || c.is_whitespace());
             if rest.is_empty() {
                 return Ok(MappingRules(rules));
             }
+
             let number = rules.len() + 1;
-            let refuse =
-                |problem: &str| TlsError(format!("rule {number} of ssl.principal.mapping.rules {problem}"));
+            let refuse = |problem: &str| {
+                TlsError(format!(
+                    "rule {number} of ssl.principal.mapping.rules {problem}"
+                ))
+            };
             let (rule, after) = next_rule(rest).map_err(|problem| refuse(&problem))?;
             rest = after.trim_start();
             if !rest.is_empty() && !rest.starts_with(',') {
                 return Err(refuse(MALFORMED));
             }
+
             rules.push(rule);
         }
     }
@@ -48,16 +54,29 @@ impl MappingRules {
                 return Ok(user);
             }
         }
-        Err(TlsError(format!("no rule of ssl.principal.mapping.rules applies to {}", names::shown(name))))
+
+        Err(TlsError(format!(
+            "no rule of ssl.principal.mapping.rules applies to {}",
+            names::shown(name)
+        )))
     }
 }
 
 impl Rule {
     fn apply(&self, name: &str) -> Result<Option<String>, TooMuchWork> {
-        let Rule::Replace { pattern, replacement, case } = self else { return Ok(Some(name.to_owned())) };
+        let Rule::Replace {
+            pattern,
+            replacement,
+            case,
+        } = self
+        else {
+            return Ok(Some(name.to_owned()));
+        };
+
         if !pattern.matches(name)? {
             return Ok(None);
         }
+
         let user = pattern.replace_all(name, replacement)?;
         Ok(Some(case.map(|case| case(&user)).unwrap_or(user)))
     }
@@ -70,18 +89,31 @@ fn next_rule(text: &str) -> Result<(Rule, &str), String> {
     if let Some(rest) = text.strip_prefix("DEFAULT") {
         return Ok((Rule::Keep, rest));
     }
-    let (pattern, rest) = text.strip_prefix("RULE:").and_then(until_slash).ok_or(MALFORMED)?;
+
+    let (pattern, rest) = text
+        .strip_prefix("RULE:")
+        .and_then(until_slash)
+        .ok_or(MALFORMED)?;
     let (replacement, rest) = until_slash(rest).ok_or(MALFORMED)?;
     let (case, rest): (Option<ChangeCase>, _) = match rest.split_at_checked(1) {
         Some(("L", rest)) => (Some(str::to_lowercase), rest),
         Some(("U", rest)) => (Some(str::to_uppercase), rest),
         _ => (None, rest),
     };
-    let pattern = Pattern::new(pattern).map_err(|error| format!("has an invalid pattern: {error}"))?;
+
+    let pattern =
+        Pattern::new(pattern).map_err(|error| format!("has an invalid pattern: {error}"))?;
     let replacement = pattern
         .lenient_replacement(replacement)
         .map_err(|error| format!("has an invalid replacement: {error}"))?;
-    Ok((Rule::Replace { pattern, replacement, case }, rest))
+    Ok((
+        Rule::Replace {
+            pattern,
+            replacement,
+            case,
+        },
+        rest,
+    ))
 }
 
 /// Splits at the first slash without a backslash before it.
@@ -103,13 +135,16 @@ mod tests {
     use super::*;
 
     fn mapped(rules: &str, name: &str) -> Result<String, String> {
-        MappingRules::parse(rules).and_then(|rules| rules.apply(name)).map_err(|error| error.to_string())
+        MappingRules::parse(rules)
+            .and_then(|rules| rules.apply(name))
+            .map_err(|error| error.to_string())
     }
 
     #[test]
     fn the_first_rule_that_matches_gives_the_name() {
         let rules = "RULE:^CN=(.*?),OU=apps$/$1/L , RULE:^CN=(.*?),O=(.{1,3})$/$1@$2$3/U,\n\
                      RULE:CN=(?<n>a\\/b)/${n}\\/\\$/,DEFAULT";
+
         for (name, expected) in [
             ("CN=Billing,OU=apps", "billing"),
             ("CN=ann,O=eu", "ANN@EU$3"),
@@ -118,19 +153,38 @@ mod tests {
         ] {
             assert_eq!(mapped(rules, name).as_deref(), Ok(expected));
         }
-        assert_eq!(mapped("RULE:(.*)/$1!/", "CN=a").as_deref(), Ok("CN=a!!"), "as Java's replaceAll");
+
+        assert_eq!(
+            mapped("RULE:(.*)/$1!/", "CN=a").as_deref(),
+            Ok("CN=a!!"),
+            "as Java's replaceAll"
+        );
         assert_eq!(mapped("RULE:CN=(.)/$12/", "CN=a").as_deref(), Ok("a2"));
     }
 
     #[test]
     fn invalid_rules_and_names_without_a_rule_are_refused() {
-        for rules in
-            ["default", "DEFAULTS", "RULE:a/b", "RULE:a/b/LU", "RULE:(/b/", "RULE:\\X/b/", "RULE:a/$x/"]
-        {
+        for rules in [
+            "default",
+            "DEFAULTS",
+            "RULE:a/b",
+            "RULE:a/b/LU",
+            "RULE:(/b/",
+            "RULE:\\X/b/",
+            "RULE:a/$x/",
+        ] {
             let error = mapped(&format!("DEFAULT,{rules}"), "CN=a").unwrap_err();
-            assert!(error.starts_with("rule 2 of ssl.principal.mapping.rules"), "{rules}: {error}");
+            assert!(
+                error.starts_with("rule 2 of ssl.principal.mapping.rules"),
+                "{rules}: {error}"
+            );
         }
-        assert!(mapped("RULE:CN=b/b/", "CN=a").unwrap_err().ends_with("applies to CN=a"));
+
+        assert!(
+            mapped("RULE:CN=b/b/", "CN=a")
+                .unwrap_err()
+                .ends_with("applies to CN=a")
+        );
     }
 
     #[test]
@@ -144,8 +198,11 @@ mod tests {
 
     #[test]
     fn a_rule_that_takes_too_much_work_refuses_the_client() {
-        let error =
-            mapped("RULE:CN=(?=x)(x+x+)+y/guest/,DEFAULT", &format!("CN={}", "x".repeat(60))).unwrap_err();
+        let error = mapped(
+            "RULE:CN=(?=x)(x+x+)+y/guest/,DEFAULT",
+            &format!("CN={}", "x".repeat(60)),
+        )
+        .unwrap_err();
         assert!(error.contains("needs too much work"), "{error}");
     }
 

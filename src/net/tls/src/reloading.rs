@@ -42,8 +42,16 @@ pub(crate) struct Reloading<C> {
 
 impl<C: Side> Reloading<C> {
     pub(crate) fn new(settings: TlsSettings, peers: Peers) -> Reloading<C> {
-        let state = State { wanted: Arc::new(settings), loaded: None, next_check: Instant(0), logged: None };
-        Reloading { peers, state: Mutex::new(state) }
+        let state = State {
+            wanted: Arc::new(settings),
+            loaded: None,
+            next_check: Instant(0),
+            logged: None,
+        };
+        Reloading {
+            peers,
+            state: Mutex::new(state),
+        }
     }
 
     /// The configuration for a new connection. Fails only if none has ever been loaded.
@@ -59,7 +67,9 @@ impl<C: Side> Reloading<C> {
         if now < state.next_check {
             return Ok(old.config.clone());
         }
+
         state.next_check = now.after(CHECK_INTERVAL);
+
         // other connections do not wait for the files
         drop(state);
         let new = self.load(runtime, wanted.clone(), Some(old.clone())).await;
@@ -68,10 +78,17 @@ impl<C: Side> Reloading<C> {
             _ if !Arc::ptr_eq(&state.wanted, &wanted) => {}
             Ok(new) => {
                 if !Arc::ptr_eq(&new, &old) {
-                    let (keystore, truststore) = (&wanted.keystore_location, &wanted.truststore_location);
-                    tracing::info!(keystore, truststore, "new connections use the changed TLS stores");
+                    let keystore = &wanted.keystore_location;
+                    let truststore = &wanted.truststore_location;
+                    tracing::info!(
+                        keystore,
+                        truststore,
+                        "new connections use the changed TLS stores"
+                    );
                 }
-                (state.loaded, state.logged) = (Some(new), None);
+
+                state.loaded = Some(new);
+                state.logged = None;
             }
             Err(error) if state.logged.as_ref() == Some(&error) => {}
             Err(error) => {
@@ -79,11 +96,16 @@ impl<C: Side> Reloading<C> {
                 state.logged = Some(error);
             }
         }
+
         Ok(state.loaded.as_ref().unwrap_or(&old).config.clone())
     }
 
     /// Whether `settings` could replace the current ones.
-    pub(crate) async fn check(&self, runtime: &Runtime, settings: TlsSettings) -> Result<(), TlsError> {
+    pub(crate) async fn check(
+        &self,
+        runtime: &Runtime,
+        settings: TlsSettings,
+    ) -> Result<(), TlsError> {
         let old = self.state.lock().await.loaded.clone();
         self.load(runtime, Arc::new(settings), old).await.map(drop)
     }
@@ -94,8 +116,11 @@ impl<C: Side> Reloading<C> {
         if *state.wanted == settings {
             return;
         }
-        (state.wanted, state.next_check) = (Arc::new(settings), Instant(0));
+
+        state.wanted = Arc::new(settings);
+        state.next_check = Instant(0);
         drop(state);
+
         // without an earlier configuration, the next connection reports the error
         let _ = self.config(runtime).await;
     }
@@ -113,36 +138,65 @@ impl<C: Side> Reloading<C> {
             Peers::Itself | Peers::Unchecked => false,
         };
         let contents = Contents::read(runtime, &settings, needs_trust).await?;
-        if let Some(old) = old.as_ref().filter(|old| old.settings == settings && old.contents == contents) {
+        if let Some(old) = old
+            .as_ref()
+            .filter(|old| old.settings == settings && old.contents == contents)
+        {
             return Ok(old.clone());
         }
+
         let clock = runtime.clock.clone();
         let build = move || {
             let parts = Parts::new(&settings, &contents, peers, clock)?;
             let key = parts.keys.first().cloned();
-            if let Some((old, new)) = old.as_ref().and_then(|old| old.key.as_ref()).zip(key.as_ref()) {
+            if let Some((old, new)) = old
+                .as_ref()
+                .and_then(|old| old.key.as_ref())
+                .zip(key.as_ref())
+            {
                 check_same_names(&settings, old, new)?;
             }
+
             let config = Arc::new(C::build(&settings, parts)?);
-            Ok(Arc::new(Loaded { settings, contents, key, config }))
+            Ok(Arc::new(Loaded {
+                settings,
+                contents,
+                key,
+                config,
+            }))
         };
         runtime.blocking(build).await
     }
 }
 
 /// Kafka's rule: another name is another principal, and a host name that is gone locks clients out.
-fn check_same_names(settings: &TlsSettings, old: &CertifiedKey, new: &CertifiedKey) -> Result<(), TlsError> {
-    let Some((old, new)) = old.cert.first().zip(new.cert.first()) else { return Ok(()) };
-    let (old, new) = (Certificate::parse(old)?, Certificate::parse(new)?);
+fn check_same_names(
+    settings: &TlsSettings,
+    old: &CertifiedKey,
+    new: &CertifiedKey,
+) -> Result<(), TlsError> {
+    let Some((old, new)) = old.cert.first().zip(new.cert.first()) else {
+        return Ok(());
+    };
+
+    let old = Certificate::parse(old)?;
+    let new = Certificate::parse(new)?;
     if !settings.allows_dn_changes && !old.subject().eq_ignore_ascii_case(&new.subject()) {
         let name = old.subject();
-        return Err(new.refuse(&format!("cannot replace that of {name} without ssl.allow.dn.changes=true")));
+        return Err(new.refuse(&format!(
+            "cannot replace that of {name} without ssl.allow.dn.changes=true"
+        )));
     }
+
     let names = new.alternative_names();
-    match old.alternative_names().iter().find(|name| !settings.allows_san_changes && !names.contains(name)) {
-        Some(name) => {
-            Err(new.refuse(&format!("lacks the earlier name {name}, which needs ssl.allow.san.changes=true")))
-        }
+    match old
+        .alternative_names()
+        .iter()
+        .find(|name| !settings.allows_san_changes && !names.contains(name))
+    {
+        Some(name) => Err(new.refuse(&format!(
+            "lacks the earlier name {name}, which needs ssl.allow.san.changes=true"
+        ))),
         None => Ok(()),
     }
 }

@@ -27,8 +27,20 @@ pub(crate) fn halves(
 ) -> (Box<dyn ReadHalf>, Box<dyn WriteHalf>) {
     tls.set_buffer_limit(Some(2 * CHUNK));
     let tls = runtime.shared(tls);
-    let read = TlsRead { tls: tls.clone(), incoming, failure: None };
-    let write = TlsWrite { tls, socket, queued: 0, buffer: Vec::new(), reading: None, is_aborted: false };
+    let read = TlsRead {
+        tls: tls.clone(),
+        incoming,
+        failure: None,
+    };
+
+    let write = TlsWrite {
+        tls,
+        socket,
+        queued: 0,
+        buffer: Vec::new(),
+        reading: None,
+        is_aborted: false,
+    };
     (Box::new(read), Box::new(write))
 }
 
@@ -41,7 +53,11 @@ pub(crate) struct Incoming {
 
 impl Incoming {
     pub(crate) fn new(socket: Box<dyn ReadHalf>) -> Incoming {
-        Incoming { socket, bytes: Vec::new(), used: 0 }
+        Incoming {
+            socket,
+            bytes: Vec::new(),
+            used: 0,
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -49,7 +65,11 @@ impl Incoming {
     }
 
     /// Reads about `wanted` bytes into the empty buffer. 0 means the end of the stream.
-    pub(crate) fn poll_fill(&mut self, cx: &mut Context<'_>, wanted: usize) -> Poll<io::Result<usize>> {
+    pub(crate) fn poll_fill(
+        &mut self,
+        cx: &mut Context<'_>,
+        wanted: usize,
+    ) -> Poll<io::Result<usize>> {
         self.used = 0;
         self.bytes.clear();
         self.bytes.reserve_exact(wanted.clamp(READ_MIN, CHUNK));
@@ -96,6 +116,7 @@ impl TlsRead {
                     Err(_) => self.failure = self.incoming.feed(tls).err(),
                 }
             }
+
             false
         })
     }
@@ -115,6 +136,7 @@ impl AsyncRead for TlsRead {
             if let Some(failure) = &self.failure {
                 return Poll::Ready(Err(error::of_stream(failure)));
             }
+
             // many clients close without close_notify; their messages have lengths, so a cut is noticed above
             if ready!(self.incoming.poll_fill(cx, room))? == 0 {
                 return Poll::Ready(Ok(()));
@@ -141,29 +163,45 @@ struct TlsWrite {
 
 impl TlsWrite {
     fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.tls.with_now(|tls| poll_send(tls, &mut *self.socket, cx)))?;
+        ready!(
+            self.tls
+                .with_now(|tls| poll_send(tls, &mut *self.socket, cx))
+        )?;
         self.queued = 0;
         Poll::Ready(Ok(()))
     }
 
     /// Small writes are collected, so that a reply with many parts needs few system calls.
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.queued < CHUNK { Poll::Ready(Ok(())) } else { self.poll_drain(cx) }
+        if self.queued < CHUNK {
+            Poll::Ready(Ok(()))
+        } else {
+            self.poll_drain(cx)
+        }
     }
 
     fn encrypt(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        let taken = self.tls.with_now(|tls| tls.writer().write_vectored(slices))?;
+        let taken = self
+            .tls
+            .with_now(|tls| tls.writer().write_vectored(slices))?;
         self.queued += taken + RECORD_OVERHEAD;
         Ok(taken)
     }
 
     fn start_reading(&mut self, file: &dyn File, offset: u64, len: usize) -> io::Result<Reading> {
-        let unsupported = || io::Error::new(io::ErrorKind::Unsupported, "this file cannot be sent over TLS");
+        let unsupported = || {
+            io::Error::new(
+                io::ErrorKind::Unsupported,
+                "this file cannot be sent over TLS",
+            )
+        };
         let file = file.handle().ok_or_else(unsupported)?;
-        let (mut buffer, len) = (std::mem::take(&mut self.buffer), len.min(CHUNK));
+        let mut buffer = std::mem::take(&mut self.buffer);
+        let len = len.min(CHUNK);
         if buffer.len() < len {
             buffer = vec![0; len];
         }
+
         let read = async move {
             let read = file.read_at(offset, &mut buffer[..len]).await;
             (buffer, read)
@@ -173,7 +211,11 @@ impl TlsWrite {
 }
 
 impl AsyncWrite for TlsWrite {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(cx, &[IoSlice::new(bytes)])
     }
 
@@ -221,6 +263,7 @@ impl WriteHalf for TlsWrite {
             self.reading = Some(reading);
             return Poll::Pending;
         };
+
         let sent = read.and_then(|read| self.encrypt(&[IoSlice::new(&buffer[..read.min(len)])]));
         self.buffer = buffer;
         Poll::Ready(sent)
@@ -256,6 +299,7 @@ pub(crate) fn poll_send(
             Err(error) => return Poll::Ready(Err(error)),
         }
     }
+
     Poll::Ready(Ok(()))
 }
 

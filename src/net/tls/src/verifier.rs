@@ -36,12 +36,26 @@ pub(crate) struct OfClients {
 
 impl OfClients {
     pub(crate) fn new(trust: Trust, is_required: bool) -> OfClients {
-        let names = trust.certificates().into_iter().map(|trusted| trusted.encoded_subject().to_vec());
+        let names = trust
+            .certificates()
+            .into_iter()
+            .map(|trusted| trusted.encoded_subject().to_vec());
+
         let mut hints: Vec<DistinguishedName> = names.map(DistinguishedName::from).collect();
-        if hints.iter().map(|name| name.as_ref().len() + 2).sum::<usize>() > HINTS_MAX {
+        if hints
+            .iter()
+            .map(|name| name.as_ref().len() + 2)
+            .sum::<usize>()
+            > HINTS_MAX
+        {
             hints.clear();
         }
-        OfClients { trust, is_required, hints }
+
+        OfClients {
+            trust,
+            is_required,
+            hints,
+        }
     }
 }
 
@@ -54,7 +68,11 @@ impl ServerCertVerifier for OfServers {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self.trust.verify(leaf, intermediates, Purpose::Server, now).map_err(invalid)?;
+        let verified = self
+            .trust
+            .verify(leaf, intermediates, Purpose::Server, now)
+            .map_err(invalid)?;
+
         if self.checks_host_name {
             let leaf = Certificate::parse(leaf).map_err(invalid)?;
             check_host(&leaf, host, &verified).map_err(invalid)?;
@@ -100,7 +118,9 @@ impl ClientCertVerifier for OfClients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.trust.verify(leaf, intermediates, Purpose::Client, now).map_err(invalid)?;
+        self.trust
+            .verify(leaf, intermediates, Purpose::Client, now)
+            .map_err(invalid)?;
         Ok(ClientCertVerified::assertion())
     }
 
@@ -129,19 +149,37 @@ impl ClientCertVerifier for OfClients {
 
 /// As in Java, the common name counts only for a certificate without DNS names, and never for an address. Nor does
 /// it count outside the name constraints of the CAs.
-fn check_host(leaf: &Certificate<'_>, host: &ServerName<'_>, verified: &Verified) -> Result<(), TlsError> {
+fn check_host(
+    leaf: &Certificate<'_>,
+    host: &ServerName<'_>,
+    verified: &Verified,
+) -> Result<(), TlsError> {
     let host = match host {
         ServerName::IpAddress(address) => HostName::Ip((*address).into()),
         name => HostName::Dns(name.to_str().into_owned()),
     };
+
     let mut known = leaf.alternative_names();
     if !known.iter().any(|name| matches!(name, HostName::Dns(_))) {
-        known.extend(leaf.common_name().filter(|name| verified.may_name(name)).map(HostName::Dns));
+        known.extend(
+            leaf.common_name()
+                .filter(|name| verified.may_name(name))
+                .map(HostName::Dns),
+        );
     }
+
     if known.iter().any(|name| name.covers(&host)) {
         return Ok(());
     }
-    let known = names::shown(&known.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
+
+    let known = names::shown(
+        &known
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", "),
+    );
+
     Err(leaf.refuse(&format!(
         "is for [{known}], not for {host}: add it to the subject alternative names, or set \
          ssl.endpoint.identification.algorithm to nothing"
@@ -155,11 +193,21 @@ fn tls12_signature(
     leaf: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
-    let of_scheme = trust.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
+    let of_scheme = trust
+        .algorithms
+        .mapping
+        .iter()
+        .filter(|(scheme, _)| *scheme == signed.scheme);
+
     let algorithms = of_scheme.flat_map(|(_, algorithms)| algorithms.iter());
-    match Certificate::parse(leaf).map_err(invalid)?.has_signed(message, signed.signature(), algorithms) {
-        true => Ok(HandshakeSignatureValid::assertion()),
-        false => Err(CertificateError::BadSignature.into()),
+    if Certificate::parse(leaf).map_err(invalid)?.has_signed(
+        message,
+        signed.signature(),
+        algorithms,
+    ) {
+        Ok(HandshakeSignatureValid::assertion())
+    } else {
+        Err(CertificateError::BadSignature.into())
     }
 }
 
@@ -170,7 +218,12 @@ fn tls13_signature(
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
     let leaf = Certificate::parse(leaf).map_err(invalid)?;
-    verify_tls13_signature_with_raw_key(message, &leaf.public_key_info().into(), signed, &trust.algorithms)
+    verify_tls13_signature_with_raw_key(
+        message,
+        &leaf.public_key_info().into(),
+        signed,
+        &trust.algorithms,
+    )
 }
 
 fn invalid(error: TlsError) -> Error {

@@ -15,7 +15,9 @@ const NOW: Timestamp = Timestamp(1_700_000_000_000);
 fn batch(codec: Compression, count: usize, size: usize) -> Bytes {
     let mut builder = BatchBuilder::new(codec);
     for i in 0..count {
-        let value: Vec<u8> = (0..size).map(|at| b"{\"name\":\"order\",\"id\":"[at * (i + 7) % 21]).collect();
+        let value: Vec<u8> = (0..size)
+            .map(|at| b"{\"name\":\"order\",\"id\":"[at * (i + 7) % 21])
+            .collect();
         builder.append(NOW, Some(&(i as u32).to_be_bytes()), Some(&value), &[]);
     }
     builder.build(Offset(0))
@@ -26,15 +28,21 @@ fn checksum(c: &mut Criterion) {
     for size in [64, 1 << 10, 16 << 10, 1 << 20, 64 << 20] {
         let bytes = vec![0x5a; size];
         group.throughput(Throughput::Bytes(size as u64));
-        group.bench_function(format!("{size} bytes"), |b| b.iter(|| crc32c(black_box(&bytes))));
+        group.bench_function(format!("{size} bytes"), |b| {
+            b.iter(|| crc32c(black_box(&bytes)))
+        });
     }
+
     // the memory bandwidth of the machine, for comparison with the largest checksum
     let bytes = vec![0x5au8; 64 << 20];
     group.throughput(Throughput::Bytes(64 << 20));
+
     group.bench_function("67108864 bytes, only added up", |b| {
         b.iter(|| {
             let (words, _) = black_box(&bytes).as_chunks::<8>();
-            words.iter().fold(0u64, |sum, word| sum.wrapping_add(u64::from_ne_bytes(*word)))
+            words.iter().fold(0u64, |sum, word| {
+                sum.wrapping_add(u64::from_ne_bytes(*word))
+            })
         });
     });
 }
@@ -42,13 +50,19 @@ fn checksum(c: &mut Criterion) {
 fn validation(c: &mut Criterion) {
     let mut group = c.benchmark_group("validate a produced batch");
     let rules = ProduceRules::defaults(NOW);
+
     for (count, size) in [(1, 100), (16, 1_000), (160, 100)] {
         for codec in Compression::ALL {
             let bytes = batch(codec, count, size);
             let mut validator = Validator::new();
             group.throughput(Throughput::Bytes((count * size) as u64));
+
             group.bench_function(format!("{count} records of {size} bytes, {codec}"), |b| {
-                b.iter(|| validator.validate(black_box(&bytes).clone(), &rules).expect("a good batch"));
+                b.iter(|| {
+                    validator
+                        .validate(black_box(&bytes).clone(), &rules)
+                        .expect("a good batch")
+                });
             });
         }
     }
@@ -59,10 +73,15 @@ fn records(c: &mut Criterion) {
     for (count, size) in [(16, 1_000), (160, 100)] {
         let whole = Batch::parse(batch(Compression::None, count, size)).expect("a batch");
         group.throughput(Throughput::Elements(count as u64));
+
         group.bench_function(format!("{count} records of {size} bytes"), |b| {
             b.iter(|| {
-                let records = black_box(&whole).records(&Limits::default()).expect("a batch");
-                records.map(|record| record.expect("a record").offset.get()).sum::<i64>()
+                let records = black_box(&whole)
+                    .records(&Limits::default())
+                    .expect("a batch");
+                records
+                    .map(|record| record.expect("a record").offset.get())
+                    .sum::<i64>()
             });
         });
     }

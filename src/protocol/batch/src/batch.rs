@@ -28,11 +28,16 @@ impl Batch {
         if bytes.len() < HEADER_LEN {
             return Ok(None);
         }
+
         let header = BatchHeader::parse(bytes)?;
         if bytes.len() < header.total_len() {
             return Ok(None);
         }
-        let batch = Batch { header, bytes: bytes.split_to(header.total_len()) };
+
+        let batch = Batch {
+            header,
+            bytes: bytes.split_to(header.total_len()),
+        };
         always!(batch.bytes.len() >= HEADER_LEN);
         Ok(Some(batch))
     }
@@ -42,8 +47,14 @@ impl Batch {
         let have = bytes.len();
         match Batch::split_first(&mut bytes)? {
             Some(batch) if bytes.is_empty() => Ok(batch),
-            Some(batch) => Err(BatchError::Truncated { have, need: batch.header.total_len() }),
-            None => Err(BatchError::Truncated { have, need: need_of(&bytes) }),
+            Some(batch) => Err(BatchError::Truncated {
+                have,
+                need: batch.header.total_len(),
+            }),
+            None => Err(BatchError::Truncated {
+                have,
+                need: need_of(&bytes),
+            }),
         }
     }
 
@@ -53,7 +64,10 @@ impl Batch {
         if computed == self.header.crc {
             Ok(())
         } else {
-            Err(BatchError::Crc { stored: self.header.crc, computed })
+            Err(BatchError::Crc {
+                stored: self.header.crc,
+                computed,
+            })
         }
     }
 
@@ -70,17 +84,22 @@ impl Batch {
         place[..8].copy_from_slice(&base.get().to_be_bytes());
         place[8..PREFIX].copy_from_slice(&self.header.batch_length.to_be_bytes());
         place[PREFIX..].copy_from_slice(&epoch.get().to_be_bytes());
-        [Bytes::copy_from_slice(&place), self.bytes.slice(PLACE_LEN..)]
+        [
+            Bytes::copy_from_slice(&place),
+            self.bytes.slice(PLACE_LEN..),
+        ]
     }
 
     /// The batch with timestamp type `kind` and maximum timestamp `max`. If this changes the header, the
     /// batch is copied once with a new CRC.
     #[must_use]
     pub fn stamped(self, kind: TimestampType, max: Timestamp) -> Batch {
-        let unchanged = self.header.attributes.timestamp_type() == kind && self.header.max_timestamp == max;
+        let unchanged =
+            self.header.attributes.timestamp_type() == kind && self.header.max_timestamp == max;
         if unchanged {
             return self;
         }
+
         let mut header = self.header;
         header.attributes = header.attributes.known().with_timestamp_type(kind);
         header.max_timestamp = max;
@@ -97,7 +116,10 @@ impl Batch {
         bytes.extend_from_slice(&header.encode());
         bytes.extend_from_slice(payload);
         always!(bytes.len() == header.total_len());
-        Batch { header, bytes: bytes.freeze() }
+        Batch {
+            header,
+            bytes: bytes.freeze(),
+        }
     }
 }
 

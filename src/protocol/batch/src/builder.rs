@@ -52,7 +52,12 @@ impl BatchBuilder {
 
     /// Sets the idempotent producer.
     #[must_use]
-    pub fn producer(mut self, id: ProducerId, epoch: ProducerEpoch, base_sequence: Sequence) -> Self {
+    pub fn producer(
+        mut self,
+        id: ProducerId,
+        epoch: ProducerEpoch,
+        base_sequence: Sequence,
+    ) -> Self {
         self.producer_id = id;
         self.producer_epoch = epoch;
         self.base_sequence = base_sequence;
@@ -113,9 +118,16 @@ impl BatchBuilder {
         if self.count == 0 {
             self.base_timestamp = timestamp;
         }
+
         self.max_timestamp = self.max_timestamp.max(timestamp);
         let timestamp_delta = timestamp.get().wrapping_sub(self.base_timestamp.get());
-        let fields = Fields { timestamp_delta, offset_delta: self.count, key, value, headers };
+        let fields = Fields {
+            timestamp_delta,
+            offset_delta: self.count,
+            key,
+            value,
+            headers,
+        };
         fields.put(&mut self.bytes);
         self.count += 1;
         self
@@ -141,6 +153,7 @@ impl BatchBuilder {
     pub fn build_with(mut self, base_offset: Offset, codecs: &mut Codecs) -> Bytes {
         always!(self.count > 0, "a batch has at least one record");
         always!(base_offset >= Offset::ZERO, "{base_offset:?}");
+
         let mut bytes = std::mem::take(&mut self.bytes);
         if self.compression != Compression::None {
             let records = bytes;
@@ -148,6 +161,7 @@ impl BatchBuilder {
             bytes.resize(HEADER_LEN, 0);
             codecs.compress(self.compression, &records[HEADER_LEN..], &mut bytes);
         }
+
         let mut header = self.header(base_offset, bytes.len());
         bytes[..HEADER_LEN].copy_from_slice(&header.encode());
         header.crc = crc32c(&bytes[CRC_COVERS_FROM..]);
@@ -193,10 +207,18 @@ impl Fields<'_> {
             + len_of(self.key)
             + len_of(self.value)
             + varint::len_i32(length(self.headers.len()))
-            + headers.map(|h| len_of(Some(&h.key)) + len_of(h.value.as_deref())).sum::<usize>();
-        always!(out.len() + size <= RECORDS_LEN_MAX, "a batch of {} + {size} bytes", out.len());
+            + headers
+                .map(|h| len_of(Some(&h.key)) + len_of(h.value.as_deref()))
+                .sum::<usize>();
+
+        always!(
+            out.len() + size <= RECORDS_LEN_MAX,
+            "a batch of {} + {size} bytes",
+            out.len()
+        );
         out.reserve(size + 5);
         varint::put_i32(out, length(size));
+
         let start = out.len();
         out.push(0);
         varint::put_i64(out, self.timestamp_delta);
@@ -204,18 +226,37 @@ impl Fields<'_> {
         put_bytes(out, self.key);
         put_bytes(out, self.value);
         varint::put_i32(out, length(self.headers.len()));
+
         for header in self.headers {
             put_bytes(out, Some(&header.key));
             put_bytes(out, header.value.as_deref());
         }
-        always!(out.len() == start + size, "a record of {size} bytes took {}", out.len() - start);
+
+        always!(
+            out.len() == start + size,
+            "a record of {size} bytes took {}",
+            out.len() - start
+        );
     }
 }
 
 /// Appends `record` to `out`, with deltas relative to its batch.
-pub(crate) fn put_record(out: &mut Vec<u8>, timestamp_delta: i64, offset_delta: i32, record: &Record) {
-    let (key, value) = (record.key.as_deref(), record.value.as_deref());
-    Fields { timestamp_delta, offset_delta, key, value, headers: &record.headers }.put(out);
+pub(crate) fn put_record(
+    out: &mut Vec<u8>,
+    timestamp_delta: i64,
+    offset_delta: i32,
+    record: &Record,
+) {
+    let key = record.key.as_deref();
+    let value = record.value.as_deref();
+    Fields {
+        timestamp_delta,
+        offset_delta,
+        key,
+        value,
+        headers: &record.headers,
+    }
+    .put(out);
 }
 
 fn length(count: usize) -> i32 {

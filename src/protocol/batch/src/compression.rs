@@ -23,7 +23,9 @@ pub(crate) const INTO_MEMORY: &str = "writing into memory does not fail";
 
 /// Java can only read independent blocks, and writes blocks of 64 KiB.
 pub(crate) fn java_lz4_frame() -> FrameInfo {
-    FrameInfo::new().block_size(BlockSize::Max64KB).block_mode(BlockMode::Independent)
+    FrameInfo::new()
+        .block_size(BlockSize::Max64KB)
+        .block_mode(BlockMode::Independent)
 }
 
 /// Converts `compression.gzip.level`. Values other than 1 to 9, such as -1, mean zlib's default.
@@ -37,12 +39,16 @@ pub(crate) fn gzip_level(level: Option<i32>) -> flate2::Compression {
 /// Converts `compression.lz4.level` to a level of LZ4's high compression. `None` stands for the fast
 /// compressor, which Kafka also uses at its default level.
 pub(crate) fn lz4_high_level(level: Option<i32>) -> Option<i32> {
-    level.filter(|level| *level != LZ4_LEVEL).map(|level| level.clamp(1, LZ4_LEVEL_MAX))
+    level
+        .filter(|level| *level != LZ4_LEVEL)
+        .map(|level| level.clamp(1, LZ4_LEVEL_MAX))
 }
 
 /// Limits `compression.zstd.level` to the range of zstd.
 pub(crate) fn zstd_level(level: Option<i32>) -> i32 {
-    level.unwrap_or(ZSTD_LEVEL).clamp(zstd_safe::min_c_level(), zstd_safe::max_c_level())
+    level
+        .unwrap_or(ZSTD_LEVEL)
+        .clamp(zstd_safe::min_c_level(), zstd_safe::max_c_level())
 }
 
 /// The largest window for writing is 2 MiB, zstd's own value at Kafka's default level. Without this limit,
@@ -75,8 +81,13 @@ pub enum Compression {
 
 impl Compression {
     /// All codecs, ordered by id.
-    pub const ALL: [Compression; 5] =
-        [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
+    pub const ALL: [Compression; 5] = [
+        Compression::None,
+        Compression::Gzip,
+        Compression::Snappy,
+        Compression::Lz4,
+        Compression::Zstd,
+    ];
 
     /// The codec with this id in a batch's attributes.
     pub const fn from_id(id: u8) -> Option<Compression> {
@@ -110,7 +121,9 @@ impl Compression {
     pub fn from_name(name: &str) -> Option<Compression> {
         match name {
             "uncompressed" => Some(Compression::None),
-            _ => Compression::ALL.into_iter().find(|codec| codec.name() == name),
+            _ => Compression::ALL
+                .into_iter()
+                .find(|codec| codec.name() == name),
         }
     }
 }
@@ -188,10 +201,21 @@ impl Codecs {
 
     /// Drops zstd contexts that a batch made grow too large.
     pub(crate) fn settle(&mut self) {
-        if self.reading.zstd.as_ref().is_some_and(|context| context.sizeof() > ZSTD_CONTEXT_KEPT_MAX) {
+        if self
+            .reading
+            .zstd
+            .as_ref()
+            .is_some_and(|context| context.sizeof() > ZSTD_CONTEXT_KEPT_MAX)
+        {
             self.reading.zstd = None;
         }
-        if self.writing.zstd.as_ref().is_some_and(|context| context.sizeof() > ZSTD_CONTEXT_KEPT_MAX) {
+
+        if self
+            .writing
+            .zstd
+            .as_ref()
+            .is_some_and(|context| context.sizeof() > ZSTD_CONTEXT_KEPT_MAX)
+        {
             self.writing.zstd = None;
         }
     }
@@ -207,7 +231,9 @@ impl Reading {
                 .expect("the limit is one that zstd knows");
             context
         });
-        context.reset(zstd_safe::ResetDirective::SessionOnly).expect("a session can always be reset");
+        context
+            .reset(zstd_safe::ResetDirective::SessionOnly)
+            .expect("a session can always be reset");
         context
     }
 }
@@ -216,16 +242,26 @@ impl Writing {
     /// The zstd context at `level`, reset from any earlier payload.
     pub(crate) fn zstd(&mut self, level: i32) -> &mut zstd_safe::CCtx<'static> {
         let context = self.zstd.get_or_insert_with(zstd_safe::CCtx::create);
-        context.reset(zstd_safe::ResetDirective::SessionOnly).expect("a session can always be reset");
+        context
+            .reset(zstd_safe::ResetDirective::SessionOnly)
+            .expect("a session can always be reset");
+
         // lower levels have smaller windows, and 0 keeps those
-        let window = if level > ZSTD_LEVEL { ZSTD_WINDOW_LOG } else { 0 };
-        for parameter in
-            [zstd_safe::CParameter::CompressionLevel(level), zstd_safe::CParameter::WindowLog(window)]
-        {
+        let window = if level > ZSTD_LEVEL {
+            ZSTD_WINDOW_LOG
+        } else {
+            0
+        };
+
+        for parameter in [
+            zstd_safe::CParameter::CompressionLevel(level),
+            zstd_safe::CParameter::WindowLog(window),
+        ] {
             context
                 .set_parameter(parameter)
                 .expect("every level is clamped to one that zstd has, and so the window");
         }
+
         context
     }
 

@@ -85,7 +85,11 @@ pub struct EndMarker {
 impl EndMarker {
     /// The type of the control record.
     pub const fn kind(self) -> ControlRecordType {
-        if self.committed { ControlRecordType::Commit } else { ControlRecordType::Abort }
+        if self.committed {
+            ControlRecordType::Commit
+        } else {
+            ControlRecordType::Abort
+        }
     }
 
     /// The value of the control record: version 0, then the coordinator epoch.
@@ -98,13 +102,22 @@ impl EndMarker {
 
 /// Decodes the key of a control record. Newer versions may have more than the first four bytes.
 pub fn read_control(record: &Record) -> Result<ControlKey, BatchError> {
-    let key = record.key.as_deref().ok_or(BatchError::Control("it has no key"))?;
-    let key = key.first_chunk::<4>().ok_or(BatchError::Control("its key is shorter than four bytes"))?;
+    let key = record
+        .key
+        .as_deref()
+        .ok_or(BatchError::Control("it has no key"))?;
+    let key = key
+        .first_chunk::<4>()
+        .ok_or(BatchError::Control("its key is shorter than four bytes"))?;
     let version = i16::from_be_bytes([key[0], key[1]]);
     if version < 0 {
         return Err(BatchError::Control("the version of its key is negative"));
     }
-    Ok(ControlKey { version, kind: ControlRecordType::from_wire(i16::from_be_bytes([key[2], key[3]])) })
+
+    Ok(ControlKey {
+        version,
+        kind: ControlRecordType::from_wire(i16::from_be_bytes([key[2], key[3]])),
+    })
 }
 
 /// Decodes the end marker of a transaction; `None` if `record` is another control record.
@@ -114,14 +127,22 @@ pub fn read_end_marker(record: &Record) -> Result<Option<EndMarker>, BatchError>
         ControlRecordType::Commit => true,
         _ => return Ok(None),
     };
-    let value = record.value.as_deref().ok_or(BatchError::Control("the marker has no value"))?;
-    let value =
-        value.first_chunk::<6>().ok_or(BatchError::Control("the marker is shorter than six bytes"))?;
+    let value = record
+        .value
+        .as_deref()
+        .ok_or(BatchError::Control("the marker has no value"))?;
+    let value = value
+        .first_chunk::<6>()
+        .ok_or(BatchError::Control("the marker is shorter than six bytes"))?;
     if i16::from_be_bytes([value[0], value[1]]) < 0 {
         return Err(BatchError::Control("the version of the marker is negative"));
     }
+
     let coordinator_epoch = i32::from_be_bytes([value[2], value[3], value[4], value[5]]);
-    Ok(Some(EndMarker { committed, coordinator_epoch }))
+    Ok(Some(EndMarker {
+        committed,
+        coordinator_epoch,
+    }))
 }
 
 #[cfg(test)]
@@ -133,7 +154,11 @@ mod tests {
         for number in -1..9 {
             assert_eq!(ControlRecordType::from_wire(number).number(), number);
         }
+
         assert_eq!(ControlRecordType::LeaderChange.key(), [0, 0, 0, 2]);
-        assert_eq!(ControlRecordType::from_wire(7), ControlRecordType::Unknown(7));
+        assert_eq!(
+            ControlRecordType::from_wire(7),
+            ControlRecordType::Unknown(7)
+        );
     }
 }

@@ -36,7 +36,11 @@ mod tests {
     fn a_checksum_over_two_parts_equals_that_of_the_whole() {
         let bytes: Vec<u8> = (0..5000u32).map(|i| (i * 7 % 251) as u8).collect();
         for cut in [0, 1, 40, 61, 255, 256, 4096, 5000] {
-            assert_eq!(crc32c_of_two(&bytes[..cut], &bytes[cut..]), crc32c(&bytes), "cut at {cut}");
+            assert_eq!(
+                crc32c_of_two(&bytes[..cut], &bytes[cut..]),
+                crc32c(&bytes),
+                "cut at {cut}"
+            );
         }
     }
 }

@@ -34,7 +34,9 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { max_decompressed_bytes: DECOMPRESSED_MAX }
+        Limits {
+            max_decompressed_bytes: DECOMPRESSED_MAX,
+        }
     }
 }
 
@@ -44,7 +46,10 @@ pub(crate) enum Stream<'a> {
     Gzip(Box<gzip::Reader<'a>>),
     Snappy(snappy::Reader<'a>),
     Lz4(lz4_frame::Reader<'a>),
-    Zstd { decoder: zstd::stream::read::Decoder<'a, &'a [u8]>, payload: &'a [u8] },
+    Zstd {
+        decoder: zstd::stream::read::Decoder<'a, &'a [u8]>,
+        payload: &'a [u8],
+    },
 }
 
 impl<'a> Stream<'a> {
@@ -120,11 +125,15 @@ pub(crate) fn read_full(
             Err(error) => return Err(failed(codec, error)),
         }
     }
+
     Ok(filled)
 }
 
 fn failed(codec: Compression, reason: impl ToString) -> BatchError {
-    BatchError::Decompress { codec, reason: reason.to_string() }
+    BatchError::Decompress {
+        codec,
+        reason: reason.to_string(),
+    }
 }
 
 impl Codecs {
@@ -143,6 +152,7 @@ impl Codecs {
                 Ok(payload)
             };
         }
+
         let result = Stream::open(&mut self.reading, codec, &payload, limit)
             .and_then(|mut stream| read_all(&mut stream, codec, limit));
         self.settle();
@@ -158,10 +168,15 @@ pub(crate) fn decompress_lz4_of_v0(payload: &[u8], limit: usize) -> Result<Bytes
 }
 
 /// Reads the whole stream.
-fn read_all(stream: &mut Stream<'_>, codec: Compression, limit: usize) -> Result<Bytes, BatchError> {
+fn read_all(
+    stream: &mut Stream<'_>,
+    codec: Compression,
+    limit: usize,
+) -> Result<Bytes, BatchError> {
     let mut out = Vec::new();
     loop {
         let start = out.len();
+
         // one byte more than the limit, to notice that the limit is exceeded
         let room = STEP.max(start).min(limit.saturating_add(1) - start);
         out.resize(start + room, 0);
@@ -177,7 +192,11 @@ fn read_all(stream: &mut Stream<'_>, codec: Compression, limit: usize) -> Result
 }
 
 /// Like [`Codecs::decompress`], with temporary contexts.
-pub fn decompress(codec: Compression, payload: Bytes, limits: &Limits) -> Result<Bytes, BatchError> {
+pub fn decompress(
+    codec: Compression,
+    payload: Bytes,
+    limits: &Limits,
+) -> Result<Bytes, BatchError> {
     Codecs::new().decompress(codec, payload, limits)
 }
 
@@ -194,7 +213,9 @@ mod tests {
 
     #[test]
     fn every_codec_round_trips() {
-        let noise: Vec<u8> = (0..300_000u32).map(|i| (i.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
+        let noise: Vec<u8> = (0..300_000u32)
+            .map(|i| (i.wrapping_mul(2_654_435_761) >> 24) as u8)
+            .collect();
         for codec in Compression::ALL {
             for input in [&b""[..], b"a", &noise, &vec![0; 1_000_000]] {
                 let out = decompress(codec, packed(codec, input), &Limits::default()).unwrap();
@@ -208,11 +229,26 @@ mod tests {
         for codec in Compression::ALL {
             let payload = packed(codec, &[1; 100_000]);
             let limited = |max_decompressed_bytes| {
-                decompress(codec, payload.clone(), &Limits { max_decompressed_bytes }).map(|out| out.len())
+                decompress(
+                    codec,
+                    payload.clone(),
+                    &Limits {
+                        max_decompressed_bytes,
+                    },
+                )
+                .map(|out| out.len())
             };
             assert_eq!(limited(100_000), Ok(100_000), "{codec}");
-            assert_eq!(limited(99_999), Err(BatchError::DecompressedTooLarge(99_999)), "{codec}");
-            assert_eq!(limited(0), Err(BatchError::DecompressedTooLarge(0)), "{codec}");
+            assert_eq!(
+                limited(99_999),
+                Err(BatchError::DecompressedTooLarge(99_999)),
+                "{codec}"
+            );
+            assert_eq!(
+                limited(0),
+                Err(BatchError::DecompressedTooLarge(0)),
+                "{codec}"
+            );
         }
     }
 

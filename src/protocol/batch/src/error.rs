@@ -36,7 +36,9 @@ pub enum BatchError {
         computed: u32,
     },
     /// The CRC of a message of format v0 or v1 does not match.
-    #[error("message is corrupt: the stored CRC-32 is {stored:#010x}, the computed one {computed:#010x}")]
+    #[error(
+        "message is corrupt: the stored CRC-32 is {stored:#010x}, the computed one {computed:#010x}"
+    )]
     LegacyCrc {
         /// The CRC in the message.
         stored: u32,
@@ -251,14 +253,23 @@ impl RefusedRecords {
 
     /// A single invalid timestamp decides the code for the whole batch.
     fn code(&self) -> ErrorCode {
-        if self.has_timestamp { ErrorCode::InvalidTimestamp } else { ErrorCode::InvalidRecord }
+        if self.has_timestamp {
+            ErrorCode::InvalidTimestamp
+        } else {
+            ErrorCode::InvalidRecord
+        }
     }
 }
 
 impl std::fmt::Display for RefusedRecords {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let count = self.count;
-        write!(f, "{count} of the batch's records {} refused", if count == 1 { "is" } else { "are" })?;
+        write!(
+            f,
+            "{count} of the batch's records {} refused",
+            if count == 1 { "is" } else { "are" }
+        )?;
+
         match self.faults.first() {
             Some(RecordFault { index, reason }) => write!(f, ", first record {index}: {reason}"),
             None => Ok(()),

@@ -32,10 +32,20 @@ fn find_in(
     if codec == Compression::None {
         return first(&mut InPlace::new(payload), batch, wanted);
     }
+
     let mut codecs = Codecs::new();
-    let stream = Stream::open(&mut codecs.reading, codec, payload, limits.max_decompressed_bytes)?;
+    let stream = Stream::open(
+        &mut codecs.reading,
+        codec,
+        payload,
+        limits.max_decompressed_bytes,
+    )?;
     let mut window = vec![0; WINDOW];
-    first(&mut Streamed::new(stream, codec, &mut window, limits.max_decompressed_bytes), batch, wanted)
+    first(
+        &mut Streamed::new(stream, codec, &mut window, limits.max_decompressed_bytes),
+        batch,
+        wanted,
+    )
 }
 
 fn first<S: Source>(
@@ -45,17 +55,28 @@ fn first<S: Source>(
 ) -> Result<Option<(Timestamp, Offset)>, BatchError> {
     for index in 0..batch.header.records_count {
         let record = skim(source, Closeness::Parts);
-        let record =
-            record.map_err(|reason| source.failure().unwrap_or(BatchError::Record { index, reason }))?;
+        let record = record.map_err(|reason| {
+            source
+                .failure()
+                .unwrap_or(BatchError::Record { index, reason })
+        })?;
         if !(0..=batch.header.last_offset_delta).contains(&record.offset_delta) {
-            return Err(BatchError::Record { index, reason: OUTSIDE });
+            return Err(BatchError::Record {
+                index,
+                reason: OUTSIDE,
+            });
         }
-        let offset = batch.header.base_offset.plus(i64::from(record.offset_delta));
+
+        let offset = batch
+            .header
+            .base_offset
+            .plus(i64::from(record.offset_delta));
         let timestamp = timestamp_of(&record, &batch.header);
         if wanted(timestamp, offset) {
             return Ok(Some((timestamp, offset)));
         }
     }
+
     Ok(None)
 }
 
@@ -86,8 +107,11 @@ mod tests {
             for at in [5, 9, 7, 9] {
                 builder.append(Timestamp(at), None, Some(&[0; 200_000]), &[]);
             }
+
             let mut bytes: Bytes = builder.build(Offset(100));
-            let batch = StoredBatch::split_first(&mut bytes).expect("a complete batch").expect("one batch");
+            let batch = StoredBatch::split_first(&mut bytes)
+                .expect("a complete batch")
+                .expect("one batch");
             let find = |least: i64, from: i64| {
                 let wanted = |at, offset| at >= Timestamp(least) && offset >= Offset(from);
                 find_record(&batch, &Limits::default(), wanted).expect("a readable batch")

@@ -19,21 +19,29 @@ pub struct Frame {
 /// Finds the first batch in `bytes`. Returns `None` if it is incomplete; Kafka ignores such a rest of a
 /// request. Fails if the available bytes cannot be the start of a batch.
 pub fn next_frame(bytes: &[u8]) -> Result<Option<Frame>, BatchError> {
-    let Some(prefix) = bytes.first_chunk::<PREFIX>() else { return Ok(None) };
+    let Some(prefix) = bytes.first_chunk::<PREFIX>() else {
+        return Ok(None);
+    };
+
     let [.., a, b, c, d] = *prefix;
     let length = i32::from_be_bytes([a, b, c, d]);
     if length < MESSAGE_LEN_MIN || length > i32::MAX - PREFIX as i32 {
         return Err(BatchError::Length(length));
     }
-    let Some(magic) = bytes.get(MAGIC_AT) else { return Ok(None) };
+    let Some(magic) = bytes.get(MAGIC_AT) else {
+        return Ok(None);
+    };
+
     let magic = *magic as i8;
     if !(0..=MAGIC).contains(&magic) {
         return Err(BatchError::UnknownMagic(magic));
     }
+
     let len = PREFIX + length as usize;
     if bytes.len() < len {
         return Ok(None);
     }
+
     always!(len > MAGIC_AT, "{len}");
     Ok(Some(Frame { magic, len }))
 }
@@ -54,6 +62,7 @@ mod tests {
     #[test]
     fn checks_run_in_the_order_of_kafka() {
         use BatchError::{Length, UnknownMagic};
+
         let whole = |magic, len| Ok(Some(Frame { magic, len }));
         let cases = [
             // too short for the length field: the end
@@ -84,9 +93,13 @@ mod tests {
             (1000, 1, 1012, whole(1, 1012)),
             (1000, 2, 3000, whole(2, 1012)),
         ];
+
         for (length, magic, have, expected) in cases {
             let found = next_frame(&bytes(length, magic, have));
-            assert_eq!(found, expected, "length {length}, magic {magic}, {have} bytes");
+            assert_eq!(
+                found, expected,
+                "length {length}, magic {magic}, {have} bytes"
+            );
         }
     }
 }

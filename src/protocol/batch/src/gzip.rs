@@ -32,9 +32,16 @@ impl<'a> Reader<'a> {
     /// Opens `bytes`, which must start with a member.
     pub(crate) fn open(bytes: &'a [u8]) -> io::Result<Reader<'a>> {
         let deflated = skip_header(bytes).map_err(invalid)?;
-        let is_reserved = bytes.get(FLAGS_AT).is_some_and(|flags| flags & RESERVED != 0);
+        let is_reserved = bytes
+            .get(FLAGS_AT)
+            .is_some_and(|flags| flags & RESERVED != 0);
         let oddity = is_reserved.then_some("its header has reserved flags");
-        Ok(Reader { member: DeflateDecoder::new(deflated), crc: Crc::new(), is_over: false, oddity })
+        Ok(Reader {
+            member: DeflateDecoder::new(deflated),
+            crc: Crc::new(),
+            is_over: false,
+            oddity,
+        })
     }
 
     /// What is unusual about the data read so far.
@@ -45,7 +52,9 @@ impl<'a> Reader<'a> {
     /// Checks the trailer of the current member and starts the next one, if any.
     fn next_member(&mut self) -> io::Result<()> {
         let rest: &'a [u8] = self.member.get_ref();
-        let (trailer, rest) = rest.split_first_chunk::<8>().ok_or_else(|| invalid("it is cut off"))?;
+        let (trailer, rest) = rest
+            .split_first_chunk::<8>()
+            .ok_or_else(|| invalid("it is cut off"))?;
         let [a, b, c, d, e, f, g, h] = *trailer;
         if u32::from_le_bytes([a, b, c, d]) != self.crc.sum() {
             return Err(invalid("the checksum of its content is wrong"));
@@ -53,6 +62,7 @@ impl<'a> Reader<'a> {
         if u32::from_le_bytes([e, f, g, h]) != self.crc.amount() {
             return Err(invalid("its content is not as long as it says"));
         }
+
         match skip_header(rest) {
             Ok(deflated) => {
                 always!(deflated.len() < rest.len(), "every member has a header");
@@ -67,6 +77,7 @@ impl<'a> Reader<'a> {
                 }
             }
         }
+
         Ok(())
     }
 }
@@ -81,6 +92,7 @@ impl Read for Reader<'_> {
             }
             self.next_member()?;
         }
+
         Ok(0)
     }
 }
@@ -88,22 +100,29 @@ impl Read for Reader<'_> {
 /// Skips the header of the member at the start of `bytes`.
 fn skip_header(bytes: &[u8]) -> Result<&[u8], &'static str> {
     const CUT: &str = "it is cut off in its header";
+
     let (fixed, mut rest) = bytes.split_first_chunk::<10>().ok_or(CUT)?;
+
     // the rest of the fixed part is modification time, compression level and operating system
     let [magic @ .., method, flags, _, _, _, _, _, _] = *fixed;
     if magic != MAGIC || method != DEFLATE {
         return Err("no gzip member begins here");
     }
+
     if flags & EXTRA != 0 {
         let (len, after) = rest.split_first_chunk::<2>().ok_or(CUT)?;
-        rest = after.get(usize::from(u16::from_le_bytes(*len))..).ok_or(CUT)?;
+        rest = after
+            .get(usize::from(u16::from_le_bytes(*len))..)
+            .ok_or(CUT)?;
     }
+
     for text in [NAME, COMMENT] {
         if flags & text != 0 {
             let end = rest.iter().position(|byte| *byte == 0).ok_or(CUT)?;
             rest = &rest[end + 1..];
         }
     }
+
     if flags & HEADER_CHECKSUM != 0 {
         let (sum, after) = rest.split_first_chunk::<2>().ok_or(CUT)?;
         let mut crc = Crc::new();
@@ -113,6 +132,7 @@ fn skip_header(bytes: &[u8]) -> Result<&[u8], &'static str> {
         }
         rest = after;
     }
+
     Ok(rest)
 }
 

@@ -153,15 +153,23 @@ impl BatchHeader {
     /// Parses the header at the start of `bytes`.
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         let Some(head) = bytes.first_chunk::<HEADER_LEN>() else {
-            return Err(BatchError::Truncated { have: bytes.len(), need: HEADER_LEN });
+            return Err(BatchError::Truncated {
+                have: bytes.len(),
+                need: HEADER_LEN,
+            });
         };
+
         check_length_and_magic(head)?;
         let header = BatchHeader::fields(head);
-        let (base, delta) = (header.base_offset.get(), header.last_offset_delta);
-        let next = i64::from(delta).checked_add(1).and_then(|count| base.checked_add(count));
+        let base = header.base_offset.get();
+        let delta = header.last_offset_delta;
+        let next = i64::from(delta)
+            .checked_add(1)
+            .and_then(|count| base.checked_add(count));
         if base < 0 || delta < 0 || next.is_none() {
             return Err(BatchError::OffsetRange { base, delta });
         }
+
         Ok(header)
     }
 
@@ -210,7 +218,9 @@ impl BatchHeader {
 
     /// The time after which the batch's tombstones or markers may be removed (KIP-534). Compaction sets it.
     pub fn delete_horizon(&self) -> Option<Timestamp> {
-        self.attributes.has_delete_horizon().then_some(self.base_timestamp)
+        self.attributes
+            .has_delete_horizon()
+            .then_some(self.base_timestamp)
     }
 
     /// The offset of the last record.
@@ -246,7 +256,9 @@ fn check_length_and_magic(head: &[u8; HEADER_LEN]) -> Result<(), BatchError> {
 
 /// Copies `N` bytes of `head`, starting at `from`.
 fn at<const N: usize>(head: &[u8; HEADER_LEN], from: usize) -> [u8; N] {
-    head[from..from + N].try_into().expect("the field lies inside the header")
+    head[from..from + N]
+        .try_into()
+        .expect("the field lies inside the header")
 }
 
 #[cfg(test)]
@@ -296,14 +308,20 @@ mod tests {
         assert_eq!(refused(|h| h.magic = 1), BatchError::OldMagic(1));
         assert_eq!(refused(|h| h.magic = 3), BatchError::UnknownMagic(3));
         assert_eq!(refused(|h| h.magic = -1), BatchError::UnknownMagic(-1));
+
         for (base, delta) in [(-1, 0), (0, -1), (i64::MAX, 0), (i64::MAX - 9, 9)] {
-            let header = BatchHeader { base_offset: Offset(base), last_offset_delta: delta, ..sample() };
+            let header = BatchHeader {
+                base_offset: Offset(base),
+                last_offset_delta: delta,
+                ..sample()
+            };
             assert_eq!(
                 BatchHeader::parse(&header.encode()),
                 Err(BatchError::OffsetRange { base, delta }),
                 "{base} {delta}"
             );
         }
+
         assert_eq!(
             BatchHeader::parse(&sample().encode()[..60]),
             Err(BatchError::Truncated { have: 60, need: 61 })
@@ -318,7 +336,10 @@ mod tests {
             .with_timestamp_type(TimestampType::LogAppendTime);
         assert_eq!(flags.0, 0x1b);
         assert_eq!(flags.with_timestamp_type(TimestampType::CreateTime).0, 0x13);
-        assert_eq!(Attributes(0x07).compression(), Err(BatchError::UnknownCompression(7)));
+        assert_eq!(
+            Attributes(0x07).compression(),
+            Err(BatchError::UnknownCompression(7))
+        );
         assert!(Attributes(0x40).has_delete_horizon());
     }
 }

@@ -10,8 +10,8 @@ use crate::crc::crc32_ieee;
 use crate::decompress::decompress_lz4_of_v0;
 use crate::header::MAGIC_AT;
 use crate::{
-    Attributes, Batch, BatchError, BatchHeader, Codecs, Compression, HEADER_LEN, Limits, MAGIC, PREFIX,
-    Record, TimestampType,
+    Attributes, Batch, BatchError, BatchHeader, Codecs, Compression, HEADER_LEN, Limits, MAGIC,
+    PREFIX, Record, TimestampType,
 };
 
 /// The size of the fields before the key in a v0 message: CRC, magic and attributes.
@@ -29,19 +29,41 @@ pub const STORED_LEN_MIN: usize = PREFIX + SIZE_MIN;
 /// epoch, producer or record count. For a wrapper only the last offset is known without decompression, and it
 /// is also returned as the first. Fields are not checked against the content.
 pub fn parse_stored_header(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
-    let Some(0 | 1) = bytes.get(MAGIC_AT) else { return BatchHeader::parse(bytes) };
-    let truncated = BatchError::Truncated { have: bytes.len(), need: STORED_LEN_MIN };
+    let Some(0 | 1) = bytes.get(MAGIC_AT) else {
+        return BatchHeader::parse(bytes);
+    };
+
+    let truncated = BatchError::Truncated {
+        have: bytes.len(),
+        need: STORED_LEN_MIN,
+    };
     let mut fields = bytes.get(..STORED_LEN_MIN).ok_or(truncated)?;
-    let (offset, batch_length, crc) = (fields.get_i64(), fields.get_i32(), fields.get_u32());
-    let (magic, attributes) = (fields.get_i8(), fields.get_i8());
+    let offset = fields.get_i64();
+    let batch_length = fields.get_i32();
+    let crc = fields.get_u32();
+    let magic = fields.get_i8();
+    let attributes = fields.get_i8();
     let size_min = SIZE_MIN + if magic == 1 { 8 } else { 0 };
-    if usize::try_from(batch_length).ok().is_none_or(|size| size < size_min) {
+    if usize::try_from(batch_length)
+        .ok()
+        .is_none_or(|size| size < size_min)
+    {
         return Err(BatchError::Legacy("its size is smaller than its header"));
     }
+
     if offset < 0 || offset == i64::MAX {
-        return Err(BatchError::OffsetRange { base: offset, delta: 0 });
+        return Err(BatchError::OffsetRange {
+            base: offset,
+            delta: 0,
+        });
     }
-    let timestamp = if magic == 1 { Timestamp(fields.get_i64()) } else { Timestamp::NONE };
+
+    let timestamp = if magic == 1 {
+        Timestamp(fields.get_i64())
+    } else {
+        Timestamp::NONE
+    };
+
     Ok(BatchHeader {
         base_offset: Offset(offset),
         batch_length,
@@ -135,13 +157,22 @@ impl LegacyBatch {
             Some(0 | 1) => {}
             Some(magic) => return Err(BatchError::UnknownMagic(*magic as i8)),
         }
+
         let header = parse_stored_header(bytes)?;
         if bytes.len() < header.total_len() {
             return Ok(None);
         }
+
         let bytes = bytes.split_to(header.total_len());
-        always!(bytes.len() >= STORED_LEN_MIN, "{}: {} bytes", header.base_offset, bytes.len());
-        let (offset, magic) = (header.base_offset, header.magic);
+        always!(
+            bytes.len() >= STORED_LEN_MIN,
+            "{}: {} bytes",
+            header.base_offset,
+            bytes.len()
+        );
+
+        let offset = header.base_offset;
+        let magic = header.magic;
         Ok(Some(LegacyBatch {
             offset,
             magic,
@@ -155,7 +186,11 @@ impl LegacyBatch {
     pub fn check_crc(&self) -> Result<(), BatchError> {
         let stored = (&self.bytes[PREFIX..]).get_u32();
         let computed = crc32_ieee(&self.bytes[MAGIC_AT..]);
-        if stored == computed { Ok(()) } else { Err(BatchError::LegacyCrc { stored, computed }) }
+        if stored == computed {
+            Ok(())
+        } else {
+            Err(BatchError::LegacyCrc { stored, computed })
+        }
     }
 
     /// The message itself, or all messages of a wrapper, decompressed within `limits`.
@@ -163,11 +198,19 @@ impl LegacyBatch {
         let codec = self.attributes.compression()?;
         if codec == Compression::None {
             let payload = self.bytes.clone();
-            return Ok(LegacyRecords { payload, codec, add: 0, wrapper: self.clone(), done: false });
+            return Ok(LegacyRecords {
+                payload,
+                codec,
+                add: 0,
+                wrapper: self.clone(),
+                done: false,
+            });
         }
+
         if codec == Compression::Zstd {
             return Err(BatchError::Legacy("these formats do not support zstd"));
         }
+
         let (_, value) = self.key_and_value()?;
         let value = value.ok_or(BatchError::Legacy("the wrapper has no value"))?;
         let limit = limits.max_decompressed_bytes;
@@ -181,13 +224,23 @@ impl LegacyBatch {
             0 => 0,
             _ => self.offset.get() - last,
         };
-        Ok(LegacyRecords { payload, codec, add, wrapper: self.clone(), done: false })
+
+        Ok(LegacyRecords {
+            payload,
+            codec,
+            add,
+            wrapper: self.clone(),
+            done: false,
+        })
     }
 
     /// The key and the value, as slices of the message.
     fn key_and_value(&self) -> Result<(Option<Bytes>, Option<Bytes>), BatchError> {
-        let mut rest = self.bytes.slice(MAGIC_AT + 2 + if self.magic == 1 { 8 } else { 0 }..);
-        let (key, value) = (take_bytes(&mut rest)?, take_bytes(&mut rest)?);
+        let mut rest = self
+            .bytes
+            .slice(MAGIC_AT + 2 + if self.magic == 1 { 8 } else { 0 }..);
+        let key = take_bytes(&mut rest)?;
+        let value = take_bytes(&mut rest)?;
         if rest.is_empty() {
             Ok((key, value))
         } else {
@@ -199,8 +252,11 @@ impl LegacyBatch {
 /// Reads a length and as many bytes; a negative length is null.
 fn take_bytes(rest: &mut Bytes) -> Result<Option<Bytes>, BatchError> {
     const ENDS: BatchError = BatchError::Legacy("it ends too early");
+
     let length = rest.try_get_i32().map_err(|_| ENDS)?;
-    let Ok(length) = usize::try_from(length) else { return Ok(None) };
+    let Ok(length) = usize::try_from(length) else {
+        return Ok(None);
+    };
     if length > rest.len() {
         return Err(ENDS);
     }
@@ -223,6 +279,7 @@ fn last_inner_offset(mut payload: Bytes) -> Result<i64, BatchError> {
     while let Some(inner) = LegacyBatch::split_first(&mut payload).map_err(in_wrapper)? {
         last = Some(inner.offset.get());
     }
+
     if !payload.is_empty() {
         return Err(BatchError::Legacy("a message in a wrapper is truncated"));
     }
@@ -244,21 +301,35 @@ impl LegacyRecords {
     fn read(&self, inner: &LegacyBatch) -> Result<Record, BatchError> {
         if self.codec != Compression::None {
             if inner.magic != self.wrapper.magic {
-                return Err(BatchError::Legacy("a wrapper and its messages have different formats"));
+                return Err(BatchError::Legacy(
+                    "a wrapper and its messages have different formats",
+                ));
             }
             if inner.attributes.compression()? != Compression::None {
                 return Err(BatchError::Legacy("a wrapper contains another wrapper"));
             }
             inner.check_crc()?;
         }
-        let offset = inner.offset.get().checked_add(self.add).filter(|offset| *offset >= 0);
+
+        let offset = inner
+            .offset
+            .get()
+            .checked_add(self.add)
+            .filter(|offset| *offset >= 0);
         let offset = offset.ok_or(BatchError::Legacy("an offset in a wrapper is out of range"))?;
         let timestamp = match self.wrapper.attributes.timestamp_type() {
             TimestampType::LogAppendTime => self.wrapper.timestamp,
             TimestampType::CreateTime => inner.timestamp,
         };
+
         let (key, value) = inner.key_and_value()?;
-        Ok(Record { offset: Offset(offset), timestamp, key, value, headers: Vec::new() })
+        Ok(Record {
+            offset: Offset(offset),
+            timestamp,
+            key,
+            value,
+            headers: Vec::new(),
+        })
     }
 }
 
@@ -269,6 +340,7 @@ impl Iterator for LegacyRecords {
         if self.done {
             return None;
         }
+
         let record = match LegacyBatch::split_first(&mut self.payload) {
             Ok(None) => return None,
             Ok(Some(inner)) => self.read(&inner),

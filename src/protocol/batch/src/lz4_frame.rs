@@ -56,6 +56,7 @@ impl<'a> Reader<'a> {
         let Some((&MAGIC, mut rest)) = bytes.split_first_chunk::<4>() else {
             return Err(invalid("this is not an LZ4 frame"));
         };
+
         let described = rest;
         let [flags, sizes] = take(&mut rest)?;
         if flags & VERSION_MASK != VERSION {
@@ -64,21 +65,25 @@ impl<'a> Reader<'a> {
         if flags & INDEPENDENT_BLOCKS == 0 {
             return Err(invalid("its blocks depend on each other"));
         }
+
         let block_max = match sizes {
             0x40 | 0x50 | 0x60 | 0x70 => 1 << (8 + 2 * (sizes >> 4)),
             _ => return Err(invalid("its block size is invalid")),
         };
+
         let mut stated_size = None;
         if flags & CONTENT_SIZE != 0 {
             // as in the LZ4 library, 0 means unknown
             stated_size = Some(u64::from_le_bytes(take(&mut rest)?)).filter(|size| *size != 0);
         }
+
         let described = &described[..described.len() - rest.len()];
         let [sum] = take(&mut rest)?;
         let is_right = (XxHash32::oneshot(0, described) >> 8) as u8 == sum;
         if checksum == HeaderChecksum::Checked && !is_right {
             return Err(invalid("the checksum of its header is wrong"));
         }
+
         let sum = (flags & CONTENT_CHECKSUM != 0).then(|| XxHash32::with_seed(0));
         Ok(Reader {
             rest,
@@ -111,12 +116,15 @@ impl<'a> Reader<'a> {
                 self.oddity = Some("the checksum of its content is wrong");
             }
         }
+
         if self.stated_size.is_some_and(|stated| stated != self.size) {
             self.oddity = Some("the size of its content is wrong");
         }
+
         if !self.rest.is_empty() {
             self.oddity = Some("bytes follow its frame");
         }
+
         Ok(())
     }
 
@@ -134,14 +142,17 @@ impl<'a> Reader<'a> {
         if len > self.block_max {
             return Err(invalid("a block is larger than the maximum of its frame"));
         }
+
         let (bytes, rest) = self.rest.split_at_checked(len).ok_or_else(cut_off)?;
         self.rest = rest;
+
         if self.flags & BLOCK_CHECKSUMS != 0 {
             let sum = u32::from_le_bytes(take(&mut self.rest)?);
             if XxHash32::oneshot(0, bytes) != sum {
                 return Err(invalid("the checksum of a block is wrong"));
             }
         }
+
         self.at = 0;
         if size & STORED == 0 {
             self.resize_block(self.block_max.min(len * MAX_EXPANSION));
@@ -154,11 +165,13 @@ impl<'a> Reader<'a> {
             self.resize_block(len);
             self.block.copy_from_slice(bytes);
         }
+
         always!(self.block.len() <= self.block_max);
         self.size += self.block.len() as u64;
         if let Some(sum) = &mut self.sum {
             sum.write(&self.block);
         }
+
         self.had_empty_block = self.block.is_empty();
         Ok(true)
     }
@@ -182,6 +195,7 @@ impl io::Read for Reader<'_> {
                 return Ok(0);
             }
         }
+
         let count = out.len().min(self.block.len() - self.at);
         out[..count].copy_from_slice(&self.block[self.at..self.at + count]);
         self.at += count;
@@ -227,10 +241,22 @@ mod tests {
     }
 
     fn infos() -> impl Strategy<Value = FrameInfo> {
-        let sizes = [BlockSize::Max64KB, BlockSize::Max256KB, BlockSize::Max1MB, BlockSize::Max4MB].to_vec();
-        (prop::sample::select(sizes), any::<bool>(), any::<bool>()).prop_map(|(size, blocks, content)| {
-            FrameInfo::new().block_size(size).block_checksums(blocks).content_checksum(content)
-        })
+        let sizes = [
+            BlockSize::Max64KB,
+            BlockSize::Max256KB,
+            BlockSize::Max1MB,
+            BlockSize::Max4MB,
+        ]
+        .to_vec();
+
+        (prop::sample::select(sizes), any::<bool>(), any::<bool>()).prop_map(
+            |(size, blocks, content)| {
+                FrameInfo::new()
+                    .block_size(size)
+                    .block_checksums(blocks)
+                    .content_checksum(content)
+            },
+        )
     }
 
     proptest! {
@@ -264,7 +290,10 @@ mod tests {
         let said = |frame: &[u8]| read(frame).unwrap_err().to_string();
         let linked = frame(FrameInfo::new().block_mode(BlockMode::Linked), &[1; 1000]);
         assert_eq!(said(&linked), "its blocks depend on each other");
-        let good = frame(FrameInfo::new().block_mode(BlockMode::Independent), b"content");
+        let good = frame(
+            FrameInfo::new().block_mode(BlockMode::Independent),
+            b"content",
+        );
         let with = |at: usize, byte: u8| {
             let mut changed = good.clone();
             changed[at] = byte;
@@ -274,10 +303,17 @@ mod tests {
         assert_eq!(said(&with(4, 0xa0)), "its version or its flags are unknown");
         assert_eq!(said(&with(4, 0x61)), "its version or its flags are unknown");
         assert_eq!(said(&with(5, 0x30)), "its block size is invalid");
-        assert_eq!(said(&with(6, !good[6])), "the checksum of its header is wrong");
+        assert_eq!(
+            said(&with(6, !good[6])),
+            "the checksum of its header is wrong"
+        );
+
         let old = with(6, !good[6]);
         let mut out = Vec::new();
-        Reader::open(&old, HeaderChecksum::Ignored).unwrap().read_to_end(&mut out).unwrap();
+        Reader::open(&old, HeaderChecksum::Ignored)
+            .unwrap()
+            .read_to_end(&mut out)
+            .unwrap();
         assert_eq!(out, b"content");
     }
 
@@ -298,16 +334,28 @@ mod tests {
         let mut reader = Reader::open(&frame, HeaderChecksum::Checked).unwrap();
         let mut out = [0; 10];
         assert_eq!(reader.read(&mut out).unwrap(), 1);
-        assert!(reader.block.capacity() <= 2 * MAX_EXPANSION, "{}", reader.block.capacity());
+        assert!(
+            reader.block.capacity() <= 2 * MAX_EXPANSION,
+            "{}",
+            reader.block.capacity()
+        );
         assert_eq!(reader.read(&mut out).unwrap(), 0);
     }
 
     #[test]
     fn a_larger_block_replaces_the_smaller_buffer() {
         let literals = |len: usize| {
-            [&[0xf0][..], &vec![255; len / 255], &[(len % 255) as u8], &vec![b'a'; len + 15]].concat()
+            [
+                &[0xf0][..],
+                &vec![255; len / 255],
+                &[(len % 255) as u8],
+                &vec![b'a'; len + 15],
+            ]
+            .concat()
         };
-        let (small, large) = (literals(9_000), literals(10_000));
+
+        let small = literals(9_000);
+        let large = literals(10_000);
         let frame = of_blocks(&[&small, &large]);
         let mut reader = Reader::open(&frame, HeaderChecksum::Checked).unwrap();
         for block in [small, large] {
@@ -321,12 +369,24 @@ mod tests {
         let noise = [&[0xf0, 85][..], &[b'x'; 100]].concat();
         for matched in 4..19u8 {
             for literals in 0..15u8 {
-                let head =
-                    [&[literals << 4 | (matched - 4)][..], &vec![b'a'; literals.into()], &[0, 0]].concat();
+                let head = [
+                    &[literals << 4 | (matched - 4)][..],
+                    &vec![b'a'; literals.into()],
+                    &[0, 0],
+                ]
+                .concat();
                 let block = [&head[..], &[0xf0, 5], &[b'b'; 20]].concat();
-                let expected =
-                    [vec![b'a'; literals.into()], vec![0; matched.into()], vec![b'b'; 20]].concat();
-                assert_eq!(read(&of_blocks(&[&block])).unwrap(), expected, "{literals} {matched}");
+                let expected = [
+                    vec![b'a'; literals.into()],
+                    vec![0; matched.into()],
+                    vec![b'b'; 20],
+                ]
+                .concat();
+                assert_eq!(
+                    read(&of_blocks(&[&block])).unwrap(),
+                    expected,
+                    "{literals} {matched}"
+                );
                 let behind_noise = read(&of_blocks(&[&noise, &block])).unwrap();
                 assert_eq!(behind_noise[100..], expected, "{literals} {matched}");
             }

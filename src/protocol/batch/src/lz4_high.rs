@@ -30,7 +30,11 @@ impl<W: Write> Writer<W> {
     pub(crate) fn new(mut out: W, level: i32) -> io::Result<Writer<W>> {
         out.write_all(&HEADER)?;
         let bound = compress_bound(BLOCK_LEN).expect("a block is small enough for LZ4");
-        Ok(Writer { out, level, block: vec![0; bound] })
+        Ok(Writer {
+            out,
+            level,
+            block: vec![0; bound],
+        })
     }
 
     /// Compresses `input` into new blocks.
@@ -40,11 +44,16 @@ impl<W: Write> Writer<W> {
             let written = compress_to_buffer(raw, mode, false, &mut self.block).expect(INTO_MEMORY);
             always!(written <= self.block.len());
             let packed = &self.block[..written];
-            let (mark, block) = if packed.len() < raw.len() { (0, packed) } else { (STORED, raw) };
+            let (mark, block) = if packed.len() < raw.len() {
+                (0, packed)
+            } else {
+                (STORED, raw)
+            };
             let length = u32::try_from(block.len()).expect("a block is small") | mark;
             self.out.write_all(&length.to_le_bytes())?;
             self.out.write_all(block)?;
         }
+
         Ok(())
     }
 

@@ -63,7 +63,12 @@ enum Sink<'a> {
 
 impl<'a> Sink<'a> {
     /// Opens a compressor for `size` bytes, so that the codec can size its tables.
-    fn open(writing: &'a mut Writing, target: StoredAs, size: u64, mut out: Bounded) -> io::Result<Sink<'a>> {
+    fn open(
+        writing: &'a mut Writing,
+        target: StoredAs,
+        size: u64,
+        mut out: Bounded,
+    ) -> io::Result<Sink<'a>> {
         Ok(match target.codec {
             Compression::None => Sink::None(out),
             Compression::Gzip => Sink::Gzip(GzEncoder::new(out, gzip_level(target.level))),
@@ -73,7 +78,10 @@ impl<'a> Sink<'a> {
             }
             Compression::Lz4 => match lz4_high_level(target.level) {
                 Some(level) => Sink::Lz4High(lz4_high::Writer::new(out, level)?),
-                None => Sink::Lz4(Box::new(FrameEncoder::with_frame_info(java_lz4_frame(), out))),
+                None => Sink::Lz4(Box::new(FrameEncoder::with_frame_info(
+                    java_lz4_frame(),
+                    out,
+                ))),
             },
             Compression::Zstd => {
                 let context = writing.zstd(zstd_level(target.level));
@@ -127,15 +135,23 @@ pub(crate) fn recompress(
     if source == target.codec {
         return Ok(batch);
     }
+
     // the final size is unknown, because compression stopped at the limit
-    let too_large = || BatchError::TooLarge { size: max_bytes.saturating_add(1), max: max_bytes };
-    let out = Bounded { bytes: Vec::new(), max: max_bytes.saturating_sub(HEADER_LEN) };
+    let too_large = || BatchError::TooLarge {
+        size: max_bytes.saturating_add(1),
+        max: max_bytes,
+    };
+    let out = Bounded {
+        bytes: Vec::new(),
+        max: max_bytes.saturating_sub(HEADER_LEN),
+    };
     let Codecs { reading, writing } = codecs;
     let mut sink = Sink::open(writing, target, size, out).map_err(|_| too_large())?;
     let limit = usize::try_from(size).expect("the size was measured in memory");
     let mut written = 0;
     let payload = &batch.bytes[HEADER_LEN..];
     window.resize(WINDOW, 0);
+
     let mut stream = Stream::open(reading, source, payload, limit)?;
     loop {
         let filled = read_full(&mut stream, window, source, limit)?;
@@ -145,19 +161,39 @@ pub(crate) fn recompress(
             break;
         }
     }
-    always!(written == size, "{written} of {size} validated bytes were written");
+
+    always!(
+        written == size,
+        "{written} of {size} validated bytes were written"
+    );
     let payload = sink.finish().map_err(|_| too_large())?;
+
     // Kafka writes a new header here, without the delete horizon and without unknown bits.
-    let attributes =
-        batch.header.attributes.known().with_delete_horizon(false).with_compression(target.codec);
-    Ok(Batch::sealed(BatchHeader { attributes, ..batch.header }, &payload))
+    let attributes = batch
+        .header
+        .attributes
+        .known()
+        .with_delete_horizon(false)
+        .with_compression(target.codec);
+
+    Ok(Batch::sealed(
+        BatchHeader {
+            attributes,
+            ..batch.header
+        },
+        &payload,
+    ))
 }
 
 /// Compresses `input` as defined by `target`, and appends the result to `out`.
 pub fn compress_as(target: StoredAs, input: &[u8], out: &mut Vec<u8>) {
-    let bounded = Bounded { bytes: std::mem::take(out), max: usize::MAX };
+    let bounded = Bounded {
+        bytes: std::mem::take(out),
+        max: usize::MAX,
+    };
     let mut writing = Writing::default();
-    let mut sink = Sink::open(&mut writing, target, input.len() as u64, bounded).expect(INTO_MEMORY);
+    let mut sink =
+        Sink::open(&mut writing, target, input.len() as u64, bounded).expect(INTO_MEMORY);
     for part in input.chunks(WINDOW) {
         sink.write(part).expect(INTO_MEMORY);
     }
@@ -176,10 +212,15 @@ mod tests {
         let mut builder = BatchBuilder::new(Compression::None);
         builder.append(Timestamp(0), None, Some(&vec![7; value]), &[]);
         let batch = Batch::parse(builder.build(Offset::ZERO)).expect("a valid batch");
-        let (mut codecs, mut window) = (Codecs::new(), Vec::new());
-        let target = StoredAs { codec: Compression::Zstd, level: Some(level) };
+        let mut codecs = Codecs::new();
+        let mut window = Vec::new();
+        let target = StoredAs {
+            codec: Compression::Zstd,
+            level: Some(level),
+        };
         let size = batch.payload().len() as u64;
-        recompress(&mut codecs, &mut window, batch, target, size, usize::MAX).expect("there is no limit");
+        recompress(&mut codecs, &mut window, batch, target, size, usize::MAX)
+            .expect("there is no limit");
         codecs.writing.zstd_held()
     }
 
@@ -187,16 +228,31 @@ mod tests {
     fn recompressed_batches_have_the_same_flags_as_in_kafka() {
         let mut builder = BatchBuilder::new(Compression::None);
         builder.append(Timestamp(0), None, Some(b"value"), &[]);
+
         let batch = Batch::parse(builder.build(Offset::ZERO)).expect("a valid batch");
         let attributes = Attributes(0x40 | 0x10 | 0x4280);
-        let forged = Batch::sealed(BatchHeader { attributes, ..batch.header }, &batch.payload());
-        let (mut codecs, mut window) = (Codecs::new(), Vec::new());
+        let forged = Batch::sealed(
+            BatchHeader {
+                attributes,
+                ..batch.header
+            },
+            &batch.payload(),
+        );
+
+        let mut codecs = Codecs::new();
+        let mut window = Vec::new();
         let size = forged.payload().len() as u64;
         let target = StoredAs::codec(Compression::Lz4);
-        let stamped = forged.clone().stamped(TimestampType::LogAppendTime, Timestamp(9));
-        let stored =
-            recompress(&mut codecs, &mut window, forged, target, size, usize::MAX).expect("no limit");
-        assert_eq!(stored.header.attributes, Attributes(0x10 | 3), "without a delete horizon");
+        let stamped = forged
+            .clone()
+            .stamped(TimestampType::LogAppendTime, Timestamp(9));
+        let stored = recompress(&mut codecs, &mut window, forged, target, size, usize::MAX)
+            .expect("no limit");
+        assert_eq!(
+            stored.header.attributes,
+            Attributes(0x10 | 3),
+            "without a delete horizon"
+        );
         assert_eq!(
             stamped.header.attributes,
             Attributes(0x40 | 0x10 | 0x08),
@@ -207,8 +263,10 @@ mod tests {
     #[test]
     fn zstd_memory_is_limited_at_every_level() {
         const MIB: usize = 1024 * 1024;
+
         for level in [-5, 1, 3, 9, 15, 19, 22] {
-            let (little, much) = (zstd_memory(level, 10), zstd_memory(level, 16 * MIB));
+            let little = zstd_memory(level, 10);
+            let much = zstd_memory(level, 16 * MIB);
             assert!(little < 2 * MIB, "level {level}: {little}");
             assert!(much < 48 * MIB, "level {level}: {much}");
         }

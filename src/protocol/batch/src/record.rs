@@ -71,6 +71,7 @@ impl Records {
         if size > self.payload.len() - start {
             return Err(ENDS);
         }
+
         let body = self.payload.slice(start..start + size);
         self.at = start + size;
         decode(&body, &self.batch, self.headers_max)
@@ -87,8 +88,16 @@ impl Codecs {
             _ if batch.bytes.len() == HEADER_LEN => Bytes::new(),
             _ => self.decompress(compression, batch.payload(), limits)?,
         };
+
         let headers_max = limits.max_decompressed_bytes / size_of::<Header>();
-        Ok(Records { payload, at: 0, index: 0, batch: batch.header, headers_max, done: false })
+        Ok(Records {
+            payload,
+            at: 0,
+            index: 0,
+            batch: batch.header,
+            headers_max,
+            done: false,
+        })
     }
 }
 
@@ -104,9 +113,12 @@ impl Iterator for Records {
             let trailing = self.at < self.payload.len();
             return trailing.then_some(Err(BatchError::TrailingBytes(self.batch.records_count)));
         }
+
         let index = self.index;
         self.index += 1;
-        let record = self.read().map_err(|reason| BatchError::Record { index, reason });
+        let record = self
+            .read()
+            .map_err(|reason| BatchError::Record { index, reason });
         self.done = record.is_err();
         Some(record)
     }
@@ -114,35 +126,55 @@ impl Iterator for Records {
 
 /// Decodes a record. `body` is everything after its size.
 fn decode(body: &Bytes, batch: &crate::BatchHeader, headers_max: usize) -> Result<Record, Fault> {
-    let mut fields = Fields { body, source: InPlace::new(body) };
+    let mut fields = Fields {
+        body,
+        source: InPlace::new(body),
+    };
     let _attributes = fields.source.byte().ok_or(ENDS)?;
-    let timestamp_delta = varint::get_i64(|| fields.source.byte().ok_or(ENDS), &mut 0)?.ok_or(LONG_NUMBER)?;
+    let timestamp_delta =
+        varint::get_i64(|| fields.source.byte().ok_or(ENDS), &mut 0)?.ok_or(LONG_NUMBER)?;
     let offset_delta = number(&mut fields.source)?;
     let key = fields.bytes()?;
     let value = fields.bytes()?;
-    let count =
-        usize::try_from(number(&mut fields.source)?).map_err(|_| "its number of headers is negative")?;
+    let count = usize::try_from(number(&mut fields.source)?)
+        .map_err(|_| "its number of headers is negative")?;
     if count > headers_max {
         return Err(TOO_MANY_HEADERS);
     }
+
     let mut headers = Vec::with_capacity(count.min(HEADERS_AT_FIRST));
     for _ in 0..count {
         let key = fields.bytes()?.ok_or("a header has no key")?;
-        headers.push(Header { key, value: fields.bytes()? });
+        headers.push(Header {
+            key,
+            value: fields.bytes()?,
+        });
     }
+
     if !fields.source.at_end() {
         return Err("its fields do not match its size");
     }
+
     let timestamp = match batch.attributes.timestamp_type() {
         TimestampType::LogAppendTime => batch.max_timestamp,
         // wraps as in Kafka, because a log may contain any delta
-        TimestampType::CreateTime => Timestamp(batch.base_timestamp.get().wrapping_add(timestamp_delta)),
+        TimestampType::CreateTime => {
+            Timestamp(batch.base_timestamp.get().wrapping_add(timestamp_delta))
+        }
     };
+
     if offset_delta < 0 || offset_delta > batch.last_offset_delta {
         return Err(OUTSIDE);
     }
+
     let offset = batch.base_offset.plus(i64::from(offset_delta));
-    Ok(Record { offset, timestamp, key, value, headers })
+    Ok(Record {
+        offset,
+        timestamp,
+        key,
+        value,
+        headers,
+    })
 }
 
 /// Reads the fields of a record body as slices of it.

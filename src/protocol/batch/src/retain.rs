@@ -38,16 +38,30 @@ impl Batch {
             };
             records = self.encode(kept, base_timestamp);
         }
-        let codec = self.header.attributes.compression().unwrap_or(Compression::None);
+
+        let codec = self
+            .header
+            .attributes
+            .compression()
+            .unwrap_or(Compression::None);
         let mut payload = Vec::new();
         codecs.compress(codec, &records, &mut payload);
-        let newest = kept.iter().map(|record| record.timestamp).max().expect("at least one record");
+
+        let newest = kept
+            .iter()
+            .map(|record| record.timestamp)
+            .max()
+            .expect("at least one record");
         let max_timestamp = match self.header.attributes.timestamp_type() {
             TimestampType::LogAppendTime => self.header.max_timestamp,
             TimestampType::CreateTime => newest,
         };
+
         let header = BatchHeader {
-            attributes: self.header.attributes.with_delete_horizon(horizon.is_some()),
+            attributes: self
+                .header
+                .attributes
+                .with_delete_horizon(horizon.is_some()),
             base_timestamp,
             max_timestamp,
             records_count: i32::try_from(kept.len()).expect("the number of records does not grow"),
@@ -63,21 +77,32 @@ impl Batch {
         for record in kept {
             let delta = record.offset.since(self.header.base_offset);
             always!((0..=i64::from(self.header.last_offset_delta)).contains(&delta));
-            always!(before.is_none_or(|before| before < delta), "records stay in order");
+            always!(
+                before.is_none_or(|before| before < delta),
+                "records stay in order"
+            );
             before = Some(delta);
             let timestamp_delta = record.timestamp.get().wrapping_sub(base_timestamp.get());
             builder::put_record(&mut records, timestamp_delta, delta as i32, record);
         }
+
         records
     }
 
     /// The batch without records. It preserves a producer's last sequence, or the end of a segment.
     #[must_use]
     pub fn emptied(&self) -> Batch {
-        let attributes =
-            self.header.attributes.with_compression(Compression::None).with_delete_horizon(false);
-        let header =
-            BatchHeader { attributes, base_timestamp: Timestamp::NONE, records_count: 0, ..self.header };
+        let attributes = self
+            .header
+            .attributes
+            .with_compression(Compression::None)
+            .with_delete_horizon(false);
+        let header = BatchHeader {
+            attributes,
+            base_timestamp: Timestamp::NONE,
+            records_count: 0,
+            ..self.header
+        };
         Batch::sealed(header, &[])
     }
 }
@@ -96,18 +121,32 @@ mod tests {
             .producer(ProducerId(9), ProducerEpoch(1), Sequence(5))
             .leader_epoch(LeaderEpoch(4))
             .timestamp_type(kind);
-        let header = Header { key: Bytes::from_static(b"h"), value: None };
+        let header = Header {
+            key: Bytes::from_static(b"h"),
+            value: None,
+        };
+
         for n in 0..5_u8 {
             let value = (n != 3).then_some([n; 40]);
             let value = value.as_ref().map(|value| &value[..]);
-            builder.append(Timestamp(1000 - i64::from(n)), Some(&[n]), value, std::slice::from_ref(&header));
+            builder.append(
+                Timestamp(1000 - i64::from(n)),
+                Some(&[n]),
+                value,
+                std::slice::from_ref(&header),
+            );
         }
+
         Batch::parse(builder.build(Offset(70))).unwrap()
     }
 
     fn records(batch: &Batch) -> Vec<Record> {
         batch.check_crc().unwrap();
-        batch.records(&Limits::default()).unwrap().collect::<Result<_, _>>().unwrap()
+        batch
+            .records(&Limits::default())
+            .unwrap()
+            .collect::<Result<_, _>>()
+            .unwrap()
     }
 
     #[test]
@@ -118,12 +157,17 @@ mod tests {
                     let batch = batch(compression, kind);
                     let all = records(&batch);
                     let kept = [all[1].clone(), all[3].clone()];
-                    let left = batch.retaining(&kept, horizon, &Limits::default(), &mut Codecs::new());
+                    let left =
+                        batch.retaining(&kept, horizon, &Limits::default(), &mut Codecs::new());
                     assert_eq!(records(&left), kept);
+
                     let same = BatchHeader {
                         batch_length: left.header.batch_length,
                         crc: left.header.crc,
-                        attributes: batch.header.attributes.with_delete_horizon(horizon.is_some()),
+                        attributes: batch
+                            .header
+                            .attributes
+                            .with_delete_horizon(horizon.is_some()),
                         base_timestamp: horizon.unwrap_or(kept[0].timestamp),
                         max_timestamp: kept[0].timestamp,
                         records_count: 2,
@@ -140,10 +184,22 @@ mod tests {
     fn a_delete_horizon_is_set_once() {
         let batch = batch(Compression::None, TimestampType::CreateTime);
         let all = records(&batch);
-        let once = batch.retaining(&all, Some(Timestamp(5000)), &Limits::default(), &mut Codecs::new());
-        let twice =
-            once.retaining(&records(&once), Some(Timestamp(9000)), &Limits::default(), &mut Codecs::new());
-        assert_eq!((once.header.delete_horizon(), &twice), (Some(Timestamp(5000)), &once));
+        let once = batch.retaining(
+            &all,
+            Some(Timestamp(5000)),
+            &Limits::default(),
+            &mut Codecs::new(),
+        );
+        let twice = once.retaining(
+            &records(&once),
+            Some(Timestamp(9000)),
+            &Limits::default(),
+            &mut Codecs::new(),
+        );
+        assert_eq!(
+            (once.header.delete_horizon(), &twice),
+            (Some(Timestamp(5000)), &once)
+        );
         assert_eq!(records(&once), all);
         assert_eq!(batch.header.delete_horizon(), None);
     }
@@ -153,23 +209,30 @@ mod tests {
         for compression in Compression::ALL {
             for kind in [TimestampType::CreateTime, TimestampType::LogAppendTime] {
                 let mut builder = BatchBuilder::new(compression).timestamp_type(kind);
+
                 // deltas from the first timestamp are small, from the second or a horizon large
                 for at in [0, 1 << 60, 1, 2, 3, 4] {
                     builder.append(Timestamp(at), Some(b"k"), None, &[]);
                 }
+
                 let batch = Batch::parse(builder.build(Offset(70))).unwrap();
                 let payload = |batch: &Batch, limits: &Limits| {
                     let codec = batch.header.attributes.compression().unwrap();
                     crate::decompress(codec, batch.payload(), limits).map(|records| records.len())
                 };
                 let before = payload(&batch, &Limits::default()).unwrap();
-                let limits = Limits { max_decompressed_bytes: before };
+                let limits = Limits {
+                    max_decompressed_bytes: before,
+                };
                 let all = records(&batch);
+
                 for horizon in [None, Some(Timestamp(1 << 50))] {
-                    let roomy = batch.retaining(&all[1..], horizon, &Limits::default(), &mut Codecs::new());
+                    let roomy =
+                        batch.retaining(&all[1..], horizon, &Limits::default(), &mut Codecs::new());
                     let grows = kind == TimestampType::CreateTime || horizon.is_some();
                     assert_eq!(payload(&roomy, &Limits::default()).unwrap() > before, grows);
                     assert_eq!(roomy.header.delete_horizon(), horizon);
+
                     let left = batch.retaining(&all[1..], horizon, &limits, &mut Codecs::new());
                     assert!(payload(&left, &limits).unwrap() < before);
                     assert_eq!(records(&left), all[1..]);
@@ -183,7 +246,10 @@ mod tests {
     fn an_emptied_batch_keeps_its_last_offset_and_sequence() {
         let batch = batch(Compression::Zstd, TimestampType::CreateTime);
         let empty = batch.emptied();
-        assert_eq!((empty.bytes.len(), records(&empty)), (HEADER_LEN, Vec::new()));
+        assert_eq!(
+            (empty.bytes.len(), records(&empty)),
+            (HEADER_LEN, Vec::new())
+        );
         assert_eq!(empty.header.next_offset(), batch.header.next_offset());
         assert_eq!(empty.header.last_sequence(), batch.header.last_sequence());
         assert_eq!(empty.header.max_timestamp, batch.header.max_timestamp);

@@ -8,7 +8,9 @@ use std::io;
 /// 10,626, followed by a copy from before the start of the output.
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// Magic, version and oldest compatible version, as snappy-java writes them.
-pub(crate) const HEADER: [u8; 16] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1];
+pub(crate) const HEADER: [u8; 16] = [
+    0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1,
+];
 /// The oldest version that snappy-java accepts. It does not check the first header.
 const VERSION_MIN: i32 = 1;
 /// The size of a chunk before compression, as in snappy-java.
@@ -28,8 +30,9 @@ pub(crate) fn compress_chunks(encoder: &mut snap::raw::Encoder, input: &[u8], ou
         let length_at = out.len();
         let start = length_at + 4;
         out.resize(start + snap::raw::max_compress_len(chunk.len()), 0);
-        let written =
-            encoder.compress(chunk, &mut out[start..]).expect("snappy fits in a buffer of its own bound");
+        let written = encoder
+            .compress(chunk, &mut out[start..])
+            .expect("snappy fits in a buffer of its own bound");
         out.truncate(start + written);
         let length = u32::try_from(written).expect("a compressed chunk is small");
         out[length_at..start].copy_from_slice(&length.to_be_bytes());
@@ -53,7 +56,15 @@ impl<'a> Reader<'a> {
     /// Reads `input`. A chunk with more than `limit` bytes is an error.
     pub(crate) fn new(input: &'a [u8], limit: usize) -> Reader<'a> {
         let framed = input.starts_with(&MAGIC);
-        Reader { rest: input, framed, had_header: false, limit, chunk: Vec::new(), at: 0, oddity: None }
+        Reader {
+            rest: input,
+            framed,
+            had_header: false,
+            limit,
+            chunk: Vec::new(),
+            at: 0,
+            oddity: None,
+        }
     }
 
     /// What is unusual about the data read so far. The readers of librdkafka and Go expect one header, and
@@ -68,6 +79,7 @@ impl<'a> Reader<'a> {
             let whole = std::mem::take(&mut self.rest);
             return Ok(Some(whole).filter(|whole| !whole.is_empty()));
         }
+
         let (length, rest) = loop {
             // like snappy-java, treat up to three extra bytes as the end
             let Some((length, rest)) = self.rest.split_first_chunk::<4>() else {
@@ -76,9 +88,11 @@ impl<'a> Reader<'a> {
                 }
                 return Ok(None);
             };
+
             if *length != MAGIC[..4] {
                 break (length, rest);
             }
+
             // concatenated streams repeat the header
             let header = self.rest.split_first_chunk::<{ HEADER.len() }>();
             let (header, rest) = header.ok_or_else(|| invalid("truncated in a header"))?;
@@ -88,18 +102,23 @@ impl<'a> Reader<'a> {
                 self.oddity.get_or_insert("bytes follow its last chunk");
                 return Ok(None);
             }
+
             let [.., a, b, c, d, _, _, _, _] = *header;
             if self.had_header && i32::from_be_bytes([a, b, c, d]) < VERSION_MIN {
                 return Err(invalid("a concatenated stream has an unsupported version"));
             }
+
             if self.had_header {
                 self.oddity.get_or_insert("it is more than one stream");
             }
+
             self.had_header = true;
             self.rest = rest;
         };
         let length = usize::try_from(u32::from_be_bytes(*length)).expect("32 bits fit");
-        let (chunk, rest) = rest.split_at_checked(length).ok_or_else(|| invalid("truncated in a chunk"))?;
+        let (chunk, rest) = rest
+            .split_at_checked(length)
+            .ok_or_else(|| invalid("truncated in a chunk"))?;
         self.rest = rest;
         Ok(Some(chunk))
     }
@@ -110,6 +129,7 @@ impl<'a> Reader<'a> {
             let Some(compressed) = self.next_chunk()? else {
                 return Ok(false);
             };
+
             let length = snap::raw::decompress_len(compressed).map_err(invalid)?;
             if length > compressed.len().saturating_mul(MAX_EXPANSION) {
                 return Err(invalid("a chunk claims an impossible size"));
@@ -117,12 +137,15 @@ impl<'a> Reader<'a> {
             if length > self.limit {
                 return Err(io::Error::from(io::ErrorKind::OutOfMemory));
             }
+
             self.chunk.resize(length, 0);
-            let written =
-                snap::raw::Decoder::new().decompress(compressed, &mut self.chunk).map_err(invalid)?;
+            let written = snap::raw::Decoder::new()
+                .decompress(compressed, &mut self.chunk)
+                .map_err(invalid)?;
             self.chunk.truncate(written);
             self.at = 0;
         }
+
         Ok(true)
     }
 }
@@ -132,6 +155,7 @@ impl io::Read for Reader<'_> {
         if !self.fill()? {
             return Ok(0);
         }
+
         let count = out.len().min(self.chunk.len() - self.at);
         out[..count].copy_from_slice(&self.chunk[self.at..self.at + count]);
         self.at += count;
@@ -166,8 +190,13 @@ mod tests {
         let once = framed(&input);
         assert_eq!(once[..16], HEADER);
         assert_eq!(read(&once, CHUNK_LEN).unwrap(), input);
+
         let joined = [&once[..], &once[..]].concat();
-        assert_eq!(read(&joined, CHUNK_LEN).unwrap(), [&input[..], &input[..]].concat());
+        assert_eq!(
+            read(&joined, CHUNK_LEN).unwrap(),
+            [&input[..], &input[..]].concat()
+        );
+
         let raw = snap::raw::Encoder::new().compress_vec(&input).unwrap();
         assert_eq!(read(&raw, input.len()).unwrap(), input);
         assert_eq!(read(&framed(b""), 0).unwrap(), b"");
@@ -177,14 +206,21 @@ mod tests {
     fn a_false_chunk_size_allocates_nothing() {
         // seven bytes that claim 1 GiB
         let raw = [0x80, 0x80, 0x80, 0x80, 0x04, 0x00, 0x41];
-        assert_eq!(read(&raw, usize::MAX).unwrap_err().kind(), io::ErrorKind::InvalidData);
+        assert_eq!(
+            read(&raw, usize::MAX).unwrap_err().kind(),
+            io::ErrorKind::InvalidData
+        );
     }
 
     #[test]
     fn oversized_and_truncated_chunks_are_rejected() {
         let input = vec![7; 40_000];
         let framed = framed(&input);
-        assert_eq!(read(&framed, 1000).unwrap_err().kind(), io::ErrorKind::OutOfMemory);
+        assert_eq!(
+            read(&framed, 1000).unwrap_err().kind(),
+            io::ErrorKind::OutOfMemory
+        );
+
         let whole = read(&framed, CHUNK_LEN).unwrap();
         for cut in 1..framed.len() {
             if let Ok(bytes) = read(&framed[..cut], CHUNK_LEN) {

@@ -24,8 +24,8 @@ use crate::header::CRC_COVERS_FROM;
 use crate::recompress::{StoredAs, recompress};
 use crate::walk::{Closeness, InPlace, Skimmed, Source, Streamed, skim};
 use crate::{
-    Attributes, Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, PREFIX, RecordReason,
-    RefusedRecords, TimestampType, next_frame,
+    Attributes, Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, PREFIX,
+    RecordReason, RefusedRecords, TimestampType, next_frame,
 };
 
 /// The rules for a produced batch, from the topic, the broker and the request version.
@@ -91,9 +91,17 @@ impl Validator {
     /// the single batch that it contains. The batch is copied with a new header only if the topic uses append
     /// times or the largest timestamp is wrong, and compressed again only if the topic uses another codec. As
     /// in Kafka, an incomplete batch after it is dropped.
-    pub fn validate(&mut self, records: Bytes, rules: &ProduceRules) -> Result<Vec<Batch>, BatchError> {
-        always!(rules.max_decompressed_bytes <= DECOMPRESSED_MAX, "{rules:?}");
+    pub fn validate(
+        &mut self,
+        records: Bytes,
+        rules: &ProduceRules,
+    ) -> Result<Vec<Batch>, BatchError> {
+        always!(
+            rules.max_decompressed_bytes <= DECOMPRESSED_MAX,
+            "{rules:?}"
+        );
         self.inflated = 0;
+
         let bytes = single_batch(records, rules)?;
         let (batch, compression) = check_size_and_crc(bytes, rules)?;
         check_header(&batch.header)?;
@@ -102,10 +110,12 @@ impl Validator {
         if let Some(oddity) = oddity {
             return Err(oddity);
         }
+
         let max_timestamp = match rules.timestamp_type {
             TimestampType::CreateTime => max_timestamp,
             TimestampType::LogAppendTime => rules.now,
         };
+
         let batch = match rules.stored_as {
             Some(target) if target.codec != compression => {
                 sometimes!("a batch is stored in another codec than it was sent in");
@@ -114,7 +124,8 @@ impl Validator {
                     _ => self.inflated,
                 };
                 let max = rules.max_message_bytes;
-                let stored = recompress(&mut self.codecs, &mut self.window, batch, target, size, max);
+                let stored =
+                    recompress(&mut self.codecs, &mut self.window, batch, target, size, max);
                 self.codecs.settle();
                 stored?
             }
@@ -134,17 +145,34 @@ impl Validator {
     ) -> Result<Checked, BatchError> {
         let payload = &batch.bytes[HEADER_LEN..];
         if compression == Compression::None {
-            let (max, oddity) =
-                check_each(&mut InPlace::new(payload), Closeness::Whole, &batch.header, rules)?;
-            let is_recompressed = rules.stored_as.is_some_and(|target| target.codec != compression);
+            let (max, oddity) = check_each(
+                &mut InPlace::new(payload),
+                Closeness::Whole,
+                &batch.header,
+                rules,
+            )?;
+            let is_recompressed = rules
+                .stored_as
+                .is_some_and(|target| target.codec != compression);
             if is_recompressed && payload.len() > rules.max_decompressed_bytes {
-                return Err(BatchError::DecompressedTooLarge(rules.max_decompressed_bytes));
+                return Err(BatchError::DecompressedTooLarge(
+                    rules.max_decompressed_bytes,
+                ));
             }
+
             return Ok((max, oddity));
         }
-        let stays = rules.stored_as.is_none_or(|target| target.codec == compression);
-        let closeness = if stays { Closeness::Parts } else { Closeness::Whole };
+
+        let stays = rules
+            .stored_as
+            .is_none_or(|target| target.codec == compression);
+        let closeness = if stays {
+            Closeness::Parts
+        } else {
+            Closeness::Whole
+        };
         sometimes!("a compressed batch is validated");
+
         let limit = rules.max_decompressed_bytes;
         let stream = Stream::open(&mut self.codecs.reading, compression, payload, limit)?;
         self.window.resize(WINDOW, 0);
@@ -181,12 +209,16 @@ fn single_batch(mut records: Bytes, rules: &ProduceRules) -> Result<Bytes, Batch
     if frame.magic != MAGIC {
         return Err(BatchError::OldMagic(frame.magic));
     }
+
     let batch = records.split_to(frame.len);
-    let attributes = batch.get(CRC_COVERS_FROM..).and_then(|rest| rest.first_chunk::<2>());
+    let attributes = batch
+        .get(CRC_COVERS_FROM..)
+        .and_then(|rest| rest.first_chunk::<2>());
     let attributes = Attributes(attributes.map_or(0, |bytes| i16::from_be_bytes(*bytes)));
     if !rules.allow_zstd && attributes.compression() == Ok(Compression::Zstd) {
         return Err(BatchError::ZstdTooEarly);
     }
+
     match next_frame(&records)? {
         None => Ok(batch),
         Some(_) => Err(BatchError::MoreThanOneBatch),
@@ -194,18 +226,32 @@ fn single_batch(mut records: Bytes, rules: &ProduceRules) -> Result<Bytes, Batch
 }
 
 /// Checks base offset, size, CRC and codec, before any other field of the header is used.
-fn check_size_and_crc(bytes: Bytes, rules: &ProduceRules) -> Result<(Batch, Compression), BatchError> {
-    let base = bytes.first_chunk::<8>().map_or(0, |base| i64::from_be_bytes(*base));
+fn check_size_and_crc(
+    bytes: Bytes,
+    rules: &ProduceRules,
+) -> Result<(Batch, Compression), BatchError> {
+    let base = bytes
+        .first_chunk::<8>()
+        .map_or(0, |base| i64::from_be_bytes(*base));
     if base != 0 {
         return Err(BatchError::BaseOffset(base));
     }
+
     if bytes.len() > rules.max_message_bytes {
-        return Err(BatchError::TooLarge { size: bytes.len(), max: rules.max_message_bytes });
+        return Err(BatchError::TooLarge {
+            size: bytes.len(),
+            max: rules.max_message_bytes,
+        });
     }
+
     let Some(head) = bytes.first_chunk::<HEADER_LEN>() else {
         return Err(BatchError::Length((bytes.len() - PREFIX) as i32));
     };
-    let batch = Batch { header: BatchHeader::fields(head), bytes };
+
+    let batch = Batch {
+        header: BatchHeader::fields(head),
+        bytes,
+    };
     batch.check_crc()?;
     let compression = batch.header.attributes.compression()?;
     Ok((batch, compression))
@@ -213,16 +259,26 @@ fn check_size_and_crc(bytes: Bytes, rules: &ProduceRules) -> Result<(Batch, Comp
 
 /// Checks record count, control flag and sequence.
 fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
-    let (count, last_offset_delta) = (header.records_count, header.last_offset_delta);
+    let count = header.records_count;
+    let last_offset_delta = header.last_offset_delta;
     if count <= 0 || i64::from(count) != i64::from(last_offset_delta) + 1 {
-        return Err(BatchError::Count { count, last_offset_delta });
+        return Err(BatchError::Count {
+            count,
+            last_offset_delta,
+        });
     }
+
     if header.attributes.is_control() {
         return Err(BatchError::ControlFromClient);
     }
+
     if header.producer_id.is_idempotent() && header.base_sequence.get() < 0 {
-        return Err(producer_fault(header, "an idempotent batch needs a sequence"));
+        return Err(producer_fault(
+            header,
+            "an idempotent batch needs a sequence",
+        ));
     }
+
     Ok(())
 }
 
@@ -233,11 +289,15 @@ fn check_producer_and_time(header: &BatchHeader) -> Result<(), BatchError> {
             return Err(producer_fault(header, "an idempotent batch needs an epoch"));
         }
         false if header.attributes.is_transactional() => {
-            return Err(producer_fault(header, "a transactional batch needs a producer id"));
+            return Err(producer_fault(
+                header,
+                "a transactional batch needs a producer id",
+            ));
         }
         // without a producer id the sequence is ignored, and some clients send 0
         _ => {}
     }
+
     match header.attributes.timestamp_type() {
         TimestampType::CreateTime => Ok(()),
         TimestampType::LogAppendTime => Err(BatchError::TimestampType),
@@ -271,24 +331,37 @@ fn check_each<S: Source>(
     for index in 0..header.records_count {
         let record = match skim(source, closeness) {
             Ok(record) => record,
-            Err(reason) => return Err(source.failure().unwrap_or(BatchError::Record { index, reason })),
+            Err(reason) => {
+                return Err(source
+                    .failure()
+                    .unwrap_or(BatchError::Record { index, reason }));
+            }
         };
+
         let strays = record.offset_delta != index;
-        if let Some(reason) = strays.then_some("its offset delta is not its index").or(record.oddity) {
+        if let Some(reason) = strays
+            .then_some("its offset delta is not its index")
+            .or(record.oddity)
+        {
             oddity.get_or_insert(BatchError::Record { index, reason });
         }
+
         let timestamp = timestamp_of(&record, header);
         match rejection(&record, timestamp, header, rules) {
             Some(reason) => refused.note(index, reason),
             None => max_timestamp = max_timestamp.max(timestamp),
         }
     }
+
     if !source.at_end() {
-        return Err(source.failure().unwrap_or(BatchError::TrailingBytes(header.records_count)));
+        return Err(source
+            .failure()
+            .unwrap_or(BatchError::TrailingBytes(header.records_count)));
     }
     if refused.count > 0 {
         return Err(BatchError::Records(refused));
     }
+
     Ok((max_timestamp, oddity))
 }
 
@@ -296,9 +369,12 @@ fn check_each<S: Source>(
 #[inline]
 pub(crate) fn timestamp_of(record: &Skimmed, header: &BatchHeader) -> Timestamp {
     match header.attributes.timestamp_type() {
-        TimestampType::CreateTime => {
-            Timestamp(header.base_timestamp.get().wrapping_add(record.timestamp_delta))
-        }
+        TimestampType::CreateTime => Timestamp(
+            header
+                .base_timestamp
+                .get()
+                .wrapping_add(record.timestamp_delta),
+        ),
         TimestampType::LogAppendTime => header.max_timestamp,
     }
 }
@@ -315,8 +391,10 @@ fn rejection(
     if rules.compacted && !record.has_key {
         return Some(RecordReason::NoKey);
     }
+
     if rules.timestamp_type == TimestampType::CreateTime && timestamp != Timestamp::NONE {
-        let (before, after) = (rules.timestamp_before_max_ms, rules.timestamp_after_max_ms);
+        let before = rules.timestamp_before_max_ms;
+        let after = rules.timestamp_after_max_ms;
         let age = rules.now.get().wrapping_sub(timestamp.get());
         return (age > before || age.wrapping_neg() > after).then(|| RecordReason::Timestamp {
             timestamp: timestamp.get(),
@@ -324,6 +402,7 @@ fn rejection(
             max: rules.now.get().saturating_add(after),
         });
     }
+
     let is_flagged = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
     is_flagged.then_some(RecordReason::AppendTime)
 }

@@ -24,11 +24,15 @@ pub(crate) fn len_i64(value: i64) -> usize {
 /// Reads a 32-bit number from the bytes that `next` returns; `None` if it has more than 5 bytes. Bits above
 /// the 32nd are dropped, as in Kafka's reader, and collected in `spare`.
 #[inline]
-pub(crate) fn get_i32<E>(mut next: impl FnMut() -> Result<u8, E>, spare: &mut u8) -> Result<Option<i32>, E> {
+pub(crate) fn get_i32<E>(
+    mut next: impl FnMut() -> Result<u8, E>,
+    spare: &mut u8,
+) -> Result<Option<i32>, E> {
     let first = next()?;
     if first < 0x80 {
         return Ok(Some(unzigzag_i32(u32::from(first))));
     }
+
     let mut raw = u32::from(first & 0x7f);
     for shift in [7, 14, 21, 28] {
         let byte = next()?;
@@ -40,12 +44,16 @@ pub(crate) fn get_i32<E>(mut next: impl FnMut() -> Result<u8, E>, spare: &mut u8
             return Ok(Some(unzigzag_i32(raw)));
         }
     }
+
     Ok(None)
 }
 
 /// Like [`get_i32`], for 64 bits and at most 10 bytes.
 #[inline]
-pub(crate) fn get_i64<E>(mut next: impl FnMut() -> Result<u8, E>, spare: &mut u8) -> Result<Option<i64>, E> {
+pub(crate) fn get_i64<E>(
+    mut next: impl FnMut() -> Result<u8, E>,
+    spare: &mut u8,
+) -> Result<Option<i64>, E> {
     let mut raw = 0u64;
     for shift in (0..70).step_by(7) {
         let byte = next()?;
@@ -57,6 +65,7 @@ pub(crate) fn get_i64<E>(mut next: impl FnMut() -> Result<u8, E>, spare: &mut u8
             return Ok(Some((raw >> 1) as i64 ^ -((raw & 1) as i64)));
         }
     }
+
     Ok(None)
 }
 
@@ -136,14 +145,25 @@ mod tests {
             let bytes = [0x82, 0x80, 0x80, 0x80, 1 << bit];
             let value = get_i32(read(&bytes), &mut spare).unwrap().unwrap();
             let is_beyond = bit > 3;
-            assert_eq!((value == 1, spare != 0), (is_beyond, is_beyond), "bit {bit}");
+            assert_eq!(
+                (value == 1, spare != 0),
+                (is_beyond, is_beyond),
+                "bit {bit}"
+            );
+
             let bytes = [&[0x82][..], &[0x80; 8], &[1 << bit]].concat();
             let mut spare = 0;
             let value = get_i64(read(&bytes), &mut spare).unwrap().unwrap();
             let is_beyond = bit > 0;
-            assert_eq!((value == 1, spare != 0), (is_beyond, is_beyond), "bit {bit}");
+            assert_eq!(
+                (value == 1, spare != 0),
+                (is_beyond, is_beyond),
+                "bit {bit}"
+            );
         }
-        let (mut spare, wide) = (0, [0x82, 0x80, 0x80, 0x80, 0x00]);
+
+        let mut spare = 0;
+        let wide = [0x82, 0x80, 0x80, 0x80, 0x00];
         assert_eq!(
             (get_i32(read(&wide), &mut spare), spare),
             (Ok(Some(1)), 0),

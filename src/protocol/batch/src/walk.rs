@@ -57,7 +57,11 @@ const NULL: i32 = -1;
 /// Reads one record and checks that its fields match its size. Fails as soon as Kafka would.
 #[inline]
 pub(crate) fn skim<S: Source>(source: &mut S, closeness: Closeness) -> Result<Skimmed, Fault> {
-    let mut odd = Oddities { closeness, first: None, spare: 0 };
+    let mut odd = Oddities {
+        closeness,
+        first: None,
+        spare: 0,
+    };
     let size = u64::try_from(read_number(source, &mut odd)?).map_err(|_| "its size is negative")?;
     let end = source.position() + size;
     let _attributes = source.byte().ok_or(ENDS)?;
@@ -66,24 +70,38 @@ pub(crate) fn skim<S: Source>(source: &mut S, closeness: Closeness) -> Result<Sk
     let offset_delta = read_number(source, &mut odd)?;
     let has_key = skip_part(source, end, &mut odd)?;
     skip_part(source, end, &mut odd)?;
+
     let headers = read_number(source, &mut odd)?;
     if headers < 0 {
         return Err("its number of headers is negative");
     }
+
     for _ in 0..headers {
         if !skip_part(source, end, &mut odd)? {
             return Err("a header has no key");
         }
         skip_part(source, end, &mut odd)?;
     }
+
     if source.position() != end {
         odd.note_or_fail("its fields do not match its size")?;
     }
+
     if odd.spare != 0 {
         odd.note(SPARE_BITS);
     }
-    let oddity = if headers as usize > HEADERS_MAX { Some(TOO_MANY_HEADERS) } else { odd.first };
-    Ok(Skimmed { timestamp_delta, offset_delta, has_key, oddity })
+
+    let oddity = if headers as usize > HEADERS_MAX {
+        Some(TOO_MANY_HEADERS)
+    } else {
+        odd.first
+    };
+    Ok(Skimmed {
+        timestamp_delta,
+        offset_delta,
+        has_key,
+        oddity,
+    })
 }
 
 /// The deviations of a record so far.
@@ -124,9 +142,11 @@ fn skip_part<S: Source>(source: &mut S, end: u64, odd: &mut Oddities) -> Result<
         }
         return Ok(false);
     };
+
     if source.position() + length > end {
         odd.note_or_fail("a field is longer than the record")?;
     }
+
     source.skip(length).ok_or(ENDS)?;
     Ok(true)
 }
@@ -204,13 +224,26 @@ impl<'a> Streamed<'a> {
         window: &'a mut [u8],
         limit: usize,
     ) -> Streamed<'a> {
-        Streamed { stream, codec, window, at: 0, filled: 0, passed: 0, inflated: 0, limit, failure: None }
+        Streamed {
+            stream,
+            codec,
+            window,
+            at: 0,
+            filled: 0,
+            passed: 0,
+            inflated: 0,
+            limit,
+            failure: None,
+        }
     }
 
     /// What is unusual about a completely read payload, as an error.
     pub(crate) fn oddity(&self) -> Option<BatchError> {
         let reason = self.stream.oddity()?;
-        Some(BatchError::OddPayload { codec: self.codec, reason })
+        Some(BatchError::OddPayload {
+            codec: self.codec,
+            reason,
+        })
     }
 
     /// How many bytes were decompressed. After a failure this counts a whole window for the last step.
@@ -225,6 +258,7 @@ impl<'a> Streamed<'a> {
         self.filled = 0;
         let read = read_full(&mut self.stream, self.window, self.codec, self.limit);
         self.inflated += read.as_ref().map_or(self.window.len(), |filled| *filled) as u64;
+
         match read {
             Err(error) => self.failure = Some(error),
             Ok(filled) if self.passed + filled as u64 > self.limit as u64 => {
@@ -232,6 +266,7 @@ impl<'a> Streamed<'a> {
             }
             Ok(filled) => self.filled = filled,
         }
+
         self.filled > 0
     }
 }
@@ -254,6 +289,7 @@ impl Source for Streamed<'_> {
                 self.at += count as usize;
                 return Some(());
             }
+
             count -= held;
             self.at = self.filled;
             if !self.refill() {

@@ -18,11 +18,16 @@ fn validation_allocates_per_batch_and_never_per_record() {
     let build = |codec, count: i32| {
         let mut builder = BatchBuilder::new(codec);
         for i in 0..count {
-            let header = Header { key: "h".into(), value: None };
+            let header = Header {
+                key: "h".into(),
+                value: None,
+            };
             builder.append(NOW, Some(&i.to_be_bytes()), Some(&[7; 100]), &[header]);
         }
+
         builder.build(Offset(0))
     };
+
     let rules = ProduceRules::defaults(NOW);
     for codec in Compression::ALL {
         let mut validator = Validator::new();
@@ -34,7 +39,10 @@ fn validation_allocates_per_batch_and_never_per_record() {
             cost.calls
         });
         calls.sort_unstable();
-        assert!(calls[1] <= calls[0] + 12, "{codec}: {calls:?} allocations for 1 and 5000 records");
+        assert!(
+            calls[1] <= calls[0] + 12,
+            "{codec}: {calls:?} allocations for 1 and 5000 records"
+        );
         if codec == Compression::None {
             assert!(calls[1] <= 2, "{calls:?}");
         }
@@ -82,13 +90,24 @@ fn fix_length_and_crc(bytes: &mut [u8]) {
 
 #[test]
 fn many_small_headers_are_limited_by_memory() {
-    let header = Header { key: Bytes::new(), value: None };
+    let header = Header {
+        key: Bytes::new(),
+        value: None,
+    };
     let mut builder = BatchBuilder::new(Compression::Zstd);
     builder.append(NOW, None, None, &vec![header; 200_000]);
+
     let batch = Batch::parse(builder.build(Offset::ZERO)).unwrap();
     assert!(batch.bytes.len() < 1000, "{}", batch.bytes.len());
-    let limits = Limits { max_decompressed_bytes: MIB };
-    let (read, cost) = cost(|| batch.records(&limits).unwrap().collect::<Result<Vec<_>, _>>());
+    let limits = Limits {
+        max_decompressed_bytes: MIB,
+    };
+    let (read, cost) = cost(|| {
+        batch
+            .records(&limits)
+            .unwrap()
+            .collect::<Result<Vec<_>, _>>()
+    });
     assert!(read.unwrap_err().to_string().contains("headers"));
     assert!(cost.peak <= 4 * MIB, "{cost:?}");
 }
@@ -99,15 +118,24 @@ fn growing_lz4_blocks() -> Bytes {
     let mut payload = vec![0x04, 0x22, 0x4d, 0x18, 0x60, 0x70, 0x73];
     for compressed in [9_000usize, 10_000, 12_000, 16_400, 16_440] {
         // one literal, a match as long as this many bytes can encode, and the final literals
-        let block = [&[0x1f, 0, 1, 0][..], &vec![255; compressed - 11], &[0, 0x50], &[0; 5]].concat();
+        let block = [
+            &[0x1f, 0, 1, 0][..],
+            &vec![255; compressed - 11],
+            &[0, 0x50],
+            &[0; 5],
+        ]
+        .concat();
         payload.extend_from_slice(&(block.len() as u32).to_le_bytes());
         payload.extend_from_slice(&block);
     }
+
     payload.extend_from_slice(&[0; 4]);
     let mut builder = BatchBuilder::new(Compression::Lz4);
     builder.append(NOW, None, None, &[]);
     let mut header = BatchHeader::parse(&builder.build(Offset(0))).unwrap();
-    (header.records_count, header.last_offset_delta) = (10_000_000, 9_999_999);
+    header.records_count = 10_000_000;
+    header.last_offset_delta = 9_999_999;
+
     let mut bytes = [&header.encode()[..], &payload].concat();
     fix_length_and_crc(&mut bytes);
     bytes.into()
@@ -118,8 +146,12 @@ fn only_one_lz4_block_is_held_in_memory() {
     let batch = growing_lz4_blocks();
     let mut validator = Validator::new();
     let (verdict, held) = cost(|| validator.validate(batch, &ProduceRules::defaults(NOW)));
+
     // all blocks are read before the records run out
-    let Err(BatchError::Record { index, .. }) = verdict else { panic!("{verdict:?}") };
+    let Err(BatchError::Record { index, .. }) = verdict else {
+        panic!("{verdict:?}")
+    };
+
     assert!(index as usize > 15 * MIB / 7, "{index}");
     assert!(held.peak < LZ4_BLOCK + 256 * 1024, "{held:?}");
 }
@@ -127,46 +159,84 @@ fn only_one_lz4_block_is_held_in_memory() {
 #[test]
 fn mutated_batches_never_panic_or_exceed_the_memory_limits() {
     let mut numbers = Numbers(0x9e37_79b9_7f4a_7c15);
-    let rules = ProduceRules { max_decompressed_bytes: MIB, ..ProduceRules::defaults(NOW) };
-    let limits = Limits { max_decompressed_bytes: MIB };
+    let rules = ProduceRules {
+        max_decompressed_bytes: MIB,
+        ..ProduceRules::defaults(NOW)
+    };
+    let limits = Limits {
+        max_decompressed_bytes: MIB,
+    };
+
     let mut validator = Validator::new();
-    let (mut accepted, mut refused) = (0, 0);
+    let mut accepted = 0;
+    let mut refused = 0;
     for round in 0..60_000 {
         let codec = Compression::ALL[round % 5];
         let mut builder = BatchBuilder::new(codec);
         for i in 0..4u8 {
-            let header = Header { key: "name".into(), value: Some(vec![i; 3].into()) };
+            let header = Header {
+                key: "name".into(),
+                value: Some(vec![i; 3].into()),
+            };
             builder.append(NOW, Some(&[i; 5]), Some(&[b'v'; 40]), &[header]);
         }
+
         let mut bytes = builder.build(Offset(0)).to_vec();
         mutate(&mut numbers, &mut bytes);
         if numbers.below(4) > 0 {
             fix_length_and_crc(&mut bytes);
         }
+
         let bytes = Bytes::from(bytes);
         let (verdict, held) = cost(|| validator.validate(bytes.clone(), &rules));
+
         // the largest LZ4 block is the most that a codec holds
-        assert!(held.peak < LZ4_BLOCK + MIB, "round {round}, {codec}: {held:?}");
+        assert!(
+            held.peak < LZ4_BLOCK + MIB,
+            "round {round}, {codec}: {held:?}"
+        );
+
         match verdict {
             Ok(_) => accepted += 1,
             Err(_) => refused += 1,
         }
+
         let mut rest = bytes;
         while let Ok(Some(batch)) = Batch::split_first(&mut rest) {
             let _ = batch.check_crc();
             let (_, held) = cost(|| batch.records(&limits).map(|records| records.count()));
-            assert!(held.peak < LZ4_BLOCK + 3 * MIB, "round {round}, {codec}: records held {held:?}");
+            assert!(
+                held.peak < LZ4_BLOCK + 3 * MIB,
+                "round {round}, {codec}: records held {held:?}"
+            );
         }
     }
-    assert!(accepted > 1000 && refused > 10_000, "{accepted} accepted, {refused} refused: a vacuous test");
+
+    assert!(
+        accepted > 1000 && refused > 10_000,
+        "{accepted} accepted, {refused} refused: a vacuous test"
+    );
 }
 
-type Fields = (i64, Option<Vec<u8>>, Option<Vec<u8>>, Vec<(String, Option<Vec<u8>>)>);
+type Fields = (
+    i64,
+    Option<Vec<u8>>,
+    Option<Vec<u8>>,
+    Vec<(String, Option<Vec<u8>>)>,
+);
 
 fn fields() -> impl Strategy<Value = Fields> {
     let bytes = || prop::option::of(prop::collection::vec(any::<u8>(), 0..200));
-    let header = (".{0,10}", prop::option::of(prop::collection::vec(any::<u8>(), 0..20)));
-    (-1000i64..1000, bytes(), bytes(), prop::collection::vec(header, 0..4))
+    let header = (
+        ".{0,10}",
+        prop::option::of(prop::collection::vec(any::<u8>(), 0..20)),
+    );
+    (
+        -1000i64..1000,
+        bytes(),
+        bytes(),
+        prop::collection::vec(header, 0..4),
+    )
 }
 
 proptest! {

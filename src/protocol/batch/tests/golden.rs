@@ -14,18 +14,32 @@ fn sample(codec: Compression) -> Bytes {
         .producer(ProducerId(4711), ProducerEpoch(3), Sequence(100))
         .transactional(true)
         .leader_epoch(LeaderEpoch(9));
+
     for i in 0..COUNT {
-        builder.append(timestamp(i), key(i).as_deref(), value(i).as_deref(), &headers(i));
+        builder.append(
+            timestamp(i),
+            key(i).as_deref(),
+            value(i).as_deref(),
+            &headers(i),
+        );
     }
+
     builder.build(Offset(0))
 }
 
 fn read_all(batch: &Batch) -> Vec<Record> {
-    batch.records(&Limits::default()).unwrap().map(|record| record.unwrap()).collect()
+    batch
+        .records(&Limits::default())
+        .unwrap()
+        .map(|record| record.unwrap())
+        .collect()
 }
 
 fn end_marker(committed: bool) -> Bytes {
-    let marker = EndMarker { committed, coordinator_epoch: 8 };
+    let marker = EndMarker {
+        committed,
+        coordinator_epoch: 8,
+    };
     let mut builder = BatchBuilder::new(Compression::None)
         .producer(ProducerId(4711), ProducerEpoch(3), Sequence::NONE)
         .transactional(true)
@@ -36,25 +50,43 @@ fn end_marker(committed: bool) -> Bytes {
 
 #[test]
 fn batches_written_by_java_are_valid_and_read_correctly() {
-    let rules = ProduceRules { now: Timestamp(TIME), ..ProduceRules::defaults(Timestamp(TIME)) };
+    let rules = ProduceRules {
+        now: Timestamp(TIME),
+        ..ProduceRules::defaults(Timestamp(TIME))
+    };
+
     for codec in Compression::ALL {
         let bytes = golden(codec.name());
         let batches = validate_produce(bytes.clone(), &rules).unwrap();
-        let [batch] = &batches[..] else { panic!("one batch") };
+        let [batch] = &batches[..] else {
+            panic!("one batch")
+        };
+
         assert_eq!(batch.bytes, bytes, "the batch is unchanged");
         let header = &batch.header;
         assert_eq!(header.attributes.compression(), Ok(codec));
-        assert_eq!((header.producer_id, header.producer_epoch), (ProducerId(4711), ProducerEpoch(3)));
-        assert_eq!((header.base_sequence, header.last_sequence()), (Sequence(100), Sequence(149)));
+        assert_eq!(
+            (header.producer_id, header.producer_epoch),
+            (ProducerId(4711), ProducerEpoch(3))
+        );
+        assert_eq!(
+            (header.base_sequence, header.last_sequence()),
+            (Sequence(100), Sequence(149))
+        );
         assert_eq!(header.partition_leader_epoch, LeaderEpoch(9));
         assert_eq!(header.max_timestamp, Timestamp(TIME + 5));
         assert!(header.attributes.is_transactional());
         let records = read_all(batch);
         assert_eq!(records.len(), COUNT as usize);
+
         for (i, record) in (0..).zip(&records) {
             assert_eq!(record.offset, Offset(i64::from(i)));
             assert_eq!(record.timestamp, timestamp(i));
-            assert_eq!((&record.key, &record.value), (&key(i), &value(i)), "{codec} {i}");
+            assert_eq!(
+                (&record.key, &record.value),
+                (&key(i), &value(i)),
+                "{codec} {i}"
+            );
             assert_eq!(record.headers, headers(i));
         }
     }
@@ -70,16 +102,33 @@ fn uncompressed_batches_are_identical_to_javas() {
 #[test]
 fn the_snappy_header_is_identical_to_javas() {
     let actual = sample(Compression::Snappy);
-    assert_eq!(actual[HEADER_LEN..HEADER_LEN + 16], golden("snappy")[HEADER_LEN..HEADER_LEN + 16]);
+    assert_eq!(
+        actual[HEADER_LEN..HEADER_LEN + 16],
+        golden("snappy")[HEADER_LEN..HEADER_LEN + 16]
+    );
 }
 
 #[test]
 fn all_records_have_the_append_time_of_their_batch() {
     let batch = Batch::parse(golden("append-time")).unwrap();
     batch.check_crc().unwrap();
-    assert_eq!(batch.header.attributes.timestamp_type(), TimestampType::LogAppendTime);
-    let stamps: Vec<_> = read_all(&batch).iter().map(|r| (r.offset, r.timestamp)).collect();
-    assert_eq!(stamps, [(Offset(7), Timestamp(TIME + 99)), (Offset(8), Timestamp(TIME + 99))]);
+    assert_eq!(
+        batch.header.attributes.timestamp_type(),
+        TimestampType::LogAppendTime
+    );
+
+    let stamps: Vec<_> = read_all(&batch)
+        .iter()
+        .map(|r| (r.offset, r.timestamp))
+        .collect();
+
+    assert_eq!(
+        stamps,
+        [
+            (Offset(7), Timestamp(TIME + 99)),
+            (Offset(8), Timestamp(TIME + 99))
+        ]
+    );
 }
 
 #[test]
@@ -87,17 +136,29 @@ fn control_records_written_by_java_are_read() {
     for (name, committed) in [("commit", true), ("abort", false)] {
         let batch = Batch::parse(golden(name)).unwrap();
         assert!(batch.header.attributes.is_control() && batch.header.attributes.is_transactional());
+
         let records = read_all(&batch);
         assert_eq!(
             read_end_marker(&records[0]),
-            Ok(Some(EndMarker { committed, coordinator_epoch: 8 })),
+            Ok(Some(EndMarker {
+                committed,
+                coordinator_epoch: 8
+            })),
             "{name}"
         );
     }
+
     let batch = Batch::parse(golden("leader-change")).unwrap();
     let records = read_all(&batch);
     let key = read_control(&records[0]).unwrap();
-    assert_eq!(key, ControlKey { version: 0, kind: ControlRecordType::LeaderChange });
+    assert_eq!(
+        key,
+        ControlKey {
+            version: 0,
+            kind: ControlRecordType::LeaderChange
+        }
+    );
+
     assert_eq!(read_end_marker(&records[0]), Ok(None));
 }
 
@@ -120,6 +181,7 @@ fn write_batches_for_java() {
     for codec in Compression::ALL {
         write(codec.name(), sample(codec));
     }
+
     write("commit", end_marker(true));
     write("abort", end_marker(false));
     let leader_change = Batch::parse(golden("leader-change")).unwrap();

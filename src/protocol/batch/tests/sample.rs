@@ -27,12 +27,17 @@ pub fn value(i: i32) -> Option<Bytes> {
 /// Same as in Golden.java.
 pub fn headers(i: i32) -> Vec<Header> {
     (0..i % 3)
-        .map(|h| Header { key: "h".into(), value: (i % 2 != 0).then(|| format!("v{i}{h}").into()) })
+        .map(|h| Header {
+            key: "h".into(),
+            value: (i % 2 != 0).then(|| format!("v{i}{h}").into()),
+        })
         .collect()
 }
 
 /// Reads a file that Kafka wrote.
 pub fn golden(name: &str) -> Bytes {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/java-{name}.bin"));
-    std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display())).into()
+    std::fs::read(&path)
+        .unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+        .into()
 }

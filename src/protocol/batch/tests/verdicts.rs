@@ -87,7 +87,12 @@ enum Tail {
 
 impl Case {
     fn good(way: Way) -> Case {
-        let codec = if matches!(way, Way::Plain | Way::PlainToGzip) { 0 } else { 1 };
+        let codec = if matches!(way, Way::Plain | Way::PlainToGzip) {
+            0
+        } else {
+            1
+        };
+
         let record = |n: i64| Raw {
             size: None,
             timestamp_delta: 0,
@@ -96,6 +101,7 @@ impl Case {
             value: vec![2, b'v'],
             headers: vec![2, 2, b'h', 1],
         };
+
         Case {
             header: BatchHeader {
                 base_offset: Offset(0),
@@ -133,17 +139,21 @@ impl Case {
         if matches!(way, Way::Gzip | Way::GzipToLz4) {
             payload = gzip(&payload);
         }
+
         if let Some(other) = &self.payload {
             payload = other.clone();
         }
+
         let mut header = self.header;
         header.batch_length += (HEADER_LEN - PREFIX + payload.len()) as i32;
         header.crc = crc32c(&[&header.encode()[21..], &payload].concat()) ^ self.crc_flip;
+
         let mut whole = [&header.encode()[..], &payload].concat();
         if let Some(len) = self.cut_to {
             whole.truncate(len);
             whole[8..12].copy_from_slice(&(len as i32 - PREFIX as i32).to_be_bytes());
         }
+
         let tail = match &self.tail {
             Tail::Bytes(bytes) => bytes.clone(),
             Tail::Again => whole.clone(),
@@ -211,17 +221,27 @@ const FAULTS: &[Fault] = &[
     ("tail-11", |c| c.tail = Tail::Bytes(vec![0; 11])),
     ("tail-12-zeroes", |c| c.tail = Tail::Bytes(vec![0; 12])),
     ("tail-60-zeroes", |c| c.tail = Tail::Bytes(vec![0; 60])),
-    ("tail-12-torn", |c| c.tail = Tail::Bytes(batch_start(100, 2)[..12].to_vec())),
-    ("tail-magic-7", |c| c.tail = Tail::Bytes(batch_start(100, 7))),
-    ("tail-longest", |c| c.tail = Tail::Bytes(batch_start(i32::MAX, 2))),
+    ("tail-12-torn", |c| {
+        c.tail = Tail::Bytes(batch_start(100, 2)[..12].to_vec())
+    }),
+    ("tail-magic-7", |c| {
+        c.tail = Tail::Bytes(batch_start(100, 7))
+    }),
+    ("tail-longest", |c| {
+        c.tail = Tail::Bytes(batch_start(i32::MAX, 2))
+    }),
     ("tail-torn", |c| c.tail = Tail::Torn),
-    ("tail-message", |c| c.tail = Tail::Bytes([&batch_start(14, 0)[..], &[0; 9]].concat())),
+    ("tail-message", |c| {
+        c.tail = Tail::Bytes([&batch_start(14, 0)[..], &[0; 9]].concat())
+    }),
     ("twice", |c| c.tail = Tail::Again),
     ("base-1", |c| c.header.base_offset = Offset(1)),
     ("base-minus-1", |c| c.header.base_offset = Offset(-1)),
     ("too-large", |c| c.max_message_bytes = 60),
     ("crc", |c| c.crc_flip = 1),
-    ("codec-5", |c| c.header.attributes.0 = c.header.attributes.0 & !7 | 5),
+    ("codec-5", |c| {
+        c.header.attributes.0 = c.header.attributes.0 & !7 | 5
+    }),
     ("count-3", |c| c.header.records_count = 3),
     ("count-and-delta-3", |c| {
         c.header.records_count = 3;
@@ -242,7 +262,9 @@ const FAULTS: &[Fault] = &[
     ("transactional", |c| c.header.attributes.0 |= 0x10),
     ("flagged-append-time", |c| c.header.attributes.0 |= 0x08),
     ("append-time-topic", |c| c.append_time = true),
-    ("late-base", |c| c.header.base_timestamp = Timestamp(NOW.get() + 3_600_001)),
+    ("late-base", |c| {
+        c.header.base_timestamp = Timestamp(NOW.get() + 3_600_001)
+    }),
     ("wrapping", |c| {
         c.header.base_timestamp = Timestamp(i64::MAX);
         c.records[0].timestamp_delta = 1;
@@ -267,7 +289,9 @@ const FAULTS: &[Fault] = &[
     ("size-too-large-0", |c| c.records[0].size = Some(14)),
     ("size-too-large-1", |c| c.records[1].size = Some(14)),
     ("long-number-size", |c| c.records[1].size = Some(1 << 40)),
-    ("long-number", |c| c.records[1].value = vec![0x80, 0x80, 0x80, 0x80, 0x80, 0x80]),
+    ("long-number", |c| {
+        c.records[1].value = vec![0x80, 0x80, 0x80, 0x80, 0x80, 0x80]
+    }),
     ("value-too-long", |c| c.records[0].value = vec![8, b'v']),
     ("value-beyond", |c| c.records[1].value = vec![120, b'v']),
     ("negative-headers", |c| c.records[0].headers = vec![1]),
@@ -275,7 +299,9 @@ const FAULTS: &[Fault] = &[
     ("nameless-header", |c| c.records[0].headers = vec![2, 1, 1]),
     ("key-length-minus-2", |c| c.records[1].key = vec![3]),
     ("value-length-minus-5", |c| c.records[0].value = vec![9]),
-    ("key-length-of-35-bits", |c| c.records[0].key = vec![0x82, 0x80, 0x80, 0x80, 0x70, b'k']),
+    ("key-length-of-35-bits", |c| {
+        c.records[0].key = vec![0x82, 0x80, 0x80, 0x80, 0x70, b'k']
+    }),
     ("trailing-byte", |c| c.after_records = vec![0]),
     ("expands", |c| c.largest_record = 8),
     ("garbage", |c| c.payload = Some((0..40).collect())),
@@ -285,6 +311,7 @@ const FAULTS: &[Fault] = &[
 /// does not (see docs/deviations.toml).
 fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way) -> bool {
     use BatchError::*;
+
     let is_taken = match kafka {
         ErrorCode::None => true,
         ErrorCode::UnknownServerError => false,
@@ -292,20 +319,25 @@ fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way)
     };
     let has_odd_time = [-500, i64::MAX].contains(&case.header.base_timestamp.get());
     let is_anew = matches!(way, Way::GzipToLz4 | Way::PlainToGzip);
+
     match error {
         // Kafka keeps any timestamp in a recompressed batch
         None => !is_taken && is_anew && has_odd_time,
         // Milena's limit applies to the batch, Kafka's to a record
         Some(DecompressedTooLarge(8)) => case.largest_record == 8 && way == Way::PlainToGzip,
         // contradictory headers: Kafka accepts some and answers others with an internal error
-        Some(Producer { reason, .. }) => {
-            ["an idempotent batch needs an epoch", "a transactional batch needs a producer id"]
-                .contains(reason)
-        }
+        Some(Producer { reason, .. }) => [
+            "an idempotent batch needs an epoch",
+            "a transactional batch needs a producer id",
+        ]
+        .contains(reason),
         Some(TimestampType) => {
             case.header.attributes.timestamp_type() == milena_batch::TimestampType::LogAppendTime
         }
-        Some(Record { reason: "its offset delta is not its index", .. }) => true,
+        Some(Record {
+            reason: "its offset delta is not its index",
+            ..
+        }) => true,
         // Kafka reads these as null or as a smaller number
         Some(Record {
             reason: "a length is below -1" | "a variable-length number has too many bits",
@@ -317,9 +349,10 @@ fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way)
             ..
         }) => way == Way::Gzip,
         // both reject the rest
-        Some(Record { reason: "a variable-length number has too many bytes", .. }) => {
-            !is_taken && matches!(way, Way::Plain | Way::PlainToGzip)
-        }
+        Some(Record {
+            reason: "a variable-length number has too many bytes",
+            ..
+        }) => !is_taken && matches!(way, Way::Plain | Way::PlainToGzip),
         Some(Length(length)) => !is_taken && *length == i32::MAX,
         Some(UnknownCompression(id)) => !is_taken && *id == 5,
         Some(Decompress { reason, .. }) => {
@@ -338,14 +371,21 @@ fn expected() -> (u32, BTreeMap<String, Vec<Verdict>>) {
         let (code, indices) = text.split_once(':').unwrap_or((text, ""));
         let indices = indices.split(',').filter(|index| !index.is_empty());
         let indices = indices.map(|index| index.parse().unwrap()).collect();
-        (ErrorCode::from_wire(code.parse().unwrap()).unwrap(), indices)
+        (
+            ErrorCode::from_wire(code.parse().unwrap()).unwrap(),
+            indices,
+        )
     };
+
     let row = |row: &str| {
         let (name, verdicts) = row.split_once(' ').unwrap();
         (name.to_owned(), verdicts.split(' ').map(verdict).collect())
     };
     let mut lines = include_str!("golden/verdicts.txt").lines();
-    (u32::from_str_radix(lines.next().unwrap(), 16).unwrap(), lines.map(row).collect())
+    (
+        u32::from_str_radix(lines.next().unwrap(), 16).unwrap(),
+        lines.map(row).collect(),
+    )
 }
 
 /// All cases with the error `first`: alone, then combined with each later one.
@@ -358,7 +398,11 @@ fn cases(way: Way, first: usize) -> Vec<(&'static str, Case)> {
         }
         (second.map_or("alone", |(name, _)| *name), case)
     };
-    std::iter::once(None).chain(FAULTS[first + 1..].iter().map(Some)).map(broken).collect()
+
+    std::iter::once(None)
+        .chain(FAULTS[first + 1..].iter().map(Some))
+        .map(broken)
+        .collect()
 }
 
 fn line(row: &str, case: &Case, way: Way) -> String {
@@ -367,48 +411,87 @@ fn line(row: &str, case: &Case, way: Way) -> String {
         Way::GzipToLz4 => 3,
         Way::PlainToGzip => 1,
     };
-    let hex: String = case.bytes(way).iter().map(|byte| format!("{byte:02x}")).collect();
-    let Case { version, compacted, append_time, max_message_bytes, largest_record, .. } = case;
-    format!("{row} {version} {compacted} {append_time} {max_message_bytes} {largest_record} {target} {hex}\n")
+    let hex: String = case
+        .bytes(way)
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+
+    let Case {
+        version,
+        compacted,
+        append_time,
+        max_message_bytes,
+        largest_record,
+        ..
+    } = case;
+    format!(
+        "{row} {version} {compacted} {append_time} {max_message_bytes} {largest_record} {target} {hex}\n"
+    )
 }
 
 fn actual(case: &Case, way: Way) -> (Verdict, Option<BatchError>) {
     let error = validate_produce(case.bytes(way).into(), &case.rules(way)).err();
     let code = error.as_ref().map_or(ErrorCode::None, BatchError::code);
     let faults = error.as_ref().map_or(&[][..], BatchError::record_faults);
-    ((code, faults.iter().map(|fault| fault.index).collect()), error)
+    (
+        (code, faults.iter().map(|fault| fault.index).collect()),
+        error,
+    )
 }
 
 #[test]
 fn batches_with_one_or_two_errors_are_judged_as_in_kafka() {
     let (checksum, expected) = expected();
     let mut left = String::new();
-    let (mut wrong, mut same, mut deviating) = (Vec::new(), 0, 0);
+    let mut wrong = Vec::new();
+    let mut same = 0;
+    let mut deviating = 0;
     for (way, way_name) in WAYS {
-        assert_eq!(actual(&Case::good(way), way).0.0, ErrorCode::None, "{way_name}");
+        assert_eq!(
+            actual(&Case::good(way), way).0.0,
+            ErrorCode::None,
+            "{way_name}"
+        );
+
         for (first, (first_name, _)) in FAULTS.iter().enumerate() {
             let row = format!("{way_name}/{first_name}");
             let verdicts = expected.get(&row).map_or(&[][..], |row| row);
+
             for (index, (second_name, case)) in cases(way, first).iter().enumerate() {
                 left += &line(&row, case, way);
                 let (actual, error) = actual(case, way);
+
                 match verdicts.get(index) {
                     Some(expected) if *expected == actual => same += 1,
                     Some((code, _)) if deviates(*code, error.as_ref(), case, way) => deviating += 1,
-                    expected => {
-                        wrong.push(format!("{row}+{second_name}: Kafka {expected:?}, Milena {error:?}"))
-                    }
+                    expected => wrong.push(format!(
+                        "{row}+{second_name}: Kafka {expected:?}, Milena {error:?}"
+                    )),
                 }
             }
         }
     }
-    std::fs::write(Path::new(env!("CARGO_TARGET_TMPDIR")).join("cases.txt"), &left).unwrap();
+
+    std::fs::write(
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join("cases.txt"),
+        &left,
+    )
+    .unwrap();
     assert_eq!(
         crc32c(left.as_bytes()),
         checksum,
         "Kafka has not judged these cases: see golden/Verdicts.java"
     );
+
     let count = wrong.len();
-    assert!(wrong.is_empty(), "{count} cases:\n{}", wrong[..count.min(60)].join("\n"));
-    assert!(same > 5000 && deviating > 100, "{same} as Kafka, {deviating} deviating: a vacuous test");
+    assert!(
+        wrong.is_empty(),
+        "{count} cases:\n{}",
+        wrong[..count.min(60)].join("\n")
+    );
+    assert!(
+        same > 5000 && deviating > 100,
+        "{same} as Kafka, {deviating} deviating: a vacuous test"
+    );
 }

@@ -28,8 +28,14 @@ impl Endpoint {
         if host.contains(['/', '@', ' ', '[', ']']) {
             return Err(wrong());
         }
-        let port = port.parse().map_err(|_| format!("`{text}`: the port must be a number up to 65535"))?;
-        Ok(Endpoint { host: host.to_owned(), port })
+
+        let port = port
+            .parse()
+            .map_err(|_| format!("`{text}`: the port must be a number up to 65535"))?;
+        Ok(Endpoint {
+            host: host.to_owned(),
+            port,
+        })
     }
 }
 
@@ -60,16 +66,23 @@ impl Listener {
         text: &str,
         protocol: impl Fn(&str) -> Option<SecurityProtocol>,
     ) -> Result<Listener, String> {
-        let (name, rest) =
-            text.split_once("://").ok_or_else(|| format!("`{text}` is not NAME://host:port"))?;
+        let (name, rest) = text
+            .split_once("://")
+            .ok_or_else(|| format!("`{text}` is not NAME://host:port"))?;
         let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
         if name.is_empty() || !name.chars().all(legal) {
             return Err(format!("`{name}` is not a valid listener name"));
         }
+
         let name = name.to_ascii_uppercase();
-        let security = protocol(&name)
-            .ok_or_else(|| format!("listener {name} has no entry in listener.security.protocol.map"))?;
-        Ok(Listener { name, security, endpoint: Endpoint::parse(rest)? })
+        let security = protocol(&name).ok_or_else(|| {
+            format!("listener {name} has no entry in listener.security.protocol.map")
+        })?;
+        Ok(Listener {
+            name,
+            security,
+            endpoint: Endpoint::parse(rest)?,
+        })
     }
 }
 
@@ -94,7 +107,10 @@ impl Voter {
         let wrong = || format!("`{text}` is not id@host:port");
         let (id, endpoint) = text.split_once('@').ok_or_else(wrong)?;
         let id = id.parse().ok().filter(|id| *id >= 0).ok_or_else(wrong)?;
-        Ok(Voter { id: NodeId(id), endpoint: Endpoint::parse(endpoint)? })
+        Ok(Voter {
+            id: NodeId(id),
+            endpoint: Endpoint::parse(endpoint)?,
+        })
     }
 }
 
@@ -104,12 +120,33 @@ mod tests {
 
     #[test]
     fn hosts_ports_and_brackets() {
-        let endpoint = |host: &str, port| Ok(Endpoint { host: host.to_owned(), port });
-        assert_eq!(Endpoint::parse("127.0.0.1:9092"), endpoint("127.0.0.1", 9092));
+        let endpoint = |host: &str, port| {
+            Ok(Endpoint {
+                host: host.to_owned(),
+                port,
+            })
+        };
+        assert_eq!(
+            Endpoint::parse("127.0.0.1:9092"),
+            endpoint("127.0.0.1", 9092)
+        );
         assert_eq!(Endpoint::parse(":0"), endpoint("", 0));
         assert_eq!(Endpoint::parse("[::1]:9092"), endpoint("::1", 9092));
-        assert_eq!(Endpoint::parse("[::1]:9092").unwrap().to_string(), "[::1]:9092");
-        for bad in ["", "host", "host:", "host:65536", "::1:9092", "[::1:9092", "a/b:1", "a b:1"] {
+        assert_eq!(
+            Endpoint::parse("[::1]:9092").unwrap().to_string(),
+            "[::1]:9092"
+        );
+
+        for bad in [
+            "",
+            "host",
+            "host:",
+            "host:65536",
+            "::1:9092",
+            "[::1:9092",
+            "a/b:1",
+            "a b:1",
+        ] {
             assert!(Endpoint::parse(bad).is_err(), "{bad}");
         }
     }

@@ -80,7 +80,9 @@ impl Assignor {
             "uniform" | "org.apache.kafka.coordinator.group.assignor.UniformAssignor" => {
                 Some(Assignor::Uniform)
             }
-            "range" | "org.apache.kafka.coordinator.group.assignor.RangeAssignor" => Some(Assignor::Range),
+            "range" | "org.apache.kafka.coordinator.group.assignor.RangeAssignor" => {
+                Some(Assignor::Range)
+            }
             _ => None,
         }
     }
@@ -93,17 +95,29 @@ impl GroupConfig {
         let number = |name: &str| number(settings, own, name);
         let ms = |name: &str| Duration::from_millis(number(name).unsigned_abs());
         let count = |name: &str| usize::try_from(number(name)).unwrap_or(0);
-        let policy =
-            settings.value("group.consumer.migration.policy").text().unwrap_or_default().to_lowercase();
+        let policy = settings
+            .value("group.consumer.migration.policy")
+            .text()
+            .unwrap_or_default()
+            .to_lowercase();
         let names = settings.value("group.consumer.assignors");
-        let assignors: Vec<Assignor> = names.list().iter().filter_map(|name| Assignor::of(name)).collect();
+        let assignors: Vec<Assignor> = names
+            .list()
+            .iter()
+            .filter_map(|name| Assignor::of(name))
+            .collect();
+
         GroupConfig {
             consumer: ConsumerGroupConfig {
                 session_timeout: ms("consumer.session.timeout.ms"),
                 heartbeat_interval: ms("consumer.heartbeat.interval.ms"),
                 assignment_interval: ms("consumer.assignment.interval.ms"),
                 max_size: count("consumer.max.size"),
-                assignors: if assignors.is_empty() { vec![Assignor::Uniform] } else { assignors },
+                assignors: if assignors.is_empty() {
+                    vec![Assignor::Uniform]
+                } else {
+                    assignors
+                },
                 allows_upgrade: matches!(policy.as_str(), "upgrade" | "bidirectional"),
                 allows_downgrade: matches!(policy.as_str(), "downgrade" | "bidirectional"),
             },
@@ -127,10 +141,16 @@ impl GroupConfig {
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
     ) -> Result<(), String> {
-        for (name, text) in after.iter().filter(|(name, text)| before.get(*name) != Some(*text)) {
-            let key = group_key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
+        for (name, text) in after
+            .iter()
+            .filter(|(name, text)| before.get(*name) != Some(*text))
+        {
+            let key =
+                group_key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
             let value = Value::parse(key, text).map_err(|error| error.to_string())?;
-            let Some(number) = value.number() else { continue };
+            let Some(number) = value.number() else {
+                continue;
+            };
             if let Some(min) = limit_key(name, "min").filter(|min| number < long(settings, min)) {
                 return Err(format!("{name} must be greater than or equal to {min}"));
             }
@@ -138,13 +158,15 @@ impl GroupConfig {
                 return Err(format!("{name} must be less than or equal to {max}"));
             }
         }
+
         for kind in ["consumer", "share", "streams"] {
-            let (session, heartbeat) =
-                (format!("{kind}.session.timeout.ms"), format!("{kind}.heartbeat.interval.ms"));
+            let session = format!("{kind}.session.timeout.ms");
+            let heartbeat = format!("{kind}.heartbeat.interval.ms");
             if number(settings, after, &session) <= number(settings, after, &heartbeat) {
                 return Err(format!("{session} must be greater than {heartbeat}"));
             }
         }
+
         Ok(())
     }
 }
@@ -156,14 +178,17 @@ impl Default for GroupConfig {
 }
 
 fn own_value(own: &BTreeMap<String, String>, name: &str) -> Option<Value> {
-    own.get(name).and_then(|text| Value::parse(group_key(name)?, text).ok())
+    own.get(name)
+        .and_then(|text| Value::parse(group_key(name)?, text).ok())
 }
 
 /// The group's value of `name` within the broker's limits, otherwise the broker's value of `group.NAME`.
 fn number(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> i64 {
     let limit = |side| limit_key(name, side).map(|key| long(settings, key));
     match own_value(own, name).and_then(|value| value.number()) {
-        Some(number) => number.max(limit("min").unwrap_or(number)).min(limit("max").unwrap_or(i64::MAX)),
+        Some(number) => number
+            .max(limit("min").unwrap_or(number))
+            .min(limit("max").unwrap_or(i64::MAX)),
         None => long(settings, &format!("group.{name}")),
     }
 }
@@ -172,7 +197,13 @@ fn number(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> i6
 /// `streams.num.standby.replicas`.
 fn limit_key(name: &str, side: &str) -> Option<&'static str> {
     let (kind, rest) = name.split_once('.')?;
-    Some(broker_key(&format!("group.{kind}.{side}.{}", rest.trim_start_matches("num.")))?.name())
+    Some(
+        broker_key(&format!(
+            "group.{kind}.{side}.{}",
+            rest.trim_start_matches("num.")
+        ))?
+        .name(),
+    )
 }
 
 #[cfg(test)]
@@ -189,26 +220,64 @@ mod tests {
     #[test]
     fn a_groups_value_overrides_the_brokers_within_its_limits() {
         let node = Settings::of(&[("group.consumer.session.timeout.ms", "46000")]);
-        let session = |text| GroupConfig::new(&node, &own(SESSION, text)).consumer.session_timeout.as_secs();
-        assert_eq!(["50000", "1", "99000", "soon"].map(session), [50, 45, 60, 46]);
+        let session = |text| {
+            GroupConfig::new(&node, &own(SESSION, text))
+                .consumer
+                .session_timeout
+                .as_secs()
+        };
+        assert_eq!(
+            ["50000", "1", "99000", "soon"].map(session),
+            [50, 45, 60, 46]
+        );
+
         let all = describe_group(&node, &own(SESSION, "50000"));
-        let synonyms = &all.iter().find(|described| described.name == SESSION).unwrap().synonyms;
+        let synonyms = &all
+            .iter()
+            .find(|described| described.name == SESSION)
+            .unwrap()
+            .synonyms;
+
         let sources: Vec<_> = synonyms.iter().map(|synonym| synonym.source).collect();
-        assert_eq!(sources, [ConfigSource::DynamicGroup, ConfigSource::StaticBroker, ConfigSource::Default]);
+        assert_eq!(
+            sources,
+            [
+                ConfigSource::DynamicGroup,
+                ConfigSource::StaticBroker,
+                ConfigSource::Default
+            ]
+        );
     }
 
     #[test]
     fn invalid_changes_are_refused_with_kafkas_messages() {
         let node = Settings::of(&[("group.consumer.min.session.timeout.ms", "2000")]);
-        let change = |name, text| GroupConfig::check_change(&node, &BTreeMap::new(), &own(name, text));
+        let change =
+            |name, text| GroupConfig::check_change(&node, &BTreeMap::new(), &own(name, text));
         assert_eq!(change(SESSION, "6000"), Ok(()));
+
         for (name, text, end) in [
             ("colour", "red", "Unknown group config name: colour"),
-            (SESSION, "1999", "greater than or equal to group.consumer.min.session.timeout.ms"),
-            (SESSION, "5000", "greater than consumer.heartbeat.interval.ms"),
-            ("streams.num.standby.replicas", "3", "less than or equal to group.streams.max.standby.replicas"),
+            (
+                SESSION,
+                "1999",
+                "greater than or equal to group.consumer.min.session.timeout.ms",
+            ),
+            (
+                SESSION,
+                "5000",
+                "greater than consumer.heartbeat.interval.ms",
+            ),
+            (
+                "streams.num.standby.replicas",
+                "3",
+                "less than or equal to group.streams.max.standby.replicas",
+            ),
         ] {
-            assert!(change(name, text).unwrap_err().ends_with(end), "{name}={text}");
+            assert!(
+                change(name, text).unwrap_err().ends_with(end),
+                "{name}={text}"
+            );
         }
     }
 }

@@ -134,30 +134,56 @@ pub struct Key {
 }
 
 /// A key that has no effect in Milena and Kafka's default.
-pub(crate) const fn key(name: &'static str, kind: Kind, kafka_default: Default, check: Check) -> Key {
-    Key { name, kind, kafka_default, milena_default: None, check, internal: false, effect: None, broker: &[] }
+pub(crate) const fn key(
+    name: &'static str,
+    kind: Kind,
+    kafka_default: Default,
+    check: Check,
+) -> Key {
+    Key {
+        name,
+        kind,
+        kafka_default,
+        milena_default: None,
+        check,
+        internal: false,
+        effect: None,
+        broker: &[],
+    }
 }
 
 impl Key {
     /// Sets a default that differs from Kafka's.
     pub(crate) const fn milena_default(self, default: &'static str) -> Key {
-        Key { milena_default: Some(default), ..self }
+        Key {
+            milena_default: Some(default),
+            ..self
+        }
     }
 
     /// Marks a key that Kafka does not document.
     pub(crate) const fn internal(self) -> Key {
-        Key { internal: true, ..self }
+        Key {
+            internal: true,
+            ..self
+        }
     }
 
     /// Marks a key that has an effect in Milena, with its documentation.
     pub(crate) const fn supported(self, documentation: &'static str) -> Key {
-        Key { effect: Some(documentation), ..self }
+        Key {
+            effect: Some(documentation),
+            ..self
+        }
     }
 
     /// For a topic key: the broker keys that set its default. The first one that is set counts. Its value is
     /// multiplied by the factor.
     pub(crate) const fn broker(self, keys: &'static [(&'static str, i64)]) -> Key {
-        Key { broker: keys, ..self }
+        Key {
+            broker: keys,
+            ..self
+        }
     }
 
     /// The key's name.

@@ -41,14 +41,16 @@ mod value;
 
 pub use describe::target::{DescribeTarget, only_named};
 pub use describe::{
-    ConfigSource, Described, Synonym, describe_broker, describe_cluster, describe_group, describe_topic,
-    list_default,
+    ConfigSource, Described, Synonym, describe_broker, describe_cluster, describe_group,
+    describe_topic, list_default,
 };
 pub use endpoint::{Endpoint, Listener, Voter};
 pub use error::{ConfigError, InvalidConfig};
 pub use group::{Assignor, ConsumerGroupConfig, GroupConfig, StreamsGroupConfig};
 pub use key::{Check, Default, Key, Kind};
-pub use keys::{broker_key, broker_keys, dynamic_key, own_keys, security_keys, topic_key, topic_keys};
+pub use keys::{
+    broker_key, broker_keys, dynamic_key, own_keys, security_keys, topic_key, topic_keys,
+};
 pub use milena_types::{AllowList, ForbiddenPath, PathRules, SecurityProtocol};
 pub use node::connections::ConnectionsConfig;
 pub use node::groups::GroupsConfig;
@@ -74,5 +76,7 @@ pub use sources::providers::{ConfigSources, resolve_providers};
 pub use stored::dynamic::Dynamic;
 pub use stored::topic::StoredConfig;
 pub use subject_strategy::SubjectStrategy;
-pub use topic::{CleanupPolicy, StoredCompression, ThrottledReplicas, TopicConfig, validate_topic_config};
+pub use topic::{
+    CleanupPolicy, StoredCompression, ThrottledReplicas, TopicConfig, validate_topic_config,
+};
 pub use value::Value;

@@ -28,16 +28,26 @@ impl Network {
         if controller_names.is_empty() {
             return Err(settings.refuse("controller.listener.names", "at least one name is needed"));
         }
+
         let map = protocol_map(settings)?;
         let protocol = |name: &str| {
-            let mapped = map.iter().find(|(mapped, _)| mapped == name).map(|(_, protocol)| *protocol);
+            let mapped = map
+                .iter()
+                .find(|(mapped, _)| mapped == name)
+                .map(|(_, protocol)| *protocol);
+
             // as in Kafka, a controller listener needs no entry in the map
-            mapped
-                .or_else(|| controller_names.iter().any(|c| c == name).then_some(SecurityProtocol::Plaintext))
+            mapped.or_else(|| {
+                controller_names
+                    .iter()
+                    .any(|c| c == name)
+                    .then_some(SecurityProtocol::Plaintext)
+            })
         };
         let listeners = listeners(settings, "listeners", protocol)?;
         check_ports(settings, &listeners)?;
         check_unmapped_controllers(settings, roles, &map, &listeners, &controller_names)?;
+
         let is_broker = |listener: &&Listener| !controller_names.contains(&listener.name);
         check_roles(settings, roles, &listeners, is_broker)?;
         let told = match settings.get("advertised.listeners") {
@@ -46,16 +56,23 @@ impl Network {
         };
         let all = if told.is_empty() { &listeners } else { &told };
         let advertised: Vec<Listener> = all.iter().filter(is_broker).cloned().collect();
-        let inter_broker = match roles.broker {
-            true => inter_broker(settings, &advertised)?,
-            false => String::new(),
+        let inter_broker = if roles.broker {
+            inter_broker(settings, &advertised)?
+        } else {
+            String::new()
         };
+
         let controller = |name: &String| {
             let named = |listener: &&Listener| listener.name == *name;
-            told.iter().find(named).or_else(|| listeners.iter().find(named)).cloned()
+            told.iter()
+                .find(named)
+                .or_else(|| listeners.iter().find(named))
+                .cloned()
         };
+
         let controllers = controller_names.iter().filter_map(controller).collect();
-        let controller_protocol = protocol(&controller_names[0]).unwrap_or(SecurityProtocol::Plaintext);
+        let controller_protocol =
+            protocol(&controller_names[0]).unwrap_or(SecurityProtocol::Plaintext);
         Ok(Network {
             listeners,
             advertised,
@@ -69,14 +86,19 @@ impl Network {
 
     /// The listeners that the node has or connects to, each once.
     pub(crate) fn protocols(&self) -> impl Iterator<Item = (&str, SecurityProtocol)> {
-        let own = self.listeners.iter().map(|listener| (listener.name.as_str(), listener.security));
+        let own = self
+            .listeners
+            .iter()
+            .map(|listener| (listener.name.as_str(), listener.security));
         let controller = self.controller_names[0].as_str();
         own.chain((!self.listens_at(controller)).then_some((controller, self.controller_protocol)))
     }
 
     /// The protocol of the listener `name`, if the node has it or connects to it.
     pub(crate) fn protocol_of(&self, name: &str) -> Option<SecurityProtocol> {
-        self.protocols().find(|(other, _)| *other == name).map(|(_, protocol)| protocol)
+        self.protocols()
+            .find(|(other, _)| *other == name)
+            .map(|(_, protocol)| protocol)
     }
 
     pub(crate) fn listens_at(&self, name: &str) -> bool {
@@ -109,13 +131,20 @@ impl Network {
         is_only_voter: bool,
         warnings: &mut Vec<String>,
     ) -> Result<(), ConfigError> {
-        let is_local = quorum_servers.iter().all(|server| is_loopback(&server.host));
+        let is_local = quorum_servers
+            .iter()
+            .all(|server| is_loopback(&server.host));
         let brokers = self.advertised.iter_mut().map(|listener| (listener, true));
-        let controllers = self.controllers.iter_mut().map(|listener| (listener, false));
+        let controllers = self
+            .controllers
+            .iter_mut()
+            .map(|listener| (listener, false));
+
         for (listener, is_broker) in brokers.chain(controllers) {
             if !is_wildcard(&listener.endpoint.host) {
                 continue;
             }
+
             if !is_only_voter {
                 let reason = format!(
                     "{listener} is not an address that other nodes can connect to: set advertised.listeners to the name under \
@@ -123,12 +152,14 @@ impl Network {
                 );
                 return Err(settings.refuse("listeners", reason));
             }
+
             if is_broker {
                 warnings.push(format!(
                     "clients of {listener} are told to connect to `localhost`: set advertised.listeners to the name \
                      under which they reach this node"
                 ));
             }
+
             listener.endpoint.host = "localhost".to_owned();
             if !is_broker && !is_local {
                 warnings.push(format!(
@@ -137,17 +168,25 @@ impl Network {
                 ));
             }
         }
+
         Ok(())
     }
 
     /// Whether `server` is certainly this node: host and port are those of one of its listeners.
     pub(crate) fn is_own(&self, server: &Endpoint) -> bool {
-        let own = self.listeners.iter().chain(&self.advertised).chain(&self.controllers);
-        own.filter(|own| own.endpoint.port == server.port).any(|own| {
-            let host = &own.endpoint.host;
-            let is_everywhere = host.is_empty() || is_wildcard(host);
-            *host == server.host || (is_loopback(&server.host) && (is_loopback(host) || is_everywhere))
-        })
+        let own = self
+            .listeners
+            .iter()
+            .chain(&self.advertised)
+            .chain(&self.controllers);
+
+        own.filter(|own| own.endpoint.port == server.port)
+            .any(|own| {
+                let host = &own.endpoint.host;
+                let is_everywhere = host.is_empty() || is_wildcard(host);
+                *host == server.host
+                    || (is_loopback(&server.host) && (is_loopback(host) || is_everywhere))
+            })
     }
 }
 
@@ -162,13 +201,19 @@ fn check_unmapped_controllers(
 ) -> Result<(), ConfigError> {
     let is_own = |name: &String| listeners.iter().any(|listener| listener.name == *name);
     let is_mapped = |name: &String| map.iter().any(|(mapped, _)| mapped == name);
-    let mut used = controller_names.iter().filter(|name| is_own(name) || !roles.controller);
-    let Some(unmapped) = used.find(|name| !is_mapped(name)) else { return Ok(()) };
+    let mut used = controller_names
+        .iter()
+        .filter(|name| is_own(name) || !roles.controller);
+    let Some(unmapped) = used.find(|name| !is_mapped(name)) else {
+        return Ok(());
+    };
 
     for (name, protocol) in map {
         let is_known = is_own(name) || controller_names.contains(name) || name == protocol.name();
         if !is_known && *protocol != SecurityProtocol::Plaintext {
-            let reason = format!("it has an entry for {name}, which is no listener, and none for {unmapped}");
+            let reason = format!(
+                "it has an entry for {name}, which is no listener, and none for {unmapped}"
+            );
             return Err(settings.refuse("listener.security.protocol.map", reason));
         }
     }
@@ -204,7 +249,12 @@ fn check_roles(
 fn inter_broker(settings: &Settings, advertised: &[Listener]) -> Result<String, ConfigError> {
     const NAME: &str = "inter.broker.listener.name";
     const PROTOCOL: &str = "security.inter.broker.protocol";
-    let named = settings.value(NAME).text().filter(|name| !name.is_empty()).map(str::to_ascii_uppercase);
+
+    let named = settings
+        .value(NAME)
+        .text()
+        .filter(|name| !name.is_empty())
+        .map(str::to_ascii_uppercase);
     let is_protocol_set = settings.get(PROTOCOL).is_some();
     if named.is_some() && is_protocol_set {
         return Err(settings.refuse(NAME, format!("it must not be set together with {PROTOCOL}")));
@@ -212,36 +262,63 @@ fn inter_broker(settings: &Settings, advertised: &[Listener]) -> Result<String, 
     if let ([only], None, false) = (advertised, &named, is_protocol_set) {
         return Ok(only.name.clone());
     }
-    let name =
-        named.unwrap_or_else(|| settings.value(PROTOCOL).text().unwrap_or_default().to_ascii_uppercase());
+
+    let name = named.unwrap_or_else(|| {
+        settings
+            .value(PROTOCOL)
+            .text()
+            .unwrap_or_default()
+            .to_ascii_uppercase()
+    });
     if advertised.iter().any(|listener| listener.name == name) {
         return Ok(name);
     }
-    let names: Vec<&str> = advertised.iter().map(|listener| listener.name.as_str()).collect();
-    let reason = format!("it must be an advertised listener of this broker: {}", names.join(", "));
+
+    let names: Vec<&str> = advertised
+        .iter()
+        .map(|listener| listener.name.as_str())
+        .collect();
+    let reason = format!(
+        "it must be an advertised listener of this broker: {}",
+        names.join(", ")
+    );
     Err(settings.refuse(NAME, reason))
 }
 
 /// Parses `listener.security.protocol.map` into names and protocols.
 fn protocol_map(settings: &Settings) -> Result<Vec<(String, SecurityProtocol)>, ConfigError> {
     const KEY: &str = "listener.security.protocol.map";
+
     let value = settings.value(KEY);
-    let entries =
-        value.text().unwrap_or_default().split(',').map(str::trim).filter(|entry| !entry.is_empty());
+    let entries = value
+        .text()
+        .unwrap_or_default()
+        .split(',')
+        .map(str::trim)
+        .filter(|entry| !entry.is_empty());
+
     let mut map: Vec<(String, SecurityProtocol)> = Vec::new();
     for entry in entries {
         let (name, protocol) = entry
             .split_once(':')
             .ok_or_else(|| settings.refuse(KEY, format!("`{entry}` is not NAME:PROTOCOL")))?;
         let protocol = SecurityProtocol::from_name(protocol.trim()).ok_or_else(|| {
-            settings.refuse(KEY, format!("`{protocol}` is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"))
+            settings.refuse(
+                KEY,
+                format!("`{protocol}` is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
+            )
         })?;
         let name = name.trim().to_ascii_uppercase();
-        if map.iter().any(|(earlier, other)| *earlier == name && *other != protocol) {
+        if map
+            .iter()
+            .any(|(earlier, other)| *earlier == name && *other != protocol)
+        {
             return Err(settings.refuse(KEY, format!("`{name}` has two protocols")));
         }
+
         map.push((name, protocol));
     }
+
     Ok(map)
 }
 
@@ -252,15 +329,18 @@ fn listeners(
 ) -> Result<Vec<Listener>, ConfigError> {
     let mut result: Vec<Listener> = Vec::new();
     for text in settings.value(key).list() {
-        let listener = Listener::parse(text, &protocol).map_err(|reason| settings.refuse(key, reason))?;
+        let listener =
+            Listener::parse(text, &protocol).map_err(|reason| settings.refuse(key, reason))?;
         if result.iter().any(|other| other.name == listener.name) {
             return Err(settings.refuse(key, format!("{} occurs twice", listener.name)));
         }
         result.push(listener);
     }
+
     if result.is_empty() {
         return Err(settings.refuse(key, "at least one listener is needed, as NAME://host:port"));
     }
+
     Ok(result)
 }
 
@@ -271,13 +351,15 @@ fn check_ports(settings: &Settings, listeners: &[Listener]) -> Result<(), Config
         let port = listener.endpoint.port;
         let clash = listeners[..index].iter().any(|other| {
             let both = (address(listener), address(other));
-            let are_apart = matches!(both, (Some(one), Some(other)) if one.is_ipv4() != other.is_ipv4());
+            let are_apart =
+                matches!(both, (Some(one), Some(other)) if one.is_ipv4() != other.is_ipv4());
             port != 0 && other.endpoint.port == port && !are_apart
         });
         if clash {
             return Err(settings.refuse("listeners", format!("two listeners have port {port}")));
         }
     }
+
     Ok(())
 }
 
@@ -291,6 +373,7 @@ fn listeners_advertised(
     protocol: impl Fn(&str) -> Option<SecurityProtocol>,
 ) -> Result<Vec<Listener>, ConfigError> {
     const KEY: &str = "advertised.listeners";
+
     let advertised = listeners(settings, KEY, protocol)?;
     for listener in &advertised {
         if !own.iter().any(|other| other.name == listener.name) {
@@ -302,6 +385,7 @@ fn listeners_advertised(
             return Err(settings.refuse(KEY, reason));
         }
     }
+
     Ok(advertised)
 }
 
@@ -316,5 +400,10 @@ fn is_wildcard(host: &str) -> bool {
 }
 
 fn upper(settings: &Settings, key: &str) -> Vec<String> {
-    settings.value(key).list().iter().map(|name| name.to_ascii_uppercase()).collect()
+    settings
+        .value(key)
+        .list()
+        .iter()
+        .map(|name| name.to_ascii_uppercase())
+        .collect()
 }

@@ -14,7 +14,10 @@ struct Conflict {
 
 impl Conflict {
     fn new(keys: &[&str], sentence: impl Into<String>) -> Conflict {
-        Conflict { keys: keys.iter().map(|key| (*key).to_owned()).collect(), sentence: sentence.into() }
+        Conflict {
+            keys: keys.iter().map(|key| (*key).to_owned()).collect(),
+            sentence: sentence.into(),
+        }
     }
 }
 
@@ -26,38 +29,63 @@ pub(crate) fn check_log(settings: &Settings) -> Result<(), InvalidConfig> {
 /// Checks all settings that depend on each other, except for listeners and the quorum.
 pub(crate) fn check_node(settings: &Settings) -> Result<(), ConfigError> {
     let checks = [groups, log, cleaner, replication, connections, directories];
-    checks.iter().try_for_each(|check| check(settings)).map_err(|Conflict { keys, sentence }| {
-        let set = keys.iter().map(|key| settings.origin(key)).find(|origin| *origin != Origin::Default);
-        match set {
-            Some(origin) => ConfigError::Invalid { origin, invalid: InvalidConfig::Conflict(sentence) },
-            None => ConfigError::Contradiction(sentence),
-        }
-    })
+    checks
+        .iter()
+        .try_for_each(|check| check(settings))
+        .map_err(|Conflict { keys, sentence }| {
+            let set = keys
+                .iter()
+                .map(|key| settings.origin(key))
+                .find(|origin| *origin != Origin::Default);
+
+            match set {
+                Some(origin) => ConfigError::Invalid {
+                    origin,
+                    invalid: InvalidConfig::Conflict(sentence),
+                },
+                None => ConfigError::Contradiction(sentence),
+            }
+        })
 }
 
 fn log(settings: &Settings) -> Result<(), Conflict> {
     let (key, roll) = inherited(settings, "segment.ms");
     if roll < 1 {
-        return Err(Conflict::new(&[key], "log.roll.ms must be greater than or equal to 1"));
+        return Err(Conflict::new(
+            &[key],
+            "log.roll.ms must be greater than or equal to 1",
+        ));
     }
+
     let (key, jitter) = inherited(settings, "segment.jitter.ms");
     if jitter < 0 {
-        return Err(Conflict::new(&[key], "log.roll.jitter.ms must be greater than or equal to 0"));
+        return Err(Conflict::new(
+            &[key],
+            "log.roll.jitter.ms must be greater than or equal to 0",
+        ));
     }
+
     // a negative retention time means no limit
     let (key, retention) = inherited(settings, "retention.ms");
     if retention == 0 {
         let sentence = "log.retention.ms must be unlimited (-1) or, greater than or equal to 1";
         return Err(Conflict::new(&[key], sentence));
     }
+
     Ok(())
 }
 
 /// The broker key that sets the default of the topic key `name`, and the value in the topic key's unit.
 fn inherited(settings: &Settings, name: &str) -> (&'static str, i64) {
-    let synonyms = topic_key(name).expect("the key is in the table").broker_synonyms();
-    let set = synonyms.iter().find(|(broker, _)| settings.get(broker).is_some());
-    let (broker, factor) = set.or(synonyms.last()).expect("the topic key has a broker key");
+    let synonyms = topic_key(name)
+        .expect("the key is in the table")
+        .broker_synonyms();
+    let set = synonyms
+        .iter()
+        .find(|(broker, _)| settings.get(broker).is_some());
+    let (broker, factor) = set
+        .or(synonyms.last())
+        .expect("the topic key has a broker key");
     (broker, long(settings, broker).saturating_mul(*factor))
 }
 
@@ -73,22 +101,46 @@ use Relation::{AtLeast, AtMost, Below};
 
 /// The rules for consumer, share and streams groups. The names follow `group.consumer.` and so on.
 const OF_EACH_KIND: [(&str, Relation, &str); 10] = [
-    ("max.heartbeat.interval.ms", AtLeast, "min.heartbeat.interval.ms"),
-    ("heartbeat.interval.ms", AtLeast, "min.heartbeat.interval.ms"),
+    (
+        "max.heartbeat.interval.ms",
+        AtLeast,
+        "min.heartbeat.interval.ms",
+    ),
+    (
+        "heartbeat.interval.ms",
+        AtLeast,
+        "min.heartbeat.interval.ms",
+    ),
     ("heartbeat.interval.ms", AtMost, "max.heartbeat.interval.ms"),
     ("max.session.timeout.ms", AtLeast, "min.session.timeout.ms"),
     ("session.timeout.ms", AtLeast, "min.session.timeout.ms"),
     ("session.timeout.ms", AtMost, "max.session.timeout.ms"),
     ("heartbeat.interval.ms", Below, "session.timeout.ms"),
-    ("max.assignment.interval.ms", AtLeast, "min.assignment.interval.ms"),
-    ("assignment.interval.ms", AtLeast, "min.assignment.interval.ms"),
-    ("assignment.interval.ms", AtMost, "max.assignment.interval.ms"),
+    (
+        "max.assignment.interval.ms",
+        AtLeast,
+        "min.assignment.interval.ms",
+    ),
+    (
+        "assignment.interval.ms",
+        AtLeast,
+        "min.assignment.interval.ms",
+    ),
+    (
+        "assignment.interval.ms",
+        AtMost,
+        "max.assignment.interval.ms",
+    ),
 ];
 
 /// The rules for `group.streams.` only.
 const OF_STREAMS: [(&str, Relation, &str); 3] = [
     ("num.standby.replicas", AtMost, "max.standby.replicas"),
-    ("task.offset.interval.ms", AtLeast, "min.task.offset.interval.ms"),
+    (
+        "task.offset.interval.ms",
+        AtLeast,
+        "min.task.offset.interval.ms",
+    ),
     ("num.warmup.replicas", AtMost, "max.warmup.replicas"),
 ];
 
@@ -96,20 +148,43 @@ const OF_STREAMS: [(&str, Relation, &str); 3] = [
 const OF_SHARE: [(&str, Relation, &str); 7] = [
     ("max.delivery.count.limit", AtLeast, "delivery.count.limit"),
     ("delivery.count.limit", AtLeast, "min.delivery.count.limit"),
-    ("max.partition.max.record.locks", AtLeast, "partition.max.record.locks"),
-    ("partition.max.record.locks", AtLeast, "min.partition.max.record.locks"),
-    ("record.lock.duration.ms", AtLeast, "min.record.lock.duration.ms"),
-    ("max.record.lock.duration.ms", AtLeast, "record.lock.duration.ms"),
+    (
+        "max.partition.max.record.locks",
+        AtLeast,
+        "partition.max.record.locks",
+    ),
+    (
+        "partition.max.record.locks",
+        AtLeast,
+        "min.partition.max.record.locks",
+    ),
+    (
+        "record.lock.duration.ms",
+        AtLeast,
+        "min.record.lock.duration.ms",
+    ),
+    (
+        "max.record.lock.duration.ms",
+        AtLeast,
+        "record.lock.duration.ms",
+    ),
     ("max.share.sessions", AtLeast, "max.size"),
 ];
 
 fn groups(settings: &Settings) -> Result<(), Conflict> {
-    for key in ["offsets.topic.compression.codec", "share.coordinator.state.topic.compression.codec"] {
+    for key in [
+        "offsets.topic.compression.codec",
+        "share.coordinator.state.topic.compression.codec",
+    ] {
         let id = int(settings, key);
         if !(0..=4).contains(&id) {
-            return Err(Conflict::new(&[key], format!("Unknown compression type id: {id}")));
+            return Err(Conflict::new(
+                &[key],
+                format!("Unknown compression type id: {id}"),
+            ));
         }
     }
+
     let relations: [(&str, &[_]); 5] = [
         ("consumer", &OF_EACH_KIND),
         ("share", &OF_EACH_KIND),
@@ -117,41 +192,82 @@ fn groups(settings: &Settings) -> Result<(), Conflict> {
         ("streams", &OF_STREAMS),
         ("share", &OF_SHARE),
     ];
+
     for (kind, relations) in relations {
         for (left, relation, right) in relations {
-            compare(settings, &format!("group.{kind}.{left}"), *relation, &format!("group.{kind}.{right}"))?;
+            compare(
+                settings,
+                &format!("group.{kind}.{left}"),
+                *relation,
+                &format!("group.{kind}.{right}"),
+            )?;
         }
     }
+
     const TAGS: &str = "group.streams.rack.aware.assignment.tags";
+
     let tags = settings.value(TAGS).list().len();
-    if tags > 0 && settings.get(TAGS).is_some_and(|text| text.split(',').count() > tags) {
-        return Err(Conflict::new(&[TAGS], format!("{TAGS} must not contain duplicate tag keys.")));
+    if tags > 0
+        && settings
+            .get(TAGS)
+            .is_some_and(|text| text.split(',').count() > tags)
+    {
+        return Err(Conflict::new(
+            &[TAGS],
+            format!("{TAGS} must not contain duplicate tag keys."),
+        ));
     }
+
     const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
-    if !settings.value(PROTOCOLS).list().iter().any(|protocol| protocol == "classic") {
-        return Err(Conflict::new(&[PROTOCOLS], "Disabling the 'classic' protocol is not supported."));
+
+    if !settings
+        .value(PROTOCOLS)
+        .list()
+        .iter()
+        .any(|protocol| protocol == "classic")
+    {
+        return Err(Conflict::new(
+            &[PROTOCOLS],
+            "Disabling the 'classic' protocol is not supported.",
+        ));
     }
+
     Ok(())
 }
 
-fn compare(settings: &Settings, left: &str, relation: Relation, right: &str) -> Result<(), Conflict> {
-    let (a, b) = (long(settings, left), long(settings, right));
+fn compare(
+    settings: &Settings,
+    left: &str,
+    relation: Relation,
+    right: &str,
+) -> Result<(), Conflict> {
+    let a = long(settings, left);
+    let b = long(settings, right);
     let (holds, words) = match relation {
         AtLeast => (a >= b, "greater than or equal to"),
         AtMost => (a <= b, "less than or equal to"),
         Below => (a < b, "less than"),
     };
-    match holds {
-        true => Ok(()),
-        false => Err(Conflict::new(&[left, right], format!("{left} must be {words} {right}"))),
+
+    if holds {
+        Ok(())
+    } else {
+        Err(Conflict::new(
+            &[left, right],
+            format!("{left} must be {words} {right}"),
+        ))
     }
 }
 
 fn cleaner(settings: &Settings) -> Result<(), Conflict> {
     const MEMORY: &str = "log.cleaner.dedupe.buffer.size";
     const THREADS: &str = "log.cleaner.threads";
+
     match long(settings, MEMORY).checked_div(long(settings, THREADS)) {
-        None => Err(Conflict::new(&[THREADS], format!("{THREADS} must be at least 1"))),
+        None => Err(Conflict::new(
+            &[THREADS],
+            format!("{THREADS} must be at least 1"),
+        )),
         Some(bytes) if bytes <= 1 << 20 => Err(Conflict::new(
             &[MEMORY, THREADS],
             format!("{MEMORY} must be at least 1MB per cleaner thread."),
@@ -164,23 +280,29 @@ fn replication(settings: &Settings) -> Result<(), Conflict> {
     const WAIT: &str = "replica.fetch.wait.max.ms";
     const SOCKET: &str = "replica.socket.timeout.ms";
     const LAG: &str = "replica.lag.time.max.ms";
+
     let wait = long(settings, WAIT);
     if wait > long(settings, SOCKET) {
-        let sentence =
-            format!("{SOCKET} should always be at least {WAIT} to prevent unnecessary socket timeouts");
+        let sentence = format!(
+            "{SOCKET} should always be at least {WAIT} to prevent unnecessary socket timeouts"
+        );
         return Err(Conflict::new(&[WAIT, SOCKET], sentence));
     }
+
     if wait > long(settings, LAG) {
-        let sentence =
-            format!("{WAIT} should always be less than or equal to {LAG} to prevent frequent changes in ISR");
+        let sentence = format!(
+            "{WAIT} should always be less than or equal to {LAG} to prevent frequent changes in ISR"
+        );
         return Err(Conflict::new(&[WAIT, LAG], sentence));
     }
+
     Ok(())
 }
 
 fn connections(settings: &Settings) -> Result<(), Conflict> {
     const QUEUED: &str = "queued.max.request.bytes";
     const LARGEST: &str = "socket.request.max.bytes";
+
     // unlike Kafka's default, Milena's is a limit; it grows with the largest request
     let queued = settings.get(QUEUED).map_or(0, |_| long(settings, QUEUED));
     if queued > 0 && queued < long(settings, LARGEST) {
@@ -189,17 +311,23 @@ fn connections(settings: &Settings) -> Result<(), Conflict> {
             format!("{QUEUED} must be larger or equal to {LARGEST}"),
         ));
     }
+
     const PER_ADDRESS: &str = "max.connections.per.ip";
     const OVERRIDES: &str = "max.connections.per.ip.overrides";
+
     let overrides = overrides(settings.value(OVERRIDES).text().unwrap_or_default())
         .map_err(|sentence| Conflict::new(&[OVERRIDES], sentence))?;
     if long(settings, PER_ADDRESS) == 0 && overrides == 0 {
-        let sentence = format!("{PER_ADDRESS} can be set to zero only if {OVERRIDES} property is set.");
+        let sentence =
+            format!("{PER_ADDRESS} can be set to zero only if {OVERRIDES} property is set.");
         return Err(Conflict::new(&[PER_ADDRESS], sentence));
     }
+
     const DELAY: &str = "connection.failed.authentication.delay.ms";
     const IDLE: &str = "connections.max.idle.ms";
-    let (delay, idle) = (long(settings, DELAY), long(settings, IDLE));
+
+    let delay = long(settings, DELAY);
+    let idle = long(settings, IDLE);
     if idle >= 0 && delay >= idle {
         let sentence = format!(
             "{DELAY}={delay} should always be less than {IDLE}={idle} to prevent failed authentication responses from \
@@ -207,29 +335,43 @@ fn connections(settings: &Settings) -> Result<(), Conflict> {
         );
         return Err(Conflict::new(&[IDLE, DELAY], sentence));
     }
+
     Ok(())
 }
 
 /// The number of addresses with their own limit, in a list of `address:connections`.
 fn overrides(text: &str) -> Result<usize, String> {
     const OVERRIDES: &str = "max.connections.per.ip.overrides";
+
     let text = text.trim_end_matches([',', ' ']);
     let entries = || text.split(',').map(str::trim).filter(|_| !text.is_empty());
     for entry in entries() {
-        let address = entry.rsplit_once(':').filter(|(_, limit)| limit.trim().parse::<i32>().is_ok());
+        let address = entry
+            .rsplit_once(':')
+            .filter(|(_, limit)| limit.trim().parse::<i32>().is_ok());
         let Some((address, _)) = address else {
             let wrong = format!("`{entry}` is not address:connections");
-            return Err(format!("Error parsing configuration property '{OVERRIDES}': {wrong}"));
+            return Err(format!(
+                "Error parsing configuration property '{OVERRIDES}': {wrong}"
+            ));
         };
-        if !address.chars().all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c)) {
-            return Err(format!("{OVERRIDES} contains invalid addresses : {address}"));
+
+        if !address
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c))
+        {
+            return Err(format!(
+                "{OVERRIDES} contains invalid addresses : {address}"
+            ));
         }
     }
+
     Ok(entries().count())
 }
 
 fn directories(settings: &Settings) -> Result<(), Conflict> {
     const CORDONED: &str = "cordoned.log.dirs";
+
     let cordoned = settings.value(CORDONED);
     if cordoned.list().iter().any(|dir| dir == "*") {
         return match cordoned.list().len() {
@@ -240,18 +382,29 @@ fn directories(settings: &Settings) -> Result<(), Conflict> {
             )),
         };
     }
-    let dirs = settings.value(if settings.get("log.dirs").is_some() { "log.dirs" } else { "log.dir" });
-    let missing: Vec<&str> =
-        cordoned.list().iter().filter(|dir| !dirs.list().contains(dir)).map(String::as_str).collect();
-    match missing.is_empty() {
-        true => Ok(()),
-        false => Err(Conflict::new(
+
+    let dirs = settings.value(if settings.get("log.dirs").is_some() {
+        "log.dirs"
+    } else {
+        "log.dir"
+    });
+    let missing: Vec<&str> = cordoned
+        .list()
+        .iter()
+        .filter(|dir| !dirs.list().contains(dir))
+        .map(String::as_str)
+        .collect();
+
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(Conflict::new(
             &[CORDONED],
             format!(
                 "All entries in {CORDONED} must be present in log.dirs or log.dir. Missing entries : {}",
                 missing.join(", ")
             ),
-        )),
+        ))
     }
 }
 
@@ -265,14 +418,29 @@ mod tests {
 
     #[test]
     fn limits_apply_in_every_unit() {
-        const RETENTION: &str = "log.retention.ms must be unlimited (-1) or, greater than or equal to 1";
-        for name in ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] {
+        const RETENTION: &str =
+            "log.retention.ms must be unlimited (-1) or, greater than or equal to 1";
+
+        for name in [
+            "log.retention.ms",
+            "log.retention.minutes",
+            "log.retention.hours",
+        ] {
             assert_eq!(message(&[(name, "0")]), RETENTION, "{name}");
-            assert_eq!((message(&[(name, "1")]), message(&[(name, "-5")])), Default::default(), "{name}");
+            assert_eq!(
+                (message(&[(name, "1")]), message(&[(name, "-5")])),
+                Default::default(),
+                "{name}"
+            );
         }
+
         for value in ["0", "-1"] {
-            assert_eq!(message(&[("log.roll.ms", value)]), "log.roll.ms must be greater than or equal to 1");
+            assert_eq!(
+                message(&[("log.roll.ms", value)]),
+                "log.roll.ms must be greater than or equal to 1"
+            );
         }
+
         let jitter = "log.roll.jitter.ms must be greater than or equal to 0";
         assert_eq!(message(&[("log.roll.jitter.ms", "-1")]), jitter);
         assert_eq!(message(&[("log.roll.jitter.ms", "0")]), "");
@@ -280,15 +448,24 @@ mod tests {
 
     #[test]
     fn only_the_value_in_effect_is_checked() {
-        assert_eq!(message(&[("log.retention.hours", "0"), ("log.retention.ms", "5")]), "");
-        assert_ne!(message(&[("log.retention.hours", "5"), ("log.retention.minutes", "0")]), "");
+        assert_eq!(
+            message(&[("log.retention.hours", "0"), ("log.retention.ms", "5")]),
+            ""
+        );
+        assert_ne!(
+            message(&[("log.retention.hours", "5"), ("log.retention.minutes", "0")]),
+            ""
+        );
         assert_eq!(message(&[]), "");
     }
 
     #[test]
     fn errors_name_the_origin_of_the_setting() {
-        let message =
-            |pairs: &[_]| check_node(&Settings::of(pairs)).expect_err("the settings are invalid").to_string();
+        let message = |pairs: &[_]| {
+            check_node(&Settings::of(pairs))
+                .expect_err("the settings are invalid")
+                .to_string()
+        };
         assert_eq!(
             message(&[("log.retention.hours", "0")]),
             "--set: log.retention.ms must be unlimited (-1) or, greater than or equal to 1"

@@ -14,5 +14,8 @@ pub struct Roles {
 pub(crate) fn roles(settings: &Settings) -> Roles {
     let value = settings.value("process.roles");
     let has = |role: &str| value.list().iter().any(|item| item == role);
-    Roles { broker: has("broker"), controller: has("controller") }
+    Roles {
+        broker: has("broker"),
+        controller: has("controller"),
+    }
 }

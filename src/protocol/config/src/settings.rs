@@ -34,10 +34,16 @@ impl Settings {
     /// Collects `settings`; of several with the same key, the last one counts. Misspelt keys and invalid
     /// values are errors. Also returns warnings, one sentence each, about settings that are accepted but have
     /// no effect.
-    pub fn from(settings: impl IntoIterator<Item = Setting>) -> Result<(Settings, Vec<String>), ConfigError> {
+    pub fn from(
+        settings: impl IntoIterator<Item = Setting>,
+    ) -> Result<(Settings, Vec<String>), ConfigError> {
         let settings: Vec<Setting> = settings.into_iter().collect();
-        let last: BTreeMap<String, usize> =
-            settings.iter().enumerate().map(|(index, setting)| (setting.key.clone(), index)).collect();
+        let last: BTreeMap<String, usize> = settings
+            .iter()
+            .enumerate()
+            .map(|(index, setting)| (setting.key.clone(), index))
+            .collect();
+
         let mut result = Settings::default();
         let mut warnings = Vec::new();
         let mut earlier: BTreeMap<String, Origin> = BTreeMap::new();
@@ -47,24 +53,38 @@ impl Settings {
                 earlier.insert(key.clone(), origin.clone());
                 continue;
             }
-            let again =
-                earlier.get(key).filter(|earlier| earlier.is_file() && origin.is_file() && is_known(key));
-            let again = again
-                .map(|earlier| format!("{origin}: `{key}` was already set in {earlier}; this line wins"));
+
+            let again = earlier
+                .get(key)
+                .filter(|earlier| earlier.is_file() && origin.is_file() && is_known(key));
+            let again = again.map(|earlier| {
+                format!("{origin}: `{key}` was already set in {earlier}; this line wins")
+            });
             result.take(setting, &mut warnings)?;
             warnings.extend(again);
         }
+
         result.merge_broker_id()?;
+
         // with Kafka's heartbeat interval, the session timeout must be Kafka's default too
         if let Some((_, origin)) = result.set.get("broker.heartbeat.interval.ms") {
             let kafkas = ("9000".to_owned(), origin.clone());
-            result.set.entry("broker.session.timeout.ms").or_insert(kafkas);
+            result
+                .set
+                .entry("broker.session.timeout.ms")
+                .or_insert(kafkas);
         }
+
         Ok((result, warnings))
     }
 
     fn take(&mut self, setting: Setting, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
-        let Setting { key: name, value, origin } = setting;
+        let Setting {
+            key: name,
+            value,
+            origin,
+        } = setting;
+
         let of_listener = listener_key(&name);
         let Some(key) = of_listener.or_else(|| broker_key(&name)) else {
             // settings of configuration providers were already used
@@ -73,49 +93,71 @@ impl Settings {
             }
             return Ok(());
         };
+
         let value = value.trim().to_owned();
-        let parsed = Value::parse(key, &value).map_err(|invalid| refused(&origin, &value, invalid))?;
+        let parsed =
+            Value::parse(key, &value).map_err(|invalid| refused(&origin, &value, invalid))?;
         if (1..value.split(',').count()).contains(&parsed.list().len()) {
-            warnings.push(format!("{origin}: `{name}` has duplicate entries, which are ignored"));
+            warnings.push(format!(
+                "{origin}: `{name}` has duplicate entries, which are ignored"
+            ));
         }
+
         if !key.has_effect() && Some(value.as_str()) != key.default().text() {
-            warnings.push(format!("{origin}: `{name}` is accepted and has no effect in Milena yet"));
+            warnings.push(format!(
+                "{origin}: `{name}` is accepted and has no effect in Milena yet"
+            ));
         }
+
         match of_listener {
             Some(_) => self.of_listeners.insert(name, (value, origin)),
             None => self.set.insert(key.name(), (value, origin)),
         };
+
         Ok(())
     }
 
     /// `broker.id` is the older name of `node.id`.
     fn merge_broker_id(&mut self) -> Result<(), ConfigError> {
         const NONE: Value = Value::Number(-1);
-        let Some(older) = self.set.get("broker.id").filter(|_| self.value("broker.id") != NONE).cloned()
+
+        let Some(older) = self
+            .set
+            .get("broker.id")
+            .filter(|_| self.value("broker.id") != NONE)
+            .cloned()
         else {
             return Ok(());
         };
+
         self.set.entry("node.id").or_insert(older);
         if self.value("node.id") == self.value("broker.id") {
             return Ok(());
         }
+
         let id = self.get("node.id").unwrap_or_default();
-        Err(self.refuse("broker.id", format!("it must be the same as `node.id`, which is {id}")))
+        Err(self.refuse(
+            "broker.id",
+            format!("it must be the same as `node.id`, which is {id}"),
+        ))
     }
 
     /// Sets `name`, which is `key` with or without the prefix of a listener, to a value of the cluster's dynamic
     /// configuration.
     pub(crate) fn alter(&mut self, name: &str, key: &'static Key, value: &str) {
         let value = (value.trim().to_owned(), Origin::Cluster);
-        match name == key.name() {
-            true => self.set.insert(key.name(), value),
-            false => self.of_listeners.insert(name.to_owned(), value),
+        if name == key.name() {
+            self.set.insert(key.name(), value)
+        } else {
+            self.of_listeners.insert(name.to_owned(), value)
         };
     }
 
     /// Sets `name` to `value` if it is not set.
     pub(crate) fn set_default(&mut self, name: &str, value: &str) {
-        self.set.entry(known(name).name()).or_insert_with(|| (value.to_owned(), Origin::Default));
+        self.set
+            .entry(known(name).name())
+            .or_insert_with(|| (value.to_owned(), Origin::Default));
     }
 
     /// The text that `name` is set to.
@@ -125,22 +167,30 @@ impl Settings {
 
     /// The settings of single listeners: full key, value and origin, in order of keys.
     pub fn of_listeners(&self) -> impl Iterator<Item = (&str, &str, &Origin)> {
-        self.of_listeners.iter().map(|(name, (value, origin))| (name.as_str(), value.as_str(), origin))
+        self.of_listeners
+            .iter()
+            .map(|(name, (value, origin))| (name.as_str(), value.as_str(), origin))
     }
 
     /// The value and origin of `name`, a key with the prefix of a listener.
     pub(crate) fn of_listener(&self, name: &str) -> Option<(&str, Origin)> {
-        self.of_listeners.get(name).map(|(value, origin)| (value.as_str(), origin.clone()))
+        self.of_listeners
+            .get(name)
+            .map(|(value, origin)| (value.as_str(), origin.clone()))
     }
 
     /// The source of the value of `name`.
     pub fn origin(&self, name: &str) -> Origin {
-        self.set.get(name).map_or(Origin::Default, |(_, origin)| origin.clone())
+        self.set
+            .get(name)
+            .map_or(Origin::Default, |(_, origin)| origin.clone())
     }
 
     /// All keys that are set, in order of names.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &str, &Origin)> {
-        self.set.iter().map(|(name, (value, origin))| (*name, value.as_str(), origin))
+        self.set
+            .iter()
+            .map(|(name, (value, origin))| (*name, value.as_str(), origin))
     }
 
     /// The value of `name`, or its default.
@@ -156,14 +206,20 @@ impl Settings {
     pub(crate) fn refuse(&self, name: &str, expected: impl Into<String>) -> ConfigError {
         let key = known(name);
         let value = self.get(name).or(key.default().text()).unwrap_or_default();
-        let invalid =
-            InvalidConfig::Value { key: key.name(), value: value.to_owned(), expected: expected.into() };
+        let invalid = InvalidConfig::Value {
+            key: key.name(),
+            value: value.to_owned(),
+            expected: expected.into(),
+        };
         refused(&self.origin(name), value, invalid)
     }
 }
 
 pub(crate) fn long(settings: &Settings, key: &str) -> i64 {
-    settings.value(key).number().expect("a key with a numeric type and default")
+    settings
+        .value(key)
+        .number()
+        .expect("a key with a numeric type and default")
 }
 
 pub(crate) fn int(settings: &Settings, key: &str) -> i32 {
@@ -175,7 +231,10 @@ pub(crate) fn size(settings: &Settings, key: &str) -> usize {
 }
 
 pub(crate) fn flag(settings: &Settings, key: &str) -> bool {
-    settings.value(key).boolean().expect("a key with a boolean type and default")
+    settings
+        .value(key)
+        .boolean()
+        .expect("a key with a boolean type and default")
 }
 
 pub(crate) fn millis(settings: &Settings, key: &str) -> Duration {
@@ -184,16 +243,29 @@ pub(crate) fn millis(settings: &Settings, key: &str) -> Duration {
 
 /// An error for `value` from `origin`.
 fn refused(origin: &Origin, value: &str, invalid: InvalidConfig) -> ConfigError {
-    ConfigError::Invalid { origin: origin.clone(), invalid: hide_provided(origin, value, invalid) }
+    ConfigError::Invalid {
+        origin: origin.clone(),
+        invalid: hide_provided(origin, value, invalid),
+    }
 }
 
 /// Removes the value of a configuration provider from the message.
 pub(crate) fn hide_provided(origin: &Origin, value: &str, invalid: InvalidConfig) -> InvalidConfig {
     match (origin, invalid) {
         (Origin::Provided { written, .. }, InvalidConfig::Value { key, expected, .. }) => {
-            let quoted = |(index, part)| if index % 2 == 1 && value.contains(part) { "…" } else { part };
+            let quoted = |(index, part)| {
+                if index % 2 == 1 && value.contains(part) {
+                    "…"
+                } else {
+                    part
+                }
+            };
             let expected: Vec<&str> = expected.split('`').enumerate().map(quoted).collect();
-            InvalidConfig::Value { key, value: written.to_string(), expected: expected.join("`") }
+            InvalidConfig::Value {
+                key,
+                value: written.to_string(),
+                expected: expected.join("`"),
+            }
         }
         (_, invalid) => invalid,
     }
@@ -202,7 +274,9 @@ pub(crate) fn hide_provided(origin: &Origin, value: &str, invalid: InvalidConfig
 /// Whether the value of the broker key `name` must be hidden: it is a password, or the key is unknown and may be
 /// one.
 pub fn is_secret(name: &str) -> bool {
-    let key = broker_key(name).or_else(|| listener_key(name)).or_else(|| crate::dynamic_key(name));
+    let key = broker_key(name)
+        .or_else(|| listener_key(name))
+        .or_else(|| crate::dynamic_key(name));
     key.is_none_or(|key| key.kind() == Kind::Password)
 }
 
@@ -210,10 +284,14 @@ impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut map = f.debug_map();
         let plain = self.set.iter().map(|(name, (value, _))| (*name, value));
-        for (name, value) in plain.chain(self.of_listeners.iter().map(|(name, (value, _))| (&**name, value)))
-        {
+        for (name, value) in plain.chain(
+            self.of_listeners
+                .iter()
+                .map(|(name, (value, _))| (&**name, value)),
+        ) {
             map.entry(&name, &if is_secret(name) { "[hidden]" } else { value });
         }
+
         map.finish()
     }
 }

@@ -3,28 +3,42 @@
 
 /// The name in `known` that `wrong` is a misspelling of: up to two letters inside its words are wrong, or its
 /// words are separated by other characters.
-pub(crate) fn nearest(wrong: &str, known: impl Iterator<Item = &'static str>) -> Option<&'static str> {
+pub(crate) fn nearest(
+    wrong: &str,
+    known: impl Iterator<Item = &'static str>,
+) -> Option<&'static str> {
     // longer names are not misspelt keys and would only take time
     const LONGEST: usize = 100;
+
     if wrong.len() > LONGEST {
         return None;
     }
+
     // strsim counts characters, and each wrong byte is to count
     let wrong: String = wrong.bytes().map(char::from).collect();
-    let wrong: Vec<String> = wrong.split(['.', '_', '-', ' ']).map(str::to_ascii_lowercase).collect();
-    known.filter_map(|name| Some((edits(&wrong, name)?, name))).min().map(|(_, name)| name)
+    let wrong: Vec<String> = wrong
+        .split(['.', '_', '-', ' '])
+        .map(str::to_ascii_lowercase)
+        .collect();
+    known
+        .filter_map(|name| Some((edits(&wrong, name)?, name)))
+        .min()
+        .map(|(_, name)| name)
 }
 
 /// The number of wrong letters in `wrong` compared with `name`. `None`: it is not a misspelling.
 fn edits(wrong: &[String], name: &'static str) -> Option<usize> {
     const MOST: usize = 2;
+
     if wrong.concat() == name.replace('.', "") {
         return Some(0);
     }
+
     let words: Vec<&str> = name.split('.').collect();
     if words.len() != wrong.len() {
         return None;
     }
+
     let mut edits = 0;
     for (word, wrong) in words.iter().zip(wrong) {
         let distance = strsim::osa_distance(wrong, word);
@@ -34,6 +48,7 @@ fn edits(wrong: &[String], name: &'static str) -> Option<usize> {
         }
         edits += distance;
     }
+
     (edits <= MOST).then_some(edits)
 }
 

@@ -41,6 +41,7 @@ impl ThrottledReplicas {
         if value.list().iter().any(|item| item == "*") {
             return ThrottledReplicas::All;
         }
+
         let pair = |item: &String| {
             let (partition, broker) = item.split_once(':')?;
             Some((partition.parse().ok()?, broker.parse().ok()?))
@@ -134,6 +135,7 @@ impl TopicConfig {
             let key = topic_key(name).expect("it was just validated");
             own.push((key.name(), Value::parse(key, value)?));
         }
+
         let config = Lookup { settings, own }.build();
         check_topic(settings, &config)?;
         Ok(config)
@@ -170,7 +172,8 @@ impl TopicConfig {
 
     /// The configuration of a topic without its own settings on a node with `settings`.
     pub(crate) fn of_node(settings: &Settings) -> Result<TopicConfig, ConfigError> {
-        TopicConfig::new(settings, []).map_err(|invalid| ConfigError::Contradiction(invalid.to_string()))
+        TopicConfig::new(settings, [])
+            .map_err(|invalid| ConfigError::Contradiction(invalid.to_string()))
     }
 }
 
@@ -185,6 +188,7 @@ pub fn validate_topic_config(name: &str, value: &str) -> Result<(), InvalidConfi
                 .to_owned(),
         ));
     }
+
     Ok(())
 }
 
@@ -211,11 +215,15 @@ pub(crate) struct Lookup<'a> {
 impl Lookup<'_> {
     /// Builds the configuration, without the checks on several values together.
     pub fn build(&self) -> TopicConfig {
-        let segment_bytes = self.own("internal.segment.bytes").unwrap_or_else(|| self.value("segment.bytes"));
+        let segment_bytes = self
+            .own("internal.segment.bytes")
+            .unwrap_or_else(|| self.value("segment.bytes"));
         let policy = self.value("cleanup.policy");
         let does = |what: &str| policy.list().iter().any(|item| item == what);
         TopicConfig {
-            segment_bytes: u32::try_from(segment_bytes.number().unwrap_or(0)).unwrap_or(0).max(1),
+            segment_bytes: u32::try_from(segment_bytes.number().unwrap_or(0))
+                .unwrap_or(0)
+                .max(1),
             segment_ms: self.number("segment.ms"),
             segment_jitter_ms: self.number("segment.jitter.ms"),
             segment_index_bytes: self.size("segment.index.bytes"),
@@ -231,7 +239,10 @@ impl Lookup<'_> {
             },
             timestamp_before_max_ms: self.number("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: self.number("message.timestamp.after.max.ms"),
-            cleanup_policy: CleanupPolicy { delete: does("delete"), compact: does("compact") },
+            cleanup_policy: CleanupPolicy {
+                delete: does("delete"),
+                compact: does("compact"),
+            },
             deletes_nothing: false,
             retention_ms: self.number("retention.ms").max(-1),
             retention_bytes: self.number("retention.bytes"),
@@ -246,8 +257,12 @@ impl Lookup<'_> {
             compression: self.compression(),
             unclean_leader_election: self.flag("unclean.leader.election.enable"),
             preallocate: self.flag("preallocate"),
-            leader_throttled: ThrottledReplicas::of(&self.value("leader.replication.throttled.replicas")),
-            follower_throttled: ThrottledReplicas::of(&self.value("follower.replication.throttled.replicas")),
+            leader_throttled: ThrottledReplicas::of(
+                &self.value("leader.replication.throttled.replicas"),
+            ),
+            follower_throttled: ThrottledReplicas::of(
+                &self.value("follower.replication.throttled.replicas"),
+            ),
             key_schemas: self
                 .flag("confluent.key.schema.validation")
                 .then(|| SubjectStrategy::of(&self.value("confluent.key.subject.name.strategy"))),
@@ -275,7 +290,11 @@ impl Lookup<'_> {
 
     /// The topic's own value. If there are several, the last one.
     fn own(&self, name: &str) -> Option<Value> {
-        self.own.iter().rev().find(|(own, _)| *own == name).map(|(_, value)| value.clone())
+        self.own
+            .iter()
+            .rev()
+            .find(|(own, _)| *own == name)
+            .map(|(_, value)| value.clone())
     }
 
     /// The value for the topic: its own, the node's, or the default.
@@ -284,8 +303,12 @@ impl Lookup<'_> {
         if let Some(own) = self.own(name) {
             return own;
         }
+
         self.of_node(key).unwrap_or_else(|| {
-            let default = key.default().text().expect("a topic key read here has a default");
+            let default = key
+                .default()
+                .text()
+                .expect("a topic key read here has a default");
             Value::parse(key, default).expect("defaults are valid")
         })
     }
@@ -303,7 +326,9 @@ impl Lookup<'_> {
     }
 
     fn number(&self, name: &str) -> i64 {
-        self.value(name).number().expect("a key with a numeric type and default")
+        self.value(name)
+            .number()
+            .expect("a key with a numeric type and default")
     }
 
     fn size(&self, name: &str) -> u32 {
@@ -313,7 +338,9 @@ impl Lookup<'_> {
     }
 
     fn flag(&self, name: &str) -> bool {
-        self.value(name).boolean().expect("a key with a boolean type and default")
+        self.value(name)
+            .boolean()
+            .expect("a key with a boolean type and default")
     }
 }
 
@@ -335,7 +362,15 @@ mod tests {
         assert_eq!(config.timestamp_before_max_ms, i64::MAX);
         assert_eq!(config.timestamp_after_max_ms, 3_600_000);
         assert_eq!(config.retention_ms, 604_800_000);
-        assert_eq!(config.cleanup_policy, CleanupPolicy { delete: true, compact: false });
+
+        assert_eq!(
+            config.cleanup_policy,
+            CleanupPolicy {
+                delete: true,
+                compact: false
+            }
+        );
+
         assert_eq!(config.compression, StoredCompression::Producer);
         let now = Timestamp(1_700_000_000_000);
         assert_eq!(config.produce_rules(now, true), ProduceRules::defaults(now));
@@ -345,9 +380,12 @@ mod tests {
     fn throttled_replicas_are_given_by_partition_and_broker() {
         let of = |value| {
             let own = [("leader.replication.throttled.replicas", value)];
-            TopicConfig::new(&Settings::default(), own).unwrap().leader_throttled
+            TopicConfig::new(&Settings::default(), own)
+                .unwrap()
+                .leader_throttled
         };
-        let has = |value, partition, broker| of(value).has(PartitionIndex(partition), NodeId(broker));
+        let has =
+            |value, partition, broker| of(value).has(PartitionIndex(partition), NodeId(broker));
         assert!(has("0:1,1:2", 1, 2) && !has("0:1,1:2", 1, 1) && !has("", 0, 1));
         assert!(has("*", 7, 7));
     }
@@ -372,10 +410,21 @@ mod tests {
     #[test]
     fn policies_and_codecs() {
         let with = |key, value| TopicConfig::new(&Settings::of(&[]), [(key, value)]).unwrap();
-        let both = CleanupPolicy { delete: true, compact: true };
-        assert_eq!(with("cleanup.policy", "compact, delete").cleanup_policy, both);
-        let neither = CleanupPolicy { delete: false, compact: false };
+        let both = CleanupPolicy {
+            delete: true,
+            compact: true,
+        };
+        assert_eq!(
+            with("cleanup.policy", "compact, delete").cleanup_policy,
+            both
+        );
+
+        let neither = CleanupPolicy {
+            delete: false,
+            compact: false,
+        };
         assert_eq!(with("cleanup.policy", "").cleanup_policy, neither);
+
         let none = StoredCompression::Codec(StoredAs::codec(Compression::None));
         assert_eq!(with("compression.type", "uncompressed").compression, none);
         assert_eq!(with("internal.segment.bytes", "4096").segment_bytes, 4096);
@@ -384,8 +433,14 @@ mod tests {
     #[test]
     fn segments_of_compacted_topics_are_rolled_within_the_maximum_compaction_lag() {
         let rolled_after = |policy, lag| {
-            let own = [("cleanup.policy", policy), ("segment.ms", "1000"), ("max.compaction.lag.ms", lag)];
-            TopicConfig::new(&Settings::of(&[]), own).unwrap().segment_ms_max()
+            let own = [
+                ("cleanup.policy", policy),
+                ("segment.ms", "1000"),
+                ("max.compaction.lag.ms", lag),
+            ];
+            TopicConfig::new(&Settings::of(&[]), own)
+                .unwrap()
+                .segment_ms_max()
         };
         assert_eq!(rolled_after("compact", "60"), 60);
         assert_eq!(rolled_after("compact,delete", "60"), 60);
@@ -396,27 +451,58 @@ mod tests {
     #[test]
     fn the_compression_level_is_that_of_the_topic_or_the_node() {
         let stored = |node: &Settings, own: &[(&'static str, &'static str)]| {
-            let rules =
-                TopicConfig::new(node, own.iter().copied()).unwrap().produce_rules(Timestamp(0), true);
-            rules.stored_as.map(|stored_as| (stored_as.codec.name(), stored_as.level))
+            let rules = TopicConfig::new(node, own.iter().copied())
+                .unwrap()
+                .produce_rules(Timestamp(0), true);
+            rules
+                .stored_as
+                .map(|stored_as| (stored_as.codec.name(), stored_as.level))
         };
+
         let defaults = Settings::of(&[]);
-        assert_eq!(stored(&defaults, &[("compression.zstd.level", "5")]), None, "as the producer sent it");
+        assert_eq!(
+            stored(&defaults, &[("compression.zstd.level", "5")]),
+            None,
+            "as the producer sent it"
+        );
+
         for (codec, level) in [("gzip", -1), ("lz4", 9), ("zstd", 3)] {
-            assert_eq!(stored(&defaults, &[("compression.type", codec)]), Some((codec, Some(level))));
+            assert_eq!(
+                stored(&defaults, &[("compression.type", codec)]),
+                Some((codec, Some(level)))
+            );
         }
-        assert_eq!(stored(&defaults, &[("compression.type", "snappy")]), Some(("snappy", None)));
-        let node = Settings::of(&[("compression.type", "zstd"), ("compression.zstd.level", "7")]);
+
+        assert_eq!(
+            stored(&defaults, &[("compression.type", "snappy")]),
+            Some(("snappy", None))
+        );
+
+        let node = Settings::of(&[
+            ("compression.type", "zstd"),
+            ("compression.zstd.level", "7"),
+        ]);
         assert_eq!(stored(&node, &[]), Some(("zstd", Some(7))));
-        assert_eq!(stored(&node, &[("compression.zstd.level", "-5")]), Some(("zstd", Some(-5))));
-        let own = [("compression.type", "gzip"), ("compression.gzip.level", "1")];
+        assert_eq!(
+            stored(&node, &[("compression.zstd.level", "-5")]),
+            Some(("zstd", Some(-5)))
+        );
+
+        let own = [
+            ("compression.type", "gzip"),
+            ("compression.gzip.level", "1"),
+        ];
         assert_eq!(stored(&node, &own), Some(("gzip", Some(1))));
     }
 
     #[test]
     fn errors_are_kafkas_messages() {
-        let refused = |key: &str, value: &str| validate_topic_config(key, value).unwrap_err().to_string();
-        assert_eq!(refused("colour", "red"), "Unknown topic config name: colour");
+        let refused =
+            |key: &str, value: &str| validate_topic_config(key, value).unwrap_err().to_string();
+        assert_eq!(
+            refused("colour", "red"),
+            "Unknown topic config name: colour"
+        );
         assert_eq!(
             refused("segment.bytes", "1"),
             "Invalid value 1 for configuration segment.bytes: Value must be at least 1048576"
@@ -442,10 +528,20 @@ mod tests {
         assert!(refused("leader.replication.throttled.replicas", "1:x").contains("[partitionId]"));
         assert!(validate_topic_config("leader.replication.throttled.replicas", "*").is_ok());
         assert!(validate_topic_config("leader.replication.throttled.replicas", "0:1,1:2").is_ok());
+
         let conflict = TopicConfig::new(
             &Settings::of(&[]),
-            [("min.compaction.lag.ms", "10"), ("max.compaction.lag.ms", "5")],
+            [
+                ("min.compaction.lag.ms", "10"),
+                ("max.compaction.lag.ms", "5"),
+            ],
         );
-        assert!(conflict.unwrap_err().to_string().contains("(10) > max.compaction.lag.ms (5)"));
+
+        assert!(
+            conflict
+                .unwrap_err()
+                .to_string()
+                .contains("(10) > max.compaction.lag.ms (5)")
+        );
     }
 }

@@ -3,40 +3,70 @@
 
 use crate::key::Key;
 use crate::{
-    ConfigError, InvalidConfig, Origin, broker_keys, keys, own_keys, security_keys, suggest, topic_key,
+    ConfigError, InvalidConfig, Origin, broker_keys, keys, own_keys, security_keys, suggest,
+    topic_key,
 };
 
 /// The warning that `key` is ignored, or an error if it is a misspelt key.
 pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> {
     // A line that was copied from a Compose file has the name of the variable.
-    let plain = key.strip_prefix("KAFKA_CFG_").or_else(|| key.strip_prefix("KAFKA_")).unwrap_or(key);
+    let plain = key
+        .strip_prefix("KAFKA_CFG_")
+        .or_else(|| key.strip_prefix("KAFKA_"))
+        .unwrap_or(key);
+
     if let Some(suggestion) = meant_security_key(plain) {
-        return Err(ConfigError::UnknownKey { key: key.to_owned(), origin: origin.clone(), suggestion });
+        return Err(ConfigError::UnknownKey {
+            key: key.to_owned(),
+            origin: origin.clone(),
+            suggestion,
+        });
     }
+
     if keys::is_open(key) {
-        return Ok(format!("{origin}: `{key}` is accepted and has no effect in Milena yet"));
+        return Ok(format!(
+            "{origin}: `{key}` is accepted and has no effect in Milena yet"
+        ));
     }
     if keys::is_removed(key) {
-        return Ok(format!("{origin}: `{key}` is a key of an earlier Kafka release and is ignored"));
+        return Ok(format!(
+            "{origin}: `{key}` is a key of an earlier Kafka release and is ignored"
+        ));
     }
     if let Some((node, _)) = topic_key(key).and_then(|key| key.broker_synonyms().first()) {
         return Ok(format!(
             "{origin}: `{key}` is a topic key and is ignored; `{node}` sets the default of all topics"
         ));
     }
-    if let Some(suggestion) = suggest::nearest(key, broker_keys().chain(own_keys()).map(Key::name)) {
-        return Err(ConfigError::UnknownKey { key: key.to_owned(), origin: origin.clone(), suggestion });
+
+    if let Some(suggestion) = suggest::nearest(key, broker_keys().chain(own_keys()).map(Key::name))
+    {
+        return Err(ConfigError::UnknownKey {
+            key: key.to_owned(),
+            origin: origin.clone(),
+            suggestion,
+        });
     }
+
     if key.starts_with("milena.http.") {
         // No plug-in has such keys, and this one may be meant to switch authentication on.
         let invalid = InvalidConfig::Conflict(format!("`{key}` is not a key of HTTP listeners"));
-        return Err(ConfigError::Invalid { origin: origin.clone(), invalid });
+        return Err(ConfigError::Invalid {
+            origin: origin.clone(),
+            invalid,
+        });
     }
-    match looks_like_a_key(key) {
-        true => Ok(format!("{origin}: `{key}` is not a broker key and is ignored, as in Kafka")),
+
+    if looks_like_a_key(key) {
+        Ok(format!(
+            "{origin}: `{key}` is not a broker key and is ignored, as in Kafka"
+        ))
+    } else {
         // the text is not shown, since it may be part of a private key that was pasted without its
         // backslashes
-        false => Ok(format!("{origin}: the line is not a broker setting and is ignored, as in Kafka")),
+        Ok(format!(
+            "{origin}: the line is not a broker setting and is ignored, as in Kafka"
+        ))
     }
 }
 
@@ -48,9 +78,15 @@ pub(crate) fn meant_security_key(wrong: &str) -> Option<&'static str> {
 
     let nearest = |wrong: &str| {
         // `super.users` only grants, and other programs have a SUPER_USER.
-        let names = security_keys().map(Key::name).filter(|name| *name != "super.users");
+        let names = security_keys()
+            .map(Key::name)
+            .filter(|name| *name != "super.users");
         let name = suggest::nearest(wrong, names.chain(OTHER_NAMES))?;
-        Some(if OTHER_NAMES.contains(&name) { "ssl.client.auth" } else { name })
+        Some(if OTHER_NAMES.contains(&name) {
+            "ssl.client.auth"
+        } else {
+            name
+        })
     };
 
     let words: Vec<&str> = wrong.splitn(MOST_WORDS, ['.', '_']).collect();
@@ -65,7 +101,8 @@ pub(crate) fn meant_security_key(wrong: &str) -> Option<&'static str> {
 fn looks_like_a_key(text: &str) -> bool {
     const LONGEST_WORD: usize = 40;
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
-    text.split('.').all(|word| (1..=LONGEST_WORD).contains(&word.len()) && word.chars().all(is_legal))
+    text.split('.')
+        .all(|word| (1..=LONGEST_WORD).contains(&word.len()) && word.chars().all(is_legal))
 }
 
 #[cfg(test)]
@@ -78,12 +115,25 @@ mod tests {
 
     #[test]
     fn keys_of_plug_ins_topics_and_earlier_releases_are_ignored() {
-        for key in ["jmx.port", "confluent.license.topic.replication.factor", "my.log.dirs"] {
-            assert!(warning(key).contains(&format!("`{key}` is not a broker key")), "{key}");
+        for key in [
+            "jmx.port",
+            "confluent.license.topic.replication.factor",
+            "my.log.dirs",
+        ] {
+            assert!(
+                warning(key).contains(&format!("`{key}` is not a broker key")),
+                "{key}"
+            );
         }
+
         assert!(warning("retention.ms").contains("`log.retention.ms` sets the default"));
-        assert!(warning("brokerid").contains("earlier Kafka release"), "although it is similar to broker.id");
-        assert!(warning("listener.name.client.num.network.threads").contains("no effect in Milena yet"));
+        assert!(
+            warning("brokerid").contains("earlier Kafka release"),
+            "although it is similar to broker.id"
+        );
+        assert!(
+            warning("listener.name.client.num.network.threads").contains("no effect in Milena yet")
+        );
     }
 
     #[test]
@@ -96,8 +146,13 @@ mod tests {
 
     #[test]
     fn misspelt_keys_are_refused_with_a_suggestion() {
-        let refused = ignore("log.retention.hour", &Origin::CommandLine).unwrap_err().to_string();
-        assert_eq!(refused, "--set: unknown key `log.retention.hour`; did you mean `log.retention.hours`?");
+        let refused = ignore("log.retention.hour", &Origin::CommandLine)
+            .unwrap_err()
+            .to_string();
+        assert_eq!(
+            refused,
+            "--set: unknown key `log.retention.hour`; did you mean `log.retention.hours`?"
+        );
         assert!(ignore("num.partition", &Origin::CommandLine).is_err());
     }
 }

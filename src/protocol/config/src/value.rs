@@ -29,15 +29,22 @@ impl Value {
     pub fn parse(key: &'static Key, text: &str) -> Result<Value, InvalidConfig> {
         let refuse = |expected| InvalidConfig::Value {
             key: key.name(),
-            value: if key.kind() == Kind::Password { "[hidden]".to_owned() } else { text.to_owned() },
+            value: if key.kind() == Kind::Password {
+                "[hidden]".to_owned()
+            } else {
+                text.to_owned()
+            },
             expected,
         };
+
         let mut value = typed(key.kind(), trim(text)).map_err(refuse)?;
-        if let (Value::List(items), Some((words, may_be_empty))) = (&mut value, key.check().items()) {
+        if let (Value::List(items), Some((words, may_be_empty))) = (&mut value, key.check().items())
+        {
             let mut seen = BTreeSet::new();
             items.retain(|item| seen.insert(item.clone()));
             check_items(key.name(), words, may_be_empty, items)?;
         }
+
         check(key, &value).map_err(refuse)?;
         Ok(value)
     }
@@ -93,6 +100,7 @@ fn typed(kind: Kind, text: &str) -> Result<Value, String> {
         Ok(number) if (min..=max).contains(&number) => Ok(Value::Number(number)),
         _ => Err(format!("Not a number of type {}", kind.name())),
     };
+
     match kind {
         Kind::Boolean if text.eq_ignore_ascii_case("true") => Ok(Value::Boolean(true)),
         Kind::Boolean if text.eq_ignore_ascii_case("false") => Ok(Value::Boolean(false)),
@@ -100,9 +108,13 @@ fn typed(kind: Kind, text: &str) -> Result<Value, String> {
         Kind::Short => number(i64::from(i16::MIN), i64::from(i16::MAX)),
         Kind::Int => number(i64::from(i32::MIN), i64::from(i32::MAX)),
         Kind::Long => number(i64::MIN, i64::MAX),
-        Kind::Double => real(text).map(Value::Real).ok_or_else(|| "Not a number of type DOUBLE".to_owned()),
+        Kind::Double => real(text)
+            .map(Value::Real)
+            .ok_or_else(|| "Not a number of type DOUBLE".to_owned()),
         Kind::List if text.is_empty() => Ok(Value::List(Vec::new())),
-        Kind::List => Ok(Value::List(text.split(',').map(|item| trim(item).to_owned()).collect())),
+        Kind::List => Ok(Value::List(
+            text.split(',').map(|item| trim(item).to_owned()).collect(),
+        )),
         Kind::Class if text.is_empty() => Err("Class  could not be found.".to_owned()),
         Kind::Text | Kind::Class | Kind::Password => Ok(Value::Text(text.to_owned())),
     }
@@ -125,18 +137,28 @@ fn check_items(
             [] => "any non-empty value".to_owned(),
             words => format!("[{}]", words.join(", ")),
         };
-        let sentence = format!("Configuration '{key}' must not be empty. Valid values include: {valid}");
+        let sentence =
+            format!("Configuration '{key}' must not be empty. Valid values include: {valid}");
         return Err(InvalidConfig::Conflict(sentence));
     }
+
     for item in items {
         if item.is_empty() {
-            return Err(InvalidConfig::Conflict(format!("Configuration '{key}' values must not be empty.")));
+            return Err(InvalidConfig::Conflict(format!(
+                "Configuration '{key}' values must not be empty."
+            )));
         }
+
         if !words.is_empty() && !words.contains(&item.as_str()) {
             let expected = format!("String must be one of: {}", words.join(", "));
-            return Err(InvalidConfig::Value { key, value: item.clone(), expected });
+            return Err(InvalidConfig::Value {
+                key,
+                value: item.clone(),
+                expected,
+            });
         }
     }
+
     Ok(())
 }
 
@@ -161,11 +183,18 @@ fn check(key: &Key, value: &Value) -> Result<(), String> {
             Err(format!("String must be one of: {}", choices.join(", ")))
         }
         (Check::OneOfAnyCase(choices), Value::Text(text))
-            if !choices.iter().any(|choice| choice.eq_ignore_ascii_case(text)) =>
+            if !choices
+                .iter()
+                .any(|choice| choice.eq_ignore_ascii_case(text)) =>
         {
-            Err(format!("String must be one of (case insensitive): {}", choices.join(", ")))
+            Err(format!(
+                "String must be one of (case insensitive): {}",
+                choices.join(", ")
+            ))
         }
-        (Check::NonEmpty, Value::Text(text)) if text.is_empty() => Err("String must be non-empty".to_owned()),
+        (Check::NonEmpty, Value::Text(text)) if text.is_empty() => {
+            Err("String must be non-empty".to_owned())
+        }
         (Check::GzipLevel, Value::Number(level)) if *level != -1 && !(1..=9).contains(level) => {
             Err("Value must be between 1 and 9 or equal to -1".to_owned())
         }
@@ -183,6 +212,7 @@ fn check_throttled(name: &str, items: &[String]) -> Result<(), String> {
                 .split_once(':')
                 .is_some_and(|(partition, broker)| is_number(partition) && is_number(broker))
     };
+
     if items.concat() == "*" || items.iter().all(is_pair) {
         Ok(())
     } else {

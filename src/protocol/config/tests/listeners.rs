@@ -7,16 +7,21 @@ const MAP: &str =
 const CLUSTER: &str = "controller.quorum.bootstrap.servers=a:9093,b:9093\n";
 
 fn read(text: &str) -> Result<(ServerConfig, Vec<String>), String> {
-    let settings = parse_properties(&format!("{MAP}{text}"), "f").map_err(|error| error.to_string())?;
+    let settings =
+        parse_properties(&format!("{MAP}{text}"), "f").map_err(|error| error.to_string())?;
     ServerConfig::new(settings).map_err(|error| error.to_string())
 }
 
 fn load(text: &str) -> ServerConfig {
-    read(text).unwrap_or_else(|error| panic!("{text}: {error}")).0
+    read(text)
+        .unwrap_or_else(|error| panic!("{text}: {error}"))
+        .0
 }
 
 fn refused(text: &str) -> String {
-    read(text).map(|(config, _)| config.listeners).expect_err(text)
+    read(text)
+        .map(|(config, _)| config.listeners)
+        .expect_err(text)
 }
 
 fn shown(listeners: &[Listener]) -> Vec<String> {
@@ -31,12 +36,20 @@ fn the_inter_broker_listener_is_set_by_name_or_by_protocol() {
         load(&format!("{two}security.inter.broker.protocol=PLAINTEXT")).inter_broker_listener_name,
         "PLAINTEXT"
     );
-    assert_eq!(load(&format!("{two}inter.broker.listener.name=client")).inter_broker_listener_name, "CLIENT");
-    assert_eq!(load("listeners=CLIENT://:1").inter_broker_listener_name, "CLIENT", "it is the only one");
+    assert_eq!(
+        load(&format!("{two}inter.broker.listener.name=client")).inter_broker_listener_name,
+        "CLIENT"
+    );
+    assert_eq!(
+        load("listeners=CLIENT://:1").inter_broker_listener_name,
+        "CLIENT",
+        "it is the only one"
+    );
 
     let both = "inter.broker.listener.name=CLIENT\nsecurity.inter.broker.protocol=PLAINTEXT";
     assert!(refused(&format!("{two}{both}")).contains("must not be set together with"));
-    let hidden = format!("{two}advertised.listeners=CLIENT://a:1\ninter.broker.listener.name=PLAINTEXT");
+    let hidden =
+        format!("{two}advertised.listeners=CLIENT://a:1\ninter.broker.listener.name=PLAINTEXT");
     assert!(refused(&hidden).contains("must be an advertised listener of this broker: CLIENT"));
     let map = "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT\n";
     assert!(
@@ -51,15 +64,23 @@ fn only_advertised_listeners_are_advertised() {
     assert_eq!(shown(&config.advertised_listeners), ["PLAINTEXT://a:3"]);
     assert_eq!(config.broker_listeners().count(), 2);
     let config = load("listeners=CLIENT://b:1,PLAINTEXT://:2");
-    assert_eq!(shown(&config.advertised_listeners), ["CLIENT://b:1", "PLAINTEXT://:2"]);
+    assert_eq!(
+        shown(&config.advertised_listeners),
+        ["CLIENT://b:1", "PLAINTEXT://:2"]
+    );
 }
 
 #[test]
 fn an_empty_host_is_resolved_later() {
-    let (config, warnings) =
-        read(&format!("listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n{CLUSTER}")).unwrap();
+    let (config, warnings) = read(&format!(
+        "listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n{CLUSTER}"
+    ))
+    .unwrap();
     assert_eq!(shown(&config.advertised_listeners), ["PLAINTEXT://:9092"]);
-    assert_eq!(shown(&config.advertised_controllers), ["CONTROLLER://:9093"]);
+    assert_eq!(
+        shown(&config.advertised_controllers),
+        ["CONTROLLER://:9093"]
+    );
     assert_eq!(warnings, [""; 0]);
     let config = load("listeners=PLAINTEXT://127.0.0.1:1\nadvertised.listeners=PLAINTEXT://:1");
     assert_eq!(shown(&config.advertised_listeners), ["PLAINTEXT://:1"]);
@@ -69,29 +90,55 @@ fn an_empty_host_is_resolved_later() {
 fn only_a_single_node_advertises_a_wildcard_address_as_localhost() {
     for every in ["0.0.0.0", "[::]"] {
         let (config, warnings) = read(&format!("listeners=PLAINTEXT://{every}:9092")).unwrap();
-        assert_eq!(shown(&config.advertised_listeners), ["PLAINTEXT://localhost:9092"]);
-        assert!(warnings[0].contains("set advertised.listeners"), "{warnings:?}");
+        assert_eq!(
+            shown(&config.advertised_listeners),
+            ["PLAINTEXT://localhost:9092"]
+        );
+        assert!(
+            warnings[0].contains("set advertised.listeners"),
+            "{warnings:?}"
+        );
+
         let brokers = format!("listeners=PLAINTEXT://{every}:9092,CONTROLLER://a:9093\n{CLUSTER}");
-        let controllers = format!("listeners=PLAINTEXT://a:9092,CONTROLLER://{every}:9093\n{CLUSTER}");
+        let controllers =
+            format!("listeners=PLAINTEXT://a:9092,CONTROLLER://{every}:9093\n{CLUSTER}");
         for text in [brokers, controllers] {
             let reason = refused(&text);
-            assert!(reason.contains("not an address that other nodes can connect to"), "{reason}");
+            assert!(
+                reason.contains("not an address that other nodes can connect to"),
+                "{reason}"
+            );
         }
     }
+
     let advertised = "advertised.listeners=PLAINTEXT://a:9092,CONTROLLER://a:9093\n";
-    load(&format!("listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093\n{advertised}{CLUSTER}"));
+    load(&format!(
+        "listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093\n{advertised}{CLUSTER}"
+    ));
 }
 
 #[test]
 fn two_listeners_share_a_port_only_with_an_ipv4_and_an_ipv6_address() {
     load("listeners=PLAINTEXT://127.0.0.1:9092,CLIENT://[::1]:9092");
     load("listeners=PLAINTEXT://:0,CLIENT://:0");
-    load("listeners=PLAINTEXT://:1,CLIENT://:2\nadvertised.listeners=PLAINTEXT://a:9092,CLIENT://b:9092");
-    for hosts in [["127.0.0.1", "127.0.0.2"], ["[::1]", "[::2]"], ["[::1]", "a"], ["[::1]", ""], ["a", "b"]] {
+    load(
+        "listeners=PLAINTEXT://:1,CLIENT://:2\nadvertised.listeners=PLAINTEXT://a:9092,CLIENT://b:9092",
+    );
+
+    for hosts in [
+        ["127.0.0.1", "127.0.0.2"],
+        ["[::1]", "[::2]"],
+        ["[::1]", "a"],
+        ["[::1]", ""],
+        ["a", "b"],
+    ] {
         let [one, other] = hosts;
-        let reason = refused(&format!("listeners=PLAINTEXT://{one}:9092,CLIENT://{other}:9092"));
+        let reason = refused(&format!(
+            "listeners=PLAINTEXT://{one}:9092,CLIENT://{other}:9092"
+        ));
         assert!(reason.contains("two listeners have port 9092"), "{reason}");
     }
+
     let reason = refused("listeners=PLAINTEXT://:1,plaintext://:2");
     assert!(reason.contains("PLAINTEXT occurs twice"), "{reason}");
 }
@@ -102,14 +149,39 @@ fn listeners_can_have_their_own_connection_limits() {
                   max.connections.per.ip.overrides=10.0.0.1:3, ::1:4,build-host:5\n\
                   listener.name.client.max.connections=20\nlistener.name.client.max.connection.creation.rate=2\n\
                   listener.name.other.max.connections=5\n";
-    let (config, warnings) = read(&format!("listeners=CLIENT://:1,PLAINTEXT://:2\n{limits}")).unwrap();
+
+    let (config, warnings) =
+        read(&format!("listeners=CLIENT://:1,PLAINTEXT://:2\n{limits}")).unwrap();
     let connections = config.connections;
-    assert_eq!((connections.max, connections.rate, connections.max_per_address), (100, Some(7), 9));
-    assert_eq!((connections.max_of("CLIENT"), connections.rate_of("CLIENT")), (20, Some(2)));
-    assert_eq!((connections.max_of("PLAINTEXT"), connections.rate_of("PLAINTEXT")), (100, Some(7)));
-    let hosts = [("10.0.0.1", 3), ("::1", 4), ("build-host", 5)].map(|(host, most)| (host.to_owned(), most));
+    assert_eq!(
+        (
+            connections.max,
+            connections.rate,
+            connections.max_per_address
+        ),
+        (100, Some(7), 9)
+    );
+
+    assert_eq!(
+        (connections.max_of("CLIENT"), connections.rate_of("CLIENT")),
+        (20, Some(2))
+    );
+
+    assert_eq!(
+        (
+            connections.max_of("PLAINTEXT"),
+            connections.rate_of("PLAINTEXT")
+        ),
+        (100, Some(7))
+    );
+
+    let hosts = [("10.0.0.1", 3), ("::1", 4), ("build-host", 5)]
+        .map(|(host, most)| (host.to_owned(), most));
     assert_eq!(connections.overrides, hosts);
-    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    let [warning] = &warnings[..] else {
+        panic!("{warnings:?}")
+    };
+
     assert!(warning.contains("`listeners` has no OTHER"), "{warning}");
     assert_eq!(load("").connections.rate, None);
     let reason = refused("listener.name.plaintext.max.connections=many");

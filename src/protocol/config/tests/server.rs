@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_config::{
-    ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, SecurityProtocol, ServerConfig,
-    broker_keys, describe_broker, describe_cluster, describe_group, own_keys, parse_properties, parse_set,
-    topic_keys,
+    ClientAuth, ConfigSources, Dynamic, GroupConfig, NodeSettings, Origin, SecurityProtocol,
+    ServerConfig, broker_keys, describe_broker, describe_cluster, describe_group, own_keys,
+    parse_properties, parse_set, topic_keys,
 };
 use milena_types::NodeId;
 
@@ -27,6 +27,7 @@ fn the_defaults_are_a_single_durable_node_on_the_loopback_address() {
     assert_eq!(config, ServerConfig::default());
     assert_eq!(config.node_id, NodeId(1));
     assert!(config.roles.broker && config.roles.controller);
+
     let listeners: Vec<String> = config.listeners.iter().map(|l| l.to_string()).collect();
     assert_eq!(listeners, ["PLAINTEXT://127.0.0.1:9092"]);
     assert_eq!(config.advertised_listeners, config.listeners);
@@ -49,9 +50,17 @@ fn the_defaults_are_a_single_durable_node_on_the_loopback_address() {
 fn broker_id_is_another_name_of_node_id() {
     assert_eq!(load("broker.id=7\n").0.node_id, NodeId(7));
     assert_eq!(load("broker.id=7\nnode.id=7\n").0.node_id, NodeId(7));
-    assert_eq!(load("broker.id=-1\nnode.id=3\n").0.node_id, NodeId(3), "-1 means not set");
+    assert_eq!(
+        load("broker.id=-1\nnode.id=3\n").0.node_id,
+        NodeId(3),
+        "-1 means not set"
+    );
+
     let two = refused("broker.id=7\nnode.id=3\n");
-    assert!(two.contains("broker.id: it must be the same as `node.id`, which is 3"), "{two}");
+    assert!(
+        two.contains("broker.id: it must be the same as `node.id`, which is 3"),
+        "{two}"
+    );
 }
 
 #[test]
@@ -60,7 +69,10 @@ fn the_standard_authorizer_has_super_users() {
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
          super.users=User:ann; User:CN=a,O=b;\n",
     );
-    assert_eq!(config.security.authorizer.unwrap().super_users, ["User:ann", "User:CN=a,O=b"]);
+    assert_eq!(
+        config.security.authorizer.unwrap().super_users,
+        ["User:ann", "User:CN=a,O=b"]
+    );
     assert_eq!(load("authorizer.class.name=\n").0.security.authorizer, None);
 }
 
@@ -68,7 +80,11 @@ fn the_standard_authorizer_has_super_users() {
 fn with_only_a_heartbeat_interval_the_session_timeout_is_kafkas_default() {
     let (config, _) = load("broker.heartbeat.interval.ms=4000\n");
     assert_eq!(config.broker_session_timeout, Duration::from_secs(9));
-    assert_eq!(config.settings.get("broker.session.timeout.ms"), Some("9000"), "it is shown as set");
+    assert_eq!(
+        config.settings.get("broker.session.timeout.ms"),
+        Some("9000"),
+        "it is shown as set"
+    );
     let (config, _) = load("broker.heartbeat.interval.ms=4000\nbroker.session.timeout.ms=5000\n");
     assert_eq!(config.broker_session_timeout, Duration::from_secs(5));
 }
@@ -89,9 +105,17 @@ fn kafkas_combined_server_properties_are_accepted() {
     );
     assert_eq!(config.broker_listeners().count(), 1);
     assert_eq!(config.controller_listeners().count(), 1);
-    assert_eq!(config.advertised_listeners.len(), 1, "controller listeners are not advertised to clients");
-    assert_eq!(config.advertised_controllers[0].to_string(), "CONTROLLER://localhost:9093");
+    assert_eq!(
+        config.advertised_listeners.len(),
+        1,
+        "controller listeners are not advertised to clients"
+    );
+    assert_eq!(
+        config.advertised_controllers[0].to_string(),
+        "CONTROLLER://localhost:9093"
+    );
     assert!(config.quorum.is_own, "no other node is configured");
+
     // a value equal to the default causes no warning
     assert_eq!(
         warnings,
@@ -107,16 +131,30 @@ fn kafkas_combined_server_properties_are_accepted() {
 #[test]
 fn separate_roles_and_a_quorum_of_three() {
     let three = "controller.quorum.bootstrap.servers=a:9093,b:9093,c:9093\n";
-    let (config, _) = load(&format!("{three}process.roles=controller\nlisteners=CONTROLLER://a:9093"));
+    let (config, _) = load(&format!(
+        "{three}process.roles=controller\nlisteners=CONTROLLER://a:9093"
+    ));
     assert!(config.roles.controller && !config.roles.broker && !config.quorum.is_own);
-    assert_eq!((config.broker_listeners().count(), config.inter_broker_listener_name.as_str()), (0, ""));
+
+    assert_eq!(
+        (
+            config.broker_listeners().count(),
+            config.inter_broker_listener_name.as_str()
+        ),
+        (0, "")
+    );
+
     assert_eq!(config.advertised_controllers, config.listeners);
-    let (config, _) = load(&format!("{three}process.roles=broker\nlisteners=PLAINTEXT://b:9092"));
+    let (config, _) = load(&format!(
+        "{three}process.roles=broker\nlisteners=PLAINTEXT://b:9092"
+    ));
     assert!(!config.roles.controller && !config.quorum.is_own);
     assert_eq!(config.quorum.servers().len(), 3);
-    let voters =
-        "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093\ncontroller.quorum.auto.join.enable=true\n";
-    let (config, _) = load(&format!("{voters}listeners=PLAINTEXT://:9092,CONTROLLER://:9093"));
+
+    let voters = "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093\ncontroller.quorum.auto.join.enable=true\n";
+    let (config, _) = load(&format!(
+        "{voters}listeners=PLAINTEXT://:9092,CONTROLLER://:9093"
+    ));
     assert_eq!(config.quorum.servers().len(), 3);
     assert!(config.quorum.auto_join && !config.quorum.is_own);
     assert_eq!(config.quorum.election_timeout, Duration::from_secs(1));
@@ -127,7 +165,11 @@ fn a_node_that_no_other_node_can_join_has_one_replica_of_each_offset() {
     let replicas = |text: &str| load(text).0.groups.topic_replication_factor;
     assert_eq!(replicas(""), 1);
     assert_eq!(replicas("offsets.topic.replication.factor=3"), 3);
-    assert_eq!(replicas("listeners=PLAINTEXT://:9092,CONTROLLER://:9093"), 3, "as in Kafka");
+    assert_eq!(
+        replicas("listeners=PLAINTEXT://:9092,CONTROLLER://:9093"),
+        3,
+        "as in Kafka"
+    );
 }
 
 #[test]
@@ -138,7 +180,9 @@ fn a_bootstrap_server_on_another_host_is_another_node() {
         load(&text).0.quorum.is_own
     };
     assert!(own("localhost:9093") && own("127.0.0.1:9093"));
-    assert!(!own("elsewhere:9093") && !own("localhost:9094") && !own("localhost:9093,elsewhere:9093"));
+    assert!(
+        !own("elsewhere:9093") && !own("localhost:9094") && !own("localhost:9093,elsewhere:9093")
+    );
 }
 
 #[test]
@@ -147,7 +191,10 @@ fn the_command_line_overrides_the_file() {
     settings.push(parse_set("num.partitions=7").unwrap());
     let (config, warnings) = ServerConfig::new(settings).unwrap();
     assert_eq!((config.num_partitions, config.node_id), (7, NodeId(5)));
-    assert_eq!(config.settings.origin("num.partitions"), Origin::CommandLine);
+    assert_eq!(
+        config.settings.origin("num.partitions"),
+        Origin::CommandLine
+    );
     assert_eq!(config.settings.origin("log.dirs"), Origin::Default);
     assert!(warnings.is_empty());
 }
@@ -175,39 +222,71 @@ fn unknown_keys_are_ignored_with_warnings() {
          jmx.port=9101\njmx.port=9102\nretention.ms=1\n  1,1           Top\n",
     );
     assert_eq!(warnings.len(), 8, "{warnings:#?}");
-    assert!(warnings[0].contains("line 1: `zookeeper.connect` is a key of an earlier Kafka release"));
-    assert!(warnings[7].contains("ssl.keystore.location` has no effect, as PLAINTEXT is PLAINTEXT"));
-    assert!(warnings[3].contains("line 6: `num.partitions` was already set in server.properties line 5"));
-    assert!(warnings[4].contains("line 8: `jmx.port` is not a broker key and is ignored, as in Kafka"));
+    assert!(
+        warnings[0].contains("line 1: `zookeeper.connect` is a key of an earlier Kafka release")
+    );
+    assert!(
+        warnings[7].contains("ssl.keystore.location` has no effect, as PLAINTEXT is PLAINTEXT")
+    );
+    assert!(
+        warnings[3]
+            .contains("line 6: `num.partitions` was already set in server.properties line 5")
+    );
+    assert!(
+        warnings[4].contains("line 8: `jmx.port` is not a broker key and is ignored, as in Kafka")
+    );
     assert!(warnings[5].contains("line 9: `retention.ms` is a topic key"));
     assert!(warnings[6].contains("line 10: the line is not a broker setting"));
     assert_eq!(config.num_partitions, 2);
 }
 
-const SECURED: &str =
-    "listeners=SASL_SSL://:1\nssl.keystore.location=/k\nsasl.enabled.mechanisms=PLAIN,OAUTHBEARER\n";
+const SECURED: &str = "listeners=SASL_SSL://:1\nssl.keystore.location=/k\nsasl.enabled.mechanisms=PLAIN,OAUTHBEARER\n";
 
 #[test]
 fn unsupported_and_incomplete_security_settings_are_refused() {
     for (text, reason) in [
         ("authorizer.class.name=a.B", "cannot load Java classes"),
         ("principal.builder.class=a.B", "cannot load Java classes"),
-        ("listener.name.sasl_ssl.ssl.engine.factory.class=a.B", "cannot load Java classes"),
+        (
+            "listener.name.sasl_ssl.ssl.engine.factory.class=a.B",
+            "cannot load Java classes",
+        ),
         ("ssl.keystore.location=", "needs a certificate"),
-        ("ssl.keystore.key=hunter2", "ssl.keystore.certificate.chain must be set too"),
-        ("ssl.truststore.location=/t\nssl.truststore.certificates=hunter2", "both set"),
-        ("ssl.endpoint.identification.algorithm=none", "it must be https"),
-        ("sasl.enabled.mechanisms=PLAIN,GSSAPI", "GSSAPI (Kerberos) is not supported"),
+        (
+            "ssl.keystore.key=hunter2",
+            "ssl.keystore.certificate.chain must be set too",
+        ),
+        (
+            "ssl.truststore.location=/t\nssl.truststore.certificates=hunter2",
+            "both set",
+        ),
+        (
+            "ssl.endpoint.identification.algorithm=none",
+            "it must be https",
+        ),
+        (
+            "sasl.enabled.mechanisms=PLAIN,GSSAPI",
+            "GSSAPI (Kerberos) is not supported",
+        ),
         ("sasl.enabled.mechanisms=", "set sasl.enabled.mechanisms"),
-        ("sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256", "must be in sasl.enabled.mechanisms"),
-        ("milena.http.ssl.key.password=hunter2", "milena.http.ssl.keystore.location must be set"),
+        (
+            "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256",
+            "must be in sasl.enabled.mechanisms",
+        ),
+        (
+            "milena.http.ssl.key.password=hunter2",
+            "milena.http.ssl.keystore.location must be set",
+        ),
         (
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=ann",
             "User:ann",
         ),
     ] {
         let message = refused(&format!("{SECURED}{text}"));
-        assert!(message.contains(reason) && !message.contains("hunter2"), "{text}: {message}");
+        assert!(
+            message.contains(reason) && !message.contains("hunter2"),
+            "{text}: {message}"
+        );
     }
 }
 
@@ -222,15 +301,34 @@ fn keys_of_a_mechanism_override_those_of_its_listener_and_of_the_node() {
     ));
     let listener = &config.security.listeners["SASL_SSL"];
     let tls = listener.tls.as_ref().unwrap();
-    assert_eq!((tls.keystore_location.as_deref(), tls.client_auth), (Some("/own"), ClientAuth::None));
+    assert_eq!(
+        (tls.keystore_location.as_deref(), tls.client_auth),
+        (Some("/own"), ClientAuth::None)
+    );
+
     let facts = listener.sasl.iter().map(|one| {
-        (one.max_reauth.unwrap().as_millis(), one.values.get("sasl.jaas.config").map(String::as_str))
+        (
+            one.max_reauth.unwrap().as_millis(),
+            one.values.get("sasl.jaas.config").map(String::as_str),
+        )
     });
-    assert_eq!(facts.collect::<Vec<_>>(), [(2, Some("mechanism")), (3, None)]);
-    assert_eq!(config.security.inter_broker.sasl.as_ref(), listener.sasl.first());
+    assert_eq!(
+        facts.collect::<Vec<_>>(),
+        [(2, Some("mechanism")), (3, None)]
+    );
+    assert_eq!(
+        config.security.inter_broker.sasl.as_ref(),
+        listener.sasl.first()
+    );
     assert_eq!(warnings.len(), 4, "{warnings:#?}");
-    assert!(warnings[1].contains("a SASL_SSL listener reads only"), "{warnings:#?}");
-    assert!(warnings[2].ends_with("`listeners` has no SASL.SSL"), "{warnings:#?}");
+    assert!(
+        warnings[1].contains("a SASL_SSL listener reads only"),
+        "{warnings:#?}"
+    );
+    assert!(
+        warnings[2].ends_with("`listeners` has no SASL.SSL"),
+        "{warnings:#?}"
+    );
 }
 
 #[test]
@@ -240,23 +338,60 @@ fn stores_of_a_listener_change_dynamically_and_secrets_are_never_shown() {
         "delegation.token.secret.key",
         "listener.name.sasl_ssl.plain.sasl.jaas.config",
     ];
-    let (config, _) = load(&format!("{SECURED}{}", secrets.map(|key| format!("{key}=hunter2\n")).concat()));
+    let (config, _) = load(&format!(
+        "{SECURED}{}",
+        secrets.map(|key| format!("{key}=hunter2\n")).concat()
+    ));
     let changes = [
         ("listener.name.sasl_ssl.ssl.keystore.location", "/new"),
         ("listener.name.sasl_ssl.ssl.keystore.password", "hunter3"),
     ];
     assert_eq!(config.settings.check_dynamic(changes), Ok(()));
-    let kerberos = |value| config.settings.check_dynamic([("sasl.kerberos.min.time.before.relogin", value)]);
+
+    let kerberos = |value| {
+        config
+            .settings
+            .check_dynamic([("sasl.kerberos.min.time.before.relogin", value)])
+    };
     assert!(kerberos("58000").is_ok() && kerberos("soon").is_err());
-    assert!(config.settings.check_dynamic([("ssl.keystore.location", "/new")]).is_err());
-    assert!(config.settings.check_dynamic([("listener.name.sasl_ssl.ssl.client.auth", "none")]).is_err());
-    let own = changes.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let dynamic = Dynamic { own: &own, cluster: &BTreeMap::new() };
+    assert!(
+        config
+            .settings
+            .check_dynamic([("ssl.keystore.location", "/new")])
+            .is_err()
+    );
+    assert!(
+        config
+            .settings
+            .check_dynamic([("listener.name.sasl_ssl.ssl.client.auth", "none")])
+            .is_err()
+    );
+
+    let own = changes
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+        .collect();
+    let dynamic = Dynamic {
+        own: &own,
+        cluster: &BTreeMap::new(),
+    };
     let changed = config.settings.under(dynamic);
-    let tls = changed.tls_of("SASL_SSL", SecurityProtocol::SaslSsl).unwrap().unwrap();
+    let tls = changed
+        .tls_of("SASL_SSL", SecurityProtocol::SaslSsl)
+        .unwrap()
+        .unwrap();
     assert_eq!(tls.keystore_password.unwrap().expose(), "hunter3");
-    assert_eq!(changed.get("ssl.keystore.location"), Some("/k"), "other listeners keep theirs");
-    let described = format!("{:?} {:?}", describe_broker(&config.settings, dynamic), describe_cluster(&own));
+    assert_eq!(
+        changed.get("ssl.keystore.location"),
+        Some("/k"),
+        "other listeners keep theirs"
+    );
+
+    let described = format!(
+        "{:?} {:?}",
+        describe_broker(&config.settings, dynamic),
+        describe_cluster(&own)
+    );
     assert!(described.contains("/new") && described.contains("plain.sasl.jaas.config"));
     assert!(!format!("{described} {config:?} {changed:?}").contains("hunter"));
 }
@@ -272,23 +407,42 @@ fn the_variables_of_kafkas_images_name_stores_passwords_and_the_jaas_file() {
             Ok((path == "/etc/kafka/secrets/creds").then(|| b"hunter2\n".to_vec()))
         }
     }
+
     let variables = [
         ("KAFKA_LISTENERS", "SASL_SSL://:1"),
         ("KAFKA_SASL_ENABLED_MECHANISMS", "SCRAM-SHA-256"),
-        ("KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG", "entry"),
+        (
+            "KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG",
+            "entry",
+        ),
         ("KAFKA_SSL_KEYSTORE_FILENAME", "kafka.jks"),
         ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "creds"),
         ("KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM", " "),
-        ("KAFKA_OPTS", "-Xss1m -Djava.security.auth.login.config=/etc/jaas.conf -Da=b"),
+        (
+            "KAFKA_OPTS",
+            "-Xss1m -Djava.security.auth.login.config=/etc/jaas.conf -Da=b",
+        ),
     ];
     let variables = variables.map(|(name, value)| (name.into(), value.into()));
     let node = NodeSettings::new(Vec::new(), variables, Vec::new(), &Secrets).unwrap();
     let (config, warnings) = ServerConfig::new(node.settings).unwrap();
     assert_eq!((warnings, node.warnings), (vec![], vec![]));
+
     let listener = &config.security.listeners["SASL_SSL"];
     let tls = listener.tls.clone().unwrap();
-    assert_eq!(tls.keystore_location.as_deref(), Some("/etc/kafka/secrets/kafka.jks"));
-    assert_eq!((tls.keystore_password.unwrap().expose(), tls.checks_host_name), ("hunter2", false));
+    assert_eq!(
+        tls.keystore_location.as_deref(),
+        Some("/etc/kafka/secrets/kafka.jks")
+    );
+
+    assert_eq!(
+        (
+            tls.keystore_password.unwrap().expose(),
+            tls.checks_host_name
+        ),
+        ("hunter2", false)
+    );
+
     assert_eq!(listener.sasl[0].values["sasl.jaas.config"], "entry");
     assert_eq!(config.security.jaas_file.as_deref(), Some("/etc/jaas.conf"));
 }
@@ -303,7 +457,11 @@ fn duplicate_list_items_are_ignored() {
     assert_eq!(config.controller_listener_names, ["CONTROLLER"]);
     assert_eq!(config.listeners.len(), 1);
     assert_eq!(warnings.len(), 4, "{warnings:#?}");
-    assert!(warnings.iter().all(|warning| warning.ends_with("has duplicate entries, which are ignored")));
+    assert!(
+        warnings
+            .iter()
+            .all(|warning| warning.ends_with("has duplicate entries, which are ignored"))
+    );
 }
 
 #[test]
@@ -372,9 +530,9 @@ fn beside(name: &str) -> &'static str {
         "super.users" | "allow.everyone.if.no.acl.found" => {
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
         }
-        "connections.max.reauth.ms" | "sasl.enabled.mechanisms" | "sasl.mechanism.inter.broker.protocol" => {
-            SECURED
-        }
+        "connections.max.reauth.ms"
+        | "sasl.enabled.mechanisms"
+        | "sasl.mechanism.inter.broker.protocol" => SECURED,
         "sasl.mechanism.controller.protocol" => {
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n"
         }
@@ -388,21 +546,34 @@ fn beside(name: &str) -> &'static str {
 fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() {
     let typed = |text: &str| {
         let (mut config, _) = ServerConfig::new(parse_properties(text, "f").unwrap()).ok()?;
+
         // the limits for groups show only in groups with settings of their own
         let groups = ["", "0", "1", "2000000000"].map(|value| {
             let all = describe_group(&config.settings, &BTreeMap::new());
-            let names = all.iter().map(|key| &*key.name).chain(["streams.task.offset.interval.ms"]);
-            let own = names.map(|name| (name.to_owned(), value.to_owned())).collect();
+            let names = all
+                .iter()
+                .map(|key| &*key.name)
+                .chain(["streams.task.offset.interval.ms"]);
+            let own = names
+                .map(|name| (name.to_owned(), value.to_owned()))
+                .collect();
             GroupConfig::new(&config.settings, &own)
         });
+
         config.settings = Default::default();
         Some((config, groups))
     };
+
     // `milena-security` reads the keys of mechanisms, and a store needs two keys or has no type
     let is_apart = |name: &str| {
-        (name.starts_with("sasl.") && beside(name).is_empty() && name != "sasl.server.max.receive.size")
-            || ["store.type", "keystore.key", "certificate.chain"].iter().any(|end| name.ends_with(end))
+        (name.starts_with("sasl.")
+            && beside(name).is_empty()
+            && name != "sasl.server.max.receive.size")
+            || ["store.type", "keystore.key", "certificate.chain"]
+                .iter()
+                .any(|end| name.ends_with(end))
     };
+
     // used before or after `ServerConfig` is built, or only checked against other settings
     const ELSEWHERE: [&str; 6] = [
         "security.inter.broker.protocol",
@@ -412,6 +583,7 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
         "listener.security.protocol.map",
         "milena.connect.allowed.paths",
     ];
+
     let mut wrong = Vec::new();
     for key in broker_keys()
         .chain(own_keys())
@@ -431,6 +603,7 @@ fn keys_have_an_effect_if_and_only_if_another_value_changes_the_configuration() 
             ));
         }
     }
+
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
@@ -460,7 +633,10 @@ fn invalid_values_are_refused_with_key_value_and_reason() {
 #[test]
 fn contradictory_settings_are_refused() {
     for (text, part) in [
-        ("process.roles=broker", "needs this key or controller.quorum.voters"),
+        (
+            "process.roles=broker",
+            "needs this key or controller.quorum.voters",
+        ),
         ("process.roles=", "process.roles"),
         (
             "process.roles=controller\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093",
@@ -471,28 +647,64 @@ fn contradictory_settings_are_refused() {
              controller.quorum.bootstrap.servers=a:1",
             "only a broker must have no listener",
         ),
-        ("process.roles=broker\ncontroller.quorum.voters=1@a:1", "so it cannot be a voter"),
-        ("process.roles=king", "String must be one of: broker, controller"),
+        (
+            "process.roles=broker\ncontroller.quorum.voters=1@a:1",
+            "so it cannot be a voter",
+        ),
+        (
+            "process.roles=king",
+            "String must be one of: broker, controller",
+        ),
         ("listeners=A:9092", "is not NAME://host:port"),
-        ("listeners=A://:9092", "no entry in listener.security.protocol.map"),
+        (
+            "listeners=A://:9092",
+            "no entry in listener.security.protocol.map",
+        ),
         ("listeners=PLAINTEXT://:1,PLAINTEXT://:2", "occurs twice"),
-        ("listeners=PLAINTEXT://:1,CONTROLLER://:1", "two listeners have port 1"),
+        (
+            "listeners=PLAINTEXT://:1,CONTROLLER://:1",
+            "two listeners have port 1",
+        ),
         ("listeners=CONTROLLER://:9093", "not a controller's"),
-        ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "not an address that clients can connect to"),
+        (
+            "advertised.listeners=PLAINTEXT://0.0.0.0:9092",
+            "not an address that clients can connect to",
+        ),
         (
             "advertised.listeners=OTHER://a:1\nlistener.security.protocol.map=OTHER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
             "not among the listeners",
         ),
-        ("inter.broker.listener.name=OTHER", "an advertised listener of this broker"),
+        (
+            "inter.broker.listener.name=OTHER",
+            "an advertised listener of this broker",
+        ),
         ("controller.quorum.voters=2@a:1", "not among the voters"),
-        ("controller.quorum.voters=1@a:1,1@b:1", "a voter occurs twice"),
-        ("controller.quorum.voters=1@a:1,2@b:1", "a controller in a cluster needs a listener"),
-        ("controller.quorum.bootstrap.servers=elsewhere:1234", "a controller in a cluster needs a listener"),
+        (
+            "controller.quorum.voters=1@a:1,1@b:1",
+            "a voter occurs twice",
+        ),
+        (
+            "controller.quorum.voters=1@a:1,2@b:1",
+            "a controller in a cluster needs a listener",
+        ),
+        (
+            "controller.quorum.bootstrap.servers=elsewhere:1234",
+            "a controller in a cluster needs a listener",
+        ),
         ("log.dirs=", "Configuration 'log.dirs' must not be empty"),
-        ("broker.session.timeout.ms=400", "larger than broker.heartbeat.interval.ms"),
+        (
+            "broker.session.timeout.ms=400",
+            "larger than broker.heartbeat.interval.ms",
+        ),
         ("default.replication.factor=0", "between 1 and 32767"),
-        ("queued.max.request.bytes=1000", "larger or equal to socket.request.max.bytes"),
-        ("log.retention.hours=0", "server.properties line 1: log.retention.ms must be unlimited (-1)"),
+        (
+            "queued.max.request.bytes=1000",
+            "larger or equal to socket.request.max.bytes",
+        ),
+        (
+            "log.retention.hours=0",
+            "server.properties line 1: log.retention.ms must be unlimited (-1)",
+        ),
         (
             "log.cleaner.max.compaction.lag.ms=1\nlog.cleaner.min.compaction.lag.ms=2",
             "min.compaction.lag.ms (2)",
@@ -507,7 +719,10 @@ fn contradictory_settings_are_refused() {
 fn the_request_budget_is_at_least_the_largest_request() {
     let budget = |text| load(text).0.queued_max_request_bytes;
     assert_eq!(budget("socket.request.max.bytes=300000000"), 300_000_000);
-    assert_eq!(budget("socket.request.max.bytes=1000\nqueued.max.request.bytes=2000"), 2000);
+    assert_eq!(
+        budget("socket.request.max.bytes=1000\nqueued.max.request.bytes=2000"),
+        2000
+    );
     for no_limit in ["queued.max.request.bytes=-1", "queued.max.request.bytes=0"] {
         assert_eq!(budget(no_limit), 268_435_456);
     }

@@ -13,34 +13,88 @@ const VERDICTS: &str = include_str!("../../../../tests/golden/verdicts.txt");
 
 /// The intended differences: a part of the reported line, and the reason.
 const INTENDED: &[(&str, &str)] = &[
-    ("| Kafka: Class ", "Milena loads no classes; the key has no effect, with a warning"),
-    ("| Kafka: principal.builder.class must implement", "Milena loads no classes"),
-    ("replica.selector.class=", "Kafka loads the class later and then stops"),
-    ("authorizer.class.name=", "only the StandardAuthorizer is built in"),
-    ("client.quota.callback.class=", "the quotas of a class would silently not apply"),
-    (".policy.class.name=", "the policy of a class would silently not apply"),
-    ("ssl.client.auth=required", "a broker without TLS and SASL would serve everybody"),
-    ("default.replication.factor=", "Kafka starts, but refuses topics without a replication factor"),
-    ("broker.heartbeat.interval.ms=", "Kafka starts, but sends heartbeats without a pause or too late"),
+    (
+        "| Kafka: Class ",
+        "Milena loads no classes; the key has no effect, with a warning",
+    ),
+    (
+        "| Kafka: principal.builder.class must implement",
+        "Milena loads no classes",
+    ),
+    (
+        "replica.selector.class=",
+        "Kafka loads the class later and then stops",
+    ),
+    (
+        "authorizer.class.name=",
+        "only the StandardAuthorizer is built in",
+    ),
+    (
+        "client.quota.callback.class=",
+        "the quotas of a class would silently not apply",
+    ),
+    (
+        ".policy.class.name=",
+        "the policy of a class would silently not apply",
+    ),
+    (
+        "ssl.client.auth=required",
+        "a broker without TLS and SASL would serve everybody",
+    ),
+    (
+        "default.replication.factor=",
+        "Kafka starts, but refuses topics without a replication factor",
+    ),
+    (
+        "broker.heartbeat.interval.ms=",
+        "Kafka starts, but sends heartbeats without a pause or too late",
+    ),
     (
         "broker.session.timeout.ms=",
         "Kafka starts with a warning, but fences every broker between two heartbeats",
     ),
-    ("initial.broker.registration.timeout.ms=", "Kafka starts, but stops before it can register"),
-    ("request.timeout.ms=", "Kafka starts, but all its own requests time out"),
-    ("broker.id=-1 ", "files of earlier releases use -1 for a generated id"),
-    ("controller.quorum.bootstrap.servers= ", "a single node needs no bootstrap servers"),
-    ("controller.quorum.bootstrap.servers=http://a:1 ", "this is not a valid host name"),
-    ("controller.quorum.voters=1@localhost:9093,1@b:1 ", "Kafka silently uses the last one"),
-    ("listener.security.protocol.map=SASL_SSL:", "a controller listener without an entry is PLAINTEXT"),
-    ("cordoned.log.dirs=/tmp/kafka-logs", "the default of log.dir differs"),
+    (
+        "initial.broker.registration.timeout.ms=",
+        "Kafka starts, but stops before it can register",
+    ),
+    (
+        "request.timeout.ms=",
+        "Kafka starts, but all its own requests time out",
+    ),
+    (
+        "broker.id=-1 ",
+        "files of earlier releases use -1 for a generated id",
+    ),
+    (
+        "controller.quorum.bootstrap.servers= ",
+        "a single node needs no bootstrap servers",
+    ),
+    (
+        "controller.quorum.bootstrap.servers=http://a:1 ",
+        "this is not a valid host name",
+    ),
+    (
+        "controller.quorum.voters=1@localhost:9093,1@b:1 ",
+        "Kafka silently uses the last one",
+    ),
+    (
+        "listener.security.protocol.map=SASL_SSL:",
+        "a controller listener without an entry is PLAINTEXT",
+    ),
+    (
+        "cordoned.log.dirs=/tmp/kafka-logs",
+        "the default of log.dir differs",
+    ),
     (
         "cordoned.log.dirs=",
         "the controller, which checks dynamic settings, does not know the log.dirs of other nodes",
     ),
     ("=NaN ", "NaN passes every range check but has no meaning"),
     ("=0x1p3 ", "hexadecimal numbers are not supported"),
-    ("log.cleaner.min.compaction.lag.ms=5 log.cleaner.max.compaction.lag.ms=4", "Kafka stops a little later"),
+    (
+        "log.cleaner.min.compaction.lag.ms=5 log.cleaner.max.compaction.lag.ms=4",
+        "Kafka stops a little later",
+    ),
 ];
 
 /// The keys with Milena's own error messages, most of which contain more than Kafka's.
@@ -85,13 +139,22 @@ impl std::fmt::Display for Verdict<'_> {
 #[test]
 fn values_are_accepted_and_refused_as_in_kafka() {
     let mut lines = VERDICTS.lines().filter(|line| !line.is_empty());
-    let base =
-        lines.next().and_then(|line| line.strip_prefix("base ")).expect("the minimal configuration is first");
-    let mut judge = Judge::new(texts(base).map(|(key, value)| (key, value.expect("key=value"))).collect());
-    let (mut keys, mut are_judged) = (Vec::new(), false);
+    let base = lines
+        .next()
+        .and_then(|line| line.strip_prefix("base "))
+        .expect("the minimal configuration is first");
+    let mut judge = Judge::new(
+        texts(base)
+            .map(|(key, value)| (key, value.expect("key=value")))
+            .collect(),
+    );
+
+    let mut keys = Vec::new();
+    let mut are_judged = false;
     for line in lines {
         let (mark, rest) = line.split_once(' ').expect("a mark begins each line");
         let (reason, listed) = rest.rsplit_once(": ").unwrap_or(("", rest));
+
         match mark {
             "broker" | "running" | "topic" => {
                 if std::mem::take(&mut are_judged) {
@@ -118,6 +181,7 @@ fn values_are_accepted_and_refused_as_in_kafka() {
             _ => panic!("no such mark: {line}"),
         }
     }
+
     judge.finish();
 }
 
@@ -127,6 +191,7 @@ fn texts(mut rest: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
         if rest.is_empty() {
             return None;
         }
+
         let (text, after) = first_text(rest);
         let (second, after) = match after.strip_prefix('=').map(first_text) {
             Some((second, after)) => (Some(second), after),
@@ -157,28 +222,48 @@ struct Judge<'a> {
 impl<'a> Judge<'a> {
     fn new(base: Vec<Pair<'a>>) -> Judge<'a> {
         let node = server(&base, &[]).expect("Kafka accepts it");
-        Judge { base, node, disagreements: Vec::new(), met: BTreeSet::new() }
+        Judge {
+            base,
+            node,
+            disagreements: Vec::new(),
+            met: BTreeSet::new(),
+        }
     }
 
     /// Compares type and default of the key in a line, and returns its name.
     fn key(&mut self, of: &str, line: &str) -> String {
         let facts: Vec<&str> = texts(line).map(|(text, _)| text).collect();
-        let [kind, name, initial] = facts[..] else { panic!("type, name, default: {line}") };
+        let [kind, name, initial] = facts[..] else {
+            panic!("type, name, default: {line}")
+        };
+
         let key = match of {
             "topic" => topic_key(name),
             "running" => dynamic_key(name),
             _ => broker_key(name),
         };
+
         let key = key.unwrap_or_else(|| panic!("{name} is an unknown key"));
         let ours = match key.kafka_default() {
             Initial::Required => "required".to_owned(),
             Initial::Null => "null".to_owned(),
-            Initial::Text(text) => shown(key, &Value::parse(key, text).expect("defaults are valid")),
+            Initial::Text(text) => {
+                shown(key, &Value::parse(key, text).expect("defaults are valid"))
+            }
         };
+
         if (key.kind().name(), ours.as_str()) != (kind, initial) {
-            self.disagreements.push(format!("{line}: in Milena it is {} {ours}", key.kind().name()));
+            self.disagreements.push(format!(
+                "{line}: in Milena it is {} {ours}",
+                key.kind().name()
+            ));
         }
-        if of == "broker" { name.to_owned() } else { format!("{of}.{name}") }
+
+        if of == "broker" {
+            name.to_owned()
+        } else {
+            format!("{of}.{name}")
+        }
     }
 
     fn alone(&mut self, setting: Pair, kafkas: Verdict) {
@@ -191,22 +276,26 @@ impl<'a> Judge<'a> {
                 setting.0, setting.1
             ));
         }
+
         self.compare(
             &[setting],
             kafkas,
-            ours.as_ref().map_or_else(|why| Verdict::Refused(why), |text| Verdict::Taken(text)),
+            ours.as_ref()
+                .map_or_else(|why| Verdict::Refused(why), |text| Verdict::Taken(text)),
         );
     }
 
     fn together(&mut self, settings: &str, refused: Option<&str>) {
-        let settings: Vec<Pair> =
-            texts(settings).map(|(key, value)| (key, value.expect("key=value"))).collect();
+        let settings: Vec<Pair> = texts(settings)
+            .map(|(key, value)| (key, value.expect("key=value")))
+            .collect();
         let ours = self.ours(&settings);
         let verdict = |reason| Verdict::Refused(reason);
         self.compare(
             &settings,
             refused.map_or(Verdict::Taken(""), verdict),
-            ours.as_ref().map_or_else(|reason| verdict(reason), |_| Verdict::Taken("")),
+            ours.as_ref()
+                .map_or_else(|reason| verdict(reason), |_| Verdict::Taken("")),
         );
     }
 
@@ -219,8 +308,15 @@ impl<'a> Judge<'a> {
         if is_same {
             return;
         }
-        let settings: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        self.disagree(format!("{} | Kafka: {kafkas} | Milena: {ours}", settings.join(" ")));
+
+        let settings: Vec<String> = settings
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"))
+            .collect();
+        self.disagree(format!(
+            "{} | Kafka: {kafkas} | Milena: {ours}",
+            settings.join(" ")
+        ));
     }
 
     fn disagree(&mut self, line: String) {
@@ -232,7 +328,9 @@ impl<'a> Judge<'a> {
 
     /// The parsed value of the last setting as text, or the reason why the settings are refused.
     fn ours(&self, settings: &[Pair]) -> Result<String, String> {
-        let (mut nodes, mut topics, mut running) = (Vec::new(), Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut topics = Vec::new();
+        let mut running = Vec::new();
         for (key, value) in settings {
             match key.split_once('.') {
                 Some(("topic", name)) => topics.push((name, *value)),
@@ -240,23 +338,38 @@ impl<'a> Judge<'a> {
                 _ => nodes.push((*key, *value)),
             }
         }
+
         let decide = || {
-            let node = if nodes.is_empty() { self.node.clone() } else { server(&self.base, &nodes)? };
+            let node = if nodes.is_empty() {
+                self.node.clone()
+            } else {
+                server(&self.base, &nodes)?
+            };
+
             let check = || {
                 node.settings.check_dynamic(running.iter().copied())?;
-                topics.iter().try_for_each(|(key, value)| validate_topic_config(key, value))?;
+                topics
+                    .iter()
+                    .try_for_each(|(key, value)| validate_topic_config(key, value))?;
                 TopicConfig::new(&node.settings, topics.iter().copied()).map(drop)
             };
             check().map_err(|error| error.to_string())
         };
+
         let last = topics.last().map(|(name, value)| (topic_key(name), value));
-        let last = last.or(running.last().map(|(name, value)| (dynamic_key(name), value)));
+        let last = last.or(running
+            .last()
+            .map(|(name, value)| (dynamic_key(name), value)));
         let last = last.or(nodes.last().map(|(name, value)| (broker_key(name), value)));
         let (Some(key), text) = last.expect("at least one setting") else {
             panic!("{settings:?} has an unknown key")
         };
+
         match decide() {
-            Ok(()) => Ok(shown(key, &Value::parse(key, text).expect("the value was accepted"))),
+            Ok(()) => Ok(shown(
+                key,
+                &Value::parse(key, text).expect("the value was accepted"),
+            )),
             Err(error) => match error.split_once(&format!(" for configuration {}: ", key.name())) {
                 Some((_, reason)) => Err(reason.to_owned()),
                 None => Err(error),
@@ -266,11 +379,19 @@ impl<'a> Judge<'a> {
 
     fn finish(mut self) {
         let stale = (0..INTENDED.len()).filter(|index| !self.met.contains(index));
-        self.disagreements.extend(
-            stale.map(|index| format!("an intended difference no longer occurs: {:?}", INTENDED[index])),
-        );
+        self.disagreements.extend(stale.map(|index| {
+            format!(
+                "an intended difference no longer occurs: {:?}",
+                INTENDED[index]
+            )
+        }));
+
         let count = self.disagreements.len();
-        assert!(count == 0, "{count} disagreements:\n{}", self.disagreements.join("\n"));
+        assert!(
+            count == 0,
+            "{count} disagreements:\n{}",
+            self.disagreements.join("\n")
+        );
     }
 }
 
@@ -282,7 +403,8 @@ fn server(base: &[Pair], settings: &[Pair]) -> Result<ServerConfig, String> {
         origin: Origin::CommandLine,
     });
     let made = ServerConfig::new(set).map_err(|error| error.to_string());
-    made.map(|(config, _)| config).map_err(|error| error.trim_start_matches("--set: ").to_owned())
+    made.map(|(config, _)| config)
+        .map_err(|error| error.trim_start_matches("--set: ").to_owned())
 }
 
 /// The value as Kafka would print it.

@@ -34,7 +34,11 @@ struct State<P> {
 }
 
 enum Reason {
-    Rule { kind: &'static str, problem: String, remedies: Remedies },
+    Rule {
+        kind: &'static str,
+        problem: String,
+        remedies: Remedies,
+    },
     Pair(usize),
 }
 
@@ -66,8 +70,21 @@ impl<P: Ord + Clone> Comparison<P> {
     }
 
     /// Makes the current pair fail.
-    pub fn refuse(&mut self, step: &str, kind: &'static str, problem: impl Into<String>, remedies: Remedies) {
-        self.reasons.push((excerpt(step), Reason::Rule { kind, problem: problem.into(), remedies }));
+    pub fn refuse(
+        &mut self,
+        step: &str,
+        kind: &'static str,
+        problem: impl Into<String>,
+        remedies: Remedies,
+    ) {
+        self.reasons.push((
+            excerpt(step),
+            Reason::Rule {
+                kind,
+                problem: problem.into(),
+                remedies,
+            },
+        ));
     }
 
     /// Counts work. If this returns false the comparison is refused as too large, and the rule should return.
@@ -80,14 +97,21 @@ impl<P: Ord + Clone> Comparison<P> {
         let next = self.states.len();
         let index = *self.indexes.entry(pair.clone()).or_insert(next);
         if index == next {
-            self.states.push(State { pair, failed: false, queued: true, askers: Vec::new() });
+            self.states.push(State {
+                pair,
+                failed: false,
+                queued: true,
+                askers: Vec::new(),
+            });
             self.queue.push_back(index);
         }
+
         self.spend(if index == next { STEPS_PER_PAIR } else { 4 });
         let askers = &mut self.states[index].askers;
         if askers.last() != Some(&self.current) {
             askers.push(self.current);
         }
+
         index
     }
 
@@ -111,10 +135,12 @@ impl<P: Ord + Clone> Comparison<P> {
                     }
                 }
             }
+
             if !self.spend(1) {
                 return false;
             }
         }
+
         true
     }
 }
@@ -135,6 +161,7 @@ pub(crate) fn compare<R: Rules>(
         steps: 0,
     };
     let root = comparison.ask(root);
+
     let report = |path, kind, problem, remedy: &str| Incompatibility {
         version,
         direction,
@@ -143,9 +170,15 @@ pub(crate) fn compare<R: Rules>(
         problem,
         remedy: remedy.into(),
     };
+
     let too_large = || {
         let problem = format!("the comparison was stopped at its limit of {MAX_STEPS} steps");
-        vec![report("#".into(), "TOO_COMPLEX", problem, "Use fewer alternatives, or the level NONE")]
+        vec![report(
+            "#".into(),
+            "TOO_COMPLEX",
+            problem,
+            "Use fewer alternatives, or the level NONE",
+        )]
     };
     if !comparison.settle(rules) {
         return too_large();
@@ -153,14 +186,22 @@ pub(crate) fn compare<R: Rules>(
     if !comparison.states[root].failed {
         return Vec::new();
     }
+
     comparison.steps = 0;
-    let (mut found, mut seen) = (Vec::new(), BTreeSet::from([root]));
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::from([root]);
     let mut open = VecDeque::from([(root, "#".to_owned())]);
     while let Some((index, path)) = open.pop_front().filter(|_| found.len() < MAX_REPORTED) {
         for (step, reason) in comparison.judge(rules, index) {
             match reason {
-                Reason::Pair(inner) if seen.insert(inner) => open.push_back((inner, join(&path, &step))),
-                Reason::Rule { kind, problem, remedies } if found.len() < MAX_REPORTED => {
+                Reason::Pair(inner) if seen.insert(inner) => {
+                    open.push_back((inner, join(&path, &step)))
+                }
+                Reason::Rule {
+                    kind,
+                    problem,
+                    remedies,
+                } if found.len() < MAX_REPORTED => {
                     let remedy = remedies[usize::from(direction == Direction::Forward)];
                     found.push(report(join(&path, &step), kind, problem, remedy));
                 }
@@ -168,6 +209,7 @@ pub(crate) fn compare<R: Rules>(
             }
         }
     }
+
     if found.is_empty() { too_large() } else { found }
 }
 

@@ -40,18 +40,27 @@ impl Object {
     /// A key that is set again keeps its position.
     pub fn set(&mut self, key: &str, value: impl Into<Json>) {
         let position = self.0.len();
-        self.0.entry(key.to_owned()).or_insert((position, Json::Null)).1 = value.into();
+        self.0
+            .entry(key.to_owned())
+            .or_insert((position, Json::Null))
+            .1 = value.into();
     }
 
     /// In the order of the document.
     pub fn entries(&self) -> impl ExactSizeIterator<Item = (&str, &Json)> {
         let mut entries: Vec<_> = self.0.iter().collect();
         entries.sort_by_key(|(_, (position, _))| *position);
-        entries.into_iter().map(|(key, (_, value))| (key.as_str(), value))
+        entries
+            .into_iter()
+            .map(|(key, (_, value))| (key.as_str(), value))
     }
 
     pub fn to_tree(&self) -> json::Json<'_> {
-        json::Json::Object(self.entries().map(|(key, value)| (key.into(), value.to_tree())).collect())
+        json::Json::Object(
+            self.entries()
+                .map(|(key, value)| (key.into(), value.to_tree()))
+                .collect(),
+        )
     }
 
     pub fn sorted_entries(&self) -> impl ExactSizeIterator<Item = (&str, &Json)> {
@@ -62,7 +71,9 @@ impl Object {
 impl<'a> FromIterator<(&'a str, Json)> for Object {
     fn from_iter<T: IntoIterator<Item = (&'a str, Json)>>(entries: T) -> Object {
         let mut object = Object::default();
-        entries.into_iter().for_each(|(key, value)| object.set(key, value));
+        entries
+            .into_iter()
+            .for_each(|(key, value)| object.set(key, value));
         object
     }
 }
@@ -115,19 +126,35 @@ impl Json {
     }
 
     pub fn as_str(&self) -> Option<&str> {
-        if let Json::String(text) = self { Some(text) } else { None }
+        if let Json::String(text) = self {
+            Some(text)
+        } else {
+            None
+        }
     }
 
     pub fn as_array(&self) -> Option<&[Json]> {
-        if let Json::Array(items) = self { Some(items) } else { None }
+        if let Json::Array(items) = self {
+            Some(items)
+        } else {
+            None
+        }
     }
 
     pub fn as_object(&self) -> Option<&Object> {
-        if let Json::Object(object) = self { Some(object) } else { None }
+        if let Json::Object(object) = self {
+            Some(object)
+        } else {
+            None
+        }
     }
 
     pub fn as_number<T: std::str::FromStr>(&self) -> Option<T> {
-        if let Json::Number(digits) = self { digits.parse().ok() } else { None }
+        if let Json::Number(digits) = self {
+            digits.parse().ok()
+        } else {
+            None
+        }
     }
 
     pub fn as_strings(&self) -> Option<Vec<&str>> {
@@ -138,9 +165,12 @@ impl Json {
     pub fn sorted(&self) -> Json {
         match self {
             Json::Array(items) => Json::Array(items.iter().map(Json::sorted).collect()),
-            Json::Object(object) => {
-                Json::Object(object.sorted_entries().map(|(key, value)| (key, value.sorted())).collect())
-            }
+            Json::Object(object) => Json::Object(
+                object
+                    .sorted_entries()
+                    .map(|(key, value)| (key, value.sorted()))
+                    .collect(),
+            ),
             other => other.clone(),
         }
     }
@@ -149,12 +179,19 @@ impl Json {
     pub fn respell_floats(&mut self, spell: fn(f64) -> String) {
         match self {
             Json::Number(digits) if digits.contains(['.', 'e', 'E']) => {
-                if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
+                if let Some(number) = digits
+                    .parse()
+                    .ok()
+                    .filter(|number: &f64| number.is_finite())
+                {
                     *digits = spell(number);
                 }
             }
             Json::Array(items) => items.iter_mut().for_each(|item| item.respell_floats(spell)),
-            Json::Object(object) => object.0.values_mut().for_each(|(_, value)| value.respell_floats(spell)),
+            Json::Object(object) => object
+                .0
+                .values_mut()
+                .for_each(|(_, value)| value.respell_floats(spell)),
             _ => {}
         }
     }
@@ -176,16 +213,33 @@ impl Json {
     fn write_pretty(&self, depth: usize, out: &mut String) {
         let (brackets, items): (_, Vec<_>) = match self {
             Json::Array(items) => (['[', ']'], items.iter().map(|item| (None, item)).collect()),
-            Json::Object(object) => {
-                (['{', '}'], object.entries().map(|(key, value)| (Some(key), value)).collect())
-            }
+            Json::Object(object) => (
+                ['{', '}'],
+                object
+                    .entries()
+                    .map(|(key, value)| (Some(key), value))
+                    .collect(),
+            ),
             scalar => return out.push_str(&scalar.to_string()),
         };
+
         let scalar = |json: &Json| !matches!(json, Json::Array(_) | Json::Object(_));
-        let flat =
-            |json: &Json| scalar(json) || json.as_array().is_some_and(|items| items.iter().all(scalar));
+        let flat = |json: &Json| {
+            scalar(json)
+                || json
+                    .as_array()
+                    .is_some_and(|items| items.iter().all(scalar))
+        };
+
         let one_line = items.iter().all(|(_, item)| flat(item)) && self.to_string().len() <= 80;
-        let line = |depth| if one_line { String::new() } else { format!("\n{}", "  ".repeat(depth)) };
+        let line = |depth| {
+            if one_line {
+                String::new()
+            } else {
+                format!("\n{}", "  ".repeat(depth))
+            }
+        };
+
         out.push(brackets[0]);
         for (index, (key, item)) in items.into_iter().enumerate() {
             if index > 0 {
@@ -195,6 +249,7 @@ impl Json {
             out.extend(key.map(|key| format!("{}: ", Quoted(key))));
             item.write_pretty(depth + 1, out);
         }
+
         out.push_str(&line(depth));
         out.push(brackets[1]);
     }
@@ -210,7 +265,10 @@ impl fmt::Display for Json {
             Json::String(text) => Quoted(text).fmt(f),
             Json::Array(items) => {
                 f.write_char('[')?;
-                items.iter().enumerate().try_for_each(|(index, item)| write!(f, "{}{item}", comma(index)))?;
+                items
+                    .iter()
+                    .enumerate()
+                    .try_for_each(|(index, item)| write!(f, "{}{item}", comma(index)))?;
                 f.write_char(']')
             }
             Json::Object(object) => {
@@ -225,7 +283,9 @@ impl fmt::Display for Json {
 }
 
 fn parse(text: &str, syntax: Syntax) -> Result<Json> {
-    json::Json::parse(text, syntax, MAX_DEPTH).map(Json::from).map_err(|error| explain(error, text))
+    json::Json::parse(text, syntax, MAX_DEPTH)
+        .map(Json::from)
+        .map_err(|error| explain(error, text))
 }
 
 /// People write schemas, so the error names a line and a column.
@@ -238,7 +298,8 @@ fn explain(error: json::Error, text: &str) -> Error {
     let reason = match error.problem {
         Problem::UnclosedString { start } | Problem::InvalidEscape { start } => {
             at = start;
-            "this string is not closed, or contains a control character or an invalid escape".to_owned()
+            "this string is not closed, or contains a control character or an invalid escape"
+                .to_owned()
         }
         Problem::TooDeep => too_deep().to_string(),
         Problem::NoString => expected("a key in double quotes"),
@@ -247,6 +308,12 @@ fn explain(error: json::Error, text: &str) -> Error {
 
     let before = &text[..at];
     let line = 1 + before.matches('\n').count();
-    let column = 1 + before.chars().rev().take_while(|character| *character != '\n').count();
-    Error::new(format!("invalid JSON at line {line}, column {column}: {reason}"))
+    let column = 1 + before
+        .chars()
+        .rev()
+        .take_while(|character| *character != '\n')
+        .count();
+    Error::new(format!(
+        "invalid JSON at line {line}, column {column}: {reason}"
+    ))
 }

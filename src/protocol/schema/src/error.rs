@@ -22,7 +22,10 @@ pub(crate) use refuse;
 
 impl Error {
     pub(crate) fn new(message: impl ToString) -> Error {
-        Error { message: message.to_string(), path: Vec::new() }
+        Error {
+            message: message.to_string(),
+            path: Vec::new(),
+        }
     }
 
     /// Adds the next outer step to the place.
@@ -42,9 +45,11 @@ impl fmt::Display for Error {
         if path.len() > 16 {
             path.splice(8..path.len() - 8, ["…"]);
         }
-        match path.is_empty() {
-            true => f.write_str(&self.message),
-            false => write!(f, "{} (at {})", self.message, path.join("/")),
+
+        if path.is_empty() {
+            f.write_str(&self.message)
+        } else {
+            write!(f, "{} (at {})", self.message, path.join("/"))
         }
     }
 }
@@ -62,17 +67,26 @@ pub(crate) fn excerpt(text: impl ToString) -> String {
 
 /// The next level of a recursion, unless that is too deep.
 pub(crate) fn deeper(depth: usize) -> Result<usize> {
-    if depth < MAX_DEPTH { Ok(depth + 1) } else { Err(too_deep()) }
+    if depth < MAX_DEPTH {
+        Ok(depth + 1)
+    } else {
+        Err(too_deep())
+    }
 }
 
 pub(crate) fn too_deep() -> Error {
-    Error::new(format!("the nesting is deeper than the limit of {MAX_DEPTH} levels"))
+    Error::new(format!(
+        "the nesting is deeper than the limit of {MAX_DEPTH} levels"
+    ))
 }
 
 /// Inner names repeat outer ones, so a long name would multiply the memory that a schema needs.
 pub(crate) fn check_name_length(name: &str) -> Result<()> {
     if name.len() > MAX_NAME_BYTES {
-        refuse!("the name `{}` is longer than the limit of {MAX_NAME_BYTES} bytes", excerpt(name));
+        refuse!(
+            "the name `{}` is longer than the limit of {MAX_NAME_BYTES} bytes",
+            excerpt(name)
+        );
     }
     Ok(())
 }

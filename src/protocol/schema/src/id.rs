@@ -15,10 +15,12 @@ impl SchemaId {
     /// The id that `bytes` start with, and the bytes after it.
     pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
         match bytes.split_first()? {
-            (0, rest) => {
-                rest.split_first_chunk().map(|(id, rest)| (SchemaId::Id(i32::from_be_bytes(*id)), rest))
-            }
-            (1, rest) => rest.split_first_chunk().map(|(guid, rest)| (SchemaId::Guid(*guid), rest)),
+            (0, rest) => rest
+                .split_first_chunk()
+                .map(|(id, rest)| (SchemaId::Id(i32::from_be_bytes(*id)), rest)),
+            (1, rest) => rest
+                .split_first_chunk()
+                .map(|(guid, rest)| (SchemaId::Guid(*guid), rest)),
             _ => None,
         }
     }
@@ -53,7 +55,15 @@ impl fmt::Display for SchemaId {
             SchemaId::Id(id) => write!(f, "{id}"),
             SchemaId::Guid(guid) => {
                 let hex = format!("{:032x}", u128::from_be_bytes(*guid));
-                write!(f, "{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+                write!(
+                    f,
+                    "{}-{}-{}-{}-{}",
+                    &hex[..8],
+                    &hex[8..12],
+                    &hex[12..16],
+                    &hex[16..20],
+                    &hex[20..]
+                )
             }
         }
     }

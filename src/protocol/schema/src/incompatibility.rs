@@ -40,12 +40,16 @@ impl Incompatibility {
     }
 
     fn description(&self) -> String {
-        let (old, new) = (format!("version {}", self.version), "the new schema");
+        let old = format!("version {}", self.version);
+        let new = "the new schema";
         let (reader, writer) = match self.direction {
             Direction::Backward => (new, old.as_str()),
             Direction::Forward => (old.as_str(), new),
         };
-        format!("A reader with {reader} cannot read records of {writer}: at {}, {}", self.path, self.problem)
+        format!(
+            "A reader with {reader} cannot read records of {writer}: at {}, {}",
+            self.path, self.problem
+        )
     }
 }
 

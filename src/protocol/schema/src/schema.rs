@@ -11,7 +11,8 @@ use crate::error::{Error, refuse};
 use crate::json::{JsonRules, JsonSchema};
 use crate::protobuf::{Protobuf, ProtobufRules};
 use crate::{
-    Direction, Format, Incompatibility, Level, MAX_DEPENDENCIES, MAX_TEXT_BYTES, MAX_TOTAL_BYTES, Policy,
+    Direction, Format, Incompatibility, Level, MAX_DEPENDENCIES, MAX_TEXT_BYTES, MAX_TOTAL_BYTES,
+    Policy,
 };
 
 /// A schema that another one refers to.
@@ -39,7 +40,10 @@ enum Model {
 
 impl fmt::Debug for Schema {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Schema").field(&self.format()).field(&self.text).finish()
+        f.debug_tuple("Schema")
+            .field(&self.format())
+            .field(&self.text)
+            .finish()
     }
 }
 
@@ -51,6 +55,7 @@ impl Schema {
     pub fn parse(format: Format, text: &str, dependencies: &[Dependency]) -> Result<Schema, Error> {
         let text = text.trim_start_matches('\u{feff}');
         check_limits(text, dependencies)?;
+
         let (text, model) = match format {
             Format::Avro => {
                 let avro = Avro::parse(text, dependencies)?;
@@ -62,7 +67,10 @@ impl Schema {
             }
             Format::Json => {
                 let document = Json::parse(text)?;
-                (document.to_string(), Model::Json(Arc::new(JsonSchema::load(&document, dependencies)?)))
+                (
+                    document.to_string(),
+                    Model::Json(Arc::new(JsonSchema::load(&document, dependencies)?)),
+                )
             }
             Format::Protobuf => {
                 let (protobuf, text) = Protobuf::parse(text, dependencies)?;
@@ -70,7 +78,10 @@ impl Schema {
             }
         };
         check_limits(&text, dependencies)?;
-        Ok(Schema { text: text.into(), model })
+        Ok(Schema {
+            text: text.into(),
+            model,
+        })
     }
 
     /// The stricter checks for a new schema, which stored ones may fail: Avro's defaults and namespaces.
@@ -83,7 +94,11 @@ impl Schema {
 
     /// The types of an Avro schema; `None` for other formats.
     pub fn avro(&self) -> Option<Arc<Avro>> {
-        if let Model::Avro(avro) = &self.model { Some(avro.clone()) } else { None }
+        if let Model::Avro(avro) = &self.model {
+            Some(avro.clone())
+        } else {
+            None
+        }
     }
 
     /// The language of the schema.
@@ -154,8 +169,18 @@ impl Schema {
     /// Why this schema may not follow `earlier`, which holds versions and their schemas, oldest first.
     ///
     /// Empty if it may. Otherwise it has up to 50 reasons per direction, for the newest version that conflicts.
-    pub fn check(&self, level: Level, policy: Policy, earlier: &[(i32, Schema)]) -> Vec<Incompatibility> {
-        let versions = earlier.iter().rev().take(if level.is_transitive() { usize::MAX } else { 1 });
+    pub fn check(
+        &self,
+        level: Level,
+        policy: Policy,
+        earlier: &[(i32, Schema)],
+    ) -> Vec<Incompatibility> {
+        let versions =
+            earlier
+                .iter()
+                .rev()
+                .take(if level.is_transitive() { usize::MAX } else { 1 });
+
         let conflicts = |(version, old): &(i32, Schema)| -> Vec<_> {
             level
                 .directions()
@@ -163,7 +188,11 @@ impl Schema {
                 .flat_map(|direction| self.compare(old, *version, *direction, policy))
                 .collect()
         };
-        versions.map(conflicts).find(|found| !found.is_empty()).unwrap_or_default()
+
+        versions
+            .map(conflicts)
+            .find(|found| !found.is_empty())
+            .unwrap_or_default()
     }
 
     fn compare(
@@ -173,16 +202,30 @@ impl Schema {
         direction: Direction,
         policy: Policy,
     ) -> Vec<Incompatibility> {
-        let (reader, writer) = if direction == Direction::Backward { (self, old) } else { (old, self) };
+        let (reader, writer) = if direction == Direction::Backward {
+            (self, old)
+        } else {
+            (old, self)
+        };
+
         match (&reader.model, &writer.model) {
-            (Model::Avro(reader), Model::Avro(writer)) => {
-                compare(&AvroRules { reader, writer }, (reader.root, writer.root), version, direction)
-            }
-            (Model::Json(reader), Model::Json(writer)) => {
-                compare(&JsonRules::new(reader, writer, policy), JsonRules::ROOT, version, direction)
-            }
+            (Model::Avro(reader), Model::Avro(writer)) => compare(
+                &AvroRules { reader, writer },
+                (reader.root, writer.root),
+                version,
+                direction,
+            ),
+            (Model::Json(reader), Model::Json(writer)) => compare(
+                &JsonRules::new(reader, writer, policy),
+                JsonRules::ROOT,
+                version,
+                direction,
+            ),
             (Model::Protobuf(reader), Model::Protobuf(writer)) => compare(
-                &ProtobufRules { reader: &reader.file, writer: &writer.file },
+                &ProtobufRules {
+                    reader: &reader.file,
+                    writer: &writer.file,
+                },
                 None,
                 version,
                 direction,
@@ -209,7 +252,9 @@ impl Schema {
     pub fn decode(&self, payload: &[u8]) -> Result<String, Error> {
         match &self.model {
             Model::Avro(avro) => avro.decode(payload),
-            Model::Json(_) => Ok(Json::parse(str::from_utf8(payload).map_err(Error::new)?)?.to_string()),
+            Model::Json(_) => {
+                Ok(Json::parse(str::from_utf8(payload).map_err(Error::new)?)?.to_string())
+            }
             Model::Protobuf(protobuf) => protobuf.decode(payload),
         }
     }
@@ -224,7 +269,10 @@ impl Schema {
 
     /// The top-level Protobuf message with the full name `name`, or the first one, and the indexes that select it
     /// in a record. `None` if there is no such message.
-    pub fn find_message(&self, name: Option<&str>) -> Option<(prost_reflect::MessageDescriptor, Vec<u8>)> {
+    pub fn find_message(
+        &self,
+        name: Option<&str>,
+    ) -> Option<(prost_reflect::MessageDescriptor, Vec<u8>)> {
         match &self.model {
             Model::Protobuf(protobuf) => protobuf.find_message(name),
             _ => None,
@@ -247,15 +295,25 @@ fn check_limits(text: &str, dependencies: &[Dependency]) -> Result<(), Error> {
     if text.trim().is_empty() {
         refuse!("the schema is empty");
     }
+
     if dependencies.len() > MAX_DEPENDENCIES {
-        refuse!("the schema refers to {} schemas; the limit is {MAX_DEPENDENCIES}", dependencies.len());
+        refuse!(
+            "the schema refers to {} schemas; the limit is {MAX_DEPENDENCIES}",
+            dependencies.len()
+        );
     }
-    let sizes = dependencies.iter().map(|dependency| dependency.text.len()).chain([text.len()]);
+
+    let sizes = dependencies
+        .iter()
+        .map(|dependency| dependency.text.len())
+        .chain([text.len()]);
     if let Some(size) = sizes.clone().find(|size| *size > MAX_TEXT_BYTES) {
         refuse!("the schema has {size} bytes; the limit is {MAX_TEXT_BYTES}");
     }
+
     if sizes.sum::<usize>() > MAX_TOTAL_BYTES {
         refuse!("the schema and its references exceed the limit of {MAX_TOTAL_BYTES} bytes");
     }
+
     Ok(())
 }

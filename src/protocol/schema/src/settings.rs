@@ -91,7 +91,10 @@ named! {
 impl Level {
     /// Whether all versions count, not only the latest.
     pub fn is_transitive(self) -> bool {
-        matches!(self, Level::BackwardTransitive | Level::ForwardTransitive | Level::FullTransitive)
+        matches!(
+            self,
+            Level::BackwardTransitive | Level::ForwardTransitive | Level::FullTransitive
+        )
     }
 
     pub(crate) fn directions(self) -> &'static [Direction] {

@@ -12,7 +12,9 @@ use milena_wire::messages::fetch_response::{FetchResponse, FetchableTopicRespons
 use milena_wire::messages::metadata_response::{
     MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::{ApiKey, Encoder, Message, Records, Str, decode, encode};
 
 const PARTITIONS: i32 = 10;
@@ -24,14 +26,24 @@ fn produce(version: i16) -> Bytes {
         records: Some(Records::from(Bytes::from(vec![index as u8; RECORDS]))),
         ..PartitionProduceData::default()
     };
+
     let topic = TopicProduceData {
-        name: if version < 13 { Str::from("orders") } else { Str::new() },
+        name: if version < 13 {
+            Str::from("orders")
+        } else {
+            Str::new()
+        },
         topic_id: if version < 13 { Uuid::ZERO } else { Uuid::ONE },
         partition_data: (0..PARTITIONS).map(partition).collect(),
         ..TopicProduceData::default()
     };
-    let request =
-        ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic], ..ProduceRequest::default() };
+
+    let request = ProduceRequest {
+        acks: -1,
+        timeout_ms: 30_000,
+        topic_data: vec![topic],
+        ..ProduceRequest::default()
+    };
     encode(&request, version).expect("a request")
 }
 
@@ -44,12 +56,17 @@ fn fetch(partitions: i32, records: impl Fn(i32) -> Records) -> FetchResponse {
         records: Some(records(index)),
         ..PartitionData::default()
     };
+
     let topic = FetchableTopicResponse {
         topic_id: Uuid::ONE,
         partitions: (0..partitions).map(partition).collect(),
         ..FetchableTopicResponse::default()
     };
-    FetchResponse { session_id: 7, responses: vec![topic], ..FetchResponse::default() }
+    FetchResponse {
+        session_id: 7,
+        responses: vec![topic],
+        ..FetchResponse::default()
+    }
 }
 
 fn metadata() -> MetadataResponse {
@@ -59,6 +76,7 @@ fn metadata() -> MetadataResponse {
         port: 9092,
         ..MetadataResponseBroker::default()
     };
+
     let partition = |index| MetadataResponsePartition {
         partition_index: index,
         leader_id: index % 3,
@@ -67,12 +85,14 @@ fn metadata() -> MetadataResponse {
         isr_nodes: vec![0, 1, 2],
         ..MetadataResponsePartition::default()
     };
+
     let topic = |index| MetadataResponseTopic {
         name: Some(Str::copy_from(&format!("topic-{index:03}"))),
         topic_id: Uuid::ONE,
         partitions: (0..10).map(partition).collect(),
         ..MetadataResponseTopic::default()
     };
+
     MetadataResponse {
         brokers: (0..3).map(broker).collect(),
         cluster_id: Some(Str::from("abcdefghijklmnopqrstuv")),
@@ -85,15 +105,27 @@ fn metadata() -> MetadataResponse {
 fn decoding(c: &mut Criterion) {
     for version in [11, 13] {
         let bytes = produce(version);
-        c.bench_function(&format!("decode Produce v{version}, 1 topic, 10 partitions x 16 KiB"), |b| {
-            b.iter(|| decode::<ProduceRequest>(black_box(&bytes).clone(), version));
-        });
+        c.bench_function(
+            &format!("decode Produce v{version}, 1 topic, 10 partitions x 16 KiB"),
+            |b| {
+                b.iter(|| decode::<ProduceRequest>(black_box(&bytes).clone(), version));
+            },
+        );
+
         // the body of a request is usually part of a shared buffer, but not in this case
-        c.bench_function(&format!("decode Produce v{version}, from a buffer of its own"), |b| {
-            let fresh = || Bytes::from(bytes.to_vec());
-            b.iter_batched(fresh, |bytes| decode::<ProduceRequest>(bytes, version), BatchSize::SmallInput);
-        });
+        c.bench_function(
+            &format!("decode Produce v{version}, from a buffer of its own"),
+            |b| {
+                let fresh = || Bytes::from(bytes.to_vec());
+                b.iter_batched(
+                    fresh,
+                    |bytes| decode::<ProduceRequest>(bytes, version),
+                    BatchSize::SmallInput,
+                );
+            },
+        );
     }
+
     let bytes = encode(&metadata(), 12).expect("a response");
     c.bench_function("decode Metadata v12, 100 topics x 10 partitions", |b| {
         b.iter(|| decode::<MetadataResponse>(black_box(&bytes).clone(), 12));
@@ -103,31 +135,52 @@ fn decoding(c: &mut Criterion) {
 fn encoding(c: &mut Criterion) {
     let chunk = Bytes::from(vec![9; RECORDS]);
     let by_reference = fetch(PARTITIONS, |_| Records::from(chunk.clone()));
-    c.bench_function("encode Fetch v16 header, 10 partitions x 16 KiB by reference, into an encoder", |b| {
-        b.iter(|| {
-            let mut e = Encoder::new();
-            black_box(&by_reference).encode(&mut e, 16).expect("a response");
-            e
-        });
+    c.bench_function(
+        "encode Fetch v16 header, 10 partitions x 16 KiB by reference, into an encoder",
+        |b| {
+            b.iter(|| {
+                let mut e = Encoder::new();
+                black_box(&by_reference)
+                    .encode(&mut e, 16)
+                    .expect("a response");
+                e
+            });
+        },
+    );
+
+    c.bench_function(
+        "encode Fetch v16 frame, 10 partitions x 16 KiB by reference, as pieces",
+        |b| {
+            b.iter(|| encode_response(ApiKey::Fetch, 16, 1, black_box(&by_reference)));
+        },
+    );
+
+    let holes = fetch(PARTITIONS, |index| {
+        Records::hole(index as u32, RECORDS as u32)
     });
-    c.bench_function("encode Fetch v16 frame, 10 partitions x 16 KiB by reference, as pieces", |b| {
-        b.iter(|| encode_response(ApiKey::Fetch, 16, 1, black_box(&by_reference)));
-    });
-    let holes = fetch(PARTITIONS, |index| Records::hole(index as u32, RECORDS as u32));
-    c.bench_function("encode Fetch v16 header, 10 holes of 16 KiB, into an encoder", |b| {
-        b.iter(|| {
-            let mut e = Encoder::new();
-            black_box(&holes).encode(&mut e, 16).expect("a response");
-            e
-        });
-    });
-    c.bench_function("encode Fetch v16 frame, 10 holes of 16 KiB, as pieces", |b| {
-        b.iter(|| encode_response(ApiKey::Fetch, 16, 1, black_box(&holes)));
-    });
+    c.bench_function(
+        "encode Fetch v16 header, 10 holes of 16 KiB, into an encoder",
+        |b| {
+            b.iter(|| {
+                let mut e = Encoder::new();
+                black_box(&holes).encode(&mut e, 16).expect("a response");
+                e
+            });
+        },
+    );
+
+    c.bench_function(
+        "encode Fetch v16 frame, 10 holes of 16 KiB, as pieces",
+        |b| {
+            b.iter(|| encode_response(ApiKey::Fetch, 16, 1, black_box(&holes)));
+        },
+    );
+
     let one = fetch(1, |index| Records::hole(index as u32, RECORDS as u32));
     c.bench_function("encode Fetch v16 frame, 1 hole of 16 KiB, as pieces", |b| {
         b.iter(|| encode_response(ApiKey::Fetch, 16, 1, black_box(&one)));
     });
+
     let response = metadata();
     c.bench_function("encode Metadata v12, 100 topics x 10 partitions", |b| {
         b.iter(|| encode(black_box(&response), 12));

@@ -41,7 +41,11 @@ impl ApiKey {
     /// The stable versions, which a broker of Kafka 4.4 serves.
     pub const fn versions(self) -> RangeInclusive<i16> {
         let facts = self.facts();
-        let newest = if facts.latest_is_unstable { facts.version_max - 1 } else { facts.version_max };
+        let newest = if facts.latest_is_unstable {
+            facts.version_max - 1
+        } else {
+            facts.version_max
+        };
         RangeInclusive::new(facts.version_min, newest)
     }
 
@@ -73,7 +77,11 @@ impl ApiKey {
 
     /// The header version of a request with this `version`, known or not.
     pub const fn request_header_version(self, version: i16) -> i16 {
-        if version >= self.facts().request_flexible_from { 2 } else { 1 }
+        if version >= self.facts().request_flexible_from {
+            2
+        } else {
+            1
+        }
     }
 
     /// The header version of a response with this `version`, known or not.

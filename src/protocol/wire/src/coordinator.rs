@@ -29,15 +29,24 @@ pub(crate) fn encode<K: Record, V: Message>(
     e.int16(K::TYPE);
     key.encode(&mut e, KEY_VERSION)?;
     let key = e.into_bytes()?;
-    let Some(value) = value else { return Ok(KeyValue { key, value: None }) };
+    let Some(value) = value else {
+        return Ok(KeyValue { key, value: None });
+    };
+
     let mut e = Encoder::with_capacity(128);
     e.int16(version);
     value.encode(&mut e, version)?;
-    Ok(KeyValue { key, value: Some(e.into_bytes()?) })
+    Ok(KeyValue {
+        key,
+        value: Some(e.into_bytes()?),
+    })
 }
 
 /// Decodes the type at the start of a key. Returns it with a decoder for the rest. Errors mention `what`.
-pub(crate) fn decode_type<'a>(key: &'a Bytes, what: &'static str) -> Result<(i16, Decoder<'a>), DecodeError> {
+pub(crate) fn decode_type<'a>(
+    key: &'a Bytes,
+    what: &'static str,
+) -> Result<(i16, Decoder<'a>), DecodeError> {
     let mut d = Decoder::new(key);
     d.name(what);
     let record_type = d.int16("record type")?;
@@ -46,7 +55,10 @@ pub(crate) fn decode_type<'a>(key: &'a Bytes, what: &'static str) -> Result<(i16
 
 /// The error for an unknown type. Newer versions of Kafka may define it, so a reader may skip the record.
 pub(crate) fn unknown(d: &Decoder<'_>, record_type: i16) -> DecodeError {
-    d.error("record type", DecodeProblem::UnknownCoordinatorRecord(record_type))
+    d.error(
+        "record type",
+        DecodeProblem::UnknownCoordinatorRecord(record_type),
+    )
 }
 
 /// Decodes the rest of the pair, which must end there.
@@ -56,7 +68,10 @@ pub(crate) fn decode<K: Record, V: Message>(
 ) -> Result<(K, Option<V>), DecodeError> {
     let key = K::decode(&mut d, KEY_VERSION)?;
     d.finish()?;
-    let Some(value) = value else { return Ok((key, None)) };
+    let Some(value) = value else {
+        return Ok((key, None));
+    };
+
     let mut d = Decoder::new(value);
     d.name(V::NAME);
     let version = d.int16("value version")?;

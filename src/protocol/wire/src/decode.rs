@@ -61,7 +61,13 @@ impl<'a> Decoder<'a> {
 
     /// Decodes `frame` with a memory budget of `budget` bytes.
     pub fn with_budget(frame: &'a Bytes, budget: usize) -> Decoder<'a> {
-        Decoder { frame, rest: frame, budget, message: "a frame", version: -1 }
+        Decoder {
+            frame,
+            rest: frame,
+            budget,
+            message: "a frame",
+            version: -1,
+        }
     }
 
     /// The number of bytes read so far.
@@ -98,6 +104,7 @@ impl<'a> Decoder<'a> {
     ) -> Result<(), DecodeError> {
         self.message = message;
         self.version = version;
+
         if known.contains(&version) {
             Ok(())
         } else {
@@ -124,7 +131,13 @@ impl<'a> Decoder<'a> {
 
     #[cold]
     fn truncated(&self, needs: usize, field: Field) -> DecodeError {
-        self.error(field, DecodeProblem::Truncated { needs, has: self.remaining() })
+        self.error(
+            field,
+            DecodeProblem::Truncated {
+                needs,
+                has: self.remaining(),
+            },
+        )
     }
 
     #[inline]
@@ -196,6 +209,7 @@ impl<'a> Decoder<'a> {
     #[inline(always)]
     pub fn unsigned_varint(&mut self, field: Field) -> Result<u32, DecodeError> {
         let low = |byte: u8| u32::from(byte & 0x7f);
+
         // One predictable branch per length, so that the next read does not have to wait for the end
         // position.
         let (value, rest) = match *self.rest {
@@ -218,11 +232,13 @@ impl<'a> Decoder<'a> {
                 return Ok(value);
             }
         }
+
         let read = self.rest.len().min(5);
         self.rest = &self.rest[read..];
         if read < 5 {
             return Err(self.truncated(1, field));
         }
+
         Err(self.error(field, DecodeProblem::VarintTooLong(5)))
     }
 
@@ -242,6 +258,7 @@ impl<'a> Decoder<'a> {
                 return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
             }
         }
+
         Err(self.error(field, DecodeProblem::VarintTooLong(10)))
     }
 
@@ -286,7 +303,11 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a nullable `string`.
-    pub fn nullable_string(&mut self, compact: bool, field: Field) -> Result<Option<Str>, DecodeError> {
+    pub fn nullable_string(
+        &mut self,
+        compact: bool,
+        field: Field,
+    ) -> Result<Option<Str>, DecodeError> {
         match self.short_length(compact, field)? {
             Some(length) => self.text(length, field).map(Some),
             None => Ok(None),
@@ -305,6 +326,7 @@ impl<'a> Decoder<'a> {
         if length > STRING_BYTES_MAX {
             return Err(self.error(field, DecodeProblem::StringTooLong(length as u64)));
         }
+
         match Str::from_utf8(self.take(length, field)?) {
             Ok(text) => Ok(text),
             Err(bytes) => self.replaced(&bytes, field),
@@ -320,7 +342,11 @@ impl<'a> Decoder<'a> {
 
     /// Decodes nullable `bytes`.
     #[inline(always)]
-    pub fn nullable_bytes(&mut self, compact: bool, field: Field) -> Result<Option<Bytes>, DecodeError> {
+    pub fn nullable_bytes(
+        &mut self,
+        compact: bool,
+        field: Field,
+    ) -> Result<Option<Bytes>, DecodeError> {
         match self.long_length(compact, field)? {
             Some(length) => self.take(length, field).map(Some),
             None => Ok(None),
@@ -338,7 +364,11 @@ impl<'a> Decoder<'a> {
 
     /// Decodes nullable `records`.
     #[inline(always)]
-    pub fn nullable_records(&mut self, compact: bool, field: Field) -> Result<Option<Records>, DecodeError> {
+    pub fn nullable_records(
+        &mut self,
+        compact: bool,
+        field: Field,
+    ) -> Result<Option<Records>, DecodeError> {
         Ok(self.nullable_bytes(compact, field)?.map(Records::from))
     }
 
@@ -354,7 +384,11 @@ impl<'a> Decoder<'a> {
         field: Field,
         read: impl FnOnce(&mut Decoder<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, DecodeError> {
-        if self.int8(field)? < 0 { Ok(None) } else { read(self).map(Some) }
+        if self.int8(field)? < 0 {
+            Ok(None)
+        } else {
+            read(self).map(Some)
+        }
     }
 
     /// Decodes a nullable struct in a tagged field. There, a varint of zero marks null.
@@ -363,7 +397,11 @@ impl<'a> Decoder<'a> {
         field: Field,
         read: impl FnOnce(&mut Decoder<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, DecodeError> {
-        if self.unsigned_varint(field)? == 0 { Ok(None) } else { read(self).map(Some) }
+        if self.unsigned_varint(field)? == 0 {
+            Ok(None)
+        } else {
+            read(self).map(Some)
+        }
     }
 
     /// Decodes a nullable array. `read` decodes one element.
@@ -449,8 +487,14 @@ impl<'a> Decoder<'a> {
         let Some((bytes, rest)) = self.rest.split_at_checked(length * N) else {
             return Err(self.truncated(length * N, field));
         };
+
         self.rest = rest;
-        Ok(bytes.as_chunks::<N>().0.iter().map(|bytes| read(*bytes)).collect())
+        Ok(bytes
+            .as_chunks::<N>()
+            .0
+            .iter()
+            .map(|bytes| read(*bytes))
+            .collect())
     }
 
     /// Checks the length of an array and charges its memory to the budget.
@@ -458,8 +502,15 @@ impl<'a> Decoder<'a> {
     fn check_array<T>(&mut self, length: usize, field: Field) -> Result<(), DecodeError> {
         let limit = self.remaining().min(ARRAY_LENGTH_MAX);
         if length > limit {
-            return Err(self.error(field, DecodeProblem::ArrayTooLong { length: length as u64, limit }));
+            return Err(self.error(
+                field,
+                DecodeProblem::ArrayTooLong {
+                    length: length as u64,
+                    limit,
+                },
+            ));
         }
+
         self.charge(length * size_of::<T>(), field)
     }
 
@@ -471,7 +522,13 @@ impl<'a> Decoder<'a> {
                 self.budget = left;
                 Ok(())
             }
-            None => Err(self.error(field, DecodeProblem::Budget { asked: bytes, left: self.budget })),
+            None => Err(self.error(
+                field,
+                DecodeProblem::Budget {
+                    asked: bytes,
+                    left: self.budget,
+                },
+            )),
         }
     }
 
@@ -504,8 +561,15 @@ impl<'a> Decoder<'a> {
     ) -> Result<UnknownTags, DecodeError> {
         let limit = self.remaining().min(TAGS_MAX);
         if count > limit {
-            return Err(self.error(field, DecodeProblem::TooManyTags { count: count as u64, limit }));
+            return Err(self.error(
+                field,
+                DecodeProblem::TooManyTags {
+                    count: count as u64,
+                    limit,
+                },
+            ));
         }
+
         let mut unknown = Vec::new();
         for left in (1..=count).rev() {
             let tag = self.unsigned_varint(field)?;
@@ -513,6 +577,7 @@ impl<'a> Decoder<'a> {
             let Some((inside, behind)) = self.rest.split_at_checked(size) else {
                 return Err(self.truncated(size, field));
             };
+
             self.rest = inside;
             if known(self, tag)? {
                 if !self.rest.is_empty() {
@@ -524,10 +589,16 @@ impl<'a> Decoder<'a> {
                     self.charge(UnknownTags::bytes_of(left), field)?;
                     unknown.reserve_exact(left);
                 }
-                unknown.push(TaggedField { tag, data: self.frame.slice_ref(inside) });
+
+                unknown.push(TaggedField {
+                    tag,
+                    data: self.frame.slice_ref(inside),
+                });
             }
+
             self.rest = behind;
         }
+
         Ok(UnknownTags::from(unknown))
     }
 }

@@ -79,9 +79,11 @@ impl Encoder {
             }
             pieces.push(piece);
         }
+
         if written.len() > start || pieces.is_empty() {
             pieces.push(Piece::Bytes(written.slice(start..)));
         }
+
         pieces
     }
 
@@ -97,17 +99,25 @@ impl Encoder {
 
     /// Returns the frame started by [`Encoder::for_frame`], with its length in the first four bytes.
     pub fn into_frame(mut self) -> Result<Vec<Piece>, EncodeError> {
-        assert!(self.buffer.len() >= 4, "a frame starts with space for its length");
+        assert!(
+            self.buffer.len() >= 4,
+            "a frame starts with space for its length"
+        );
+
         let length = self.len() - 4;
         let Ok(short) = i32::try_from(length) else {
             return Err(self.error("the frame", EncodeProblem::TooLong(length)));
         };
+
         self.buffer[..4].copy_from_slice(&short.to_be_bytes());
         Ok(self.into_pieces())
     }
 
     /// The number of encoded bytes, including holes.
-    #[allow(clippy::len_without_is_empty, reason = "an empty encoder has no special meaning")]
+    #[allow(
+        clippy::len_without_is_empty,
+        reason = "an empty encoder has no special meaning"
+    )]
     pub fn len(&self) -> usize {
         self.buffer.len() + self.given_bytes
     }
@@ -121,6 +131,7 @@ impl Encoder {
     ) -> Result<(), EncodeError> {
         self.message = message;
         self.version = version;
+
         if known.contains(&version) {
             Ok(())
         } else {
@@ -131,25 +142,44 @@ impl Encoder {
     /// Creates an error.
     #[cold]
     pub fn error(&self, field: Field, problem: EncodeProblem) -> EncodeError {
-        EncodeError::new(EncodeErrorDetails { message: self.message, version: self.version, field, problem })
+        EncodeError::new(EncodeErrorDetails {
+            message: self.message,
+            version: self.version,
+            field,
+            problem,
+        })
     }
 
     /// Checks that a field that this version lacks has its default value, so that no information is lost.
     #[inline]
     pub fn absent(&self, is_default: bool, field: Field) -> Result<(), EncodeError> {
-        if is_default { Ok(()) } else { Err(self.error(field, EncodeProblem::NotInVersion)) }
+        if is_default {
+            Ok(())
+        } else {
+            Err(self.error(field, EncodeProblem::NotInVersion))
+        }
     }
 
     /// Checks that there are no unknown tagged fields, because this version has no tags.
     #[inline]
     pub fn no_tags(&self, unknown: &[TaggedField], field: Field) -> Result<(), EncodeError> {
-        if unknown.is_empty() { Ok(()) } else { Err(self.error(field, EncodeProblem::TagsNotInVersion)) }
+        if unknown.is_empty() {
+            Ok(())
+        } else {
+            Err(self.error(field, EncodeProblem::TagsNotInVersion))
+        }
     }
 
     /// Returns the value, or an error if it is null, which this version does not allow.
     #[inline]
-    pub fn not_null<'a, T>(&self, value: &'a Option<T>, field: Field) -> Result<&'a T, EncodeError> {
-        value.as_ref().ok_or_else(|| self.error(field, EncodeProblem::Null))
+    pub fn not_null<'a, T>(
+        &self,
+        value: &'a Option<T>,
+        field: Field,
+    ) -> Result<&'a T, EncodeError> {
+        value
+            .as_ref()
+            .ok_or_else(|| self.error(field, EncodeProblem::Null))
     }
 
     /// Encodes a `bool`.
@@ -212,9 +242,12 @@ impl Encoder {
         let more = |shift: u32| (value >> shift) as u8 | 0x80;
         match value {
             0..0x80 => self.buffer.push(value as u8),
-            0x80..0x4000 => self.buffer.extend_from_slice(&[more(0), (value >> 7) as u8]),
+            0x80..0x4000 => self
+                .buffer
+                .extend_from_slice(&[more(0), (value >> 7) as u8]),
             0x4000..0x20_0000 => {
-                self.buffer.extend_from_slice(&[more(0), more(7), (value >> 14) as u8]);
+                self.buffer
+                    .extend_from_slice(&[more(0), more(7), (value >> 14) as u8]);
             }
             _ => self.long_unsigned_varint(value),
         }
@@ -246,7 +279,9 @@ impl Encoder {
     pub fn fixed<const MAX: usize>(&mut self, write: impl FnOnce(&mut Fixed<'_, MAX>)) {
         let start = self.buffer.len();
         self.buffer.extend_from_slice(&[0; MAX]);
-        let out = self.buffer[start..].first_chunk_mut().expect("the buffer has this many bytes");
+        let out = self.buffer[start..]
+            .first_chunk_mut()
+            .expect("the buffer has this many bytes");
         let mut fixed = Fixed { out, at: 0 };
         write(&mut fixed);
         let end = start + fixed.at;
@@ -256,13 +291,22 @@ impl Encoder {
     /// Encodes the length that stands for null: -1, or zero if lengths are compact.
     #[inline]
     fn null_length(&mut self, compact: bool) {
-        if compact { self.buffer.push(0) } else { self.int32(-1) }
+        if compact {
+            self.buffer.push(0)
+        } else {
+            self.int32(-1)
+        }
     }
 
     /// Encodes the length of bytes, records or an array: 32 bits, or compact, which is a varint of the length
     /// plus one.
     #[inline(always)]
-    fn long_length(&mut self, compact: bool, length: usize, field: Field) -> Result<(), EncodeError> {
+    fn long_length(
+        &mut self,
+        compact: bool,
+        length: usize,
+        field: Field,
+    ) -> Result<(), EncodeError> {
         if compact && length < COMPACT_SHORT {
             self.unsigned_varint(length as u32 + 1);
             return Ok(());
@@ -272,7 +316,12 @@ impl Encoder {
 
     /// Encodes a length that takes at least four bytes.
     #[inline(never)]
-    fn longer_length(&mut self, compact: bool, length: usize, field: Field) -> Result<(), EncodeError> {
+    fn longer_length(
+        &mut self,
+        compact: bool,
+        length: usize,
+        field: Field,
+    ) -> Result<(), EncodeError> {
         if !compact {
             let Ok(short) = i32::try_from(length) else {
                 return Err(self.error(field, EncodeProblem::TooLong(length)));
@@ -280,6 +329,7 @@ impl Encoder {
             self.int32(short);
             return Ok(());
         }
+
         // lengths in Java have 31 bits, and a longer one would be read as null
         match u32::try_from(length) {
             Ok(short) if short < i32::MAX as u32 => {
@@ -313,11 +363,13 @@ impl Encoder {
         if bytes.len() > STRING_BYTES_MAX {
             return Err(self.error(field, EncodeProblem::StringTooLong(bytes.len())));
         }
+
         if compact {
             self.unsigned_varint(bytes.len() as u32 + 1);
         } else {
             self.int16(bytes.len() as i16);
         }
+
         self.buffer.extend_from_slice(bytes);
         Ok(())
     }
@@ -366,7 +418,12 @@ impl Encoder {
 
     /// Encodes `records`: the length, then the pieces by reference.
     #[inline(always)]
-    pub fn records(&mut self, compact: bool, value: &Records, field: Field) -> Result<(), EncodeError> {
+    pub fn records(
+        &mut self,
+        compact: bool,
+        value: &Records,
+        field: Field,
+    ) -> Result<(), EncodeError> {
         match value.content() {
             Content::Whole(bytes) => {
                 self.long_length(compact, bytes.len(), field)?;
@@ -381,6 +438,7 @@ impl Encoder {
                 self.record_pieces(pieces);
             }
         }
+
         Ok(())
     }
 
@@ -397,7 +455,9 @@ impl Encoder {
         for piece in pieces {
             match piece {
                 Piece::Bytes(bytes) => self.record_bytes(bytes),
-                Piece::Hole { id, len } => self.give(*len as usize, Piece::Hole { id: *id, len: *len }),
+                Piece::Hole { id, len } => {
+                    self.give(*len as usize, Piece::Hole { id: *id, len: *len })
+                }
             }
         }
     }
@@ -514,29 +574,45 @@ impl Encoder {
         bytes_of: fn(T) -> [u8; N],
     ) -> Result<(), EncodeError> {
         self.long_length(compact, values.len(), field)?;
+
         // Most of these are lists of replicas with at most three elements, for which a single store of known
         // size suffices.
         match *values {
             [] => {}
             [a] => self.buffer.extend_from_slice(&bytes_of(a)),
-            [a, b] => self.buffer.extend_from_slice([a, b].map(bytes_of).as_flattened()),
-            [a, b, c] => self.buffer.extend_from_slice([a, b, c].map(bytes_of).as_flattened()),
+            [a, b] => self
+                .buffer
+                .extend_from_slice([a, b].map(bytes_of).as_flattened()),
+            [a, b, c] => self
+                .buffer
+                .extend_from_slice([a, b, c].map(bytes_of).as_flattened()),
             _ => self.many_numbers(values, bytes_of),
         }
+
         Ok(())
     }
 
     fn many_numbers<T: Copy, const N: usize>(&mut self, values: &[T], bytes_of: fn(T) -> [u8; N]) {
         let start = self.buffer.len();
         self.buffer.resize(start + values.len() * N, 0);
-        for (slot, value) in self.buffer[start..].as_chunks_mut::<N>().0.iter_mut().zip(values) {
+
+        for (slot, value) in self.buffer[start..]
+            .as_chunks_mut::<N>()
+            .0
+            .iter_mut()
+            .zip(values)
+        {
             *slot = bytes_of(*value);
         }
     }
 
     /// Encodes the tagged fields of a struct that defines none.
     #[inline]
-    pub fn unknown_tags(&mut self, unknown: &[TaggedField], field: Field) -> Result<(), EncodeError> {
+    pub fn unknown_tags(
+        &mut self,
+        unknown: &[TaggedField],
+        field: Field,
+    ) -> Result<(), EncodeError> {
         if unknown.is_empty() {
             self.buffer.push(0);
             return Ok(());
@@ -613,7 +689,14 @@ impl<'a> Tags<'a> {
     pub fn begin(e: &mut Encoder, unknown: &'a [TaggedField], field: Field) -> Tags<'a> {
         let start = e.buffer.len();
         e.buffer.push(0);
-        Tags { unknown, field, start, count: 0, tag_last: None }
+
+        Tags {
+            unknown,
+            field,
+            start,
+            count: 0,
+            tag_last: None,
+        }
     }
 
     /// Encodes a known field. Tags must ascend, and the field must not contain records.
@@ -627,12 +710,20 @@ impl<'a> Tags<'a> {
         self.count += 1;
         self.tag_last = Some(tag);
         e.unsigned_varint(tag);
-        let (given, start) = (e.given.len(), e.buffer.len());
+
+        let given = e.given.len();
+        let start = e.buffer.len();
         e.buffer.push(0);
         write(e)?;
-        assert_eq!(given, e.given.len(), "no definition has records in a tagged field");
+        assert_eq!(
+            given,
+            e.given.len(),
+            "no definition has records in a tagged field"
+        );
+
         let size = e.buffer.len() - start - 1;
-        let size = u32::try_from(size).map_err(|_| e.error(self.field, EncodeProblem::TooLong(size)))?;
+        let size =
+            u32::try_from(size).map_err(|_| e.error(self.field, EncodeProblem::TooLong(size)))?;
         put_varint_at(&mut e.buffer, start, size);
         Ok(())
     }
@@ -642,7 +733,11 @@ impl<'a> Tags<'a> {
     pub fn finish(&mut self, e: &mut Encoder) -> Result<(), EncodeError> {
         // Most structs have no tagged fields, and the zero count is already there. `&mut self` avoids a move,
         // which costs time here.
-        if self.unknown.is_empty() && self.count == 0 { Ok(()) } else { self.finish_some(e) }
+        if self.unknown.is_empty() && self.count == 0 {
+            Ok(())
+        } else {
+            self.finish_some(e)
+        }
     }
 
     #[inline(never)]
@@ -661,16 +756,18 @@ impl<'a> Tags<'a> {
             if own == Some(first.tag) || self.tag_last.is_some_and(|last| first.tag <= last) {
                 return Err(e.error(self.field, EncodeProblem::TagOrder(first.tag)));
             }
+
             e.unsigned_varint(first.tag);
             let length = first.data.len();
-            let size =
-                u32::try_from(length).map_err(|_| e.error(self.field, EncodeProblem::TooLong(length)))?;
+            let size = u32::try_from(length)
+                .map_err(|_| e.error(self.field, EncodeProblem::TooLong(length)))?;
             e.unsigned_varint(size);
             e.buffer.extend_from_slice(&first.data);
             self.count += 1;
             self.tag_last = Some(first.tag);
             self.unknown = rest;
         }
+
         Ok(())
     }
 }

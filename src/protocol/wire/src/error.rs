@@ -16,7 +16,11 @@ struct AtVersion(i16);
 
 impl fmt::Display for AtVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0 < 0 { Ok(()) } else { write!(f, " version {}", self.0) }
+        if self.0 < 0 {
+            Ok(())
+        } else {
+            write!(f, " version {}", self.0)
+        }
     }
 }
 

@@ -43,6 +43,7 @@ pub fn decode_request_header(frame: &mut Bytes) -> Result<RequestHeader, DecodeE
         *frame = d.rest();
         return Ok(header);
     };
+
     let mut whole = Decoder::new(frame);
     match HeaderMessage::decode(&mut whole, key.request_header_version(header.api_version)) {
         Ok(message) => {
@@ -72,6 +73,7 @@ pub fn encode_request<R: Request>(
         client_id: client_id.map(Str::copy_from),
         ..HeaderMessage::default()
     };
+
     let mut e = Encoder::for_frame();
     header.encode(&mut e, R::KEY.request_header_version(version))?;
     request.encode(&mut e, version)?;
@@ -85,7 +87,10 @@ pub fn encode_response<M: Message>(
     correlation_id: i32,
     response: &M,
 ) -> Result<Vec<Piece>, EncodeError> {
-    let header = ResponseHeader { correlation_id, ..ResponseHeader::default() };
+    let header = ResponseHeader {
+        correlation_id,
+        ..ResponseHeader::default()
+    };
     let mut e = Encoder::for_frame();
     header.encode(&mut e, key.response_header_version(version))?;
     response.encode(&mut e, version)?;
@@ -94,7 +99,11 @@ pub fn encode_response<M: Message>(
 
 /// Decodes the header of a response, leaves the body in `frame`, which must not contain the frame length, and
 /// returns the correlation id.
-pub fn decode_response_header(frame: &mut Bytes, key: ApiKey, version: i16) -> Result<i32, DecodeError> {
+pub fn decode_response_header(
+    frame: &mut Bytes,
+    key: ApiKey,
+    version: i16,
+) -> Result<i32, DecodeError> {
     let mut d = Decoder::new(frame);
     let header = ResponseHeader::decode(&mut d, key.response_header_version(version))?;
     *frame = d.rest();

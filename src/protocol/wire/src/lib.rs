@@ -23,19 +23,22 @@ mod text;
 pub use api::ApiListener;
 pub use coordinator::KeyValue;
 pub use decode::{
-    ARRAY_LENGTH_MAX, BESIDE_BUDGET_BYTES_MAX, BUDGET_BYTES_MAX, BUDGET_BYTES_MIN, BUDGET_PER_BYTE, Decoder,
-    STRING_BYTES_MAX, TAGS_MAX, budget_of,
+    ARRAY_LENGTH_MAX, BESIDE_BUDGET_BYTES_MAX, BUDGET_BYTES_MAX, BUDGET_BYTES_MIN, BUDGET_PER_BYTE,
+    Decoder, STRING_BYTES_MAX, TAGS_MAX, budget_of,
 };
 pub use encode::{COPIED_BYTES_MAX, Encoder, Fixed, Tags};
 pub use error::{
-    DecodeError, DecodeErrorDetails, DecodeProblem, EncodeError, EncodeErrorDetails, EncodeProblem, Field,
+    DecodeError, DecodeErrorDetails, DecodeProblem, EncodeError, EncodeErrorDetails, EncodeProblem,
+    Field,
 };
 pub use generated::api_key::ApiKey;
 pub use generated::every::{MessageVisitor, every_message};
 pub use generated::{
     group_record, messages, metadata_record, remote_log_record, share_record, transaction_record,
 };
-pub use message::{Message, Record, Request, TaggedField, UnknownTags, decode, decode_prefix, encode};
+pub use message::{
+    Message, Record, Request, TaggedField, UnknownTags, decode, decode_prefix, encode,
+};
 pub use records::{Piece, Records, RecordsPiece};
 pub use text::Str;
 

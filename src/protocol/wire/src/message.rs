@@ -48,7 +48,10 @@ pub struct TaggedField {
 /// The unknown tagged fields of a struct. They are rare, so an empty list takes only one word. Dereferences
 /// to a slice.
 #[derive(Clone, Default)]
-#[allow(clippy::box_collection, reason = "one word when there are none, which is nearly always")]
+#[allow(
+    clippy::box_collection,
+    reason = "one word when there are none, which is nearly always"
+)]
 pub struct UnknownTags(Option<Box<Vec<TaggedField>>>);
 
 impl UnknownTags {

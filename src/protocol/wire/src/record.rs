@@ -27,10 +27,15 @@ pub(crate) fn decode_header(frame: &Bytes) -> Result<(u32, i16, Decoder<'_>), De
     if frame_version != FRAME_VERSION {
         return Err(d.error("frame version", DecodeProblem::FrameVersion(frame_version)));
     }
+
     let record_type = d.unsigned_varint("record type")?;
     let version = d.unsigned_varint("record version")?;
-    let version = i16::try_from(version)
-        .map_err(|_| d.error("record version", DecodeProblem::UnsupportedVersion(0..=i16::MAX)))?;
+    let version = i16::try_from(version).map_err(|_| {
+        d.error(
+            "record version",
+            DecodeProblem::UnsupportedVersion(0..=i16::MAX),
+        )
+    })?;
     Ok((record_type, version, d))
 }
 

@@ -24,7 +24,10 @@ pub enum Piece {
 
 impl Piece {
     /// The number of bytes to send.
-    #[allow(clippy::len_without_is_empty, reason = "an empty piece means nothing in particular")]
+    #[allow(
+        clippy::len_without_is_empty,
+        reason = "an empty piece means nothing in particular"
+    )]
     pub fn len(&self) -> usize {
         match self {
             Piece::Bytes(bytes) => bytes.len(),
@@ -79,17 +82,23 @@ impl Default for Content {
 impl Records {
     /// No records.
     pub const fn new() -> Records {
-        Records { content: Content::Whole(Bytes::new()) }
+        Records {
+            content: Content::Whole(Bytes::new()),
+        }
     }
 
     /// The given pieces, in order.
     pub fn from_pieces(pieces: Vec<Piece>) -> Records {
-        Records { content: Content::Pieces(Pieces(pieces)) }
+        Records {
+            content: Content::Pieces(Pieces(pieces)),
+        }
     }
 
     /// A hole of `len` bytes.
     pub fn hole(id: u32, len: u32) -> Records {
-        Records { content: Content::Hole { id, len } }
+        Records {
+            content: Content::Hole { id, len },
+        }
     }
 
     /// The number of bytes, including holes.
@@ -142,6 +151,7 @@ pub(crate) fn join(mut pieces: Vec<Piece>) -> Option<Bytes> {
             Piece::Hole { .. } => None,
         };
     }
+
     let mut whole = BytesMut::with_capacity(pieces.iter().map(Piece::len).sum());
     for piece in pieces {
         match piece {
@@ -149,12 +159,15 @@ pub(crate) fn join(mut pieces: Vec<Piece>) -> Option<Bytes> {
             Piece::Hole { .. } => return None,
         }
     }
+
     Some(whole.freeze())
 }
 
 impl From<Bytes> for Records {
     fn from(bytes: Bytes) -> Records {
-        Records { content: Content::Whole(bytes) }
+        Records {
+            content: Content::Whole(bytes),
+        }
     }
 }
 
@@ -170,6 +183,7 @@ impl PartialEq for Records {
         if let (Content::Whole(a), Content::Whole(b)) = (&self.content, &other.content) {
             return a == b;
         }
+
         match (self.clone().into_bytes(), other.clone().into_bytes()) {
             (Some(a), Some(b)) => a == b,
             (None, None) => self.pieces().eq(other.pieces()),
@@ -191,10 +205,15 @@ mod tests {
 
     #[test]
     fn pieces_are_joined_in_order() {
-        let records: Records = [Bytes::from_static(b"ab"), Bytes::from_static(b"c")].into_iter().collect();
+        let records: Records = [Bytes::from_static(b"ab"), Bytes::from_static(b"c")]
+            .into_iter()
+            .collect();
         assert_eq!(records.len(), 3);
         assert_eq!(records, Records::from(Bytes::from_static(b"abc")));
-        assert_eq!(records.into_bytes().expect("no hole"), Bytes::from_static(b"abc"));
+        assert_eq!(
+            records.into_bytes().expect("no hole"),
+            Bytes::from_static(b"abc")
+        );
     }
 
     #[test]

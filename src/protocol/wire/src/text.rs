@@ -80,9 +80,21 @@ fn pieces(bytes: &[u8]) -> impl Iterator<Item = &str> {
     let mut half = 0;
     bytes.utf8_chunks().flat_map(move |chunk| {
         let goes_on = chunk.valid().is_empty()
-            && matches!((half, chunk.invalid()), (1, [0xa0..=0xbf]) | (2, [0x80..=0xbf]));
-        half = if goes_on { half + 1 } else { usize::from(chunk.invalid() == [0xed]) };
-        let mark = if goes_on || chunk.invalid().is_empty() { "" } else { "\u{fffd}" };
+            && matches!(
+                (half, chunk.invalid()),
+                (1, [0xa0..=0xbf]) | (2, [0x80..=0xbf])
+            );
+        half = if goes_on {
+            half + 1
+        } else {
+            usize::from(chunk.invalid() == [0xed])
+        };
+
+        let mark = if goes_on || chunk.invalid().is_empty() {
+            ""
+        } else {
+            "\u{fffd}"
+        };
         [chunk.valid(), mark]
     })
 }
@@ -212,7 +224,13 @@ mod tests {
     #[test]
     fn valid_utf8_is_not_copied() {
         let good = Bytes::from_static("ü".as_bytes());
-        assert_eq!(Str::from_utf8(good.clone()).unwrap().as_bytes().as_ptr(), good.as_ptr());
-        assert_eq!(Str::from_utf8(Bytes::from_static(b"\xff")), Err(Bytes::from_static(b"\xff")));
+        assert_eq!(
+            Str::from_utf8(good.clone()).unwrap().as_bytes().as_ptr(),
+            good.as_ptr()
+        );
+        assert_eq!(
+            Str::from_utf8(Bytes::from_static(b"\xff")),
+            Err(Bytes::from_static(b"\xff"))
+        );
     }
 }

@@ -8,10 +8,12 @@ fn only_known_keys_are_found_by_their_number() {
     for key in ApiKey::ALL {
         assert_eq!(ApiKey::from_wire(key.code()), Some(key));
     }
+
     let known: Vec<i16> = ApiKey::ALL.iter().map(|key| key.code()).collect();
     for code in (i16::MIN..=i16::MAX).filter(|code| !known.contains(code)) {
         assert_eq!(ApiKey::from_wire(code), None);
     }
+
     for removed in [4, 5, 6, 7] {
         assert_eq!(ApiKey::from_wire(removed), None);
     }
@@ -31,7 +33,11 @@ fn only_init_producer_id_has_an_unstable_version() {
 fn produce_is_advertised_from_zero_and_served_from_three() {
     assert_eq!(ApiKey::Produce.versions(), 3..=13);
     assert_eq!(ApiKey::Produce.advertised_versions(), 0..=13);
-    for key in ApiKey::ALL.into_iter().filter(|key| *key != ApiKey::Produce) {
+
+    for key in ApiKey::ALL
+        .into_iter()
+        .filter(|key| *key != ApiKey::Produce)
+    {
         assert_eq!(key.advertised_versions(), key.versions());
     }
 }

@@ -5,16 +5,22 @@ use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::metadata_record::MetadataRecord;
 use milena_wire::{Message, Records, Str, decode, encode};
 
 fn unreadable<M: Message>(bytes: &'static [u8], version: i16) -> String {
-    decode::<M>(Bytes::from_static(bytes), version).expect_err("it must be refused").to_string()
+    decode::<M>(Bytes::from_static(bytes), version)
+        .expect_err("it must be refused")
+        .to_string()
 }
 
 fn unwritable<M: Message>(message: M, version: i16) -> String {
-    encode(&message, version).expect_err("it must be refused").to_string()
+    encode(&message, version)
+        .expect_err("it must be refused")
+        .to_string()
 }
 
 #[test]
@@ -35,7 +41,10 @@ fn decoding_errors_contain_message_version_field_and_position() {
             "cannot read ProduceRequest version 11: ProduceRequest.Acks at byte 1: 2 bytes are needed, but only 1 are left",
         ),
         (
-            unreadable::<ProduceRequest>(&[0, 0, 1, 0, 0, 0, 0, 2, 3, b'a', b'b', 2, 0, 0, 0, 0, 9], 11),
+            unreadable::<ProduceRequest>(
+                &[0, 0, 1, 0, 0, 0, 0, 2, 3, b'a', b'b', 2, 0, 0, 0, 0, 9],
+                11,
+            ),
             "cannot read ProduceRequest version 11: PartitionProduceData.Records at byte 17: 8 bytes are needed, but only 0 are \
              left",
         ),
@@ -57,11 +66,15 @@ fn decoding_errors_contain_message_version_field_and_position() {
              possible here",
         ),
         (
-            MetadataRecord::decode(Bytes::from_static(&[1, 99, 0])).expect_err("refused").to_string(),
+            MetadataRecord::decode(Bytes::from_static(&[1, 99, 0]))
+                .expect_err("refused")
+                .to_string(),
             "cannot read a framed record: record type at byte 3: record type 99 is unknown",
         ),
         (
-            GroupRecord::decode(&Bytes::from_static(&[0, 99]), None).expect_err("refused").to_string(),
+            GroupRecord::decode(&Bytes::from_static(&[0, 99]), None)
+                .expect_err("refused")
+                .to_string(),
             "cannot read a key of __consumer_offsets: record type at byte 2: record type 99 is unknown for \
              this coordinator",
         ),
@@ -73,17 +86,38 @@ fn decoding_errors_contain_message_version_field_and_position() {
 #[test]
 fn encoding_errors_contain_message_version_and_field() {
     let deep = |name: Str, records| {
-        let partition = PartitionProduceData { records, ..PartitionProduceData::default() };
-        let topic = TopicProduceData { name, partition_data: vec![partition], ..TopicProduceData::default() };
-        ProduceRequest { topic_data: vec![topic], ..ProduceRequest::default() }
+        let partition = PartitionProduceData {
+            records,
+            ..PartitionProduceData::default()
+        };
+        let topic = TopicProduceData {
+            name,
+            partition_data: vec![partition],
+            ..TopicProduceData::default()
+        };
+        ProduceRequest {
+            topic_data: vec![topic],
+            ..ProduceRequest::default()
+        }
     };
+
     let null_name = MetadataRequest {
-        topics: Some(vec![MetadataRequestTopic { name: None, ..MetadataRequestTopic::default() }]),
+        topics: Some(vec![MetadataRequestTopic {
+            name: None,
+            ..MetadataRequestTopic::default()
+        }]),
         ..MetadataRequest::default()
     };
+
     for (text, expected) in [
         (
-            unwritable(InitProducerIdRequest { enable2_pc: true, ..InitProducerIdRequest::default() }, 5),
+            unwritable(
+                InitProducerIdRequest {
+                    enable2_pc: true,
+                    ..InitProducerIdRequest::default()
+                },
+                5,
+            ),
             "cannot write InitProducerIdRequest version 5: InitProducerIdRequest.Enable2Pc: this version does not have \
              the field, but its value must not be lost",
         ),

@@ -41,22 +41,37 @@ fn golden() -> BTreeMap<&'static str, Golden> {
             [name, "new", text] => {
                 let new = value_of(name, text, &fields);
                 assert!(
-                    found.insert(name, Golden { new, lines: Vec::new() }).is_none(),
+                    found
+                        .insert(
+                            name,
+                            Golden {
+                                new,
+                                lines: Vec::new()
+                            }
+                        )
+                        .is_none(),
                     "{name} is listed twice"
                 );
             }
             [name, versions, hex, text] => {
                 let (first, last) = versions.split_once('-').expect("versions");
                 let number = |text: &str| text.parse().expect("a version");
-                let (first, last) = (number(first), number(last));
+                let first = number(first);
+                let last = number(last);
                 let digit = |i: usize| u8::from_str_radix(&hex[i..i + 2], 16).expect("hex");
                 let bytes = (0..hex.len()).step_by(2).map(digit).collect();
                 let value = value_of(name, text, &fields);
-                found.get_mut(name).expect("a message").lines.push(Line { first, last, bytes, value });
+                found.get_mut(name).expect("a message").lines.push(Line {
+                    first,
+                    last,
+                    bytes,
+                    value,
+                });
             }
             _ => panic!("three or four words: {line:.80}"),
         }
     }
+
     found
 }
 
@@ -73,7 +88,9 @@ fn remove(path: &str, value: &mut Value) {
         Value::Array(elements) => elements.iter_mut().for_each(|one| remove(path, one)),
         Value::Struct(fields) => {
             fields.retain(|(name, _)| !IN_NO_VERSION.contains(&&*format!("{path}.{name}")));
-            fields.iter_mut().for_each(|(name, one)| remove(&format!("{path}.{name}"), one));
+            fields
+                .iter_mut()
+                .for_each(|(name, one)| remove(&format!("{path}.{name}"), one));
         }
     }
 }
@@ -95,25 +112,54 @@ impl MessageVisitor for Compare {
                     .unwrap_or_else(|error| panic!("{error}\nversion {version}: {:?}", line.bytes));
                 let place = format!("version {version} {}", M::NAME);
                 self.values += differences(&place, &line.value, &actual(&message), &mut self.wrong);
+
                 let again = encode(&message, version).expect("what was decoded can be encoded");
                 assert_eq!(again, line.bytes, "{place}: {message:#?}");
                 versions.insert(version);
                 self.compared += 1;
             }
         }
-        assert_eq!(versions, M::VERSIONS.collect(), "{}: Kafka's versions and ours", M::NAME);
+
+        assert_eq!(
+            versions,
+            M::VERSIONS.collect(),
+            "{}: Kafka's versions and ours",
+            M::NAME
+        );
     }
 }
 
 #[test]
 fn every_message_has_the_same_bytes_and_values_as_in_kafka() {
-    let mut compare = Compare { golden: golden(), compared: 0, values: 0, wrong: Vec::new() };
+    let mut compare = Compare {
+        golden: golden(),
+        compared: 0,
+        values: 0,
+        wrong: Vec::new(),
+    };
     every_message(&mut compare);
-    assert!(compare.golden.is_empty(), "only Kafka has {:?}", compare.golden.keys());
+    assert!(
+        compare.golden.is_empty(),
+        "only Kafka has {:?}",
+        compare.golden.keys()
+    );
+
     let count = compare.wrong.len();
-    assert!(count == 0, "{count} fields:\n{}", compare.wrong[..count.min(40)].join("\n"));
-    assert!(compare.compared > 2_000, "only {} were compared", compare.compared);
-    assert!(compare.values > 30_000, "only {} values were compared", compare.values);
+    assert!(
+        count == 0,
+        "{count} fields:\n{}",
+        compare.wrong[..count.min(40)].join("\n")
+    );
+    assert!(
+        compare.compared > 2_000,
+        "only {} were compared",
+        compare.compared
+    );
+    assert!(
+        compare.values > 30_000,
+        "only {} values were compared",
+        compare.values
+    );
 }
 
 struct Defaults(BTreeMap<&'static str, Golden>);
@@ -124,11 +170,20 @@ impl MessageVisitor for Defaults {
         let mut wrong = Vec::new();
         differences(M::NAME, &golden.new, &actual(&M::default()), &mut wrong);
         assert!(wrong.is_empty(), "{wrong:?}");
+
         for version in M::VERSIONS {
-            let expected = golden.lines.iter().find(|line| (line.first..=line.last).contains(&version));
+            let expected = golden
+                .lines
+                .iter()
+                .find(|line| (line.first..=line.last).contains(&version));
             let expected = expected.expect("the first line of a version has the defaults");
             let actual = encode(&M::default(), version);
-            assert_eq!(actual.ok().as_ref(), Some(&expected.bytes), "{} version {version}", M::NAME);
+            assert_eq!(
+                actual.ok().as_ref(),
+                Some(&expected.bytes),
+                "{} version {version}",
+                M::NAME
+            );
         }
     }
 }
@@ -139,13 +194,19 @@ fn every_default_matches_kafka() {
 }
 
 /// Collects every struct in `value`, by the path of its field.
-fn structs<'a>(path: &str, value: &'a Value, found: &mut BTreeMap<String, Vec<&'a [(String, Value)]>>) {
+fn structs<'a>(
+    path: &str,
+    value: &'a Value,
+    found: &mut BTreeMap<String, Vec<&'a [(String, Value)]>>,
+) {
     match value {
         Value::One(_) => {}
         Value::Array(elements) => elements.iter().for_each(|one| structs(path, one, found)),
         Value::Struct(fields) => {
             found.entry(path.to_owned()).or_default().push(fields);
-            fields.iter().for_each(|(name, one)| structs(&format!("{path}.{name}"), one, found));
+            fields
+                .iter()
+                .for_each(|(name, one)| structs(&format!("{path}.{name}"), one, found));
         }
     }
 }
@@ -157,16 +218,28 @@ fn the_test_data_distinguishes_all_fields() {
     let golden = golden();
     let mut found = BTreeMap::new();
     for (name, golden) in &golden {
-        golden.lines.iter().for_each(|line| structs(name, &line.value, &mut found));
+        golden
+            .lines
+            .iter()
+            .for_each(|line| structs(name, &line.value, &mut found));
     }
-    let (mut weak, mut pairs) = (Vec::new(), 0);
+
+    let mut weak = Vec::new();
+    let mut pairs = 0;
     for (path, all) in &found {
         let column = |i: usize| all.iter().map(move |fields| &fields[i].1);
-        let fields = || all[0].iter().enumerate().filter(|(_, (name, _))| name != UNKNOWN_TAGS);
+        let fields = || {
+            all[0]
+                .iter()
+                .enumerate()
+                .filter(|(_, (name, _))| name != UNKNOWN_TAGS)
+        };
+
         for (i, (name, first)) in fields() {
             if column(i).all(|value| value == first) {
                 weak.push(format!("{path}.{name}"));
             }
+
             for (j, (other, _)) in fields().skip(i + 1) {
                 pairs += 1;
                 if column(i).eq(column(j)) {
@@ -175,6 +248,7 @@ fn the_test_data_distinguishes_all_fields() {
             }
         }
     }
+
     assert!(weak.is_empty(), "{weak:#?}");
     assert!(pairs > 1_000, "only {pairs} pairs");
 }
@@ -183,22 +257,36 @@ fn the_test_data_distinguishes_all_fields() {
 #[test]
 fn swapped_fields_and_wrong_defaults_are_detected() {
     let golden = &golden()["MetadataResponse"];
-    let line = golden.lines.iter().find(|line| line.first == 7).expect("a line of version 7 alone");
+    let line = golden
+        .lines
+        .iter()
+        .find(|line| line.first == 7)
+        .expect("a line of version 7 alone");
+
     let message: MetadataResponse = decode(line.bytes.clone(), line.last).expect("a message");
     let seen = |message: &MetadataResponse| {
         let mut wrong = Vec::new();
         differences("it", &line.value, &actual(message), &mut wrong);
-        wrong.iter().map(|line| line.split(':').next().expect("a path").to_owned()).collect::<Vec<_>>()
+        wrong
+            .iter()
+            .map(|line| line.split(':').next().expect("a path").to_owned())
+            .collect::<Vec<_>>()
     };
     assert_eq!(seen(&message), [""; 0]);
+
     let swapped = MetadataResponse {
         throttle_time_ms: message.controller_id,
         controller_id: message.throttle_time_ms,
         ..message.clone()
     };
     assert_eq!(seen(&swapped), ["it.throttletimems", "it.controllerid"]);
-    let zero = MetadataResponse { cluster_authorized_operations: 0, ..message.clone() };
+
+    let zero = MetadataResponse {
+        cluster_authorized_operations: 0,
+        ..message.clone()
+    };
     assert_eq!(seen(&zero), ["it.clusterauthorizedoperations"]);
+
     let mut inner = message.clone();
     inner.topics[1].partitions[0].leader_epoch = 0;
     assert_eq!(seen(&inner), ["it.topics[1].partitions[0].leaderepoch"]);

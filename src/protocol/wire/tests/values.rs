@@ -53,7 +53,9 @@ pub fn actual(message: &impl Debug) -> Value {
 pub fn differences(path: &str, expected: &Value, actual: &Value, found: &mut Vec<String>) -> usize {
     match (expected, actual) {
         (Value::Struct(expected), Value::Struct(actual)) => {
-            let names = |of: &[(String, Value)]| of.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
+            let names = |of: &[(String, Value)]| {
+                of.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>()
+            };
             if names(expected) != names(actual) {
                 found.push(format!(
                     "{path}: Kafka has the fields {:?}, Milena {:?}",
@@ -61,8 +63,12 @@ pub fn differences(path: &str, expected: &Value, actual: &Value, found: &mut Vec
                     names(actual)
                 ));
             }
+
             let both = expected.iter().filter_map(|(name, expected)| {
-                actual.iter().find(|(actual, _)| actual == name).map(|(_, actual)| (name, expected, actual))
+                actual
+                    .iter()
+                    .find(|(actual, _)| actual == name)
+                    .map(|(_, actual)| (name, expected, actual))
             });
             both.map(|(name, expected, actual)| {
                 differences(&format!("{path}.{name}"), expected, actual, found)
@@ -72,7 +78,9 @@ pub fn differences(path: &str, expected: &Value, actual: &Value, found: &mut Vec
         (Value::Array(expected), Value::Array(actual)) if expected.len() == actual.len() => {
             let pairs = expected.iter().zip(actual).enumerate();
             pairs
-                .map(|(i, (expected, actual))| differences(&format!("{path}[{i}]"), expected, actual, found))
+                .map(|(i, (expected, actual))| {
+                    differences(&format!("{path}[{i}]"), expected, actual, found)
+                })
                 .sum()
         }
         (Value::One(expected), Value::One(actual)) if expected == actual => 1,
@@ -103,7 +111,12 @@ impl<'a> Reader<'a> {
         taken
     }
 
-    fn list<T>(&mut self, end: &str, separator: &str, mut one: impl FnMut(&mut Self) -> T) -> Vec<T> {
+    fn list<T>(
+        &mut self,
+        end: &str,
+        separator: &str,
+        mut one: impl FnMut(&mut Self) -> T,
+    ) -> Vec<T> {
         let mut all = Vec::new();
         while !self.skip(end) {
             if !all.is_empty() {
@@ -118,7 +131,11 @@ impl<'a> Reader<'a> {
         self.expect("{");
         Names(self.list("}", ",", |reader| {
             let name = same_spelling(reader.until(|c| !c.is_ascii_alphanumeric()));
-            let inner = if reader.0.starts_with('{') { reader.names() } else { Names(Vec::new()) };
+            let inner = if reader.0.starts_with('{') {
+                reader.names()
+            } else {
+                Names(Vec::new())
+            };
             (name, inner)
         }))
     }
@@ -135,6 +152,7 @@ impl<'a> Reader<'a> {
         if !self.skip("{") {
             return Value::One(self.until(|c| ",]}".contains(c)).to_owned());
         }
+
         let mut names = names.0.iter();
         let mut tags = Vec::new();
         let fields = self.list("}", ",", |reader| {
@@ -145,6 +163,7 @@ impl<'a> Reader<'a> {
             let (name, inner) = names.next().expect("a name for every field");
             Some((name.clone(), reader.expected(inner)))
         });
+
         assert!(names.next().is_none(), "a field for every name");
         with_tags(fields.into_iter().flatten().collect(), tags)
     }
@@ -157,34 +176,43 @@ impl<'a> Reader<'a> {
             let text = String::from_utf8(self.quoted()).expect("text");
             return Value::One(format!("'{text}'"));
         }
+
         if self.skip("b\"") {
             return Value::One(
-                self.quoted().iter().fold("x".to_owned(), |hex, byte| hex + &format!("{byte:02x}")),
+                self.quoted()
+                    .iter()
+                    .fold("x".to_owned(), |hex, byte| hex + &format!("{byte:02x}")),
             );
         }
+
         let word = self.until(|c| ", ]}()".contains(c));
         if self.skip("(") {
             let inner = self.actual();
             self.expect(")");
             return inner;
         }
+
         if !self.skip(" { ") {
             let bits = |number: f64| format!("d{:x}", number.to_bits());
             return match word {
                 "None" => Value::One("~".into()),
                 _ if word.contains('.') => Value::One(bits(word.parse().expect("a number"))),
                 // a struct without fields
-                _ if word.starts_with(|c: char| c.is_ascii_uppercase()) && word.len() != UUID_LEN => {
+                _ if word.starts_with(|c: char| c.is_ascii_uppercase())
+                    && word.len() != UUID_LEN =>
+                {
                     Value::Struct(Vec::new())
                 }
                 _ => Value::One(word.into()),
             };
         }
+
         let mut fields = self.list(" }", ", ", |reader| {
             let name = same_spelling(reader.until(|c| c == ':'));
             reader.expect(": ");
             (name, reader.actual())
         });
+
         match (word, &mut fields[..]) {
             ("Records", [(_, content)]) => content.clone(),
             ("TaggedField", [(_, Value::One(tag)), (_, Value::One(data))]) => {
@@ -205,16 +233,28 @@ impl<'a> Reader<'a> {
             if self.skip("\"") {
                 return bytes;
             }
+
             if self.skip("\\x") {
                 let (hex, rest) = self.0.split_at(2);
                 bytes.push(u8::from_str_radix(hex, 16).expect("hex"));
                 self.0 = rest;
                 continue;
             }
-            let escapes =
-                [("\\n", b'\n'), ("\\r", b'\r'), ("\\t", b'\t'), ("\\0", 0), ("\\\"", b'"'), ("\\\\", b'\\')];
+
+            let escapes = [
+                ("\\n", b'\n'),
+                ("\\r", b'\r'),
+                ("\\t", b'\t'),
+                ("\\0", 0),
+                ("\\\"", b'"'),
+                ("\\\\", b'\\'),
+            ];
             let known = escapes.iter().find(|(escape, _)| self.skip(escape));
-            bytes.push(known.unwrap_or_else(|| panic!("no such escape: {:.9}", self.0)).1);
+            bytes.push(
+                known
+                    .unwrap_or_else(|| panic!("no such escape: {:.9}", self.0))
+                    .1,
+            );
         }
     }
 }

@@ -20,11 +20,17 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub fn put(key: &impl Serialize, value: &impl Serialize) -> Entry {
-        Entry { key: to_json(key), value: Some(to_json(value)) }
+        Entry {
+            key: to_json(key),
+            value: Some(to_json(value)),
+        }
     }
 
     pub fn tombstone(key: &impl Serialize) -> Entry {
-        Entry { key: to_json(key), value: None }
+        Entry {
+            key: to_json(key),
+            value: None,
+        }
     }
 
     pub fn value<T: DeserializeOwned>(&self) -> std::result::Result<Option<T>, String> {
@@ -45,11 +51,16 @@ pub(crate) fn reply(body: &impl Serialize) -> Result<Decision> {
 }
 
 pub(crate) fn store(records: Vec<Entry>, body: &impl Serialize) -> Result<Decision> {
-    Ok(Decision { records, reply: Some(to_json(body)) })
+    Ok(Decision {
+        records,
+        reply: Some(to_json(body)),
+    })
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Bytes {
-    serde_json::to_vec(value).expect("all maps have text keys").into()
+    serde_json::to_vec(value)
+        .expect("all maps have text keys")
+        .into()
 }
 
 /// Reads JSON in which a null field means the same as a missing one.
@@ -59,7 +70,9 @@ pub(crate) fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> std::result::Resul
         remove_nulls(&mut value);
         serde_json::from_slice(&to_json(&value))
     };
-    serde_json::from_slice(bytes).or_else(without_nulls).map_err(|error| error.to_string())
+    serde_json::from_slice(bytes)
+        .or_else(without_nulls)
+        .map_err(|error| error.to_string())
 }
 
 /// The parser limits the depth to 128.
@@ -80,7 +93,10 @@ pub(crate) fn fields(value: &impl Serialize) -> Map<String, Value> {
 }
 
 /// `old` with `changes` in place of its fields. Null removes a field.
-pub(crate) fn patched<T: Serialize + DeserializeOwned>(old: &T, changes: Map<String, Value>) -> Result<T> {
+pub(crate) fn patched<T: Serialize + DeserializeOwned>(
+    old: &T,
+    changes: Map<String, Value>,
+) -> Result<T> {
     let mut all = fields(old);
     all.extend(changes);
     from_json(&to_json(&all)).map_err(invalid_body)
@@ -106,28 +122,50 @@ pub(crate) struct Call {
 
 impl Call {
     pub fn new(method: Method, target: &str, body: Bytes, now: Timestamp) -> Result<Call> {
-        let target = Target::parse(target).ok_or_else(|| Code::BadRequest.with("The URL is not UTF-8"))?;
+        let target =
+            Target::parse(target).ok_or_else(|| Code::BadRequest.with("The URL is not UTF-8"))?;
         let context = match target.segments()[..] {
             ["contexts", name, ..] => Some(subject::context_named(name)?),
             _ => None,
         };
-        let method = if method == Method::HEAD { Method::GET } else { method };
-        Ok(Call { method, target, context, now, grants: Grants::UNLIMITED, is_last_attempt: true, body })
+        let method = if method == Method::HEAD {
+            Method::GET
+        } else {
+            method
+        };
+
+        Ok(Call {
+            method,
+            target,
+            context,
+            now,
+            grants: Grants::UNLIMITED,
+            is_last_attempt: true,
+            body,
+        })
     }
 
     /// The path after the context prefix.
     pub fn path(&self) -> Vec<&str> {
-        self.target.segments().split_off(if self.context.is_some() { 2 } else { 0 })
+        self.target
+            .segments()
+            .split_off(if self.context.is_some() { 2 } else { 0 })
     }
 
     /// The full name of the subject `name` in this request.
     pub fn subject(&self, name: &str) -> String {
-        subject::within(self.context.as_deref().unwrap_or(subject::DEFAULT_CONTEXT), name)
+        subject::within(
+            self.context.as_deref().unwrap_or(subject::DEFAULT_CONTEXT),
+            name,
+        )
     }
 
     /// Whether the user may read the subject with this full name.
     pub fn may_read(&self, subject: &str) -> bool {
-        self.grants.is_unlimited() || self.grants.allows(&Need::subject(SubjectUse::Read, subject))
+        self.grants.is_unlimited()
+            || self
+                .grants
+                .allows(&Need::subject(SubjectUse::Read, subject))
     }
 
     pub fn flag(&self, name: &'static str) -> bool {
@@ -141,11 +179,20 @@ impl Call {
 
     /// Whether the parameters `deleted` and `deletedOnly` select something that is, or is not, soft-deleted.
     pub fn shows(&self, is_deleted: bool) -> bool {
-        if self.flag("deletedOnly") { is_deleted } else { !is_deleted || self.flag("deleted") }
+        if self.flag("deletedOnly") {
+            is_deleted
+        } else {
+            !is_deleted || self.flag("deleted")
+        }
     }
 
     pub fn body<T: DeserializeOwned>(&self) -> Result<T> {
-        match self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body).trim_ascii() {
+        match self
+            .body
+            .strip_prefix("\u{feff}".as_bytes())
+            .unwrap_or(&self.body)
+            .trim_ascii()
+        {
             [] => Err(Code::NoBody.with("The request needs a JSON object as its body")),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] => {
                 Err(invalid_body("it looks like UTF-16; send UTF-8".to_owned()))
@@ -161,12 +208,24 @@ impl Call {
             Ok(number) => Ok(usize::try_from(number).ok().filter(|number| *number > 0)),
             Err(_) => Err(Code::BadRequest.with(format!("The parameter '{name}' is not a number"))),
         };
-        let (offset, limit) = (positive("offset")?.unwrap_or(0), positive("limit")?.unwrap_or(usize::MAX));
-        reply(&items.into_iter().skip(offset).take(limit).collect::<Vec<_>>())
+
+        let offset = positive("offset")?.unwrap_or(0);
+        let limit = positive("limit")?.unwrap_or(usize::MAX);
+        reply(
+            &items
+                .into_iter()
+                .skip(offset)
+                .take(limit)
+                .collect::<Vec<_>>(),
+        )
     }
 
     pub fn not_found(&self) -> ApiError {
-        Code::NotFound.with(format!("HTTP 404 Not Found: {} /{}", self.method, self.path().join("/")))
+        Code::NotFound.with(format!(
+            "HTTP 404 Not Found: {} /{}",
+            self.method,
+            self.path().join("/")
+        ))
     }
 
     pub fn not_allowed(&self) -> ApiError {

@@ -27,21 +27,34 @@ impl Metadata {
     }
 
     pub fn hash(&self, into: &mut md5::Context) {
-        let tags = self.tags.iter().flat_map(|(path, tags)| [path].into_iter().chain(tags));
+        let tags = self
+            .tags
+            .iter()
+            .flat_map(|(path, tags)| [path].into_iter().chain(tags));
         let properties = self.properties.iter().flat_map(|(key, value)| [key, value]);
         into.consume([1]);
-        tags.chain(properties).chain(&self.sensitive).for_each(|text| into.consume(text));
+        tags.chain(properties)
+            .chain(&self.sensitive)
+            .for_each(|text| into.consume(text));
     }
 }
 
 /// A map of texts, for which clients also send numbers and booleans.
-fn texts<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<BTreeMap<String, String>, D::Error> {
+fn texts<'de, D: Deserializer<'de>>(
+    from: D,
+) -> std::result::Result<BTreeMap<String, String>, D::Error> {
     let text = |(key, value)| match value {
         Value::String(text) => Ok((key, text)),
         Value::Number(_) | Value::Bool(_) => Ok((key, value.to_string())),
-        _ => Err(serde::de::Error::custom(format!("the value of '{key}' is not a string"))),
+        _ => Err(serde::de::Error::custom(format!(
+            "the value of '{key}' is not a string"
+        ))),
     };
-    BTreeMap::<String, Value>::deserialize(from)?.into_iter().map(text).collect()
+
+    BTreeMap::<String, Value>::deserialize(from)?
+        .into_iter()
+        .map(text)
+        .collect()
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -92,11 +105,18 @@ fn default_mode() -> String {
 
 impl RuleSet {
     fn rules(&self) -> impl Iterator<Item = &Rule> {
-        self.migration_rules.iter().chain(&self.domain_rules).chain(&self.encoding_rules)
+        self.migration_rules
+            .iter()
+            .chain(&self.domain_rules)
+            .chain(&self.encoding_rules)
     }
 
     fn lists(&mut self) -> [&mut Vec<Rule>; 3] {
-        [&mut self.migration_rules, &mut self.domain_rules, &mut self.encoding_rules]
+        [
+            &mut self.migration_rules,
+            &mut self.domain_rules,
+            &mut self.encoding_rules,
+        ]
     }
 
     pub fn has_type(&self, executor: &str) -> bool {
@@ -110,6 +130,7 @@ impl RuleSet {
             old.retain(|rule| !names.contains(&rule.name));
             old.append(new);
         }
+
         if !newer.enable_at.is_empty() {
             self.enable_at = newer.enable_at;
         }
@@ -117,37 +138,58 @@ impl RuleSet {
     }
 
     pub fn without(mut self, names: &BTreeSet<String>) -> RuleSet {
-        self.lists().into_iter().for_each(|rules| rules.retain(|rule| !names.contains(&rule.name)));
+        self.lists()
+            .into_iter()
+            .for_each(|rules| rules.retain(|rule| !names.contains(&rule.name)));
         self
     }
 
     pub fn hash(&self, into: &mut md5::Context) {
         into.consume([1]);
         for rule in self.rules() {
-            let head = [&rule.name, &rule.doc, &rule.kind, &rule.mode, &rule.executor];
+            let head = [
+                &rule.name,
+                &rule.doc,
+                &rule.kind,
+                &rule.mode,
+                &rule.executor,
+            ];
+
             let params = rule.params.iter().flat_map(|(key, value)| [key, value]);
             let tail = [&rule.expr, &rule.on_success, &rule.on_failure];
-            head.into_iter().chain(&rule.tags).chain(params).chain(tail).for_each(|text| into.consume(text));
+            head.into_iter()
+                .chain(&rule.tags)
+                .chain(params)
+                .chain(tail)
+                .for_each(|text| into.consume(text));
             if rule.disabled {
                 into.consume([1]);
             }
         }
+
         into.consume(&self.enable_at);
     }
 
     pub fn check(&self) -> Result<()> {
         const PLACES: [&str; 5] = ["ALL", "CLIENT", "GATEWAY", "SERVER", "NONE"];
+
         if !self.enable_at.is_empty() && !PLACES.contains(&self.enable_at.as_str()) {
-            return Err(Code::InvalidRuleSet.with(format!("enableAt must be one of {}", PLACES.join(", "))));
+            return Err(
+                Code::InvalidRuleSet.with(format!("enableAt must be one of {}", PLACES.join(", ")))
+            );
         }
+
         let mut names = BTreeSet::new();
         for (index, rule) in self.rules().enumerate() {
-            let modes = match index < self.migration_rules.len() {
-                true => ["UPGRADE", "DOWNGRADE", "UPDOWN"],
-                false => ["WRITE", "READ", "WRITEREAD"],
+            let modes = if index < self.migration_rules.len() {
+                ["UPGRADE", "DOWNGRADE", "UPDOWN"]
+            } else {
+                ["WRITE", "READ", "WRITEREAD"]
             };
+
             let problem = if !is_name(&rule.name, 256) {
-                "needs a name of up to 256 letters, digits, _ and - that begins with a letter or _".to_owned()
+                "needs a name of up to 256 letters, digits, _ and - that begins with a letter or _"
+                    .to_owned()
             } else if !names.insert(&rule.name) {
                 "occurs twice".to_owned()
             } else if rule.executor.is_empty() {
@@ -165,6 +207,7 @@ impl RuleSet {
             };
             return Err(Code::InvalidRuleSet.with(format!("Rule '{}' {problem}", rule.name)));
         }
+
         Ok(())
     }
 }
@@ -172,6 +215,8 @@ impl RuleSet {
 /// Whether `text` can name a rule or a key.
 pub(crate) fn is_name(text: &str, longest: usize) -> bool {
     text.starts_with(|c: char| c.is_alphabetic() || c == '_')
-        && text.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'))
+        && text
+            .chars()
+            .all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'))
         && text.chars().count() <= longest
 }

@@ -50,7 +50,10 @@ impl Code {
     }
 
     pub fn with(self, message: impl Into<String>) -> ApiError {
-        ApiError { code: self, message: message.into() }
+        ApiError {
+            code: self,
+            message: message.into(),
+        }
     }
 }
 

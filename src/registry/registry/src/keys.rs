@@ -8,7 +8,9 @@ use milena_types::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::call::{Call, Decision, Entry, LATEST, fields, from_json, patched, reply, store, version_number};
+use crate::call::{
+    Call, Decision, Entry, LATEST, fields, from_json, patched, reply, store, version_number,
+};
 use crate::contract::is_name;
 use crate::error::{ApiError, Code, Result};
 use crate::machine::Core;
@@ -66,7 +68,11 @@ struct Dek {
 
 impl KeyId {
     fn new(kind: &str) -> KeyId {
-        KeyId { tenant: TENANT.to_owned(), kind: kind.to_owned(), ..KeyId::default() }
+        KeyId {
+            tenant: TENANT.to_owned(),
+            kind: kind.to_owned(),
+            ..KeyId::default()
+        }
     }
 
     fn put(&self, value: &impl Serialize) -> Entry {
@@ -79,14 +85,30 @@ impl KeyId {
 
 impl Kek {
     fn id(&self) -> KeyId {
-        KeyId { name: self.name.clone(), ..KeyId::new("KEK") }
+        KeyId {
+            name: self.name.clone(),
+            ..KeyId::new("KEK")
+        }
     }
 }
 
 impl Dek {
     fn id(&self) -> KeyId {
-        let Dek { kek_name, subject, algorithm, version, .. } = self.clone();
-        KeyId { kek_name, subject, algorithm, version: Some(version), ..KeyId::new("DEK") }
+        let Dek {
+            kek_name,
+            subject,
+            algorithm,
+            version,
+            ..
+        } = self.clone();
+
+        KeyId {
+            kek_name,
+            subject,
+            algorithm,
+            version: Some(version),
+            ..KeyId::new("DEK")
+        }
     }
 }
 
@@ -98,39 +120,68 @@ pub(crate) struct Keys {
 
 impl Core for Keys {
     fn apply(&mut self, entry: &Entry, time: Timestamp) -> std::result::Result<(), String> {
-        let (id, ts): (KeyId, _) = (from_json(&entry.key)?, time.get());
+        let id: KeyId = from_json(&entry.key)?;
+        let ts = time.get();
+
         match (id.kind.as_str(), &entry.value) {
-            ("KEK", Some(value)) => _ = self.keks.insert(id.name, Kek { ts, ..from_json(value)? }),
+            ("KEK", Some(value)) => {
+                _ = self.keks.insert(
+                    id.name,
+                    Kek {
+                        ts,
+                        ..from_json(value)?
+                    },
+                )
+            }
             ("KEK", None) => _ = self.keks.remove(&id.name),
-            ("DEK", Some(value)) => _ = self.deks.insert(id, Dek { ts, ..from_json(value)? }),
+            ("DEK", Some(value)) => {
+                _ = self.deks.insert(
+                    id,
+                    Dek {
+                        ts,
+                        ..from_json(value)?
+                    },
+                )
+            }
             ("DEK", None) => _ = self.deks.remove(&id),
             (other, _) => return Err(format!("unknown key type {other:?}")),
         }
+
         Ok(())
     }
 
     fn rule(&self, call: &Call) -> Rule {
         let path = call.path();
-        let ["dek-registry", "v1", "keks", path @ ..] = &path[..] else { return Rule::NoRoute };
+        let ["dek-registry", "v1", "keks", path @ ..] = &path[..] else {
+            return Rule::NoRoute;
+        };
+
         let of = |usage, subject: &str| Rule::subject(usage, &call.subject(subject));
         match (call.method.as_str(), path) {
             // serialisers read the description of a key encryption key, which holds no key
             ("GET", [_]) => Rule::ANYONE,
             ("GET", [] | [_, "deks"]) => Rule::cluster(Operation::Describe),
             ("GET", [_, "deks", subject, ..]) => of(SubjectUse::ReadKeys, subject),
-            ("POST", [_, "deks", ..]) if self.changes_a_key(call) => Rule::cluster(Operation::Alter),
-            ("POST", [_, "deks", subject]) => of(SubjectUse::Register, subject),
-            ("POST", [_, "deks"]) => {
-                of(SubjectUse::Register, &call.body().map_or(String::new(), |dek: Dek| dek.subject))
+            ("POST", [_, "deks", ..]) if self.changes_a_key(call) => {
+                Rule::cluster(Operation::Alter)
             }
+            ("POST", [_, "deks", subject]) => of(SubjectUse::Register, subject),
+            ("POST", [_, "deks"]) => of(
+                SubjectUse::Register,
+                &call.body().map_or(String::new(), |dek: Dek| dek.subject),
+            ),
             ("POST" | "PUT" | "DELETE", _) => Rule::cluster(Operation::Alter),
             _ => Rule::NoRoute,
         }
     }
 
     fn decide(&self, call: &Call) -> Result<Decision> {
-        let (path, deleted) = (call.path(), call.flag("deleted"));
-        let ["dek-registry", "v1", "keks", path @ ..] = &path[..] else { return Err(call.not_found()) };
+        let path = call.path();
+        let deleted = call.flag("deleted");
+        let ["dek-registry", "v1", "keks", path @ ..] = &path[..] else {
+            return Err(call.not_found());
+        };
+
         match (call.method.as_str(), path) {
             ("GET", []) => self.list_keks(call),
             ("POST", []) => self.create_kek(call),
@@ -138,17 +189,28 @@ impl Core for Keys {
             ("PUT", [name]) => {
                 let mut changes: Map<String, Value> = call.body()?;
                 changes.retain(|field, _| ["kmsProps", "doc", "shared"].contains(&field.as_str()));
-                let kek = Kek { ts: call.now.get(), ..patched(self.kek(name, false)?, changes)? };
+                let kek = Kek {
+                    ts: call.now.get(),
+                    ..patched(self.kek(name, false)?, changes)?
+                };
                 store(vec![kek.id().put(&kek)], &kek)
             }
             ("DELETE", [name]) => self.delete_kek(self.kek(name, true)?, call.flag("permanent")),
             ("POST", [name, "undelete"]) => {
-                let kek = Kek { deleted: false, ..self.kek(name, true)?.clone() };
-                Ok(Decision { records: vec![kek.id().put(&kek)], reply: None })
+                let kek = Kek {
+                    deleted: false,
+                    ..self.kek(name, true)?.clone()
+                };
+                Ok(Decision {
+                    records: vec![kek.id().put(&kek)],
+                    reply: None,
+                })
             }
             ("POST", [name, "test"]) => Err(no_kms(self.kek(name, false)?)),
             ("GET", [name, "deks"]) => {
-                let deks = self.deks(self.kek(name, deleted)?, "").filter(|dek| call.shows(dek.deleted));
+                let deks = self
+                    .deks(self.kek(name, deleted)?, "")
+                    .filter(|dek| call.shows(dek.deleted));
                 call.page(deks.map(|dek| &dek.subject).collect::<BTreeSet<_>>())
             }
             ("POST", [name, "deks"]) => self.create_dek(call, name, None),
@@ -168,57 +230,103 @@ impl Keys {
     /// Whether a request to create a key may replace, delete or restore one, which can make records unreadable.
     fn changes_a_key(&self, call: &Call) -> bool {
         let restores = |asked: &Dek| {
-            self.deks
-                .values()
-                .any(|old| old.deleted && old.encrypted_key_material == asked.encrypted_key_material)
+            self.deks.values().any(|old| {
+                old.deleted && old.encrypted_key_material == asked.encrypted_key_material
+            })
         };
-        call.flag("rewrap") || call.body().is_ok_and(|asked: Dek| asked.deleted || restores(&asked))
+        call.flag("rewrap")
+            || call
+                .body()
+                .is_ok_and(|asked: Dek| asked.deleted || restores(&asked))
     }
 
     fn kek(&self, name: &str, with_deleted: bool) -> Result<&Kek> {
-        self.keks.get(name).filter(|kek| with_deleted || !kek.deleted).ok_or_else(|| no_key(name))
+        self.keks
+            .get(name)
+            .filter(|kek| with_deleted || !kek.deleted)
+            .ok_or_else(|| no_key(name))
     }
 
     /// The DEKs of `kek` in the order of their subjects, beginning at the subject `from`.
     fn deks(&self, kek: &Kek, from: &str) -> impl Iterator<Item = &Dek> {
-        let first = KeyId { kek_name: kek.name.clone(), subject: from.to_owned(), ..KeyId::new("DEK") };
-        self.deks.range(first..).map(|(_, dek)| dek).take_while(move |dek| dek.kek_name == kek.name)
+        let first = KeyId {
+            kek_name: kek.name.clone(),
+            subject: from.to_owned(),
+            ..KeyId::new("DEK")
+        };
+        self.deks
+            .range(first..)
+            .map(|(_, dek)| dek)
+            .take_while(move |dek| dek.kek_name == kek.name)
     }
 
     fn list_keks(&self, call: &Call) -> Result<Decision> {
-        let prefixes: Vec<String> =
-            call.target.values("subjectPrefix").map(|text| call.subject(text)).collect();
+        let prefixes: Vec<String> = call
+            .target
+            .values("subjectPrefix")
+            .map(|text| call.subject(text))
+            .collect();
         let is_wanted = |dek: &Dek| {
-            call.shows(dek.deleted) && prefixes.iter().any(|prefix| subject::has_prefix(&dek.subject, prefix))
+            call.shows(dek.deleted)
+                && prefixes
+                    .iter()
+                    .any(|prefix| subject::has_prefix(&dek.subject, prefix))
         };
-        let keks = self.keks.values().filter(|kek| prefixes.is_empty() || self.deks(kek, "").any(is_wanted));
-        call.page(keks.filter(|kek| call.shows(kek.deleted)).map(|kek| &kek.name))
+        let keks = self
+            .keks
+            .values()
+            .filter(|kek| prefixes.is_empty() || self.deks(kek, "").any(is_wanted));
+        call.page(
+            keks.filter(|kek| call.shows(kek.deleted))
+                .map(|kek| &kek.name),
+        )
     }
 
     fn create_kek(&self, call: &Call) -> Result<Decision> {
-        let kek = Kek { ts: call.now.get(), ..call.body()? };
+        let kek = Kek {
+            ts: call.now.get(),
+            ..call.body()?
+        };
         require("name", is_name(&kek.name, 256))?;
         require("kmsType", !kek.kms_type.is_empty())?;
         require("kmsKeyId", !kek.kms_key_id.is_empty())?;
+
         // creating a key again may only restore or delete it
-        let differs = |old: &Kek| kek != Kek { ts: kek.ts, deleted: !old.deleted, ..old.clone() };
+        let differs = |old: &Kek| {
+            kek != Kek {
+                ts: kek.ts,
+                deleted: !old.deleted,
+                ..old.clone()
+            }
+        };
         if self.keks.get(&kek.name).is_some_and(differs) {
             return Err(exists(&kek.name));
         }
+
         store(vec![kek.id().put(&kek)], &kek)
     }
 
     fn delete_kek(&self, kek: &Kek, permanent: bool) -> Result<Decision> {
         if let Some(dek) = self.deks(kek, "").find(|dek| permanent || !dek.deleted) {
-            return Err(Code::KeyReferenced
-                .with(format!("Key '{}' encrypts the key of subject '{}'", kek.name, dek.subject)));
+            return Err(Code::KeyReferenced.with(format!(
+                "Key '{}' encrypts the key of subject '{}'",
+                kek.name, dek.subject
+            )));
         }
+
         let record = match (permanent, kek.deleted) {
-            (false, _) => kek.id().put(&Kek { deleted: true, ..kek.clone() }),
+            (false, _) => kek.id().put(&Kek {
+                deleted: true,
+                ..kek.clone()
+            }),
             (true, false) => return Err(not_soft_deleted(&kek.name)),
             (true, true) => Entry::tombstone(&kek.id()),
         };
-        Ok(Decision { records: vec![record], reply: None })
+
+        Ok(Decision {
+            records: vec![record],
+            reply: None,
+        })
     }
 
     fn create_dek(&self, call: &Call, name: &str, subject: Option<&str>) -> Result<Decision> {
@@ -232,8 +340,13 @@ impl Keys {
             ts: call.now.get(),
             ..asked
         };
-        require("subject", !dek.subject.is_empty() && !dek.subject.contains(char::is_control))?;
+
+        require(
+            "subject",
+            !dek.subject.is_empty() && !dek.subject.contains(char::is_control),
+        )?;
         require("version", dek.version > 0)?;
+
         let differs = |old: &Dek| {
             old.deleted == dek.deleted || old.encrypted_key_material != dek.encrypted_key_material
         };
@@ -243,14 +356,25 @@ impl Keys {
         if kek.shared && dek.encrypted_key_material.is_empty() {
             return Err(no_kms(kek));
         }
-        require("encryptedKeyMaterial", !dek.encrypted_key_material.is_empty())?;
+
+        require(
+            "encryptedKeyMaterial",
+            !dek.encrypted_key_material.is_empty(),
+        )?;
         store(vec![dek.id().put(&dek)], &dek)
     }
 
     fn about_deks(&self, call: &Call, kek: &Kek, subject: &str, path: &[&str]) -> Result<Decision> {
-        let (method, algorithm) = (call.method.as_str(), algorithm(call.text("algorithm"))?);
-        let mut deks: Vec<&Dek> = self.deks(kek, subject).take_while(|dek| dek.subject == subject).collect();
-        deks.retain(|dek| dek.algorithm == algorithm && (method != "GET" || call.shows(dek.deleted)));
+        let method = call.method.as_str();
+        let algorithm = algorithm(call.text("algorithm"))?;
+        let mut deks: Vec<&Dek> = self
+            .deks(kek, subject)
+            .take_while(|dek| dek.subject == subject)
+            .collect();
+        deks.retain(|dek| {
+            dek.algorithm == algorithm && (method != "GET" || call.shows(dek.deleted))
+        });
+
         let (version, action) = match (method, path) {
             ("GET", ["versions"]) => return call.page(deks.iter().map(|dek| dek.version)),
             // records without a key version were encrypted with the first one
@@ -258,15 +382,32 @@ impl Keys {
             (_, ["versions", version, action @ ..]) => (Some(version_number(version)?), action),
             _ => (None, path),
         };
-        let version = if version == Some(LATEST) { deks.last().map(|dek| dek.version) } else { version };
+
+        let version = if version == Some(LATEST) {
+            deks.last().map(|dek| dek.version)
+        } else {
+            version
+        };
         deks.retain(|dek| version.is_none_or(|version| dek.version == version));
         let first = deks.first().ok_or_else(|| no_key(subject))?;
-        let marked =
-            |deleted| deks.iter().map(|&dek| dek.id().put(&Dek { deleted, ..dek.clone() })).collect();
+
+        let marked = |deleted| {
+            deks.iter()
+                .map(|&dek| {
+                    dek.id().put(&Dek {
+                        deleted,
+                        ..dek.clone()
+                    })
+                })
+                .collect()
+        };
+
         let records = match (method, action) {
             ("GET", []) => return reply(first),
             ("DELETE", []) if !call.flag("permanent") => marked(true),
-            ("DELETE", []) if deks.iter().any(|dek| !dek.deleted) => return Err(not_soft_deleted(subject)),
+            ("DELETE", []) if deks.iter().any(|dek| !dek.deleted) => {
+                return Err(not_soft_deleted(subject));
+            }
             ("DELETE", []) => deks.iter().map(|dek| Entry::tombstone(&dek.id())).collect(),
             ("POST", ["undelete"]) if kek.deleted => {
                 return Err(Code::KeySoftDeleted.with(format!("Undelete key '{}' first", kek.name)));
@@ -274,7 +415,11 @@ impl Keys {
             ("POST", ["undelete"]) => marked(false),
             _ => return Err(call.not_found()),
         };
-        Ok(Decision { records, reply: None })
+
+        Ok(Decision {
+            records,
+            reply: None,
+        })
     }
 }
 
@@ -284,7 +429,11 @@ fn algorithm(name: &str) -> Result<&str> {
 }
 
 fn require(field: &str, is_valid: bool) -> Result<()> {
-    if is_valid { Ok(()) } else { Err(Code::InvalidKey.with(format!("'{field}' is missing or invalid"))) }
+    if is_valid {
+        Ok(())
+    } else {
+        Err(Code::InvalidKey.with(format!("'{field}' is missing or invalid")))
+    }
 }
 
 fn no_key(name: &str) -> ApiError {

@@ -42,9 +42,15 @@ impl Rule {
         if !call.is_last_attempt && !self.needs().iter().all(|need| grants.knows(need)) {
             return Err(Code::Undecided.with("the subjects of the request have changed"));
         }
+
         let lacking = match self {
-            Rule::All(needs) => needs.iter().find(|need| !grants.allows(need)).map(Need::to_string),
-            Rule::Any(needs, text) => (!needs.iter().any(|need| grants.allows(need))).then(|| text.clone()),
+            Rule::All(needs) => needs
+                .iter()
+                .find(|need| !grants.allows(need))
+                .map(Need::to_string),
+            Rule::Any(needs, text) => {
+                (!needs.iter().any(|need| grants.allows(need))).then(|| text.clone())
+            }
             Rule::Filter(_) => None,
             // serialisers probe paths that are not served, and expect this answer
             Rule::NoRoute => return Err(call.not_found()),
@@ -56,5 +62,8 @@ impl Rule {
 /// What reading each of `subjects` needs, without repetitions.
 pub(crate) fn reading<'a>(subjects: impl IntoIterator<Item = &'a str>) -> Vec<Need> {
     let subjects = std::collections::BTreeSet::from_iter(subjects);
-    subjects.into_iter().map(|subject| Need::subject(SubjectUse::Read, subject)).collect()
+    subjects
+        .into_iter()
+        .map(|subject| Need::subject(SubjectUse::Read, subject))
+        .collect()
 }

@@ -43,6 +43,7 @@ impl Registry {
             api_timeout: Duration::from_secs(10),
             ..client_config("milena-registry")
         };
+
         let client = cluster.into().client(runtime, settings);
         let topic = |name| Topic::new(&client, name, config.replication_factor);
         let level = config.compatibility_level.parse().unwrap_or_default();
@@ -56,15 +57,20 @@ impl Registry {
             ),
             client,
         });
-        let (weak, clock) = (Arc::downgrade(&registry), runtime.clone());
+
+        let weak = Arc::downgrade(&registry);
+        let clock = runtime.clone();
         runtime.spawn(Lane::Data, "registry follower", async move {
             loop {
                 clock.sleep(FOLLOW_INTERVAL).await;
-                let Some(registry) = weak.upgrade() else { return };
+                let Some(registry) = weak.upgrade() else {
+                    return;
+                };
                 registry.schemas.follow().await;
                 registry.keys.follow().await;
             }
         });
+
         registry
     }
 
@@ -72,8 +78,12 @@ impl Registry {
     /// unless they refuse the registry's login or deny it the topic.
     pub fn load(&self) -> BoxFuture<'_, Result<(), UnusableTopic>> {
         Box::pin(async move {
-            let mut retry =
-                LoadRetry::new(&self.runtime, "the registry waits for its topic", FOLLOW_INTERVAL);
+            let mut retry = LoadRetry::new(
+                &self.runtime,
+                "the registry waits for its topic",
+                FOLLOW_INTERVAL,
+            );
+
             loop {
                 let reason = match self.schemas.catch_up().await {
                     Ok(()) => return Ok(()),
@@ -91,7 +101,11 @@ impl Registry {
     async fn answer(&self, request: Request) -> Result<Decision, ApiError> {
         let caller = Caller::of(&request);
         let (head, body) = request.into_parts();
-        let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
+        let target = head
+            .uri
+            .path_and_query()
+            .map_or("/", |target| target.as_str());
+
         let call = Call::new(head.method, target, body, self.runtime.clock.wall())?;
         match (call.method.as_str(), &call.path()[..]) {
             ("GET", ["v1", "metadata", "id"]) => {
@@ -117,14 +131,23 @@ impl Service for Registry {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
             // some clients parse only the media type that they asked for
-            let accepted = request.headers().get("accept").map(|value| value.as_bytes()).unwrap_or_default();
-            let media_type =
-                if accepted.starts_with(b"application/json") { "application/json" } else { MEDIA_TYPE };
+            let accepted = request
+                .headers()
+                .get("accept")
+                .map(|value| value.as_bytes())
+                .unwrap_or_default();
+            let media_type = if accepted.starts_with(b"application/json") {
+                "application/json"
+            } else {
+                MEDIA_TYPE
+            };
+
             match self.answer(request).await.map(|decision| decision.reply) {
                 Ok(Some(body)) => response(StatusCode::OK, media_type, body),
                 Ok(None) => response(StatusCode::NO_CONTENT, media_type, ""),
                 Err(ApiError { code, message }) => {
-                    let status = StatusCode::from_u16(code.status()).expect("a status has three digits");
+                    let status =
+                        StatusCode::from_u16(code.status()).expect("a status has three digits");
                     response(status, media_type, error_body(code as u16, &message))
                 }
             }

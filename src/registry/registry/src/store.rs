@@ -53,7 +53,9 @@ enum Health {
 impl From<TopicError> for ApiError {
     fn from(error: TopicError) -> ApiError {
         let code = match &error {
-            TopicError::Client(error) if error.code() == Some(ErrorCode::MessageTooLarge) => Code::TooLarge,
+            TopicError::Client(error) if error.code() == Some(ErrorCode::MessageTooLarge) => {
+                Code::TooLarge
+            }
             _ => Code::Store,
         };
         code.with(format!("Error in the registry's store: {error}"))
@@ -73,8 +75,18 @@ impl From<Denial> for ApiError {
 
 impl<C: Core> Store<C> {
     pub fn new(runtime: &Runtime, topic: Topic, core: C) -> Store<C> {
-        let state = State { core, topic_id: None, position: Offset::ZERO, health: Health::Loading };
-        Store { runtime: runtime.clone(), topic, state: Mutex::new(state), writer: Mutex::new(()) }
+        let state = State {
+            core,
+            topic_id: None,
+            position: Offset::ZERO,
+            health: Health::Loading,
+        };
+        Store {
+            runtime: runtime.clone(),
+            topic,
+            state: Mutex::new(state),
+            writer: Mutex::new(()),
+        }
     }
 
     /// Answers with the permissions of `caller`, and writes changes and denials to the audit log.
@@ -87,6 +99,7 @@ impl<C: Core> Store<C> {
                 call.grants = caller.grants(rule.needs()).await?;
                 call.is_last_attempt = attempts == PERMISSION_ATTEMPTS;
             }
+
             match self.answer(&call).await {
                 Err(error) if error.code == Code::Undecided => {}
                 Err(error) if error.code == Code::Forbidden => {
@@ -104,27 +117,39 @@ impl<C: Core> Store<C> {
     async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
         let mut health = self.state.lock().await.health;
         if health == Health::Current
-            && !matches!(self.runtime.timeout(READ_PATIENCE, self.catch_up()).await, Ok(Ok(())))
+            && !matches!(
+                self.runtime.timeout(READ_PATIENCE, self.catch_up()).await,
+                Ok(Ok(()))
+            )
         {
             health = Health::Behind;
             self.state.lock().await.health = health;
         }
+
         let mut decided = None;
         if health != Health::Loading {
             let state = self.state.lock().await;
             match state.core.decide_if_allowed(call) {
                 Ok(decision) if decision.records.is_empty() => return Ok(decision),
-                decision if health == Health::Current => decided = Some((state.position, decision?)),
+                decision if health == Health::Current => {
+                    decided = Some((state.position, decision?))
+                }
                 // serialisers probe paths that are not served, and must not stall on that in an outage
                 Err(error) if error.code == Code::NotFound => return Err(error),
                 // clients take "not found" as final, so old state never refuses a request
                 _ => {}
             }
         }
-        self.runtime.timeout(WRITE_PATIENCE, self.commit(call, decided)).await.map_err(|_| {
-            Code::TimedOut
-                .with(format!("Topic {} is not available; a change may still take effect", self.topic.name()))
-        })?
+
+        self.runtime
+            .timeout(WRITE_PATIENCE, self.commit(call, decided))
+            .await
+            .map_err(|_| {
+                Code::TimedOut.with(format!(
+                    "Topic {} is not available; a change may still take effect",
+                    self.topic.name()
+                ))
+            })?
     }
 
     /// Decides again until a decision is stored. `decided` was made when the topic ended at that offset.
@@ -138,6 +163,7 @@ impl<C: Core> Store<C> {
             if decided.is_none() {
                 self.catch_up().await?;
             }
+
             let (end, decision) = {
                 let state = self.state.lock().await;
                 match decided.take() {
@@ -152,16 +178,28 @@ impl<C: Core> Store<C> {
     }
 
     /// Whether `records` are committed at `end`. If not, another writer's are.
-    async fn append(&self, end: Offset, records: &[Entry], call: &Call) -> Result<bool, TopicError> {
+    async fn append(
+        &self,
+        end: Offset,
+        records: &[Entry],
+        call: &Call,
+    ) -> Result<bool, TopicError> {
         loop {
             match self.topic.offer(end, records, call.now).await {
                 Err(error) if !error.is_retriable() => return Err(error.into()),
                 _ => {}
             }
+
             let fetched = self.read(end).await?;
             if fetched.next_offset > end {
-                return Ok(fetched.records.iter().take(records.len()).map(entry).eq(records.iter().cloned()));
+                return Ok(fetched
+                    .records
+                    .iter()
+                    .take(records.len())
+                    .map(entry)
+                    .eq(records.iter().cloned()));
             }
+
             self.runtime.sleep(RETRY_BACKOFF).await;
         }
     }
@@ -172,21 +210,25 @@ impl<C: Core> Store<C> {
             let (id, start) = self.topic.prepare().await?;
             let mut state = self.state.lock().await;
             if state.topic_id.is_none() {
-                (state.topic_id, state.position) = (Some(id), start);
+                state.topic_id = Some(id);
+                state.position = start;
             }
         }
+
         let mut position = self.state.lock().await.position;
         let end = self.topic.offset(OffsetSpec::Latest).await?;
         let id = self.topic.info().await?.id;
         if end < position || self.state.lock().await.topic_id != Some(id) {
-            return Err(self
-                .topic
-                .unusable("was replaced or lost records: restore it and restart the registry".into()));
+            return Err(self.topic.unusable(
+                "was replaced or lost records: restore it and restart the registry".into(),
+            ));
         }
+
         while position < end {
             self.read(position).await?;
             position = self.state.lock().await.position;
         }
+
         self.state.lock().await.health = Health::Current;
         Ok(())
     }
@@ -209,16 +251,28 @@ impl<C: Core> Store<C> {
         let fetched = self.topic.read(offset).await?;
         let mut state = self.state.lock().await;
         let position = state.position;
-        for record in fetched.records.iter().filter(|record| record.offset >= position) {
+        for record in fetched
+            .records
+            .iter()
+            .filter(|record| record.offset >= position)
+        {
             if let Err(reason) = state.core.apply(&entry(record), record.timestamp) {
-                tracing::warn!("skipped offset {} of topic {}: {reason}", record.offset, self.topic.name());
+                tracing::warn!(
+                    "skipped offset {} of topic {}: {reason}",
+                    record.offset,
+                    self.topic.name()
+                );
             }
         }
+
         state.position = position.max(fetched.next_offset);
         Ok(fetched)
     }
 }
 
 fn entry(record: &Record) -> Entry {
-    Entry { key: record.key.clone().unwrap_or_default(), value: record.value.clone() }
+    Entry {
+        key: record.key.clone().unwrap_or_default(),
+        value: record.value.clone(),
+    }
 }

@@ -13,7 +13,10 @@ pub(crate) const TENANT: &str = "default";
 
 /// The context and the rest.
 pub(crate) fn split(name: &str) -> (&str, &str) {
-    match name.strip_prefix(':').filter(|rest| rest.starts_with('.') || rest.starts_with("*:")) {
+    match name
+        .strip_prefix(':')
+        .filter(|rest| rest.starts_with('.') || rest.starts_with("*:"))
+    {
         Some(rest) => rest.split_once(':').unwrap_or((rest, "")),
         None => (DEFAULT_CONTEXT, name),
     }
@@ -26,7 +29,11 @@ pub(crate) fn context(name: &str) -> &str {
 /// The full name of `name`, which is in `context` unless it names its own.
 pub(crate) fn within(context: &str, name: &str) -> String {
     let (own, rest) = split(name);
-    match if rest.len() < name.len() { own } else { context } {
+    match if rest.len() < name.len() {
+        own
+    } else {
+        context
+    } {
         DEFAULT_CONTEXT => rest.to_owned(),
         context => format!(":{context}:{rest}"),
     }
@@ -43,7 +50,8 @@ pub(crate) fn context_named(text: &str) -> Result<String> {
 
 /// Whether `prefix` selects `name` in a search.
 pub(crate) fn has_prefix(name: &str, prefix: &str) -> bool {
-    let ((context, rest), (wanted, start)) = (split(name), split(prefix));
+    let (context, rest) = split(name);
+    let (wanted, start) = split(prefix);
     (wanted == ANY_CONTEXT || wanted == context) && rest.starts_with(start)
 }
 
@@ -62,8 +70,9 @@ pub(crate) fn check_scope(scope: &str) -> Result<()> {
 
 pub(crate) fn check_subject(name: &str) -> Result<()> {
     if name.starts_with(GLOBAL) || split(name).1.is_empty() {
-        return Err(Code::InvalidSubject
-            .with(format!("{name:?} is not a valid subject: it is empty, or its context is reserved")));
+        return Err(Code::InvalidSubject.with(format!(
+            "{name:?} is not a valid subject: it is empty, or its context is reserved"
+        )));
     }
     check_scope(name)
 }

@@ -7,10 +7,12 @@ use milena_batch::{BatchBuilder, Compression};
 use milena_client::state_topic::{StateTopic, ensure_topic, replication_factor};
 use milena_client::{Client, ClientError, Fetched, OffsetSpec, TopicInfo};
 use milena_types::{
-    ErrorCode, Isolation, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp,
-    TopicId, TopicName,
+    ErrorCode, Isolation, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
+    Timestamp, TopicId, TopicName,
 };
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::{Records, Str};
 
 use crate::call::Entry;
@@ -44,8 +46,15 @@ pub(crate) struct Topic {
 
 impl Topic {
     pub fn new(client: &Client, name: TopicName, replication_factor: Option<i16>) -> Topic {
-        let topic = StateTopic { client: client.clone(), name, isolation: Isolation::ReadUncommitted };
-        Topic { topic, replication_factor }
+        let topic = StateTopic {
+            client: client.clone(),
+            name,
+            isolation: Isolation::ReadUncommitted,
+        };
+        Topic {
+            topic,
+            replication_factor,
+        }
     }
 
     pub fn name(&self) -> &TopicName {
@@ -57,13 +66,20 @@ impl Topic {
         if self.topic.find().await?.is_none() {
             let factor = replication_factor(&self.topic.client, self.replication_factor).await?;
             let configs = BTreeMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
-            ensure_topic(&self.topic.client, self.topic.definition(1, factor, configs)).await?;
+            ensure_topic(
+                &self.topic.client,
+                self.topic.definition(1, factor, configs),
+            )
+            .await?;
         }
 
         let start = self.offset(OffsetSpec::Earliest).await?;
         let info = self.info().await?;
         if info.partitions.len() != 1 {
-            return Err(self.unusable(format!("has {} partitions, but must have one", info.partitions.len())));
+            return Err(self.unusable(format!(
+                "has {} partitions, but must have one",
+                info.partitions.len()
+            )));
         }
         if let Some(problem) = self.topic.compaction_problem().await? {
             return Err(TopicError::Unusable(UnusableTopic(problem)));
@@ -93,14 +109,23 @@ impl Topic {
     /// Tries once to append `records` as one batch at `end`. The producer id is derived from `end`, and a
     /// leader accepts the first sequence number of a producer only once. It takes a second batch for a retry
     /// and may acknowledge it, so only a read tells which batch is in the log.
-    pub async fn offer(&self, end: Offset, records: &[Entry], now: Timestamp) -> Result<(), ClientError> {
-        let codec =
-            if records.len() > UNCOMPRESSED_RECORDS_MAX { Compression::Gzip } else { Compression::None };
+    pub async fn offer(
+        &self,
+        end: Offset,
+        records: &[Entry],
+        now: Timestamp,
+    ) -> Result<(), ClientError> {
+        let codec = if records.len() > UNCOMPRESSED_RECORDS_MAX {
+            Compression::Gzip
+        } else {
+            Compression::None
+        };
         let producer = ProducerId(FIRST_PRODUCER_ID | end.get());
         let mut batch = BatchBuilder::new(codec).producer(producer, ProducerEpoch(0), Sequence(0));
         for Entry { key, value } in records {
             batch.append(now, Some(key), value.as_deref(), &[]);
         }
+
         let records = Some(Records::from(batch.build(Offset::ZERO)));
         let info = self.info().await?;
         let topic = TopicProduceData {
@@ -113,24 +138,46 @@ impl Topic {
             }],
             ..Default::default()
         };
+
         let request = ProduceRequest {
             acks: -1,
             timeout_ms: PRODUCE_TIMEOUT_MS,
             topic_data: vec![topic],
             ..Default::default()
         };
-        let leader = info.partitions.get(&PARTITION).map_or(NodeId::NONE, |partition| partition.leader);
-        let response = self.topic.client.connection(leader).await?.call(&request).await?;
-        let answer = response.responses.first().and_then(|topic| topic.partition_responses.first());
+        let leader = info
+            .partitions
+            .get(&PARTITION)
+            .map_or(NodeId::NONE, |partition| partition.leader);
+
+        let response = self
+            .topic
+            .client
+            .connection(leader)
+            .await?
+            .call(&request)
+            .await?;
+
+        let answer = response
+            .responses
+            .first()
+            .and_then(|topic| topic.partition_responses.first());
+
         match answer.and_then(|answer| ErrorCode::from_wire(answer.error_code)) {
             Some(
-                ErrorCode::None | ErrorCode::OutOfOrderSequenceNumber | ErrorCode::DuplicateSequenceNumber,
+                ErrorCode::None
+                | ErrorCode::OutOfOrderSequenceNumber
+                | ErrorCode::DuplicateSequenceNumber,
             ) => Ok(()),
             code => Err(self.error(code.unwrap_or(ErrorCode::UnknownServerError))),
         }
     }
 
     fn error(&self, code: ErrorCode) -> ClientError {
-        ClientError::Api { what: format!("topic {}", self.name()), code, message: None }
+        ClientError::Api {
+            what: format!("topic {}", self.name()),
+            code,
+            message: None,
+        }
     }
 }

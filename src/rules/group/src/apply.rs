@@ -21,20 +21,43 @@ impl Groups {
             Record::Transactional(transaction, record) => {
                 self.apply_group_record(record, Some(transaction.producer_id), position);
             }
-            Record::End { transaction, is_committed, .. } => {
+            Record::End {
+                transaction,
+                is_committed,
+                ..
+            } => {
                 self.end_transaction(transaction.producer_id, *is_committed);
             }
         }
     }
 
-    fn apply_group_record(&mut self, record: &GroupRecord, producer: Option<ProducerId>, position: Offset) {
+    fn apply_group_record(
+        &mut self,
+        record: &GroupRecord,
+        producer: Option<ProducerId>,
+        position: Offset,
+    ) {
         match record {
             GroupRecord::LegacyOffsetCommit(key, value) => {
                 let value = value.as_ref().map(from_legacy);
-                self.apply_offset(&key.group, &key.topic, key.partition, value.as_ref(), producer, position);
+                self.apply_offset(
+                    &key.group,
+                    &key.topic,
+                    key.partition,
+                    value.as_ref(),
+                    producer,
+                    position,
+                );
             }
             GroupRecord::OffsetCommit(key, value) => {
-                self.apply_offset(&key.group, &key.topic, key.partition, value.as_ref(), producer, position);
+                self.apply_offset(
+                    &key.group,
+                    &key.topic,
+                    key.partition,
+                    value.as_ref(),
+                    producer,
+                    position,
+                );
             }
             GroupRecord::GroupMetadata(key, Some(value)) => {
                 let group = self.group_mut(&key.group);
@@ -55,24 +78,40 @@ impl Groups {
     }
 
     fn apply_typed(&mut self, record: &GroupRecord) {
-        let Some(TypedRecord { group_id, group_type, key, is_tombstone }) = TypedRecord::of(record) else {
+        let Some(TypedRecord {
+            group_id,
+            group_type,
+            key,
+            is_tombstone,
+        }) = TypedRecord::of(record)
+        else {
             return;
         };
+
         let ends_group = is_tombstone && key.subject == Subject::Group;
         if self.is_active && !ends_group {
             // the decision has changed the group already
             return;
         }
+
         let group = self.group_mut(group_id);
-        match group.typed.as_mut().filter(|typed| typed.group_type() == group_type) {
+        match group
+            .typed
+            .as_mut()
+            .filter(|typed| typed.group_type() == group_type)
+        {
             Some(_) if ends_group => group.typed = None,
             Some(typed) => typed.load(record),
             None if is_tombstone => {}
             None => {
                 group.classic = Classic::default();
-                group.typed.insert(Box::new(Typed::new(group_type))).load(record);
+                group
+                    .typed
+                    .insert(Box::new(Typed::new(group_type)))
+                    .load(record);
             }
         }
+
         self.forget_if_unused(group_id);
     }
 
@@ -85,17 +124,31 @@ impl Groups {
         producer: Option<ProducerId>,
         position: Offset,
     ) {
-        let Some(value) = value else { return self.delete_offset(group_id, topic, partition) };
+        let Some(value) = value else {
+            return self.delete_offset(group_id, topic, partition);
+        };
+
         let committed = Committed::new(value, position);
         let group = self.group_mut(group_id);
-        let Some(producer) = producer else { return group.offsets.commit(topic, partition, committed) };
-        group.offsets.commit_later(topic, partition, producer, committed);
+        let Some(producer) = producer else {
+            return group.offsets.commit(topic, partition, committed);
+        };
+
+        group
+            .offsets
+            .commit_later(topic, partition, producer, committed);
         let offset = (group.id.clone(), topic.detached(), partition);
-        self.transactions.entry(producer).or_default().insert(offset);
+        self.transactions
+            .entry(producer)
+            .or_default()
+            .insert(offset);
     }
 
     fn delete_offset(&mut self, group_id: &Str, topic: &Str, partition: i32) {
-        let Some(group) = self.groups.get_mut(group_id) else { return };
+        let Some(group) = self.groups.get_mut(group_id) else {
+            return;
+        };
+
         for producer in group.offsets.remove(topic, partition) {
             if let Some(offsets) = self.transactions.get_mut(&producer) {
                 offsets.remove(&(group_id.clone(), topic.clone(), partition));
@@ -104,15 +157,22 @@ impl Groups {
                 }
             }
         }
+
         self.forget_if_unused(group_id);
     }
 
     fn end_transaction(&mut self, producer: ProducerId, is_committed: bool) {
         let offsets = self.transactions.remove(&producer).unwrap_or_default();
-        sometimes!("a transaction with offsets was aborted", !offsets.is_empty() && !is_committed);
+        sometimes!(
+            "a transaction with offsets was aborted",
+            !offsets.is_empty() && !is_committed
+        );
+
         for (group_id, topic, partition) in offsets {
             if let Some(group) = self.groups.get_mut(&group_id) {
-                group.offsets.end_transaction(&topic, partition, producer, is_committed);
+                group
+                    .offsets
+                    .end_transaction(&topic, partition, producer, is_committed);
                 self.forget_if_unused(&group_id);
             }
         }

@@ -72,7 +72,13 @@ impl Cluster for FixedCluster {
     }
 
     fn topic(&self, name: &str) -> Option<TopicInfo<'_>> {
-        self.topics.get_key_value(name).map(|(name, &(id, partitions))| TopicInfo { name, id, partitions })
+        self.topics
+            .get_key_value(name)
+            .map(|(name, &(id, partitions))| TopicInfo {
+                name,
+                id,
+                partitions,
+            })
     }
 
     fn topic_by_id(&self, id: TopicId) -> Option<TopicInfo<'_>> {
@@ -80,11 +86,24 @@ impl Cluster for FixedCluster {
     }
 
     fn topics(&self) -> Box<dyn Iterator<Item = TopicInfo<'_>> + '_> {
-        Box::new(self.topics.iter().map(|(name, &(id, partitions))| TopicInfo { name, id, partitions }))
+        Box::new(
+            self.topics
+                .iter()
+                .map(|(name, &(id, partitions))| TopicInfo {
+                    name,
+                    id,
+                    partitions,
+                }),
+        )
     }
 
     fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str> {
-        self.racks.get(&(topic, partition)).into_iter().flatten().map(String::as_str).collect()
+        self.racks
+            .get(&(topic, partition))
+            .into_iter()
+            .flatten()
+            .map(String::as_str)
+            .collect()
     }
 
     fn group_config(&self, _: &str) -> Arc<GroupConfig> {
@@ -92,7 +111,9 @@ impl Cluster for FixedCluster {
     }
 
     fn acl_fingerprint(&self) -> Option<u128> {
-        self.denied.as_ref().map(|_| self.version.unsigned_abs().into())
+        self.denied
+            .as_ref()
+            .map(|_| self.version.unsigned_abs().into())
     }
 
     fn may_describe(&self, client: &Client, topic: &str) -> bool {
@@ -106,10 +127,14 @@ impl Cluster for FixedCluster {
 
 /// A number that changes when one of these topics is created or deleted, grows, or moves to other racks (KIP-1101).
 /// 0 if none of them exists. The names must be distinct; their order does not matter.
-pub(crate) fn metadata_hash<'a>(cluster: &dyn Cluster, names: impl Iterator<Item = &'a Str>) -> i64 {
+pub(crate) fn metadata_hash<'a>(
+    cluster: &dyn Cluster,
+    names: impl Iterator<Item = &'a Str>,
+) -> i64 {
     let hashes = names.filter_map(|name| cluster.topic(name)).map(|topic| {
         let mut hasher = SipHasher13::new();
         hasher.write(&topic.id.0);
+
         for partition in 0..topic.partitions {
             // the separators do not occur in UTF-8
             for rack in cluster.racks(topic.id, partition) {
@@ -118,6 +143,7 @@ pub(crate) fn metadata_hash<'a>(cluster: &dyn Cluster, names: impl Iterator<Item
             }
             hasher.write_u8(0xff);
         }
+
         hasher.finish()
     });
     hashes.fold(0, u64::wrapping_add).cast_signed()

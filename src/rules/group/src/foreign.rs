@@ -68,7 +68,10 @@ pub(crate) struct Foreign {
 
 impl Foreign {
     pub(crate) fn new(group_type: GroupType) -> Foreign {
-        Foreign { group_type, keys: FlatMap::default() }
+        Foreign {
+            group_type,
+            keys: FlatMap::default(),
+        }
     }
 }
 
@@ -78,7 +81,11 @@ impl Membership for Foreign {
     }
 
     fn state(&self) -> &'static str {
-        if self.has_members() { "Stable" } else { "Empty" }
+        if self.has_members() {
+            "Stable"
+        } else {
+            "Empty"
+        }
     }
 
     fn has_members(&self) -> bool {
@@ -86,10 +93,23 @@ impl Membership for Foreign {
     }
 
     fn load(&mut self, record: &GroupRecord) {
-        let Some(TypedRecord { key, is_tombstone, .. }) = TypedRecord::of(record) else { return };
-        match is_tombstone {
-            true => self.keys.remove(&key),
-            false => self.keys.insert(Key { name: key.name.detached(), ..key }, ()),
+        let Some(TypedRecord {
+            key, is_tombstone, ..
+        }) = TypedRecord::of(record)
+        else {
+            return;
+        };
+
+        if is_tombstone {
+            self.keys.remove(&key)
+        } else {
+            self.keys.insert(
+                Key {
+                    name: key.name.detached(),
+                    ..key
+                },
+                (),
+            )
         };
     }
 
@@ -111,11 +131,18 @@ impl Membership for Foreign {
     }
 
     fn subscriptions(&self) -> Subscriptions {
-        if self.has_members() { Subscriptions::Unknown } else { Subscriptions::Known(FlatMap::default()) }
+        if self.has_members() {
+            Subscriptions::Unknown
+        } else {
+            Subscriptions::Known(FlatMap::default())
+        }
     }
 
     fn tombstones(&self, group_id: &Str) -> Vec<GroupRecord> {
-        self.keys.keys().filter_map(|key| key.tombstone(group_id)).collect()
+        self.keys
+            .keys()
+            .filter_map(|key| key.tombstone(group_id))
+            .collect()
     }
 
     fn check(&self) -> Result<(), String> {

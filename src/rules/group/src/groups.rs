@@ -87,8 +87,11 @@ impl Groups {
     /// broker.
     pub fn activate(&mut self, now: Now) -> GroupsOutcome {
         let mut outcome = Outcome::nothing();
-        self.expiry_at = now.monotonic.after(self.settings.offsets_retention_check_interval);
+        self.expiry_at = now
+            .monotonic
+            .after(self.settings.offsets_retention_check_interval);
         self.is_active = true;
+
         let mut too_large = Vec::new();
         for group in self.groups.values_mut() {
             group.classic.renew_all_sessions(now.monotonic);
@@ -102,14 +105,19 @@ impl Groups {
                     outcome: &mut outcome,
                 });
             }
+
             list_deadline(&mut self.deadlines, group);
             if group.classic.members().len() > self.settings.max_size {
                 too_large.push(group.id.clone());
             }
         }
+
         for group_id in too_large {
-            self.with_group(&group_id, now, &mut outcome, |group, decision| group.classic.shrink(decision));
+            self.with_group(&group_id, now, &mut outcome, |group, decision| {
+                group.classic.shrink(decision)
+            });
         }
+
         outcome
     }
 
@@ -170,19 +178,33 @@ impl Groups {
             group.check()?;
             let is_listed = group.listed_at <= group.next_check()
                 && (group.listed_at == NEVER
-                    || self.deadlines.contains(&(group.listed_at, group.id.clone())));
+                    || self
+                        .deadlines
+                        .contains(&(group.listed_at, group.id.clone())));
             if !is_listed || group.is_unused() {
                 return Err(format!("listed at {:?}: {group:?}", group.listed_at));
             }
         }
-        let listed = self.groups.values().filter(|group| group.listed_at != NEVER).count();
-        let pending: BTreeSet<_> = self.groups.values().flat_map(|group| group.pending_offsets()).collect();
+
+        let listed = self
+            .groups
+            .values()
+            .filter(|group| group.listed_at != NEVER)
+            .count();
+        let pending: BTreeSet<_> = self
+            .groups
+            .values()
+            .flat_map(|group| group.pending_offsets())
+            .collect();
+
         let open = self.transactions.iter();
-        let open =
-            open.flat_map(|(producer, offsets)| offsets.iter().map(|offset| (*producer, offset.clone())));
-        match listed == self.deadlines.len() && open.eq(pending) {
-            true => Ok(()),
-            false => Err(format!("{:?} and {:?}", self.deadlines, self.transactions)),
+        let open = open.flat_map(|(producer, offsets)| {
+            offsets.iter().map(|offset| (*producer, offset.clone()))
+        });
+        if listed == self.deadlines.len() && open.eq(pending) {
+            Ok(())
+        } else {
+            Err(format!("{:?} and {:?}", self.deadlines, self.transactions))
         }
     }
 
@@ -209,14 +231,21 @@ impl Groups {
         if !self.groups.contains_key(group_id) {
             let group_id = group_id.detached();
             self.group_bytes += empty_bytes(&group_id);
-            self.groups.insert(group_id.clone(), Box::new(Group::new(group_id)));
+            self.groups
+                .insert(group_id.clone(), Box::new(Group::new(group_id)));
         }
-        self.groups.get_mut(group_id).expect("the group was created")
+
+        self.groups
+            .get_mut(group_id)
+            .expect("the group was created")
     }
 
     /// Removes a group of which nothing is left.
     pub(crate) fn forget_if_unused(&mut self, group_id: &Str) {
-        if self.groups.get(group_id).is_some_and(|group| group.is_unused())
+        if self
+            .groups
+            .get(group_id)
+            .is_some_and(|group| group.is_unused())
             && let Some(group) = self.groups.remove(group_id)
         {
             self.group_bytes -= empty_bytes(&group.id);
@@ -230,11 +259,14 @@ impl Groups {
             match self.deadlines.first() {
                 Some((at, group_id)) if *at <= now.monotonic => {
                     let group_id = group_id.clone();
-                    self.with_group(&group_id, now, outcome, |group, decision| group.expire(decision));
+                    self.with_group(&group_id, now, outcome, |group, decision| {
+                        group.expire(decision)
+                    });
                 }
                 _ => return,
             }
         }
+
         self.paused_until = now.monotonic.after(PAUSE);
     }
 
@@ -258,7 +290,10 @@ impl Groups {
                 return;
             }
         }
-        self.expiry_at = now.monotonic.after(self.settings.offsets_retention_check_interval);
+
+        self.expiry_at = now
+            .monotonic
+            .after(self.settings.offsets_retention_check_interval);
     }
 }
 
@@ -307,7 +342,11 @@ impl Decide for Groups {
 
     fn next_deadline(&self) -> Option<Instant> {
         let group = self.deadlines.first().map(|(at, _)| *at);
-        let next = group.into_iter().chain(Some(self.expiry_at)).min().filter(|at| *at != NEVER)?;
+        let next = group
+            .into_iter()
+            .chain(Some(self.expiry_at))
+            .min()
+            .filter(|at| *at != NEVER)?;
         Some(next.max(self.paused_until))
     }
 }

@@ -55,7 +55,11 @@ pub(crate) trait Membership {
     /// Does what is due, and moves [`Membership::next_check`] into the future.
     fn expire(&mut self, decision: &mut Decision<'_>);
     /// Checks whether the member in `request` may commit these offsets.
-    fn check_commit(&self, request: &OffsetCommitRequest, kind: CommitKind) -> Result<(), ErrorCode>;
+    fn check_commit(
+        &self,
+        request: &OffsetCommitRequest,
+        kind: CommitKind,
+    ) -> Result<(), ErrorCode>;
     /// Checks whether a member may read offsets.
     fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode>;
     /// The topics whose offsets must stay.

@@ -14,6 +14,7 @@ pub(crate) fn subscribed_topics(metadata: &Bytes) -> Option<Vec<Str>> {
     if version < 0 {
         return None;
     }
+
     let mut rest = metadata.slice(VERSION_BYTES..);
     let subscription: ConsumerProtocolSubscription = decode_prefix(&mut rest, 0).ok()?;
     Some(subscription.topics)
@@ -29,15 +30,25 @@ mod tests {
     /// A subscription as clients send it.
     fn subscription(version: i16, topics: &[&'static str]) -> Vec<u8> {
         let topics = topics.iter().map(|topic| Str::from(*topic)).collect();
-        let value = ConsumerProtocolSubscription { topics, ..ConsumerProtocolSubscription::default() };
-        [&version.to_be_bytes()[..], &encode(&value, version.min(3)).unwrap()].concat()
+        let value = ConsumerProtocolSubscription {
+            topics,
+            ..ConsumerProtocolSubscription::default()
+        };
+        [
+            &version.to_be_bytes()[..],
+            &encode(&value, version.min(3)).unwrap(),
+        ]
+        .concat()
     }
 
     #[test]
     fn topics_are_read_from_every_version() {
         for version in 0..=4 {
             let metadata = Bytes::from(subscription(version, &["a", "b"]));
-            assert_eq!(subscribed_topics(&metadata), Some(vec![Str::from("a"), Str::from("b")]));
+            assert_eq!(
+                subscribed_topics(&metadata),
+                Some(vec![Str::from("a"), Str::from("b")])
+            );
         }
     }
 

@@ -72,7 +72,10 @@ impl World {
             groups: Groups::new(settings),
             cluster: FixedCluster::default(),
             log,
-            now: Now { monotonic: Instant(1_000_000_000), wall: Timestamp(1_700_000_000_000) },
+            now: Now {
+                monotonic: Instant(1_000_000_000),
+                wall: Timestamp(1_700_000_000_000),
+            },
             next_token: 0,
             replies: Vec::new(),
             notes: Vec::new(),
@@ -88,7 +91,10 @@ impl World {
         let only_writes = Groups::only_writes(&request);
         let before = self.hard_state();
         let outcome = self.groups.decide(token, request, self.now);
-        assert!(!only_writes || self.hard_state() == before, "a request that only writes changed the state");
+        assert!(
+            !only_writes || self.hard_state() == before,
+            "a request that only writes changed the state"
+        );
         self.take(outcome);
         token
     }
@@ -96,8 +102,13 @@ impl World {
     /// Sends a request that is answered at once.
     fn ask(&mut self, request: Request) -> Reply {
         let token = self.send(request);
-        let index = self.replies.iter().position(|(answered, _)| *answered == token);
-        self.replies.remove(index.expect("the request was answered")).1
+        let index = self
+            .replies
+            .iter()
+            .position(|(answered, _)| *answered == token);
+        self.replies
+            .remove(index.expect("the request was answered"))
+            .1
     }
 
     /// Appends a record to the log.
@@ -107,35 +118,49 @@ impl World {
     }
 
     fn take(&mut self, outcome: GroupsOutcome) {
-        outcome.records.into_iter().for_each(|record| self.append(record));
+        outcome
+            .records
+            .into_iter()
+            .for_each(|record| self.append(record));
         self.replies.extend(outcome.replies);
-        self.notes.extend(outcome.jobs.into_iter().map(|note| note.line));
+        self.notes
+            .extend(outcome.jobs.into_iter().map(|note| note.line));
         self.groups.check().unwrap();
     }
 
     /// Lets time pass, with everything that is due meanwhile.
     fn pass(&mut self, span: Duration) {
         let end = self.now.monotonic.after(span);
-        while let Some(deadline) = self.groups.next_deadline().filter(|deadline| *deadline <= end) {
+        while let Some(deadline) = self
+            .groups
+            .next_deadline()
+            .filter(|deadline| *deadline <= end)
+        {
             self.set_time(deadline.max(self.now.monotonic));
             let outcome = self.groups.expire(self.now);
-            let is_done = !outcome.records.is_empty() || self.groups.next_deadline() != Some(deadline);
+            let is_done =
+                !outcome.records.is_empty() || self.groups.next_deadline() != Some(deadline);
             assert!(is_done, "nothing was due at a deadline");
             self.take(outcome);
         }
+
         self.set_time(end);
     }
 
     fn set_time(&mut self, monotonic: Instant) {
         let start = 1_700_000_000_000 - 1000;
-        self.now = Now { monotonic, wall: Timestamp(start + (monotonic.0 / 1_000_000) as i64) };
+        self.now = Now {
+            monotonic,
+            wall: Timestamp(start + (monotonic.0 / 1_000_000) as i64),
+        };
     }
 
     /// Publishes new metadata.
     fn change_cluster(&mut self, change: impl FnOnce(&mut FixedCluster)) {
         change(&mut self.cluster);
         self.cluster.version += 1;
-        self.groups.set_cluster(Some(Arc::new(self.cluster.clone())));
+        self.groups
+            .set_cluster(Some(Arc::new(self.cluster.clone())));
     }
 
     /// Another broker takes over: it has the log, and no soft state.
@@ -168,12 +193,19 @@ fn hard_state(groups: &Groups) -> HardState {
     let groups = groups.groups.values().map(|group| {
         let classic = &group.classic;
         let is_settled = matches!(classic.phase, Phase::Empty | Phase::Stable { .. });
+
         let members = classic.members().iter().map(|(member_id, member)| {
-            let subscription = member.metadata(&classic.protocol.clone().unwrap_or_default()).cloned();
+            let subscription = member
+                .metadata(&classic.protocol.clone().unwrap_or_default())
+                .cloned();
             let timeouts = (member.session_timeout, member.rebalance_timeout);
             let client = (&member.client_id, &member.client_host, &member.instance_id);
-            format!("{member_id} {client:?} {timeouts:?} {subscription:?} {:?}", member.assignment)
+            format!(
+                "{member_id} {client:?} {timeouts:?} {subscription:?} {:?}",
+                member.assignment
+            )
         });
+
         let described = format!(
             "{:?} {:?} {:?}: {:?}",
             (classic.generation, &classic.since),
@@ -181,24 +213,41 @@ fn hard_state(groups: &Groups) -> HardState {
             classic.leader,
             members.collect::<Vec<_>>()
         );
+
         let described = (is_settled && classic.is_recorded).then_some(described);
         (
             group.id.clone(),
-            (described, group.typed.as_ref().map(|typed| typed.tombstones(&group.id)), group.offsets.clone()),
+            (
+                described,
+                group
+                    .typed
+                    .as_ref()
+                    .map(|typed| typed.tombstones(&group.id)),
+                group.offsets.clone(),
+            ),
         )
     });
     groups.collect()
 }
 
 fn caller(client_id: &str, version: i16) -> Caller {
-    let (client_id, client_host) = (Str::copy_from(client_id), Str::from("/10.0.0.1"));
-    Caller { version, client_id, client_host, client: None }
+    let client_id = Str::copy_from(client_id);
+    let client_host = Str::from("/10.0.0.1");
+    Caller {
+        version,
+        client_id,
+        client_host,
+        client: None,
+    }
 }
 
 /// The protocols of a consumer that subscribes to `topics`.
 fn protocols(names: &[&str], topics: &[&str]) -> Vec<JoinGroupRequestProtocol> {
     let topics = topics.iter().map(|topic| Str::copy_from(topic)).collect();
-    let subscription = ConsumerProtocolSubscription { topics, ..ConsumerProtocolSubscription::default() };
+    let subscription = ConsumerProtocolSubscription {
+        topics,
+        ..ConsumerProtocolSubscription::default()
+    };
     let metadata = Bytes::from([&[0, 0][..], &encode(&subscription, 0).unwrap()].concat());
     let protocol = |name: &&str| JoinGroupRequestProtocol {
         name: Str::copy_from(name),
@@ -222,14 +271,19 @@ fn member_of(world: &mut World, group_id: &str, protocol_type: &str) -> Str {
             ..JoinGroupRequest::default()
         },
     });
+
     world.pass(SETTINGS.initial_rebalance_delay);
-    let Some((_, Reply::JoinGroup(joined))) = world.replies.pop() else { panic!("the member did not join") };
+    let Some((_, Reply::JoinGroup(joined))) = world.replies.pop() else {
+        panic!("the member did not join")
+    };
+
     let member_id = joined.member_id;
     let assignment = SyncGroupRequestAssignment {
         member_id: member_id.clone(),
         assignment: Bytes::from_static(b"P0"),
         ..SyncGroupRequestAssignment::default()
     };
+
     world.ask(Request::SyncGroup(SyncGroupRequest {
         group_id,
         generation_id: joined.generation_id,
@@ -237,6 +291,7 @@ fn member_of(world: &mut World, group_id: &str, protocol_type: &str) -> Str {
         assignments: vec![assignment],
         ..SyncGroupRequest::default()
     }));
+
     member_id
 }
 
@@ -248,5 +303,8 @@ fn beat(world: &mut World, group_id: &str, member_id: &Str) {
         member_id: member_id.clone(),
         ..HeartbeatRequest::default()
     };
-    assert_eq!(world.ask(Request::Heartbeat(request)), Reply::Heartbeat(HeartbeatResponse::default()));
+    assert_eq!(
+        world.ask(Request::Heartbeat(request)),
+        Reply::Heartbeat(HeartbeatResponse::default())
+    );
 }

@@ -31,6 +31,9 @@ mod tests {
     #[test]
     fn text_of_clients_is_escaped_and_shortened() {
         assert_eq!(Quoted("a\nb").to_string(), r#""a\nb""#);
-        assert_eq!(Quoted(&"ü".repeat(201)).to_string(), format!("\"{}\"...", "ü".repeat(200)));
+        assert_eq!(
+            Quoted(&"ü".repeat(201)).to_string(),
+            format!("\"{}\"...", "ü".repeat(200))
+        );
     }
 }

@@ -21,7 +21,9 @@ use milena_metadata::{
 use milena_types::{Instant, NodeId, Offset, Timestamp, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
-use milena_wire::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
+use milena_wire::messages::broker_registration_request::{
+    BrokerRegistrationRequest, Feature, Listener,
+};
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use milena_wire::metadata_record::MetadataRecord;
 
@@ -83,15 +85,25 @@ impl Controller {
             rules: Arc::new(Anything),
             security: Default::default(),
         };
+
         let core = Metadata::new(settings, Image::new());
-        let mut controller = Controller { core, now: Instant(1), incarnations: 0, records: 0, bytes: 0 };
+        let mut controller = Controller {
+            core,
+            now: Instant(1),
+            incarnations: 0,
+            records: 0,
+            bytes: 0,
+        };
         let outcome = controller.core.activate(controller.time(), None);
         controller.apply(&outcome.records);
         controller
     }
 
     fn time(&self) -> Now {
-        Now { monotonic: self.now, wall: Timestamp(0) }
+        Now {
+            monotonic: self.now,
+            wall: Timestamp(0),
+        }
     }
 
     fn apply(&mut self, records: &[MetadataRecord]) {
@@ -103,14 +115,32 @@ impl Controller {
 
     fn ask(&mut self, request: Request) -> Reply {
         self.incarnations += 1;
-        let entropy =
-            (0..request.entropy_needed()).map(|index| self.incarnations << 32 | index as u64).collect();
-        let quorum =
-            Some(Quorum { kraft_version: 1, unready: Vec::new(), own: NodeId(1000), others: Vec::new() });
-        let mut outcome =
-            self.core.decide(1, RequestInput { request, requester: None, entropy, quorum }, self.time());
+        let entropy = (0..request.entropy_needed())
+            .map(|index| self.incarnations << 32 | index as u64)
+            .collect();
+        let quorum = Some(Quorum {
+            kraft_version: 1,
+            unready: Vec::new(),
+            own: NodeId(1000),
+            others: Vec::new(),
+        });
+
+        let mut outcome = self.core.decide(
+            1,
+            RequestInput {
+                request,
+                requester: None,
+                entropy,
+                quorum,
+            },
+            self.time(),
+        );
         self.apply(&outcome.records);
-        outcome.replies.pop().expect("each request is answered at once").1
+        outcome
+            .replies
+            .pop()
+            .expect("each request is answered at once")
+            .1
     }
 
     fn register(&mut self, broker: i32) {
@@ -127,6 +157,7 @@ impl Controller {
             port: 9092,
             ..Default::default()
         };
+
         let request = BrokerRegistrationRequest {
             broker_id: broker,
             cluster_id: Str::from("AAAAAAAAAAAAAAAAAAAABQ"),
@@ -138,6 +169,7 @@ impl Controller {
             previous_broker_epoch: -1,
             ..Default::default()
         };
+
         match self.ask(Request::RegisterBroker(request)) {
             Reply::RegisterBroker(answer) => assert_eq!(answer.error_code, 0),
             other => panic!("{other:?}"),
@@ -148,10 +180,15 @@ impl Controller {
         let image = self.core.image();
         let request = BrokerHeartbeatRequest {
             broker_id: broker,
-            broker_epoch: image.broker(NodeId(broker)).expect("the broker is registered").epoch.get(),
+            broker_epoch: image
+                .broker(NodeId(broker))
+                .expect("the broker is registered")
+                .epoch
+                .get(),
             current_metadata_offset: image.next_offset().get(),
             ..Default::default()
         };
+
         match self.ask(Request::Heartbeat(request)) {
             Reply::Heartbeat(answer) => assert!(answer.error_code == 0 && !answer.is_fenced),
             other => panic!("{other:?}"),
@@ -165,9 +202,11 @@ impl Controller {
             replication_factor: 3,
             ..Default::default()
         };
-        match self
-            .ask(Request::CreateTopics(CreateTopicsRequest { topics: vec![topic], ..Default::default() }))
-        {
+
+        match self.ask(Request::CreateTopics(CreateTopicsRequest {
+            topics: vec![topic],
+            ..Default::default()
+        })) {
             Reply::CreateTopics(answer) => assert_eq!(answer.topics[0].error_code, 0),
             other => panic!("{other:?}"),
         }
@@ -177,7 +216,9 @@ impl Controller {
     fn lose(&mut self, silent: i32) {
         for _ in 0..10 {
             self.now = self.now.after(SESSION / 9);
-            (0..BROKERS).filter(|broker| *broker != silent).for_each(|broker| self.beat(broker));
+            (0..BROKERS)
+                .filter(|broker| *broker != silent)
+                .for_each(|broker| self.beat(broker));
         }
     }
 
@@ -188,8 +229,11 @@ impl Controller {
 }
 
 fn size(records: &[MetadataRecord]) -> usize {
-    let size =
-        |record: &MetadataRecord| record.encode_at(record.version_newest()).map_or(0, |bytes| bytes.len());
+    let size = |record: &MetadataRecord| {
+        record
+            .encode_at(record.version_newest())
+            .map_or(0, |bytes| bytes.len())
+    };
     records.iter().map(size).sum()
 }
 
@@ -212,31 +256,57 @@ fn main() {
     let topics = asked.unwrap_or(PARTITIONS).div_ceil(EACH);
     let mut controller = Controller::new();
     let row = |what: &str, value: String| println!("| {what} | {value} |");
-    println!("| {BROKERS} brokers, {} partitions of three replicas | |\n| --- | ---: |", topics * EACH);
+    println!(
+        "| {BROKERS} brokers, {} partitions of three replicas | |\n| --- | ---: |",
+        topics * EACH
+    );
+
     for broker in 0..BROKERS {
         controller.register(broker);
         controller.beat(broker);
     }
+
     let before = resident_mib();
-    let took = timed(|| (0..topics).for_each(|number| controller.create(format!("topic-{number}"))));
-    row("ms to create a topic of 1,000 partitions", format!("{:.2}", took / topics as f64));
-    row("MiB for the image", format!("{:.0}", resident_mib() - before));
+    let took =
+        timed(|| (0..topics).for_each(|number| controller.create(format!("topic-{number}"))));
+    row(
+        "ms to create a topic of 1,000 partitions",
+        format!("{:.2}", took / topics as f64),
+    );
+    row(
+        "MiB for the image",
+        format!("{:.0}", resident_mib() - before),
+    );
+
     let took = timed(|| (0..BROKERS).for_each(|broker| controller.beat(broker)));
-    row("µs for a heartbeat", format!("{:.1}", took * 1000.0 / f64::from(BROKERS)));
+    row(
+        "µs for a heartbeat",
+        format!("{:.1}", took * 1000.0 / f64::from(BROKERS)),
+    );
     controller.lose(7);
+
     let took = timed(|| controller.expire());
     row("ms to fence a silent broker", format!("{took:.1}"));
     row("partitions that change", controller.records.to_string());
     row("KiB of records", (controller.bytes / 1024).to_string());
+
     let took = timed(|| controller.register(7));
     row("ms to register it again", format!("{took:.1}"));
     let took = timed(|| controller.beat(7));
     row("ms to unfence it", format!("{took:.1}"));
+
     let mut records = Vec::new();
     let took = timed(|| records = controller.core.image().to_records());
     row("ms to convert the image to records", format!("{took:.0}"));
-    row("MiB of the records", format!("{:.1}", size(&records) as f64 / 1_048_576.0));
+    row(
+        "MiB of the records",
+        format!("{:.1}", size(&records) as f64 / 1_048_576.0),
+    );
+
     let end = controller.core.image().next_offset();
     let took = timed(|| drop(Image::restore(&records, Offset(end.get()))));
-    row("ms to restore an image from the records", format!("{took:.0}"));
+    row(
+        "ms to restore an image from the records",
+        format!("{took:.0}"),
+    );
 }

@@ -26,6 +26,7 @@ pub fn describe_acls(image: &Image, request: &DescribeAclsRequest) -> DescribeAc
         (one.resource_type, one.pattern_type, &one.name)
             == (next.resource_type, next.pattern_type, &next.name)
     });
+
     let resources = patterns.map(|group| {
         let acls = group.iter().map(|(_, acl)| AclDescription {
             principal: Str::copy_from(&acl.principal),
@@ -34,6 +35,7 @@ pub fn describe_acls(image: &Image, request: &DescribeAclsRequest) -> DescribeAc
             permission_type: acl.permission.code(),
             ..Default::default()
         });
+
         let (_, first) = group[0];
         DescribeAclsResource {
             resource_type: first.resource_type.code(),
@@ -43,5 +45,9 @@ pub fn describe_acls(image: &Image, request: &DescribeAclsRequest) -> DescribeAc
             ..Default::default()
         }
     });
-    DescribeAclsResponse { resources: resources.collect(), ..Default::default() }
+
+    DescribeAclsResponse {
+        resources: resources.collect(),
+        ..Default::default()
+    }
 }

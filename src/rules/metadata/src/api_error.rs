@@ -16,7 +16,10 @@ impl ApiError {
     /// `code`, explained by `message`.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> ApiError {
         milena_probe::always!(code.is_error(), "an API error needs an error code");
-        ApiError { code, message: message.into() }
+        ApiError {
+            code,
+            message: message.into(),
+        }
     }
 
     /// The error code of a response with this result.

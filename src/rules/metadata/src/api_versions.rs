@@ -22,27 +22,42 @@ fn is_software_name(name: &str) -> bool {
     let ends = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
     ends(name.chars().next())
         && ends(name.chars().next_back())
-        && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-'))
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-'))
 }
 
 /// Adds the supported and the finalized feature levels to `response`. The level of `kraft.version` is not in
 /// the image: the quorum stores it.
-pub fn add_features(version: i16, image: &Image, kraft_version: i16, response: &mut ApiVersionsResponse) {
+pub fn add_features(
+    version: i16,
+    image: &Image,
+    kraft_version: i16,
+    response: &mut ApiVersionsResponse,
+) {
     // before version 4, a minimum of 0 breaks clients, so such features are left out (KAFKA-17492)
-    let visible = supported_features().iter().filter(|(_, levels)| version >= 4 || *levels.start() > 0);
+    let visible = supported_features()
+        .iter()
+        .filter(|(_, levels)| version >= 4 || *levels.start() > 0);
     let supported = visible.map(|(name, levels)| SupportedFeatureKey {
         name: Str::from(*name),
         min_version: *levels.start(),
         max_version: *levels.end(),
         ..Default::default()
     });
+
     let own = (kraft_version > 0).then_some((KRAFT_VERSION, kraft_version));
-    let finalized = image.finalized_features().chain(own).map(|(name, level)| FinalizedFeatureKey {
-        name: Str::copy_from(name),
-        min_version_level: level,
-        max_version_level: level,
-        ..Default::default()
-    });
+    let finalized =
+        image
+            .finalized_features()
+            .chain(own)
+            .map(|(name, level)| FinalizedFeatureKey {
+                name: Str::copy_from(name),
+                min_version_level: level,
+                max_version_level: level,
+                ..Default::default()
+            });
+
     let last: Offset = image.next_offset().plus(-1);
     response.supported_features = supported.collect();
     response.finalized_features_epoch = last.get();

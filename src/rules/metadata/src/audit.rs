@@ -15,25 +15,44 @@ pub(crate) fn change(image: &Image, record: &MetadataRecord) -> Option<String> {
     Some(match record {
         MetadataRecord::Topic(topic) => format!("created topic {:?}", topic.name.as_str()),
         MetadataRecord::RemoveTopic(topic) => {
-            format!("deleted topic {:?}", image.topic_by_id(topic.topic_id)?.name.as_str())
+            format!(
+                "deleted topic {:?}",
+                image.topic_by_id(topic.topic_id)?.name.as_str()
+            )
         }
         MetadataRecord::Config(config) => config_change(config),
         MetadataRecord::FeatureLevel(feature) => {
-            format!("set feature {:?} to level {}", feature.name.as_str(), feature.feature_level)
+            format!(
+                "set feature {:?} to level {}",
+                feature.name.as_str(),
+                feature.feature_level
+            )
         }
-        MetadataRecord::UnregisterBroker(broker) => format!("unregistered broker {}", broker.broker_id),
+        MetadataRecord::UnregisterBroker(broker) => {
+            format!("unregistered broker {}", broker.broker_id)
+        }
         MetadataRecord::UnregisterController(controller) => {
             format!("unregistered controller {}", controller.controller_id)
         }
-        MetadataRecord::AccessControlEntry(acl) => format!("created ACL: {}", AclBinding::from_record(acl)),
+        MetadataRecord::AccessControlEntry(acl) => {
+            format!("created ACL: {}", AclBinding::from_record(acl))
+        }
         MetadataRecord::RemoveAccessControlEntry(acl) => {
             format!("deleted ACL: {}", image.acls().get(acl.id)?)
         }
         MetadataRecord::UserScramCredential(user) => {
-            format!("set the {} credential of user {:?}", mechanism(user.mechanism)?, user.name.as_str())
+            format!(
+                "set the {} credential of user {:?}",
+                mechanism(user.mechanism)?,
+                user.name.as_str()
+            )
         }
         MetadataRecord::RemoveUserScramCredential(user) => {
-            format!("deleted the {} credential of user {:?}", mechanism(user.mechanism)?, user.name.as_str())
+            format!(
+                "deleted the {} credential of user {:?}",
+                mechanism(user.mechanism)?,
+                user.name.as_str()
+            )
         }
         MetadataRecord::DelegationToken(token) => format!(
             "stored delegation token {} of {:?}, valid until {}",
@@ -50,13 +69,21 @@ pub(crate) fn change(image: &Image, record: &MetadataRecord) -> Option<String> {
 }
 
 fn config_change(config: &ConfigRecord) -> String {
-    let verb = if config.value.is_some() { "set" } else { "deleted" };
+    let verb = if config.value.is_some() {
+        "set"
+    } else {
+        "deleted"
+    };
     let kind = match config.resource_type {
         ConfigResource::TOPIC => "topic",
         ConfigResource::GROUP => "group",
         _ => "broker",
     };
-    format!("{verb} {:?} of {kind} {:?}", config.name.as_str(), config.resource_name.as_str())
+    format!(
+        "{verb} {:?} of {kind} {:?}",
+        config.name.as_str(),
+        config.resource_name.as_str()
+    )
 }
 
 fn quota_change(quota: &ClientQuotaRecord) -> String {
@@ -64,9 +91,11 @@ fn quota_change(quota: &ClientQuotaRecord) -> String {
         Some(name) => format!("{} {:?}", part.entity_type, name.as_str()),
         None => format!("the default {}", part.entity_type),
     });
+
     let entity = parts.collect::<Vec<_>>().join(" and ");
-    match quota.remove {
-        true => format!("deleted quota {} of {entity}", quota.key),
-        false => format!("set quota {}={} of {entity}", quota.key, quota.value),
+    if quota.remove {
+        format!("deleted quota {} of {entity}", quota.key)
+    } else {
+        format!("set quota {}={} of {entity}", quota.key, quota.value)
     }
 }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_security::quota::Entity;
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::describe_client_quotas_request::{ComponentData, DescribeClientQuotasRequest};
+use milena_wire::messages::describe_client_quotas_request::{
+    ComponentData, DescribeClientQuotasRequest,
+};
 use milena_wire::messages::describe_client_quotas_response::{
     DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
 };
@@ -38,7 +40,11 @@ pub fn describe_client_quotas(
             };
         }
     };
-    let found = image.client_quotas().iter().filter(|(entity, _)| matches(&filter, request.strict, entity));
+
+    let found = image
+        .client_quotas()
+        .iter()
+        .filter(|(entity, _)| matches(&filter, request.strict, entity));
     let value = |(key, value): (&String, &f64)| ValueData {
         key: Str::copy_from(key),
         value: *value,
@@ -49,7 +55,10 @@ pub fn describe_client_quotas(
         values: values.iter().map(value).collect(),
         ..Default::default()
     });
-    DescribeClientQuotasResponse { entries: Some(entries.collect()), ..Default::default() }
+    DescribeClientQuotasResponse {
+        entries: Some(entries.collect()),
+        ..Default::default()
+    }
 }
 
 fn part((entity_type, name): (&'static str, Option<&str>)) -> EntityData {
@@ -70,12 +79,15 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
             return invalid("Invalid empty entity type.".to_owned());
         }
         if filter.contains_key(entity_type) {
-            return invalid(format!("Entity type {entity_type} cannot appear more than once in the filter."));
+            return invalid(format!(
+                "Entity type {entity_type} cannot appear more than once in the filter."
+            ));
         }
         if ![Entity::IP, Entity::USER, Entity::CLIENT_ID].contains(&entity_type) {
             let message = format!("Unsupported entity type {entity_type}");
             return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
         }
+
         let wanted = match (component.match_type, &component.r#match) {
             (0, Some(name)) => Wanted::Exactly(Some(name.to_string())),
             (0, None) => {
@@ -86,7 +98,11 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
             (1, None) => Wanted::Exactly(None),
             (2, None) => Wanted::Any,
             (1 | 2, Some(_)) => {
-                let name = if component.match_type == 1 { "DEFAULT" } else { "SPECIFIED" };
+                let name = if component.match_type == 1 {
+                    "DEFAULT"
+                } else {
+                    "SPECIFIED"
+                };
                 return invalid(format!(
                     "Request specified MATCH_TYPE_{name}, but also specified a match string."
                 ));
@@ -95,6 +111,7 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
         };
         filter.insert(entity_type.to_owned(), wanted);
     }
+
     let types: BTreeSet<&str> = filter.keys().map(String::as_str).collect();
     if types.contains(Entity::IP) && types.len() > 1 {
         return invalid(
@@ -103,6 +120,7 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
                 .to_owned(),
         );
     }
+
     Ok(filter)
 }
 
@@ -110,10 +128,13 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
 fn matches(filter: &BTreeMap<String, Wanted>, is_strict: bool, entity: &Entity) -> bool {
     let parts = entity.parts();
     let is_wanted = |(entity_type, wanted): (&String, &Wanted)| {
-        parts.iter().find(|(kind, _)| kind == entity_type).is_some_and(|(_, name)| match wanted {
-            Wanted::Any => true,
-            Wanted::Exactly(wanted) => wanted.as_deref() == *name,
-        })
+        parts
+            .iter()
+            .find(|(kind, _)| kind == entity_type)
+            .is_some_and(|(_, name)| match wanted {
+                Wanted::Any => true,
+                Wanted::Exactly(wanted) => wanted.as_deref() == *name,
+            })
     };
     filter.iter().all(is_wanted) && (!is_strict || filter.len() == parts.len())
 }
@@ -121,7 +142,9 @@ fn matches(filter: &BTreeMap<String, Wanted>, is_strict: bool, entity: &Entity) 
 #[cfg(test)]
 mod tests {
     use milena_types::Offset;
-    use milena_wire::messages::client_quota_record::{ClientQuotaRecord, EntityData as RecordEntity};
+    use milena_wire::messages::client_quota_record::{
+        ClientQuotaRecord, EntityData as RecordEntity,
+    };
     use milena_wire::metadata_record::MetadataRecord;
 
     use super::*;
@@ -145,6 +168,7 @@ mod tests {
             };
             image.apply(&MetadataRecord::ClientQuota(record), Offset(offset));
         }
+
         image
     }
 
@@ -153,22 +177,38 @@ mod tests {
         filter: &[(&'static str, i8, Option<&'static str>)],
         strict: bool,
     ) -> Result<Vec<String>, i16> {
-        let components = filter.iter().map(|(entity_type, match_type, name)| ComponentData {
-            entity_type: Str::from(*entity_type),
-            match_type: *match_type,
-            r#match: name.map(Str::from),
+        let components = filter
+            .iter()
+            .map(|(entity_type, match_type, name)| ComponentData {
+                entity_type: Str::from(*entity_type),
+                match_type: *match_type,
+                r#match: name.map(Str::from),
+                ..Default::default()
+            });
+
+        let request = DescribeClientQuotasRequest {
+            components: components.collect(),
+            strict,
             ..Default::default()
-        });
-        let request =
-            DescribeClientQuotasRequest { components: components.collect(), strict, ..Default::default() };
+        };
         let response = describe_client_quotas(image, &request);
+
         let text = |entry: EntryData| {
-            let entity =
-                entry.entity.iter().map(|part| part.entity_name.as_deref().unwrap_or("*").to_owned());
-            let values = entry.values.iter().map(|value| format!("{}={}", value.key, value.value));
+            let entity = entry
+                .entity
+                .iter()
+                .map(|part| part.entity_name.as_deref().unwrap_or("*").to_owned());
+            let values = entry
+                .values
+                .iter()
+                .map(|value| format!("{}={}", value.key, value.value));
             entity.chain(values).collect::<Vec<_>>().join(" ")
         };
-        response.entries.map(|all| all.into_iter().map(text).collect()).ok_or(response.error_code)
+
+        response
+            .entries
+            .map(|all| all.into_iter().map(text).collect())
+            .ok_or(response.error_code)
     }
 
     #[test]
@@ -177,24 +217,59 @@ mod tests {
             (&[("user", Some("ann"))], "producer_byte_rate", 1.0),
             (&[("user", Some("ann"))], "consumer_byte_rate", 2.0),
             (&[("user", None)], "request_percentage", 3.0),
-            (&[("user", Some("ann")), ("client-id", Some("app"))], "producer_byte_rate", 4.0),
-            (&[("ip", Some("127.0.0.1"))], "connection_creation_rate", 5.0),
+            (
+                &[("user", Some("ann")), ("client-id", Some("app"))],
+                "producer_byte_rate",
+                4.0,
+            ),
+            (
+                &[("ip", Some("127.0.0.1"))],
+                "connection_creation_rate",
+                5.0,
+            ),
         ]);
+
         let ann = "ann consumer_byte_rate=2 producer_byte_rate=1".to_owned();
         let app = "app ann producer_byte_rate=4".to_owned();
         let default = "* request_percentage=3".to_owned();
         assert_eq!(ask(&image, &[], false).map(|all| all.len()), Ok(4));
         assert_eq!(ask(&image, &[], true), Ok(vec![]));
-        assert_eq!(ask(&image, &[("user", 0, Some("ann"))], false), Ok(vec![ann.clone(), app.clone()]));
-        assert_eq!(ask(&image, &[("user", 0, Some("ann"))], true), Ok(vec![ann.clone()]));
-        assert_eq!(ask(&image, &[("user", 1, None)], true), Ok(vec![default.clone()]));
-        assert_eq!(ask(&image, &[("user", 2, None)], true), Ok(vec![default, ann]));
-        assert_eq!(ask(&image, &[("user", 2, None), ("client-id", 2, None)], true), Ok(vec![app]));
-        let (invalid, unsupported) = (ErrorCode::InvalidRequest.code(), ErrorCode::UnsupportedVersion.code());
+        assert_eq!(
+            ask(&image, &[("user", 0, Some("ann"))], false),
+            Ok(vec![ann.clone(), app.clone()])
+        );
+        assert_eq!(
+            ask(&image, &[("user", 0, Some("ann"))], true),
+            Ok(vec![ann.clone()])
+        );
+        assert_eq!(
+            ask(&image, &[("user", 1, None)], true),
+            Ok(vec![default.clone()])
+        );
+        assert_eq!(
+            ask(&image, &[("user", 2, None)], true),
+            Ok(vec![default, ann])
+        );
+        assert_eq!(
+            ask(&image, &[("user", 2, None), ("client-id", 2, None)], true),
+            Ok(vec![app])
+        );
+
+        let invalid = ErrorCode::InvalidRequest.code();
+        let unsupported = ErrorCode::UnsupportedVersion.code();
         assert_eq!(ask(&image, &[("user", 0, None)], false), Err(invalid));
-        assert_eq!(ask(&image, &[("user", 1, Some("ann"))], false), Err(invalid));
-        assert_eq!(ask(&image, &[("user", 2, None), ("user", 1, None)], false), Err(invalid));
-        assert_eq!(ask(&image, &[("user", 2, None), ("ip", 2, None)], false), Err(invalid));
+        assert_eq!(
+            ask(&image, &[("user", 1, Some("ann"))], false),
+            Err(invalid)
+        );
+        assert_eq!(
+            ask(&image, &[("user", 2, None), ("user", 1, None)], false),
+            Err(invalid)
+        );
+        assert_eq!(
+            ask(&image, &[("user", 2, None), ("ip", 2, None)], false),
+            Err(invalid)
+        );
         assert_eq!(ask(&image, &[("group", 2, None)], false), Err(unsupported));
     }
 }

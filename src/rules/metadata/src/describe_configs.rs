@@ -4,14 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::{
-    DescribeTarget, Described, Dynamic, Settings, describe_broker, describe_cluster, describe_group,
-    describe_topic, only_named,
+    DescribeTarget, Described, Dynamic, Settings, describe_broker, describe_cluster,
+    describe_group, describe_topic, only_named,
 };
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
-use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use milena_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
 use milena_wire::messages::describe_configs_response::{
-    DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
+    DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult,
+    DescribeConfigsSynonym,
 };
 
 use crate::image::{ConfigResource, Image};
@@ -34,9 +37,12 @@ pub fn describe_configs(
     let resources = request.resources.iter().filter(|resource| {
         let keys = resource.configuration_keys.as_ref();
         let keys = keys.map(|keys| keys.iter().map(Str::as_bytes).collect::<Vec<_>>());
-        let choices = seen.entry((resource.resource_type, resource.resource_name.as_bytes())).or_default();
+        let choices = seen
+            .entry((resource.resource_type, resource.resource_name.as_bytes()))
+            .or_default();
         choices.len() < CHOICES_MAX && choices.insert(keys)
     });
+
     let results = resources.map(|resource| {
         let mut result = match describe(image, (node, settings), resource) {
             Ok((all, target)) => selected(request, resource, all, target),
@@ -47,17 +53,24 @@ pub fn describe_configs(
                 ..Default::default()
             },
         };
-        (result.resource_type, result.resource_name) =
-            (resource.resource_type, resource.resource_name.detached());
+        result.resource_type = resource.resource_type;
+        result.resource_name = resource.resource_name.detached();
         result
     });
-    DescribeConfigsResponse { results: results.collect(), ..Default::default() }
+
+    DescribeConfigsResponse {
+        results: results.collect(),
+        ..Default::default()
+    }
 }
 
 /// The dynamic configuration of `node`.
 pub fn dynamic(image: &Image, node: NodeId) -> Dynamic<'_> {
     let own = image.overrides(&ConfigResource::broker(node));
-    Dynamic { own, cluster: image.cluster_overrides() }
+    Dynamic {
+        own,
+        cluster: image.cluster_overrides(),
+    }
 }
 
 type Failure = (ErrorCode, Option<String>);
@@ -69,15 +82,24 @@ fn describe<'a>(
     resource: &'a DescribeConfigsResource,
 ) -> Result<(Vec<Described>, DescribeTarget<'a>), Failure> {
     let dynamic = dynamic(image, node);
-    let target = DescribeTarget::of(resource.resource_type, resource.resource_name.as_str(), node)
-        .map_err(|message| (ErrorCode::InvalidRequest, Some(message)))?;
+    let target = DescribeTarget::of(
+        resource.resource_type,
+        resource.resource_name.as_str(),
+        node,
+    )
+    .map_err(|message| (ErrorCode::InvalidRequest, Some(message)))?;
+
     let all = match target {
         DescribeTarget::Topic(name) => {
             check_topic_name(name).map_err(|error| (error.code, Some(error.message)))?;
-            image.topic(name).ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+            image
+                .topic(name)
+                .ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
             describe_topic(settings, image.topic_overrides(name), dynamic)
         }
-        DescribeTarget::Group(id) => describe_group(settings, image.overrides(&ConfigResource::group(id))),
+        DescribeTarget::Group(id) => {
+            describe_group(settings, image.overrides(&ConfigResource::group(id)))
+        }
         DescribeTarget::AllBrokers => describe_cluster(dynamic.cluster),
         DescribeTarget::ThisNode => describe_broker(settings, dynamic),
     };
@@ -91,10 +113,21 @@ fn selected(
     all: Vec<Described>,
     target: DescribeTarget<'_>,
 ) -> DescribeConfigsResult {
-    let keys: Vec<&str> = resource.configuration_keys.iter().flatten().map(|key| key.as_str()).collect();
+    let keys: Vec<&str> = resource
+        .configuration_keys
+        .iter()
+        .flatten()
+        .map(|key| key.as_str())
+        .collect();
     let wanted = only_named(all, &keys).into_iter();
-    let configs = wanted.map(|described| entry(request, described, target)).collect();
-    DescribeConfigsResult { error_message: None, configs, ..Default::default() }
+    let configs = wanted
+        .map(|described| entry(request, described, target))
+        .collect();
+    DescribeConfigsResult {
+        error_message: None,
+        configs,
+        ..Default::default()
+    }
 }
 
 fn entry(
@@ -108,7 +141,13 @@ fn entry(
         source: synonym.source as i8,
         ..Default::default()
     };
-    let synonyms = described.synonyms.iter().filter(|_| request.include_synonyms).map(synonym).collect();
+    let synonyms = described
+        .synonyms
+        .iter()
+        .filter(|_| request.include_synonyms)
+        .map(synonym)
+        .collect();
+
     let documentation = described.key.map(|key| Str::from(key.documentation()));
     DescribeConfigsResourceResult {
         name: Str::copy_from(&described.name),

@@ -58,58 +58,130 @@ macro_rules! reply {
 impl Request {
     /// The reply that gives `error` to all parts of this request.
     pub fn error_reply(&self, error: &ApiError) -> Reply {
-        let (error_code, error_message) = (error.code.code(), error.text());
+        let error_code = error.code.code();
+        let error_message = error.text();
         let expiry_timestamp_ms = Timestamp::NONE.get();
+
         match self {
             Request::CreateTopics(request) => {
-                let topics = request.topics.iter().map(|topic| failed_topic(&topic.name, error)).collect();
+                let topics = request
+                    .topics
+                    .iter()
+                    .map(|topic| failed_topic(&topic.name, error))
+                    .collect();
                 reply!(CreateTopics, CreateTopicsResponse { topics })
             }
-            Request::DeleteTopics(request) => Reply::DeleteTopics(delete_topics_error(request, error)),
-            Request::AlterConfigs(request) => Reply::AlterConfigs(alter_configs_error(request, error)),
-            Request::ReplaceConfigs(request) => Reply::ReplaceConfigs(replace_configs_error(request, error)),
-            Request::RegisterBroker(_) => reply!(RegisterBroker, BrokerRegistrationResponse { error_code }),
+            Request::DeleteTopics(request) => {
+                Reply::DeleteTopics(delete_topics_error(request, error))
+            }
+            Request::AlterConfigs(request) => {
+                Reply::AlterConfigs(alter_configs_error(request, error))
+            }
+            Request::ReplaceConfigs(request) => {
+                Reply::ReplaceConfigs(replace_configs_error(request, error))
+            }
+            Request::RegisterBroker(_) => {
+                reply!(RegisterBroker, BrokerRegistrationResponse { error_code })
+            }
             Request::RegisterController(_) => {
-                reply!(RegisterController, ControllerRegistrationResponse { error_code, error_message })
+                reply!(
+                    RegisterController,
+                    ControllerRegistrationResponse {
+                        error_code,
+                        error_message
+                    }
+                )
             }
             Request::Heartbeat(_) => reply!(Heartbeat, BrokerHeartbeatResponse { error_code }),
             Request::AllocateProducerIds(_) => {
-                reply!(AllocateProducerIds, AllocateProducerIdsResponse { error_code })
+                reply!(
+                    AllocateProducerIds,
+                    AllocateProducerIdsResponse { error_code }
+                )
             }
-            Request::AlterPartition(_) => reply!(AlterPartition, AlterPartitionResponse { error_code }),
+            Request::AlterPartition(_) => {
+                reply!(AlterPartition, AlterPartitionResponse { error_code })
+            }
             Request::AssignDirectories(_) => {
-                reply!(AssignDirectories, AssignReplicasToDirsResponse { error_code })
+                reply!(
+                    AssignDirectories,
+                    AssignReplicasToDirsResponse { error_code }
+                )
             }
-            Request::ElectLeaders(request) => Reply::ElectLeaders(elect_leaders_error(request, error)),
+            Request::ElectLeaders(request) => {
+                Reply::ElectLeaders(elect_leaders_error(request, error))
+            }
             Request::CreatePartitions(request) => {
-                let results = request.topics.iter().map(|topic| partitions_created(&topic.name, Some(error)));
-                reply!(CreatePartitions, CreatePartitionsResponse { results: results.collect() })
+                let results = request
+                    .topics
+                    .iter()
+                    .map(|topic| partitions_created(&topic.name, Some(error)));
+                reply!(
+                    CreatePartitions,
+                    CreatePartitionsResponse {
+                        results: results.collect()
+                    }
+                )
             }
-            Request::UpdateFeatures(request) => Reply::UpdateFeatures(features_updated(request, Some(error))),
+            Request::UpdateFeatures(request) => {
+                Reply::UpdateFeatures(features_updated(request, Some(error)))
+            }
             Request::AlterReassignments(request) => {
                 Reply::AlterReassignments(reassignments_error(request, error))
             }
             Request::ListReassignments(_) => {
-                reply!(ListReassignments, ListPartitionReassignmentsResponse { error_code, error_message })
+                reply!(
+                    ListReassignments,
+                    ListPartitionReassignmentsResponse {
+                        error_code,
+                        error_message
+                    }
+                )
             }
             Request::UnregisterController(_) => {
-                reply!(UnregisterController, UnregisterControllerResponse { error_code, error_message })
+                reply!(
+                    UnregisterController,
+                    UnregisterControllerResponse {
+                        error_code,
+                        error_message
+                    }
+                )
             }
             Request::UnregisterBroker(_) => {
-                reply!(UnregisterBroker, UnregisterBrokerResponse { error_code, error_message })
+                reply!(
+                    UnregisterBroker,
+                    UnregisterBrokerResponse {
+                        error_code,
+                        error_message
+                    }
+                )
             }
             Request::CreateAcls(request) => Reply::CreateAcls(create_acls_error(request, error)),
             Request::DeleteAcls(request) => Reply::DeleteAcls(delete_acls_error(request, error)),
-            Request::AlterClientQuotas(request) => Reply::AlterClientQuotas(quotas_error(request, error)),
+            Request::AlterClientQuotas(request) => {
+                Reply::AlterClientQuotas(quotas_error(request, error))
+            }
             Request::AlterScramCredentials(request) => {
                 Reply::AlterScramCredentials(scram_error(request, error))
             }
             Request::CreateToken(_) => Reply::CreateToken(create_token_error(error)),
             Request::RenewToken(_) => {
-                reply!(RenewToken, RenewDelegationTokenResponse { error_code, expiry_timestamp_ms })
+                reply!(
+                    RenewToken,
+                    RenewDelegationTokenResponse {
+                        error_code,
+                        expiry_timestamp_ms
+                    }
+                )
             }
             Request::ExpireToken(_) => {
-                reply!(ExpireToken, ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms })
+                reply!(
+                    ExpireToken,
+                    ExpireDelegationTokenResponse {
+                        error_code,
+                        expiry_timestamp_ms
+                    }
+                )
             }
         }
     }
@@ -130,8 +202,14 @@ fn delete_acls_error(request: &DeleteAclsRequest, error: &ApiError) -> DeleteAcl
 }
 
 fn quotas_error(request: &AlterClientQuotasRequest, error: &ApiError) -> AlterClientQuotasResponse {
-    let entries = request.entries.iter().map(|entry| quota_altered(entry, Some(error)));
-    AlterClientQuotasResponse { entries: entries.collect(), ..Default::default() }
+    let entries = request
+        .entries
+        .iter()
+        .map(|entry| quota_altered(entry, Some(error)));
+    AlterClientQuotasResponse {
+        entries: entries.collect(),
+        ..Default::default()
+    }
 }
 
 fn scram_error(
@@ -139,64 +217,111 @@ fn scram_error(
     error: &ApiError,
 ) -> AlterUserScramCredentialsResponse {
     let deleted = request.deletions.iter().map(|one| &one.name);
-    let users: BTreeSet<_> = deleted.chain(request.upsertions.iter().map(|one| &one.name)).collect();
-    let results = users.into_iter().map(|user| credential_altered(user, Some(error)));
-    AlterUserScramCredentialsResponse { results: results.collect(), ..Default::default() }
+    let users: BTreeSet<_> = deleted
+        .chain(request.upsertions.iter().map(|one| &one.name))
+        .collect();
+    let results = users
+        .into_iter()
+        .map(|user| credential_altered(user, Some(error)));
+    AlterUserScramCredentialsResponse {
+        results: results.collect(),
+        ..Default::default()
+    }
 }
 
 fn create_token_error(error: &ApiError) -> CreateDelegationTokenResponse {
     let unknown = Principal::anonymous();
-    CreateDelegationTokenResponse { error_code: error.code.code(), ..token_response(&unknown, &unknown) }
+    CreateDelegationTokenResponse {
+        error_code: error.code.code(),
+        ..token_response(&unknown, &unknown)
+    }
 }
 
 fn reassignments_error(
     request: &AlterPartitionReassignmentsRequest,
     error: &ApiError,
 ) -> AlterPartitionReassignmentsResponse {
-    let (error_code, error_message) = (error.code.code(), error.text());
+    let error_code = error.code.code();
+    let error_message = error.text();
     let failed = |partition_index| ReassignablePartitionResponse {
         partition_index,
         error_code,
         error_message: error_message.clone(),
         ..Default::default()
     };
-    let responses = request.topics.iter().map(|topic| ReassignableTopicResponse {
-        name: topic.name.detached(),
-        partitions: topic.partitions.iter().map(|partition| failed(partition.partition_index)).collect(),
-        ..Default::default()
-    });
+
+    let responses = request
+        .topics
+        .iter()
+        .map(|topic| ReassignableTopicResponse {
+            name: topic.name.detached(),
+            partitions: topic
+                .partitions
+                .iter()
+                .map(|partition| failed(partition.partition_index))
+                .collect(),
+            ..Default::default()
+        });
     let responses = responses.collect();
-    AlterPartitionReassignmentsResponse { error_code, error_message, responses, ..Default::default() }
+    AlterPartitionReassignmentsResponse {
+        error_code,
+        error_message,
+        responses,
+        ..Default::default()
+    }
 }
 
 /// Version 0 has errors only for partitions.
 fn elect_leaders_error(request: &ElectLeadersRequest, error: &ApiError) -> ElectLeadersResponse {
-    let (error_code, error_message) = (error.code.code(), error.text());
+    let error_code = error.code.code();
+    let error_message = error.text();
     let failed = |id: &i32| PartitionResult {
         partition_id: *id,
         error_code,
         error_message: error_message.clone(),
         ..Default::default()
     };
-    let results = request.topic_partitions.iter().flatten().map(|topic| ReplicaElectionResult {
-        topic: topic.topic.detached(),
-        partition_result: topic.partitions.iter().map(failed).collect(),
+
+    let results = request
+        .topic_partitions
+        .iter()
+        .flatten()
+        .map(|topic| ReplicaElectionResult {
+            topic: topic.topic.detached(),
+            partition_result: topic.partitions.iter().map(failed).collect(),
+            ..Default::default()
+        });
+
+    ElectLeadersResponse {
+        error_code,
+        replica_election_results: results.collect(),
         ..Default::default()
-    });
-    ElectLeadersResponse { error_code, replica_election_results: results.collect(), ..Default::default() }
+    }
 }
 
 fn alter_configs_error(
     request: &IncrementalAlterConfigsRequest,
     error: &ApiError,
 ) -> IncrementalAlterConfigsResponse {
-    let responses = request.resources.iter().map(|resource| altered(resource, Some(error)));
-    IncrementalAlterConfigsResponse { responses: responses.collect(), ..Default::default() }
+    let responses = request
+        .resources
+        .iter()
+        .map(|resource| altered(resource, Some(error)));
+    IncrementalAlterConfigsResponse {
+        responses: responses.collect(),
+        ..Default::default()
+    }
 }
 
 fn replace_configs_error(request: &AlterConfigsRequest, error: &ApiError) -> AlterConfigsResponse {
-    let responses = request.resources.iter().map(|resource| replaced(resource, Some(error)));
-    AlterConfigsResponse { responses: responses.collect(), ..Default::default() }
+    let responses = request
+        .resources
+        .iter()
+        .map(|resource| replaced(resource, Some(error)));
+    AlterConfigsResponse {
+        responses: responses.collect(),
+        ..Default::default()
+    }
 }
 
 /// An error for every topic, whether the request names it or gives its id.
@@ -208,10 +333,19 @@ fn delete_topics_error(request: &DeleteTopicsRequest, error: &ApiError) -> Delet
         error_message: error.text(),
         ..Default::default()
     };
-    let by_name = request.topic_names.iter().map(|name| failed(Some(name.detached()), Default::default()));
-    let by_state = request
-        .topics
+
+    let by_name = request
+        .topic_names
         .iter()
-        .map(|topic| failed(topic.name.as_ref().map(|name| name.detached()), topic.topic_id));
-    DeleteTopicsResponse { responses: by_name.chain(by_state).collect(), ..Default::default() }
+        .map(|name| failed(Some(name.detached()), Default::default()));
+    let by_state = request.topics.iter().map(|topic| {
+        failed(
+            topic.name.as_ref().map(|name| name.detached()),
+            topic.topic_id,
+        )
+    });
+    DeleteTopicsResponse {
+        responses: by_name.chain(by_state).collect(),
+        ..Default::default()
+    }
 }

@@ -64,12 +64,17 @@ pub fn supported_features() -> &'static [(&'static str, RangeInclusive<i16>)] {
 
 /// The supported levels of a feature; `None` if the feature is unknown.
 pub(crate) fn supported_levels(name: &str) -> Option<RangeInclusive<i16>> {
-    SUPPORTED.iter().find(|(known, _)| *known == name).map(|(_, levels)| levels.clone())
+    SUPPORTED
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, levels)| levels.clone())
 }
 
 /// Whether `newer` may have written records that the level `older` of [`METADATA_VERSION`] cannot read.
 pub(crate) fn changes_metadata(older: i16, newer: i16) -> bool {
-    CHANGED_METADATA.iter().any(|level| older < *level && *level <= newer)
+    CHANGED_METADATA
+        .iter()
+        .any(|level| older < *level && *level <= newer)
 }
 
 /// The Kafka releases with which a new cluster can start, with the levels that differ from the newest ones
@@ -78,7 +83,14 @@ const RELEASES: [(&str, &[(&str, i16)]); 5] = [
     ("4.4", &[]),
     ("4.3", &[(METADATA_VERSION, 30), ("share.version", 1)]),
     ("4.2", &[(METADATA_VERSION, 29), ("share.version", 1)]),
-    ("4.1", &[(METADATA_VERSION, 27), ("share.version", 0), ("streams.version", 0)]),
+    (
+        "4.1",
+        &[
+            (METADATA_VERSION, 27),
+            ("share.version", 0),
+            ("streams.version", 0),
+        ],
+    ),
     (
         "4.0",
         &[
@@ -93,7 +105,9 @@ const RELEASES: [(&str, &[(&str, i16)]); 5] = [
 /// The feature levels in a new cluster's log: the newest level of each.
 pub fn initial_levels() -> Vec<(String, i16)> {
     let named = SUPPORTED.iter().filter(|(name, _)| *name != KRAFT_VERSION);
-    named.map(|(name, levels)| ((*name).to_owned(), *levels.end())).collect()
+    named
+        .map(|(name, levels)| ((*name).to_owned(), *levels.end()))
+        .collect()
 }
 
 /// The feature levels of a Kafka release. The error lists the known releases.
@@ -103,8 +117,12 @@ pub fn levels_of_release(release: &str) -> Result<Vec<(String, i16)>, String> {
         let names = RELEASES.map(|(name, _)| name).join(", ");
         format!("a cluster cannot start with the feature levels of release `{release}`; known are {names}")
     })?;
+
     let level = |(name, newest): (String, i16)| {
-        let level = older.iter().find(|(other, _)| *other == name).map_or(newest, |(_, level)| *level);
+        let level = older
+            .iter()
+            .find(|(other, _)| *other == name)
+            .map_or(newest, |(_, level)| *level);
         (name, level)
     };
     Ok(initial_levels().into_iter().map(level).collect())
@@ -121,12 +139,21 @@ pub fn check_initial_levels(levels: &[(String, i16)]) -> Result<(), String> {
             ));
         }
     }
-    let of = |wanted: &str| levels.iter().find(|(name, _)| name == wanted).map(|(_, level)| *level);
+
+    let of = |wanted: &str| {
+        levels
+            .iter()
+            .find(|(name, _)| name == wanted)
+            .map(|(_, level)| *level)
+    };
+
     match of(METADATA_VERSION) {
         None => Err(format!("the initial features lack {METADATA_VERSION}")),
-        Some(level) if level < ELIGIBLE_SINCE && of(ELIGIBLE_LEADER_REPLICAS) > Some(0) => Err(format!(
-            "{ELIGIBLE_LEADER_REPLICAS} cannot start at level 1 with {METADATA_VERSION} {level}: it needs {ELIGIBLE_SINCE}"
-        )),
+        Some(level) if level < ELIGIBLE_SINCE && of(ELIGIBLE_LEADER_REPLICAS) > Some(0) => {
+            Err(format!(
+                "{ELIGIBLE_LEADER_REPLICAS} cannot start at level 1 with {METADATA_VERSION} {level}: it needs {ELIGIBLE_SINCE}"
+            ))
+        }
         Some(_) => Ok(()),
     }
 }
@@ -141,22 +168,35 @@ mod tests {
         for (release, _) in RELEASES {
             let levels = levels_of_release(release).unwrap();
             assert_eq!(check_initial_levels(&levels), Ok(()), "{release}");
-            assert_eq!(levels[0].0, METADATA_VERSION, "metadata.version comes first");
+            assert_eq!(
+                levels[0].0, METADATA_VERSION,
+                "metadata.version comes first"
+            );
             assert!(levels[0].1 < before, "{release}");
             before = levels[0].1;
         }
-        assert!(levels_of_release("3.9").unwrap_err().contains("known are 4.4, 4.3"));
+
+        assert!(
+            levels_of_release("3.9")
+                .unwrap_err()
+                .contains("known are 4.4, 4.3")
+        );
     }
 
     #[test]
     fn unsupported_initial_levels_are_rejected() {
         let error = |levels: &[(&str, i16)]| {
-            let levels: Vec<_> = levels.iter().map(|(name, level)| ((*name).to_owned(), *level)).collect();
+            let levels: Vec<_> = levels
+                .iter()
+                .map(|(name, level)| ((*name).to_owned(), *level))
+                .collect();
             check_initial_levels(&levels).unwrap_err()
         };
         assert!(error(&[(METADATA_VERSION, 99)]).contains("only 7 to 33"));
         assert!(error(&[(METADATA_VERSION, 33), ("taste.version", 1)]).contains("taste.version"));
         assert!(error(&[("group.version", 1)]).contains(METADATA_VERSION));
-        assert!(error(&[(METADATA_VERSION, 20), (ELIGIBLE_LEADER_REPLICAS, 1)]).contains("needs 23"));
+        assert!(
+            error(&[(METADATA_VERSION, 20), (ELIGIBLE_LEADER_REPLICAS, 1)]).contains("needs 23")
+        );
     }
 }

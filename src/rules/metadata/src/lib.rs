@@ -57,8 +57,8 @@ pub use features::{
     levels_of_release, supported_features,
 };
 pub use image::{
-    Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition, Topic,
-    directory, online_directory,
+    Broker, BrokerFeature, ConfigResource, Controller, Endpoint, Image, LeaderRecovery, Partition,
+    Topic, directory, online_directory,
 };
 pub use permissions::{check_api, check_config, cluster_operation};
 pub use quorum::Quorum;

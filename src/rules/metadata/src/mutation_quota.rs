@@ -27,31 +27,53 @@ impl<'a> MutationQuota<'a> {
         (key, requester): (ApiKey, Option<&Requester>),
         now: Instant,
     ) -> MutationQuota<'a> {
-        let limit = requester.filter(|_| !image.client_quotas().is_empty()).and_then(|requester| {
-            let strict_since = match key {
-                ApiKey::CreateTopics => 6,
-                ApiKey::DeleteTopics => 5,
-                ApiKey::CreatePartitions => 3,
-                _ => return None,
-            };
-            let is_strict = requester.version >= strict_since;
-            let client = Client::new(requester.identity.principal.name(), &requester.client_id);
-            let limit = image.client_quotas().limit(Kind::Mutation, &client)?;
-            Some((limit, if is_strict { Overdraft::Reject } else { Overdraft::Throttle }))
-        });
-        MutationQuota { usage, limit, now, throttle: Duration::ZERO }
+        let limit = requester
+            .filter(|_| !image.client_quotas().is_empty())
+            .and_then(|requester| {
+                let strict_since = match key {
+                    ApiKey::CreateTopics => 6,
+                    ApiKey::DeleteTopics => 5,
+                    ApiKey::CreatePartitions => 3,
+                    _ => return None,
+                };
+
+                let is_strict = requester.version >= strict_since;
+                let client = Client::new(requester.identity.principal.name(), &requester.client_id);
+                let limit = image.client_quotas().limit(Kind::Mutation, &client)?;
+                Some((
+                    limit,
+                    if is_strict {
+                        Overdraft::Reject
+                    } else {
+                        Overdraft::Throttle
+                    },
+                ))
+            });
+
+        MutationQuota {
+            usage,
+            limit,
+            now,
+            throttle: Duration::ZERO,
+        }
     }
 
     /// Counts the partitions of one topic, or rejects its change. As in Kafka, a request that only validates
     /// counts as well.
     pub(crate) fn take(&mut self, partitions: usize) -> Result<(), ApiError> {
-        let Some((limit, overdraft)) = &self.limit else { return Ok(()) };
+        let Some((limit, overdraft)) = &self.limit else {
+            return Ok(());
+        };
+
         let partitions = u32::try_from(partitions).unwrap_or(u32::MAX);
         let taken = self.usage.take(limit, partitions, *overdraft, self.now);
         let (Ok(throttle) | Err(throttle)) = taken;
         self.throttle = self.throttle.max(throttle);
         taken.map(drop).map_err(|_| {
-            ApiError::new(ErrorCode::ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
+            ApiError::new(
+                ErrorCode::ThrottlingQuotaExceeded,
+                "The throttling quota has been exceeded.",
+            )
         })
     }
 

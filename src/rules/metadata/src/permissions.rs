@@ -47,19 +47,30 @@ pub fn cluster_operation(key: ApiKey) -> Option<Operation> {
 
 /// Checks the [`cluster_operation`] of an API.
 pub fn check_api(access: &Access, key: ApiKey) -> Result<(), ApiError> {
-    let Some(operation) = cluster_operation(key) else { return Ok(()) };
+    let Some(operation) = cluster_operation(key) else {
+        return Ok(());
+    };
+
     access.check_cluster(operation).map_err(|code| match key {
         ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::AlterClientQuotas => denied(code),
         _ => {
             let operation = constant_name(operation.name());
-            ApiError::new(code, format!("Request {} needs {operation} permission.", key.name()))
+            ApiError::new(
+                code,
+                format!("Request {} needs {operation} permission.", key.name()),
+            )
         }
     })
 }
 
 /// Checks `operation` on the resource that has a configuration of this type and name. That is the cluster
 /// for all types but topics and groups.
-pub fn check_config(access: &Access, operation: Operation, kind: i8, name: &str) -> Result<(), ApiError> {
+pub fn check_config(
+    access: &Access,
+    operation: Operation,
+    kind: i8,
+    name: &str,
+) -> Result<(), ApiError> {
     let checked = match kind {
         ConfigResource::TOPIC => access.check(operation, ResourceType::Topic, name),
         ConfigResource::GROUP => access.check(operation, ResourceType::Group, name),

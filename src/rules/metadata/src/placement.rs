@@ -21,7 +21,11 @@ pub(crate) struct Usable {
 
 impl Usable {
     pub(crate) fn of(broker: &Broker) -> Usable {
-        Usable { id: broker.id, rack: broker.rack.clone(), fenced: broker.fenced }
+        Usable {
+            id: broker.id,
+            rack: broker.rack.clone(),
+            fenced: broker.fenced,
+        }
     }
 }
 
@@ -41,14 +45,17 @@ impl Ring {
         if self.brokers.is_empty() {
             return None;
         }
+
         if self.round != round {
             self.round = round;
             self.taken = 0;
             self.offset = (self.offset + 1) % self.brokers.len();
         }
+
         if self.taken == self.brokers.len() {
             return None;
         }
+
         let broker = self.brokers[(self.taken + self.offset) % self.brokers.len()];
         self.taken += 1;
         Some(broker)
@@ -63,7 +70,9 @@ struct Rack {
 
 impl Rack {
     fn next(&mut self, round: usize) -> Option<NodeId> {
-        self.unfenced.next(round).or_else(|| self.fenced.next(round))
+        self.unfenced
+            .next(round)
+            .or_else(|| self.fenced.next(round))
     }
 }
 
@@ -85,18 +94,34 @@ impl Racks {
         let mut by_rack: BTreeMap<&Option<String>, Rack> = BTreeMap::new();
         for broker in brokers {
             let rack = by_rack.entry(&broker.rack).or_default();
-            let ring = if broker.fenced { &mut rack.fenced } else { &mut rack.unfenced };
+            let ring = if broker.fenced {
+                &mut rack.fenced
+            } else {
+                &mut rack.unfenced
+            };
             ring.brokers.push(broker.id);
         }
+
         let mut racks: Vec<Rack> = by_rack.into_values().collect();
-        for ring in racks.iter_mut().flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced]) {
+        for ring in racks
+            .iter_mut()
+            .flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced])
+        {
             if !ring.brokers.is_empty() {
                 ring.offset = random.index(ring.brokers.len());
             }
         }
+
         let offset = random.index(racks.len().max(1));
         let unfenced = brokers.iter().filter(|broker| !broker.fenced).count();
-        Racks { random, racks, unfenced, offset, round: 0, shuffled_at: 0 }
+        Racks {
+            random,
+            racks,
+            unfenced,
+            offset,
+            round: 0,
+            shuffled_at: 0,
+        }
     }
 
     /// The replicas of the next partition. There must be at least `replicas` brokers, one of them unfenced.
@@ -104,11 +129,17 @@ impl Racks {
         if self.round - self.shuffled_at == self.unfenced && self.unfenced > 1 {
             // every unfenced broker has led once: shuffle, so that the assignments do not repeat
             self.random.shuffle(&mut self.racks);
-            for ring in self.racks.iter_mut().flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced]) {
+            for ring in self
+                .racks
+                .iter_mut()
+                .flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced])
+            {
                 self.random.shuffle(&mut ring.brokers);
             }
+
             self.shuffled_at = self.round;
         }
+
         self.offset %= self.racks.len();
         let count = self.racks.len();
         let turns = (self.offset..count).chain(0..self.offset);
@@ -116,8 +147,10 @@ impl Racks {
             .filter_map(|rack| Some((rack, self.racks[rack].unfenced.next(self.round)?)))
             .next()
             .expect("some rack has an unfenced broker");
+
         let mut placed = vec![leader];
-        let (mut rack, mut skip) = (self.offset, Some(first));
+        let mut rack = self.offset;
+        let mut skip = Some(first);
         while placed.len() < replicas {
             // the leader's rack has already had its first turn
             if skip == Some(rack) {
@@ -127,6 +160,7 @@ impl Racks {
             }
             rack = (rack + 1) % count;
         }
+
         self.round += 1;
         self.offset += 1;
         placed
@@ -148,6 +182,7 @@ pub(crate) fn place(
     if brokers.iter().all(|broker| broker.fenced) {
         return fail("All brokers are currently fenced.".to_owned());
     }
+
     if replicas > brokers.len() {
         return fail(format!(
             "The target replication factor of {replicas} cannot be reached because only {} broker(s) are registered \
@@ -155,12 +190,20 @@ pub(crate) fn place(
             brokers.len()
         ));
     }
+
     let mut racks = Racks::new(brokers, seed);
     let placed: Vec<Vec<NodeId>> = (0..partitions).map(|_| racks.place(replicas)).collect();
     for replicas in &placed {
-        let has_duplicate = replicas.iter().enumerate().any(|(i, replica)| replicas[..i].contains(replica));
-        always!(!has_duplicate, "a partition has two replicas on one broker: {replicas:?}");
+        let has_duplicate = replicas
+            .iter()
+            .enumerate()
+            .any(|(i, replica)| replicas[..i].contains(replica));
+        always!(
+            !has_duplicate,
+            "a partition has two replicas on one broker: {replicas:?}"
+        );
     }
+
     Ok(placed)
 }
 
@@ -170,15 +213,23 @@ mod tests {
     use proptest::prelude::*;
 
     fn usable(id: i32, rack: Option<&str>, fenced: bool) -> Usable {
-        Usable { id: NodeId(id), rack: rack.map(str::to_owned), fenced }
+        Usable {
+            id: NodeId(id),
+            rack: rack.map(str::to_owned),
+            fenced,
+        }
     }
 
     #[test]
     fn leaders_spread_over_all_unfenced_brokers() {
         let brokers: Vec<Usable> = (0..4).map(|id| usable(id, None, false)).collect();
         let placed = place(&brokers, 40, 2, 7).unwrap();
+
         for id in 0..4 {
-            let led = placed.iter().filter(|replicas| replicas[0] == NodeId(id)).count();
+            let led = placed
+                .iter()
+                .filter(|replicas| replicas[0] == NodeId(id))
+                .count();
             assert_eq!(led, 10, "broker {id}");
         }
     }

@@ -24,6 +24,10 @@ pub struct Requester {
 impl Requester {
     /// This sender for the authorizer and the audit log.
     pub fn caller(&self, api: ApiKey) -> Caller {
-        Caller { principal: self.identity.principal.clone(), address: self.address, api }
+        Caller {
+            principal: self.identity.principal.clone(),
+            address: self.address,
+            api,
+        }
     }
 }

@@ -23,39 +23,60 @@ pub fn describe_scram_credentials(
         iterations: credential.iterations,
         ..Default::default()
     };
+
     let users = request.users.as_deref().unwrap_or_default();
     let results = if users.is_empty() {
         let all: Vec<_> = image.scram_credentials_from("").collect();
         let users = all.chunk_by(|one, next| one.0 == next.0);
         users
-            .map(|own| described(Str::copy_from(own[0].0), own.iter().copied().map(info).collect()))
+            .map(|own| {
+                described(
+                    Str::copy_from(own[0].0),
+                    own.iter().copied().map(info).collect(),
+                )
+            })
             .collect()
     } else {
         let mut times = BTreeMap::new();
         for user in users {
             *times.entry(&user.name).or_insert(0) += 1;
         }
+
         let describe = |(name, times): (&Str, i32)| {
             if times > 1 {
-                let message =
-                    "Cannot describe SCRAM credentials for the same user twice in a single request: ";
+                let message = "Cannot describe SCRAM credentials for the same user twice in a single request: ";
                 return failed(name, ErrorCode::DuplicateResource, message);
             }
-            let own = image.scram_credentials_from(name).take_while(|(user, ..)| *user == name.as_str());
+
+            let own = image
+                .scram_credentials_from(name)
+                .take_while(|(user, ..)| *user == name.as_str());
             let infos: Vec<CredentialInfo> = own.map(info).collect();
             if infos.is_empty() {
                 let message = "Attempt to describe a user credential that does not exist: ";
                 return failed(name, ErrorCode::ResourceNotFound, message);
             }
+
             described(name.detached(), infos)
         };
         times.into_iter().map(describe).collect()
     };
-    DescribeUserScramCredentialsResponse { results, ..Default::default() }
+
+    DescribeUserScramCredentialsResponse {
+        results,
+        ..Default::default()
+    }
 }
 
-fn described(user: Str, credential_infos: Vec<CredentialInfo>) -> DescribeUserScramCredentialsResult {
-    DescribeUserScramCredentialsResult { user, credential_infos, ..Default::default() }
+fn described(
+    user: Str,
+    credential_infos: Vec<CredentialInfo>,
+) -> DescribeUserScramCredentialsResult {
+    DescribeUserScramCredentialsResult {
+        user,
+        credential_infos,
+        ..Default::default()
+    }
 }
 
 fn failed(user: &Str, code: ErrorCode, message: &str) -> DescribeUserScramCredentialsResult {
@@ -89,20 +110,43 @@ mod tests {
             };
             image.apply(&MetadataRecord::UserScramCredential(record), Offset(offset));
         }
+
         let ask = |names: &[&'static str]| {
-            let name = |name: &&'static str| UserName { name: Str::from(*name), ..Default::default() };
+            let name = |name: &&'static str| UserName {
+                name: Str::from(*name),
+                ..Default::default()
+            };
             let users = (!names.is_empty()).then(|| names.iter().map(name).collect());
-            let request = DescribeUserScramCredentialsRequest { users, ..Default::default() };
+            let request = DescribeUserScramCredentialsRequest {
+                users,
+                ..Default::default()
+            };
+
             let response = describe_scram_credentials(&image, &request);
             let results = response.results.into_iter();
             results
-                .map(|one| (one.user.to_string(), one.error_code, one.credential_infos.len()))
+                .map(|one| {
+                    (
+                        one.user.to_string(),
+                        one.error_code,
+                        one.credential_infos.len(),
+                    )
+                })
                 .collect::<Vec<_>>()
         };
-        assert_eq!(ask(&[]), [("ann".to_owned(), 0, 2), ("bob".to_owned(), 0, 1)]);
-        let (twice, unknown) = (ErrorCode::DuplicateResource.code(), ErrorCode::ResourceNotFound.code());
-        let expected =
-            [("ann".to_owned(), 0, 2), ("bob".to_owned(), twice, 0), ("eve".to_owned(), unknown, 0)];
+
+        assert_eq!(
+            ask(&[]),
+            [("ann".to_owned(), 0, 2), ("bob".to_owned(), 0, 1)]
+        );
+
+        let twice = ErrorCode::DuplicateResource.code();
+        let unknown = ErrorCode::ResourceNotFound.code();
+        let expected = [
+            ("ann".to_owned(), 0, 2),
+            ("bob".to_owned(), twice, 0),
+            ("eve".to_owned(), unknown, 0),
+        ];
         assert_eq!(ask(&["bob", "eve", "bob", "ann"]), expected);
     }
 }

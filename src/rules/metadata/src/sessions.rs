@@ -47,7 +47,11 @@ pub(crate) struct Sessions {
 impl Sessions {
     /// Creates an empty set.
     pub(crate) fn new(timeout: Duration) -> Sessions {
-        Sessions { timeout, brokers: BTreeMap::new(), rejected: None }
+        Sessions {
+            timeout,
+            brokers: BTreeMap::new(),
+            rejected: None,
+        }
     }
 
     /// Remembers a rejected registration. Returns whether it is new, because a rejected broker repeats its
@@ -60,15 +64,24 @@ impl Sessions {
     /// from. Only the silence of `predecessor`, the previous controller, is known, so its session continues.
     /// At least a quarter of it remains, because that node may be alive and must find the new controller
     /// first.
-    pub(crate) fn restart(&mut self, image: &Image, now: Instant, predecessor: Option<(NodeId, Instant)>) {
+    pub(crate) fn restart(
+        &mut self,
+        image: &Image,
+        now: Instant,
+        predecessor: Option<(NodeId, Instant)>,
+    ) {
         self.brokers.clear();
         for broker in image.brokers() {
             self.register(broker.id, broker.epoch);
             if !broker.fenced {
                 let known = predecessor.filter(|(id, _)| *id == broker.id);
-                let contact =
-                    known.map_or(now, |(_, silent_since)| silent_since.max(now.before(self.timeout * 3 / 4)));
-                always!(contact <= now, "the predecessor was heard from in the future");
+                let contact = known.map_or(now, |(_, silent_since)| {
+                    silent_since.max(now.before(self.timeout * 3 / 4))
+                });
+                always!(
+                    contact <= now,
+                    "the predecessor was heard from in the future"
+                );
                 self.get_mut(broker.id, broker.epoch).last_contact = Some(contact);
             }
         }
@@ -77,7 +90,11 @@ impl Sessions {
     /// Starts a session for a registration, unless it has one. It replaces the session of an earlier
     /// registration.
     pub(crate) fn register(&mut self, id: NodeId, epoch: BrokerEpoch) {
-        if self.brokers.get(&id).is_none_or(|session| session.epoch != epoch) {
+        if self
+            .brokers
+            .get(&id)
+            .is_none_or(|session| session.epoch != epoch)
+        {
             let fresh = Session {
                 epoch,
                 last_contact: None,
@@ -99,7 +116,9 @@ impl Sessions {
 
     /// The session of a registration.
     pub(crate) fn get(&self, id: NodeId, epoch: BrokerEpoch) -> Option<&Session> {
-        self.brokers.get(&id).filter(|session| session.epoch == epoch)
+        self.brokers
+            .get(&id)
+            .filter(|session| session.epoch == epoch)
     }
 
     /// Whether the session of that registration is valid.
@@ -113,7 +132,9 @@ impl Sessions {
     /// grace period after a failover does not count: it keeps a broker unfenced, but must not keep out its
     /// next incarnation when broker and controller restarted together.
     pub(crate) fn is_confirmed_alive(&self, id: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
-        self.get(id, epoch).is_some_and(|session| session.has_heartbeat) && self.is_alive(id, epoch, now)
+        self.get(id, epoch)
+            .is_some_and(|session| session.has_heartbeat)
+            && self.is_alive(id, epoch, now)
     }
 
     /// Reports that the process of that registration seems to have ended; this was observed from `since`. Its
@@ -121,9 +142,16 @@ impl Sessions {
     /// may still be alive. A heartbeat after `since` proves that the process lives. Returns whether the
     /// report is new.
     pub(crate) fn process_ended(&mut self, id: NodeId, epoch: BrokerEpoch, since: Instant) -> bool {
-        let known = self.brokers.get_mut(&id).filter(|session| session.epoch == epoch);
-        let is_running = |session: &&mut Session| session.last_contact.is_some() && !session.has_ended;
-        let Some(session) = known.filter(is_running) else { return false };
+        let known = self
+            .brokers
+            .get_mut(&id)
+            .filter(|session| session.epoch == epoch);
+        let is_running =
+            |session: &&mut Session| session.last_contact.is_some() && !session.has_ended;
+        let Some(session) = known.filter(is_running) else {
+            return false;
+        };
+
         let lives = session.has_heartbeat && session.last_contact > Some(since);
         session.has_ended = !lives;
         session.has_ended
@@ -136,7 +164,8 @@ impl Sessions {
 
     /// Whether this controller got a heartbeat of that registration.
     pub(crate) fn has_heartbeat(&self, id: NodeId, epoch: BrokerEpoch) -> bool {
-        self.get(id, epoch).is_some_and(|session| session.has_heartbeat)
+        self.get(id, epoch)
+            .is_some_and(|session| session.has_heartbeat)
     }
 
     /// Reports that another incarnation of that broker has tried to register. Returns whether the report is
@@ -147,7 +176,10 @@ impl Sessions {
 
     /// Whether the process of that registration may be alive: its session is valid and it has no successor.
     pub(crate) fn may_be_alive(&self, id: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
-        self.is_alive(id, epoch, now) && self.get(id, epoch).is_some_and(|session| !session.has_successor)
+        self.is_alive(id, epoch, now)
+            && self
+                .get(id, epoch)
+                .is_some_and(|session| !session.has_successor)
     }
 
     /// Ends the session of that registration at once.
@@ -168,11 +200,18 @@ impl Sessions {
 
     /// The unfenced brokers whose sessions end by the next deadline, if `now` is past it.
     pub(crate) fn expired(&self, image: &Image, now: Instant) -> Vec<NodeId> {
-        let Some(deadline) = self.next_deadline(image).filter(|deadline| *deadline <= now) else {
+        let Some(deadline) = self
+            .next_deadline(image)
+            .filter(|deadline| *deadline <= now)
+        else {
             return Vec::new();
         };
+
         let unfenced = image.brokers().filter(|broker| !broker.fenced);
-        unfenced.filter(|broker| self.end_of(broker) <= deadline).map(|broker| broker.id).collect()
+        unfenced
+            .filter(|broker| self.end_of(broker) <= deadline)
+            .map(|broker| broker.id)
+            .collect()
     }
 
     /// When the next sessions of unfenced brokers end. Sessions that end soon after the first one end
@@ -183,7 +222,12 @@ impl Sessions {
         let unfenced = || image.brokers().filter(|broker| !broker.fenced);
         let first = unfenced().min_by_key(|broker| self.end_of(broker))?;
         let end = self.end_of(first);
-        let soon = if end == Instant(0) { end } else { end.after(self.timeout / JOINT_END_DIVISOR) };
+        let soon = if end == Instant(0) {
+            end
+        } else {
+            end.after(self.timeout / JOINT_END_DIVISOR)
+        };
+
         // a broker whose process has ended waits only for others in the same state
         let has_ended = self.has_ended(first.id, first.epoch);
         let is_like = |broker: &&Broker| !has_ended || self.has_ended(broker.id, broker.epoch);
@@ -192,8 +236,16 @@ impl Sessions {
     }
 
     fn end_of(&self, broker: &Broker) -> Instant {
-        let Some(session) = self.get(broker.id, broker.epoch) else { return Instant(0) };
-        let silence = if session.has_ended { self.timeout / JOINT_END_DIVISOR } else { self.timeout };
+        let Some(session) = self.get(broker.id, broker.epoch) else {
+            return Instant(0);
+        };
+
+        let silence = if session.has_ended {
+            self.timeout / JOINT_END_DIVISOR
+        } else {
+            self.timeout
+        };
+
         // the session is still valid at the timeout itself, and over one nanosecond later
         let over = |contact: Instant| contact.after(silence).after(Duration::from_nanos(1));
         session.last_contact.map_or(Instant(0), over)

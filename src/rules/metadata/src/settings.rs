@@ -61,7 +61,9 @@ pub struct SecuritySettings {
 /// Shows no key and no credential.
 impl fmt::Debug for SecuritySettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SecuritySettings").field("authorizer", &self.authorizer).finish_non_exhaustive()
+        f.debug_struct("SecuritySettings")
+            .field("authorizer", &self.authorizer)
+            .finish_non_exhaustive()
     }
 }
 

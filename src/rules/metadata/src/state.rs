@@ -68,11 +68,17 @@ impl Metadata {
     /// Creates a controller from `image`, which must contain all committed records. Call
     /// [`Metadata::activate`] next.
     pub fn new(settings: Settings, image: Image) -> Metadata {
-        always!(settings.default_partitions > 0 && settings.default_replication_factor > 0, "{settings:?}");
+        always!(
+            settings.default_partitions > 0 && settings.default_replication_factor > 0,
+            "{settings:?}"
+        );
+
         let sessions = Sessions::new(settings.session_timeout);
         let tokens = settings.security.tokens.as_ref();
         Metadata {
-            token_index: tokens.map(|rules| TokenIndex::of(&image, &rules.key)).unwrap_or_default(),
+            token_index: tokens
+                .map(|rules| TokenIndex::of(&image, &rules.key))
+                .unwrap_or_default(),
             mutations: MutationUsage::new(settings.security.quota_windows),
             settings,
             image,
@@ -86,21 +92,35 @@ impl Metadata {
     /// Makes this the active controller at `now`. Returns the first records if the log is new. Every broker
     /// gets a full session, except `predecessor`, the previous controller, with the time of its last sign of
     /// life.
-    pub fn activate(&mut self, now: Now, predecessor: Option<(NodeId, Instant)>) -> MetadataOutcome {
-        self.sessions.restart(&self.image, now.monotonic, predecessor);
-        self.balance_at = self.settings.balance_interval.map(|interval| now.monotonic.after(interval));
+    pub fn activate(
+        &mut self,
+        now: Now,
+        predecessor: Option<(NodeId, Instant)>,
+    ) -> MetadataOutcome {
+        self.sessions
+            .restart(&self.image, now.monotonic, predecessor);
+        self.balance_at = self
+            .settings
+            .balance_interval
+            .map(|interval| now.monotonic.after(interval));
         self.unclean_at = Some(now.monotonic.after(self.settings.unclean_election_interval));
         self.schedule_token_check(now);
+
         let records = decide::activate(&self.image, &self.settings);
-        Outcome { records, ..Outcome::nothing() }
+        Outcome {
+            records,
+            ..Outcome::nothing()
+        }
     }
 
     /// Reports that the process of that registration seems to have ended; this was observed from `since`.
     /// Unless a heartbeat follows soon, [`Decide::expire`] fences the broker. Returns whether the report is
     /// new.
     pub fn process_ended(&mut self, broker: NodeId, epoch: BrokerEpoch, since: Instant) -> bool {
-        let is_unfenced =
-            self.image.broker(broker).is_some_and(|known| known.epoch == epoch && !known.fenced);
+        let is_unfenced = self
+            .image
+            .broker(broker)
+            .is_some_and(|known| known.epoch == epoch && !known.fenced);
         is_unfenced && self.sessions.process_ended(broker, epoch, since)
     }
 
@@ -115,12 +135,17 @@ impl Metadata {
         for (offset, record) in (base_offset.0..).zip(records) {
             self.apply(record, Offset(offset));
         }
+
         // an image inside a metadata transaction may be inconsistent
         expensive!(
             self.image.in_transaction() || self.image.check().is_ok(),
             "{:?} after {:?}",
             self.image.check(),
-            Vec::from_iter(records.iter().filter(|it| !matches!(it, MetadataRecord::UserScramCredential(_))))
+            Vec::from_iter(
+                records
+                    .iter()
+                    .filter(|it| !matches!(it, MetadataRecord::UserScramCredential(_)))
+            )
         );
     }
 
@@ -133,14 +158,19 @@ impl Metadata {
     fn elect(&mut self, now: Instant) -> Decision {
         let mut decision = Decision::nothing();
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
+
         // an election that reached its limit stays due
         if is_due(self.balance_at) {
             let balanced = decide::balance_leaders(&self.image);
             if balanced.records.len() < decide::ELECTIONS_MAX {
-                self.balance_at = self.settings.balance_interval.map(|interval| now.after(interval));
+                self.balance_at = self
+                    .settings
+                    .balance_interval
+                    .map(|interval| now.after(interval));
             }
             decision.join(balanced);
         }
+
         if is_due(self.unclean_at) {
             let elected = decide::elect_uncleanly(&self.image, &self.settings);
             if elected.records.len() < decide::ELECTIONS_MAX {
@@ -148,6 +178,7 @@ impl Metadata {
             }
             decision.join(elected);
         }
+
         decision
     }
 
@@ -161,6 +192,7 @@ impl Metadata {
         if self.token_check_at.is_none_or(|at| now.monotonic < at) {
             return Decision::nothing();
         }
+
         let decision = decide::remove_expired_tokens(&self.image, now.wall);
         if decision.records.len() < decide::REMOVALS_MAX {
             self.schedule_token_check(now);
@@ -169,16 +201,50 @@ impl Metadata {
     }
 
     fn answer(&mut self, input: RequestInput, access: &Access, now: Now) -> (Decision, Reply) {
-        let RequestInput { request, requester, entropy, quorum } = input;
-        let Metadata { image, settings, sessions, mutations, token_index, .. } = self;
-        let (image, settings, quorum, index) = (&*image, &*settings, quorum.as_ref(), &*token_index);
-        let quota =
-            &mut MutationQuota::new(mutations, image, (request.key(), requester.as_ref()), now.monotonic);
+        let RequestInput {
+            request,
+            requester,
+            entropy,
+            quorum,
+        } = input;
+
+        let Metadata {
+            image,
+            settings,
+            sessions,
+            mutations,
+            token_index,
+            ..
+        } = self;
+        let image = &*image;
+        let settings = &*settings;
+        let quorum = quorum.as_ref();
+        let index = &*token_index;
+        let quota = &mut MutationQuota::new(
+            mutations,
+            image,
+            (request.key(), requester.as_ref()),
+            now.monotonic,
+        );
+
         let tokens = || {
-            let identity = requester.as_ref().map_or_else(Identity::anonymous, |it| it.identity.clone());
-            Tokens { image, rules: settings.security.tokens.as_ref(), index, identity, now: now.wall }
+            let identity = requester
+                .as_ref()
+                .map_or_else(Identity::anonymous, |it| it.identity.clone());
+            Tokens {
+                image,
+                rules: settings.security.tokens.as_ref(),
+                index,
+                identity,
+                now: now.wall,
+            }
         };
-        let is_config = matches!(request, Request::AlterConfigs(_) | Request::ReplaceConfigs(_));
+
+        let is_config = matches!(
+            request,
+            Request::AlterConfigs(_) | Request::ReplaceConfigs(_)
+        );
+
         macro_rules! dispatch {
             ($($name:ident($body:ident) => $decided:expr,)* ; $($fallible:ident($part:ident) => $tried:expr,)*) => {
                 match request {
@@ -190,6 +256,7 @@ impl Metadata {
                 }
             };
         }
+
         let (decision, reply) = dispatch! {
             CreateTopics(it) => decide::create_topics(image, settings, (access, quota), it, &entropy),
             DeleteTopics(it) => decide::delete_topics(image, settings, (access, quota), it),
@@ -221,6 +288,7 @@ impl Metadata {
         if is_config && decide::may_allow_unclean(&decision) {
             self.unclean_at = Some(now.monotonic);
         }
+
         (decision, reply)
     }
 }
@@ -242,25 +310,41 @@ impl Decide for Metadata {
     type Job = Note;
 
     fn decide(&mut self, token: Token, input: RequestInput, now: Now) -> MetadataOutcome {
-        let (key, authorizer) = (input.request.key(), self.settings.security.authorizer.as_ref());
+        let key = input.request.key();
+        let authorizer = self.settings.security.authorizer.as_ref();
+
         // without an authorizer and without authentication, there is nothing to check or to audit
         let requester = input.requester.as_ref();
-        let known = requester.filter(|it| authorizer.is_some() || it.identity != Identity::anonymous());
+        let known =
+            requester.filter(|it| authorizer.is_some() || it.identity != Identity::anonymous());
         let caller = known.map(|requester| requester.caller(key));
+
         // these ACLs may be uncommitted, but the reply waits for their commit
-        let access = authorizer.zip(caller.clone()).map_or(Access::OPEN, |(authorizer, caller)| {
-            Access::new(authorizer, self.image.acls(), caller, now.monotonic)
-        });
+        let access = authorizer
+            .zip(caller.clone())
+            .map_or(Access::OPEN, |(authorizer, caller)| {
+                Access::new(authorizer, self.image.acls(), caller, now.monotonic)
+            });
         let (decision, reply) = match check_api(&access, key) {
             Ok(()) => self.answer(input, &access, now),
             Err(error) => rejected(&input.request, &error),
         };
+
         if let Some(caller) = caller {
-            for change in decision.records.iter().filter_map(|record| audit::change(&self.image, record)) {
+            for change in decision
+                .records
+                .iter()
+                .filter_map(|record| audit::change(&self.image, record))
+            {
                 acl::audit(&caller, acl::Outcome::Changed, format_args!("{change}"));
             }
         }
-        Outcome { records: decision.records, replies: vec![(token, reply)], jobs: decision.notes }
+
+        Outcome {
+            records: decision.records,
+            replies: vec![(token, reply)],
+            jobs: decision.notes,
+        }
     }
 
     /// Fences the brokers whose sessions are over. If there are none, runs the periodic work that is due.
@@ -271,10 +355,17 @@ impl Decide for Metadata {
             // stays
             expired.truncate(1);
         }
+
         let has_ended = |id: &NodeId| {
-            self.image.broker(*id).is_some_and(|broker| self.sessions.has_ended(*id, broker.epoch))
+            self.image
+                .broker(*id)
+                .is_some_and(|broker| self.sessions.has_ended(*id, broker.epoch))
         };
-        sometimes!("a broker was fenced as soon as its process ended", expired.iter().any(has_ended));
+        sometimes!(
+            "a broker was fenced as soon as its process ended",
+            expired.iter().any(has_ended)
+        );
+
         let decision = match expired[..] {
             [_, ..] => decide::fence_expired(&self.image, &self.settings, &expired),
             [] => {
@@ -283,7 +374,12 @@ impl Decide for Metadata {
                 decision
             }
         };
-        Outcome { records: decision.records, replies: Vec::new(), jobs: decision.notes }
+
+        Outcome {
+            records: decision.records,
+            replies: Vec::new(),
+            jobs: decision.notes,
+        }
     }
 
     fn apply(&mut self, record: &MetadataRecord, offset: Offset) {

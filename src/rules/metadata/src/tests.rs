@@ -12,7 +12,9 @@ use milena_wire::Str;
 use milena_wire::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use milena_wire::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
+use milena_wire::messages::broker_registration_request::{
+    BrokerRegistrationRequest, Feature, Listener,
+};
 use milena_wire::messages::broker_registration_response::BrokerRegistrationResponse;
 use milena_wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
@@ -22,8 +24,8 @@ use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopic
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::{
-    ConfigRules, Image, LeaderRecovery, Metadata, Partition, Quorum, Reply, Request, RequestInput, Requester,
-    SYNCS_BEFORE_ACK, Settings, TopicConfigEntry, supported_features,
+    ConfigRules, Image, LeaderRecovery, Metadata, Partition, Quorum, Reply, Request, RequestInput,
+    Requester, SYNCS_BEFORE_ACK, Settings, TopicConfigEntry, supported_features,
 };
 
 mod authorization;
@@ -54,16 +56,18 @@ struct Rules;
 
 impl ConfigRules for Rules {
     fn check_topic(&self, overrides: &BTreeMap<String, String>) -> Result<(), String> {
-        match overrides.contains_key("unknown.key") {
-            true => Err("Unknown topic config name: unknown.key".to_owned()),
-            false => Ok(()),
+        if overrides.contains_key("unknown.key") {
+            Err("Unknown topic config name: unknown.key".to_owned())
+        } else {
+            Ok(())
         }
     }
 
     fn check_broker(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
-        match changed.contains_key("num.partitions") {
-            true => Err("Cannot update these configs dynamically: [num.partitions]".to_owned()),
-            false => Ok(()),
+        if changed.contains_key("num.partitions") {
+            Err("Cannot update these configs dynamically: [num.partitions]".to_owned())
+        } else {
+            Ok(())
         }
     }
 
@@ -77,15 +81,21 @@ impl ConfigRules for Rules {
         cluster: &BTreeMap<String, String>,
     ) -> Vec<TopicConfigEntry> {
         let mut entries = BTreeMap::new();
-        for (source, values) in
-            [(ConfigSource::DynamicDefaultBroker, cluster), (ConfigSource::DynamicTopic, overrides)]
-        {
+        for (source, values) in [
+            (ConfigSource::DynamicDefaultBroker, cluster),
+            (ConfigSource::DynamicTopic, overrides),
+        ] {
             for (name, value) in values {
                 entries.insert(name.clone(), (source, value.clone()));
             }
         }
-        let entry =
-            |(name, (source, value))| TopicConfigEntry { name, value: Some(value), source, sensitive: false };
+
+        let entry = |(name, (source, value))| TopicConfigEntry {
+            name,
+            value: Some(value),
+            source,
+            sensitive: false,
+        };
         entries.into_iter().map(entry).collect()
     }
 }
@@ -154,7 +164,10 @@ impl World {
     }
 
     fn time(&self) -> Now {
-        Now { monotonic: self.now, wall: Timestamp((self.now.0 / 1_000_000) as i64) }
+        Now {
+            monotonic: self.now,
+            wall: Timestamp((self.now.0 / 1_000_000) as i64),
+        }
     }
 
     /// Another controller becomes active.
@@ -167,23 +180,35 @@ impl World {
     fn commit(&mut self, records: Vec<MetadataRecord>) {
         let base = Offset(self.log.len() as i64);
         self.controller.apply_batch(&records, base);
+
         for (offset, record) in (base.0..).zip(&records) {
-            let bytes = record.encode_at(record.version_newest()).expect("the record can be encoded");
+            let bytes = record
+                .encode_at(record.version_newest())
+                .expect("the record can be encoded");
             let read = MetadataRecord::decode(bytes).expect("an encoded record can be decoded");
             assert_eq!(&read, record);
             self.replayed.apply(&read, Offset(offset));
         }
+
         self.fresh.extend(records.iter().cloned());
         self.log.extend(records);
         assert_eq!(self.controller.image().check(), Ok(()));
         assert!(self.replayed.has_same_state(self.controller.image()), "C11");
-        assert_eq!(self.replayed.next_offset(), self.controller.image().next_offset());
+        assert_eq!(
+            self.replayed.next_offset(),
+            self.controller.image().next_offset()
+        );
     }
 
     fn ask(&mut self, request: Request) -> Reply {
-        let entropy =
-            (0..request.entropy_needed()).map(|i| self.entropy.wrapping_mul(31) ^ i as u64).collect();
-        self.entropy = self.entropy.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
+        let entropy = (0..request.entropy_needed())
+            .map(|i| self.entropy.wrapping_mul(31) ^ i as u64)
+            .collect();
+        self.entropy = self
+            .entropy
+            .wrapping_mul(6364136223846793005)
+            .wrapping_add(1442695040888963407);
+
         let mut outcome = self.controller.decide(
             5,
             RequestInput {
@@ -200,6 +225,7 @@ impl World {
             self.time(),
         );
         self.commit(std::mem::take(&mut outcome.records));
+
         let (token, reply) = outcome.replies.pop().expect("each request has a reply");
         assert_eq!(token, 5);
         assert!(outcome.replies.is_empty());
@@ -209,9 +235,14 @@ impl World {
     /// Advances the time and handles deadlines like the shell.
     fn pass(&mut self, span: Duration) {
         self.now = self.now.after(span);
-        while let Some(deadline) = self.controller.next_deadline().filter(|deadline| *deadline <= self.now) {
+        while let Some(deadline) = self
+            .controller
+            .next_deadline()
+            .filter(|deadline| *deadline <= self.now)
+        {
             let outcome = self.controller.expire(self.time());
-            let is_done = !outcome.records.is_empty() || self.controller.next_deadline() != Some(deadline);
+            let is_done =
+                !outcome.records.is_empty() || self.controller.next_deadline() != Some(deadline);
             assert!(is_done, "nothing was due at a deadline");
             self.commit(outcome.records);
         }
@@ -261,7 +292,11 @@ impl World {
 
     /// The heartbeat of a broker that has read everything.
     fn heartbeat(&self, broker: i32) -> BrokerHeartbeatRequest {
-        let epoch = self.controller.image().broker(NodeId(broker)).map_or(-1, |broker| broker.epoch.get());
+        let epoch = self
+            .controller
+            .image()
+            .broker(NodeId(broker))
+            .map_or(-1, |broker| broker.epoch.get());
         BrokerHeartbeatRequest {
             broker_id: broker,
             broker_epoch: epoch,
@@ -282,7 +317,10 @@ impl World {
     }
 
     fn create(&mut self, topics: Vec<CreatableTopic>) -> Vec<CreatableTopicResult> {
-        self.create_all(CreateTopicsRequest { topics, ..Default::default() })
+        self.create_all(CreateTopicsRequest {
+            topics,
+            ..Default::default()
+        })
     }
 
     fn create_all(&mut self, request: CreateTopicsRequest) -> Vec<CreatableTopicResult> {
@@ -293,8 +331,14 @@ impl World {
     }
 
     fn partition(&self, topic: &str, index: i32) -> &Partition {
-        let topic = self.controller.image().topic(topic).expect("the topic exists");
-        topic.partition(PartitionIndex(index)).expect("the partition exists")
+        let topic = self
+            .controller
+            .image()
+            .topic(topic)
+            .expect("the topic exists");
+        topic
+            .partition(PartitionIndex(index))
+            .expect("the partition exists")
     }
 
     /// The records since the last call.
@@ -313,12 +357,18 @@ fn topic(name: &str, partitions: i32, replicas: i16) -> CreatableTopic {
 }
 
 fn assigned(name: &str, assignments: &[(i32, &[i32])]) -> CreatableTopic {
-    let assignments = assignments.iter().map(|(index, brokers)| CreatableReplicaAssignment {
-        partition_index: *index,
-        broker_ids: brokers.to_vec(),
-        ..Default::default()
-    });
-    CreatableTopic { assignments: assignments.collect(), ..topic(name, -1, -1) }
+    let assignments = assignments
+        .iter()
+        .map(|(index, brokers)| CreatableReplicaAssignment {
+            partition_index: *index,
+            broker_ids: brokers.to_vec(),
+            ..Default::default()
+        });
+
+    CreatableTopic {
+        assignments: assignments.collect(),
+        ..topic(name, -1, -1)
+    }
 }
 
 fn with_config(topic: CreatableTopic, configs: &[(&str, Option<&str>)]) -> CreatableTopic {
@@ -327,7 +377,10 @@ fn with_config(topic: CreatableTopic, configs: &[(&str, Option<&str>)]) -> Creat
         value: value.map(Str::copy_from),
         ..Default::default()
     });
-    CreatableTopic { configs: configs.collect(), ..topic }
+    CreatableTopic {
+        configs: configs.collect(),
+        ..topic
+    }
 }
 
 fn code(error: ErrorCode) -> i16 {
@@ -335,9 +388,15 @@ fn code(error: ErrorCode) -> i16 {
 }
 
 fn delete(names: &[&str], ids: &[Uuid]) -> Request {
-    let by_name =
-        names.iter().map(|name| DeleteTopicState { name: Some(Str::copy_from(name)), ..Default::default() });
-    let by_id = ids.iter().map(|id| DeleteTopicState { name: None, topic_id: *id, ..Default::default() });
+    let by_name = names.iter().map(|name| DeleteTopicState {
+        name: Some(Str::copy_from(name)),
+        ..Default::default()
+    });
+    let by_id = ids.iter().map(|id| DeleteTopicState {
+        name: None,
+        topic_id: *id,
+        ..Default::default()
+    });
     Request::DeleteTopics(DeleteTopicsRequest {
         topics: by_name.chain(by_id).collect(),
         ..Default::default()

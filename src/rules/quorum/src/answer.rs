@@ -16,19 +16,40 @@ const WAITING_MAX: usize = 1024;
 
 impl Quorum {
     /// Answers the request `token` as soon as the state that the answer reports is durable.
-    pub(crate) fn answer(&mut self, token: u64, error: ErrorCode, body: Body, actions: &mut Vec<Action>) {
+    pub(crate) fn answer(
+        &mut self,
+        token: u64,
+        error: ErrorCode,
+        body: Body,
+        actions: &mut Vec<Action>,
+    ) {
         let leader = self.role.leader(self.local.id);
-        let endpoints = leader.map(|leader| self.endpoints_of(leader).to_vec()).unwrap_or_default();
-        let response = Response { error, epoch: self.epoch(), leader, endpoints, body };
+        let endpoints = leader
+            .map(|leader| self.endpoints_of(leader).to_vec())
+            .unwrap_or_default();
+        let response = Response {
+            error,
+            epoch: self.epoch(),
+            leader,
+            endpoints,
+            body,
+        };
+
         if self.is_state_durable() {
             actions.push(Action::Answer { token, response });
             return;
         }
+
         if self.held.len() >= WAITING_MAX {
             reachable!("quorum: too many answers wait for the disk");
             self.held.remove(0);
         }
-        self.held.push(Held { needs: self.needed_state(), token, response });
+
+        self.held.push(Held {
+            needs: self.needed_state(),
+            token,
+            response,
+        });
     }
 
     pub(crate) fn endpoints_of(&self, leader: NodeId) -> &[Endpoint] {
@@ -45,11 +66,15 @@ impl Quorum {
         let durable = self.durable;
         for held in std::mem::take(&mut self.held) {
             if held.needs == durable || held.needs.may_become(&durable) {
-                actions.push(Action::Answer { token: held.token, response: held.response });
+                actions.push(Action::Answer {
+                    token: held.token,
+                    response: held.response,
+                });
             } else {
                 self.held.push(held);
             }
         }
+
         always!(
             !self.is_state_durable() || self.held.is_empty(),
             "an answer waits for a state that will not be persisted"
@@ -58,11 +83,15 @@ impl Quorum {
 
     /// Makes a fetch wait, or returns it when too many are waiting.
     pub(crate) fn park(&mut self, parked: Parked) -> Result<(), Parked> {
-        always!(matches!(self.role, Role::Leader(_)), "only a leader parks fetches");
+        always!(
+            matches!(self.role, Role::Leader(_)),
+            "only a leader parks fetches"
+        );
         if self.parked.len() >= WAITING_MAX {
             reachable!("quorum: too many fetches wait for something new");
             return Err(parked);
         }
+
         self.parked.push(parked);
         Ok(())
     }

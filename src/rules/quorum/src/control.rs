@@ -30,13 +30,19 @@ pub(crate) fn epoch_start(
         voter_id: id.get(),
         ..leader_change_message::Voter::default()
     };
+
     let mut records = vec![ControlRecord::LeaderChange(LeaderChangeMessage {
         version: 0,
         leader_id: leader.get(),
-        voters: voters.set.iter().map(|member| voter(member.key.id)).collect(),
+        voters: voters
+            .set
+            .iter()
+            .map(|member| voter(member.key.id))
+            .collect(),
         granting_voters: granting.map(voter).collect(),
         ..LeaderChangeMessage::default()
     })];
+
     if voters.origin == VotersOrigin::Bootstrap && voters.kraft_version >= 1 {
         records.push(ControlRecord::KRaftVersion(KRaftVersionRecord {
             version: 0,
@@ -45,5 +51,6 @@ pub(crate) fn epoch_start(
         }));
         records.push(ControlRecord::Voters(voters.set.to_wire()));
     }
+
     records
 }

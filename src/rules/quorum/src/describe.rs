@@ -40,13 +40,22 @@ pub struct ReplicaProgress {
 impl Quorum {
     /// The progress of all replicas; `None` when this replica does not lead.
     pub fn describe(&self, now: Instant) -> Option<Description> {
-        let Role::Leader(leader) = &self.role else { return None };
+        let Role::Leader(leader) = &self.role else {
+            return None;
+        };
+
         let voters = self.voters.set.iter().map(|voter| {
             let key = voter.key;
             if key.id == self.local.id {
                 let end = Some(self.durable_end);
-                return ReplicaProgress { key, end, fetched_at: Some(now), caught_up_at: Some(now) };
+                return ReplicaProgress {
+                    key,
+                    end,
+                    fetched_at: Some(now),
+                    caught_up_at: Some(now),
+                };
             }
+
             let progress = leader.progress_of(&self.voters.set, key.id);
             ReplicaProgress {
                 key,
@@ -55,10 +64,13 @@ impl Quorum {
                 caught_up_at: progress.and_then(|progress| progress.caught_up_at),
             }
         });
+
         let observes = |key: &ReplicaKey, at: Instant| {
             !self.voters.set.contains(*key) && now.since(at) < OBSERVER_SESSION
         };
-        let observers = leader.replicas().filter(|(key, progress)| observes(key, progress.fetched_at));
+        let observers = leader
+            .replicas()
+            .filter(|(key, progress)| observes(key, progress.fetched_at));
         Some(Description {
             epoch: leader.epoch,
             high_watermark: leader.high_watermark(),

@@ -32,7 +32,11 @@ pub struct InvalidElection {
 
 impl ElectionState {
     /// The state before any election.
-    pub const FIRST: ElectionState = ElectionState { epoch: LeaderEpoch(0), leader: None, voted: None };
+    pub const FIRST: ElectionState = ElectionState {
+        epoch: LeaderEpoch(0),
+        leader: None,
+        voted: None,
+    };
 
     /// Encodes the state as Kafka does (data version 1).
     pub fn to_wire(self) -> QuorumStateData {
@@ -55,10 +59,14 @@ impl ElectionState {
                 voted: data.voted_id,
             });
         }
+
         Ok(ElectionState {
             epoch: LeaderEpoch(data.leader_epoch),
             leader: id(data.leader_id),
-            voted: id(data.voted_id).map(|id| ReplicaKey { id, directory: data.voted_directory_id }),
+            voted: id(data.voted_id).map(|id| ReplicaKey {
+                id,
+                directory: data.voted_directory_id,
+            }),
         })
     }
 
@@ -68,10 +76,12 @@ impl ElectionState {
         fn kept<T: PartialEq>(before: Option<T>, after: Option<T>) -> bool {
             before.is_none() || before == after
         }
+
         next.epoch > self.epoch
             || (next.epoch == self.epoch
                 && kept(self.leader, next.leader)
-                && (kept(self.voted, next.voted) || (next.voted.is_none() && next.leader.is_some())))
+                && (kept(self.voted, next.voted)
+                    || (next.voted.is_none() && next.leader.is_some())))
     }
 }
 
@@ -79,25 +89,47 @@ impl ElectionState {
 mod tests {
     use super::*;
 
-    const ONE: ReplicaKey = ReplicaKey { id: NodeId(1), directory: Uuid::ONE };
-    const TWO: ReplicaKey = ReplicaKey { id: NodeId(2), directory: Uuid::ONE };
+    const ONE: ReplicaKey = ReplicaKey {
+        id: NodeId(1),
+        directory: Uuid::ONE,
+    };
+    const TWO: ReplicaKey = ReplicaKey {
+        id: NodeId(2),
+        directory: Uuid::ONE,
+    };
 
     fn state(epoch: i32, leader: Option<i32>, voted: Option<ReplicaKey>) -> ElectionState {
-        ElectionState { epoch: LeaderEpoch(epoch), leader: leader.map(NodeId), voted }
+        ElectionState {
+            epoch: LeaderEpoch(epoch),
+            leader: leader.map(NodeId),
+            voted,
+        }
     }
 
     #[test]
     fn the_state_survives_encoding_and_decoding() {
-        for written in [ElectionState::FIRST, state(7, Some(3), None), state(8, None, Some(ONE))] {
+        for written in [
+            ElectionState::FIRST,
+            state(7, Some(3), None),
+            state(8, None, Some(ONE)),
+        ] {
             assert_eq!(ElectionState::from_wire(&written.to_wire()), Ok(written));
         }
     }
 
     #[test]
     fn invalid_states_are_rejected() {
-        let data = QuorumStateData { leader_epoch: -1, ..QuorumStateData::default() };
+        let data = QuorumStateData {
+            leader_epoch: -1,
+            ..QuorumStateData::default()
+        };
         assert!(ElectionState::from_wire(&data).is_err());
-        let data = QuorumStateData { leader_epoch: 0, leader_id: -5, ..QuorumStateData::default() };
+
+        let data = QuorumStateData {
+            leader_epoch: 0,
+            leader_id: -5,
+            ..QuorumStateData::default()
+        };
         assert!(ElectionState::from_wire(&data).is_err());
     }
 

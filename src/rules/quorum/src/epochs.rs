@@ -39,9 +39,16 @@ impl EpochStarts {
     /// A batch of `epoch` was appended at `base`.
     pub(crate) fn appended(&mut self, epoch: LeaderEpoch, base: Offset) {
         if let Some((last, start)) = self.0.last_key_value() {
-            always!(*last <= epoch, "epochs never fall along the log: {epoch} after {last}");
-            always!(*start <= base, "epoch {epoch} begins at {base}, before {last} at {start}");
+            always!(
+                *last <= epoch,
+                "epochs never fall along the log: {epoch} after {last}"
+            );
+            always!(
+                *start <= base,
+                "epoch {epoch} begins at {base}, before {last} at {start}"
+            );
         }
+
         self.0.entry(epoch).or_insert(base);
     }
 
@@ -57,7 +64,9 @@ impl EpochStarts {
 
     /// The last epoch of the log; 0 when the log is empty.
     pub(crate) fn last(&self) -> LeaderEpoch {
-        self.0.last_key_value().map_or(LeaderEpoch(0), |(epoch, _)| *epoch)
+        self.0
+            .last_key_value()
+            .map_or(LeaderEpoch(0), |(epoch, _)| *epoch)
     }
 
     /// The last epoch of the log that is not above `epoch`, and its end offset, in a log that ends at `log`.
@@ -66,8 +75,14 @@ impl EpochStarts {
         let above = self.0.range(epoch.next()..).next();
         match (self.0.range(..=epoch).next_back(), above) {
             (_, None) if epoch > log.epoch => log,
-            (_, None) => LogEnd { end: log.end, epoch },
-            (Some((floor, _)), Some((_, start))) => LogEnd { end: *start, epoch: *floor },
+            (_, None) => LogEnd {
+                end: log.end,
+                epoch,
+            },
+            (Some((floor, _)), Some((_, start))) => LogEnd {
+                end: *start,
+                epoch: *floor,
+            },
             (None, Some((_, start))) => LogEnd { end: *start, epoch },
         }
     }
@@ -78,11 +93,18 @@ mod tests {
     use super::*;
 
     fn end(end: i64, epoch: i32) -> LogEnd {
-        LogEnd { end: Offset(end), epoch: LeaderEpoch(epoch) }
+        LogEnd {
+            end: Offset(end),
+            epoch: LeaderEpoch(epoch),
+        }
     }
 
     fn starts(starts: &[(i32, i64)]) -> EpochStarts {
-        EpochStarts::new(starts.iter().map(|(epoch, start)| (LeaderEpoch(*epoch), Offset(*start))))
+        EpochStarts::new(
+            starts
+                .iter()
+                .map(|(epoch, start)| (LeaderEpoch(*epoch), Offset(*start))),
+        )
     }
 
     #[test]

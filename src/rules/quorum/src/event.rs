@@ -3,8 +3,8 @@
 use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::{
-    ControlRecord, ElectionState, Endpoint, Fault, Leadership, LogEnd, Peer, Request, Response, SnapshotId,
-    Voters,
+    ControlRecord, ElectionState, Endpoint, Fault, Leadership, LogEnd, Peer, Request, Response,
+    SnapshotId, Voters,
 };
 
 /// An event for the replica.

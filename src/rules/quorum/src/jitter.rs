@@ -38,7 +38,8 @@ mod tests {
         let waits: Vec<Duration> = (0..100).map(|_| jitter.election(base)).collect();
         assert!(waits.iter().all(|wait| (base..base * 2).contains(wait)));
         assert!(
-            waits.iter().min().unwrap() < &(base * 11 / 10) && waits.iter().max() > Some(&(base * 19 / 10))
+            waits.iter().min().unwrap() < &(base * 11 / 10)
+                && waits.iter().max() > Some(&(base * 19 / 10))
         );
     }
 }

@@ -49,8 +49,9 @@ pub use event::{Action, Event};
 pub use fault::Fault;
 pub use leadership::{Leadership, NotLeader};
 pub use message::{
-    BeginQuorumEpochRequest, Body, Change, ChangeVotersRequest, EndQuorumEpochRequest, FetchOutcome,
-    FetchRequest, FetchSnapshotRequest, Peer, Request, Response, SnapshotId, VoteRequest,
+    BeginQuorumEpochRequest, Body, Change, ChangeVotersRequest, EndQuorumEpochRequest,
+    FetchOutcome, FetchRequest, FetchSnapshotRequest, Peer, Request, Response, SnapshotId,
+    VoteRequest,
 };
 pub use setup::{Setup, SetupError};
 pub use state::Quorum;

@@ -2,7 +2,9 @@
 
 use milena_types::{LeaderEpoch, Offset};
 
-use crate::{ElectionState, Endpoint, EpochStarts, LogEnd, ReplicaKey, SnapshotId, Timeouts, Voters};
+use crate::{
+    ElectionState, Endpoint, EpochStarts, LogEnd, ReplicaKey, SnapshotId, Timeouts, Voters,
+};
 
 /// The state that a replica starts with.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -85,7 +87,10 @@ impl Setup {
             kraft_versions: (0, 1),
             auto_join: false,
             saved: None,
-            log: LogEnd { end: Offset::ZERO, epoch: LeaderEpoch(0) },
+            log: LogEnd {
+                end: Offset::ZERO,
+                epoch: LeaderEpoch(0),
+            },
             log_start: Offset::ZERO,
             epochs: EpochStarts::default(),
             snapshots: None,
@@ -98,13 +103,21 @@ impl Setup {
     pub fn check_alone(&self) -> Result<(), SetupError> {
         let set = &self.voters.set;
         if set.count() > 1 {
-            return Err(SetupError::MoreThanOneVoter { count: set.count(), voters: set.to_string() });
+            return Err(SetupError::MoreThanOneVoter {
+                count: set.count(),
+                voters: set.to_string(),
+            });
         }
+
         if set.contains(self.local) {
             return Ok(());
         }
+
         match set.iter().find(|voter| voter.key.id == self.local.id) {
-            Some(voter) => Err(SetupError::OtherDisk { local: self.local, expected: voter.key.directory }),
+            Some(voter) => Err(SetupError::OtherDisk {
+                local: self.local,
+                expected: voter.key.directory,
+            }),
             None => Err(SetupError::NotAVoter(self.local.id, set.to_string())),
         }
     }

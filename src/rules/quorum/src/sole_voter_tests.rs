@@ -11,18 +11,37 @@ use proptest::prelude::*;
 
 use crate::voters::tests::voter;
 use crate::{
-    Action, ControlRecord, ElectionState, EpochStarts, Event, LogEnd, Quorum, Setup, SetupError, VoterSet,
-    Voters, VotersOrigin,
+    Action, ControlRecord, ElectionState, EpochStarts, Event, LogEnd, Quorum, Setup, SetupError,
+    VoterSet, Voters, VotersOrigin,
 };
 
-const NOW: Now = Now { monotonic: Instant(0), wall: Timestamp(0) };
+const NOW: Now = Now {
+    monotonic: Instant(0),
+    wall: Timestamp(0),
+};
 
 fn setup(saved: Option<ElectionState>, end: i64, epoch: i32) -> Setup {
-    let origin = if end == 0 { VotersOrigin::Bootstrap } else { VotersOrigin::Log(Offset(2)) };
-    let voters = Voters { set: VoterSet::new(vec![voter(1)]).unwrap(), kraft_version: 1, origin };
+    let origin = if end == 0 {
+        VotersOrigin::Bootstrap
+    } else {
+        VotersOrigin::Log(Offset(2))
+    };
+    let voters = Voters {
+        set: VoterSet::new(vec![voter(1)]).unwrap(),
+        kraft_version: 1,
+        origin,
+    };
     let epochs = EpochStarts::new((end > 0).then_some((LeaderEpoch(epoch), Offset(0))));
-    let log = LogEnd { end: Offset(end), epoch: LeaderEpoch(epoch) };
-    Setup { saved, log, epochs, ..Setup::new(voter(1).key, voters) }
+    let log = LogEnd {
+        end: Offset(end),
+        epoch: LeaderEpoch(epoch),
+    };
+    Setup {
+        saved,
+        log,
+        epochs,
+        ..Setup::new(voter(1).key, voters)
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -69,7 +88,10 @@ impl Simulation {
             }
             Step::Append(count) => {
                 let node = self.node.as_ref();
-                if let Some(epoch) = node.filter(|node| node.leadership().is_self).map(Quorum::epoch) {
+                if let Some(epoch) = node
+                    .filter(|node| node.leadership().is_self)
+                    .map(Quorum::epoch)
+                {
                     self.append(epoch, count);
                 }
             }
@@ -78,10 +100,17 @@ impl Simulation {
                 self.event(Event::Synced(LogEndOffset(Offset(self.durable as i64))));
             }
             Step::Resign => self.event(Event::Resign),
-            Step::Crash { persists_kept, tail_kept } => {
-                for state in std::mem::take(&mut self.persists).into_iter().take(persists_kept) {
+            Step::Crash {
+                persists_kept,
+                tail_kept,
+            } => {
+                for state in std::mem::take(&mut self.persists)
+                    .into_iter()
+                    .take(persists_kept)
+                {
                     self.persist(state);
                 }
+
                 let kept = (self.log.len() - self.durable) * usize::from(tail_kept) / 255;
                 self.log.truncate(self.durable + kept);
                 self.durable = self.log.len();
@@ -94,7 +123,10 @@ impl Simulation {
     fn start(&mut self) {
         let epoch = self.log.last().map_or(0, |entry| entry.epoch.get());
         let node = Quorum::new(setup(self.saved, self.log.len() as i64, epoch));
-        assert!(node.epoch() >= self.saved.map_or(LeaderEpoch(0), |saved| saved.epoch), "C2");
+        assert!(
+            node.epoch() >= self.saved.map_or(LeaderEpoch(0), |saved| saved.epoch),
+            "C2"
+        );
         self.incarnation += 1;
         self.node = Some(node);
         self.event(Event::Started);
@@ -102,7 +134,10 @@ impl Simulation {
 
     fn persist(&mut self, state: ElectionState) {
         let before = self.saved.unwrap_or(ElectionState::FIRST);
-        assert!(before.may_become(&state), "C2: {before:?} was overwritten with {state:?}");
+        assert!(
+            before.may_become(&state),
+            "C2: {before:?} was overwritten with {state:?}"
+        );
         self.saved = Some(state);
     }
 
@@ -110,20 +145,34 @@ impl Simulation {
         let base = self.log.len();
         for offset in base..base + count {
             self.tags += 1;
-            self.log.push(Entry { epoch, tag: self.tags });
+            self.log.push(Entry {
+                epoch,
+                tag: self.tags,
+            });
+
             let named = self.named.insert((offset, epoch), self.tags);
-            assert_eq!(named, None, "KAFKA-18106: two records have offset {offset} in epoch {epoch}");
+            assert_eq!(
+                named, None,
+                "KAFKA-18106: two records have offset {offset} in epoch {epoch}"
+            );
         }
+
         let end = LogEndOffset(Offset(self.log.len() as i64));
-        self.event(Event::Appended { base: Offset(base as i64), end, epoch });
+        self.event(Event::Appended {
+            base: Offset(base as i64),
+            end,
+            epoch,
+        });
     }
 
     fn event(&mut self, event: Event) {
         let Some(node) = &mut self.node else {
             return;
         };
+
         let mut actions = Vec::new();
         node.on_event(event, NOW, &mut actions);
+
         for action in actions {
             match action {
                 Action::Persist(state) => self.persists.push_back(state),
@@ -133,8 +182,15 @@ impl Simulation {
                 }
                 Action::Commit(watermark) => {
                     let end = watermark.offset().get() as usize;
-                    assert!(end <= self.durable, "C3: committed a record that is not durable");
-                    assert!(end >= self.committed.len(), "C2: the high watermark fell after a restart");
+                    assert!(
+                        end <= self.durable,
+                        "C3: committed a record that is not durable"
+                    );
+                    assert!(
+                        end >= self.committed.len(),
+                        "C2: the high watermark fell after a restart"
+                    );
+
                     for (i, entry) in self.log[..end].iter().enumerate() {
                         match self.committed.get(i) {
                             Some(before) => assert_eq!(before, entry, "a committed record changed"),
@@ -146,7 +202,12 @@ impl Simulation {
                 other => panic!("unexpected action of a sole voter: {other:?}"),
             }
         }
-        assert_eq!(node_deadline(&self.node), None, "a sole voter needs no timer");
+
+        assert_eq!(
+            node_deadline(&self.node),
+            None,
+            "a sole voter needs no timer"
+        );
         self.check();
     }
 
@@ -154,13 +215,23 @@ impl Simulation {
         let Some(node) = &self.node else {
             return;
         };
+
         let leadership = node.leadership();
         if leadership.is_self {
             let leader = *self.led.entry(leadership.epoch).or_insert(self.incarnation);
-            assert_eq!(leader, self.incarnation, "C1: two incarnations led in epoch {}", leadership.epoch);
+            assert_eq!(
+                leader, self.incarnation,
+                "C1: two incarnations led in epoch {}",
+                leadership.epoch
+            );
+
             let saved = self.saved.expect("a leader has a saved state");
-            assert_eq!((saved.epoch, saved.leader), (leadership.epoch, Some(NodeId(1))));
+            assert_eq!(
+                (saved.epoch, saved.leader),
+                (leadership.epoch, Some(NodeId(1)))
+            );
         }
+
         if let (Some(watermark), true) = (node.high_watermark(), leadership.is_self) {
             let below = &self.log[..watermark.offset().get() as usize];
             assert!(
@@ -168,8 +239,17 @@ impl Simulation {
                 "C3: no record of the leader's own epoch"
             );
         }
-        assert!(self.log.len() >= self.committed.len(), "a committed record was lost");
-        assert!(self.log.windows(2).all(|pair| pair[0].epoch <= pair[1].epoch), "L1: epochs fell");
+
+        assert!(
+            self.log.len() >= self.committed.len(),
+            "a committed record was lost"
+        );
+        assert!(
+            self.log
+                .windows(2)
+                .all(|pair| pair[0].epoch <= pair[1].epoch),
+            "L1: epochs fell"
+        );
     }
 }
 
@@ -230,6 +310,7 @@ fn transcript(setup: Setup, events: &[Event]) -> String {
             writeln!(text, "    {}", action_text(&action)).unwrap();
         }
     }
+
     text
 }
 
@@ -262,25 +343,43 @@ fn action_text(action: &Action) -> String {
                 .collect();
             format!("append {} in epoch {epoch}", kinds.join(" "))
         }
-        Action::LeadershipChanged { leadership, epoch_start: Some(start) } => {
+        Action::LeadershipChanged {
+            leadership,
+            epoch_start: Some(start),
+        } => {
             format!("say: {leadership}, from {start}")
         }
-        Action::LeadershipChanged { leadership, epoch_start: None } => format!("say: {leadership}"),
+        Action::LeadershipChanged {
+            leadership,
+            epoch_start: None,
+        } => format!("say: {leadership}"),
         Action::Commit(watermark) => format!("commit to {watermark}"),
         other => format!("{other:?}"),
     }
 }
 
 fn voted(epoch: i32) -> ElectionState {
-    ElectionState { epoch: LeaderEpoch(epoch), leader: None, voted: Some(voter(1).key) }
+    ElectionState {
+        epoch: LeaderEpoch(epoch),
+        leader: None,
+        voted: Some(voter(1).key),
+    }
 }
 
 fn led(epoch: i32) -> ElectionState {
-    ElectionState { epoch: LeaderEpoch(epoch), leader: Some(NodeId(1)), voted: None }
+    ElectionState {
+        epoch: LeaderEpoch(epoch),
+        leader: Some(NodeId(1)),
+        voted: None,
+    }
 }
 
 fn appended(base: i64, end: i64, epoch: i32) -> Event {
-    Event::Appended { base: Offset(base), end: synced(end), epoch: LeaderEpoch(epoch) }
+    Event::Appended {
+        base: Offset(base),
+        end: synced(end),
+        epoch: LeaderEpoch(epoch),
+    }
 }
 
 fn synced(end: i64) -> LogEndOffset {
@@ -300,6 +399,7 @@ fn a_formatted_node_leads_its_first_epoch() {
         Event::Synced(synced(7)),
         Event::Resign,
     ];
+
     let expected = "\
 started
     say: no leader is known in epoch 0
@@ -333,6 +433,7 @@ fn a_restarted_leader_resigns_its_epoch_and_exposes_nothing_before_its_new_one()
         Event::Synced(synced(10)),
         Event::Synced(synced(11)),
     ];
+
     let expected = "\
 started
     say: no leader is known in epoch 4
@@ -359,7 +460,10 @@ started
     persist epoch 5, voted for 1
     say: no leader is known in epoch 5
 ";
-    assert_eq!(transcript(setup(Some(voted(4)), 10, 3), &[Event::Started]), expected);
+    assert_eq!(
+        transcript(setup(Some(voted(4)), 10, 3), &[Event::Started]),
+        expected
+    );
 }
 
 #[test]
@@ -370,7 +474,10 @@ started
     persist epoch 7, voted for 1
     say: no leader is known in epoch 7
 ";
-    assert_eq!(transcript(setup(Some(led(4)), 10, 6), &[Event::Started]), expected);
+    assert_eq!(
+        transcript(setup(Some(led(4)), 10, 6), &[Event::Started]),
+        expected
+    );
     assert_eq!(transcript(setup(None, 10, 6), &[Event::Started]), expected);
 }
 
@@ -385,14 +492,26 @@ fn a_stopping_node_starts_no_election() {
 fn appends_are_allowed_only_in_the_leaders_epoch() {
     let mut node = Quorum::new(setup(None, 0, 0));
     let mut actions = Vec::new();
-    let mut refused = vec![node.may_append(LeaderEpoch(0)), node.may_append(LeaderEpoch(1))];
-    for event in [Event::Started, Event::Persisted(voted(1)), Event::Persisted(led(1))] {
+    let mut refused = vec![
+        node.may_append(LeaderEpoch(0)),
+        node.may_append(LeaderEpoch(1)),
+    ];
+
+    for event in [
+        Event::Started,
+        Event::Persisted(voted(1)),
+        Event::Persisted(led(1)),
+    ] {
         node.on_event(event, NOW, &mut actions);
         refused.push(node.may_append(LeaderEpoch(1)));
     }
+
     node.on_event(appended(0, 3, 1), NOW, &mut actions);
     assert_eq!(node.may_append(LeaderEpoch(1)), Ok(()));
-    refused.extend([node.may_append(LeaderEpoch(0)), node.may_append(LeaderEpoch(2))]);
+    refused.extend([
+        node.may_append(LeaderEpoch(0)),
+        node.may_append(LeaderEpoch(2)),
+    ]);
     assert!(refused.iter().all(Result::is_err), "{refused:?}");
     node.on_event(Event::Resign, NOW, &mut actions);
     assert!(node.may_append(LeaderEpoch(1)).is_err());
@@ -403,9 +522,16 @@ fn a_leader_forgets_its_predecessor_when_it_resigns() {
     let mut node = Quorum::new(setup(None, 0, 0));
     let mut actions = Vec::new();
     node.last_leader = Some((NodeId(7), NOW.monotonic));
-    for event in [Event::Started, Event::Persisted(voted(1)), Event::Persisted(led(1)), appended(0, 3, 1)] {
+
+    for event in [
+        Event::Started,
+        Event::Persisted(voted(1)),
+        Event::Persisted(led(1)),
+        appended(0, 3, 1),
+    ] {
         node.on_event(event, NOW, &mut actions);
     }
+
     assert_eq!(node.predecessor(), Some((NodeId(7), NOW.monotonic)));
     node.on_event(Event::Resign, NOW, &mut actions);
     assert_eq!((node.predecessor(), node.last_leader), (None, None));
@@ -416,15 +542,34 @@ fn setups_that_need_a_network_are_rejected_with_a_reason() {
     let alone = |ids: &[i32], local: i32| {
         let set = VoterSet::new(ids.iter().copied().map(voter).collect()).unwrap();
         let setup = setup(None, 0, 0);
-        let voters = Voters { set, ..setup.voters.clone() };
-        Setup { local: voter(local).key, voters, ..setup }.check_alone()
+        let voters = Voters {
+            set,
+            ..setup.voters.clone()
+        };
+        Setup {
+            local: voter(local).key,
+            voters,
+            ..setup
+        }
+        .check_alone()
     };
     assert!(alone(&[1], 1).is_ok());
+
     let many = alone(&[1, 2, 3], 1).unwrap_err();
-    assert!(matches!(many, SetupError::MoreThanOneVoter { count: 3, .. }), "{many}");
+    assert!(
+        matches!(many, SetupError::MoreThanOneVoter { count: 3, .. }),
+        "{many}"
+    );
     assert!(many.to_string().contains("no listener for them"), "{many}");
-    assert!(matches!(alone(&[2], 1), Err(SetupError::NotAVoter(NodeId(1), _))));
+    assert!(matches!(
+        alone(&[2], 1),
+        Err(SetupError::NotAVoter(NodeId(1), _))
+    ));
+
     let mut other = setup(None, 0, 0);
     other.local.directory = milena_types::Uuid::ONE;
-    assert!(matches!(other.check_alone(), Err(SetupError::OtherDisk { .. })));
+    assert!(matches!(
+        other.check_alone(),
+        Err(SetupError::OtherDisk { .. })
+    ));
 }

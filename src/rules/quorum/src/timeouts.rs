@@ -69,7 +69,11 @@ impl Timeouts {
             position if position >= count => self.election_backoff_max,
             position => {
                 let base = self.election_backoff_max / (1u32 << (count - 1).min(20));
-                exponential_backoff(base, self.election_backoff_max, (position - 1).min(20) as u32)
+                exponential_backoff(
+                    base,
+                    self.election_backoff_max,
+                    (position - 1).min(20) as u32,
+                )
             }
         }
     }
@@ -82,7 +86,9 @@ mod tests {
     #[test]
     fn successors_wait_twice_as_long_one_after_another() {
         let waits = |count| -> Vec<u128> {
-            (0..=count).map(|i| Timeouts::default().succession(i, count).as_millis()).collect()
+            (0..=count)
+                .map(|i| Timeouts::default().succession(i, count).as_millis())
+                .collect()
         };
         assert_eq!(waits(4), [0, 125, 250, 500, 1000]);
         assert_eq!(waits(1), [0, 1000]);

@@ -105,7 +105,12 @@ impl VoterSet {
                 return Err(InvalidVoters::Twice(id));
             }
         }
-        if set.is_empty() { Err(InvalidVoters::Empty) } else { Ok(VoterSet(set)) }
+
+        if set.is_empty() {
+            Err(InvalidVoters::Empty)
+        } else {
+            Ok(VoterSet(set))
+        }
     }
 
     /// The empty set of a replica that does not know any voter yet: its directory was formatted to join a
@@ -131,11 +136,17 @@ impl VoterSet {
     /// How many voters differ between the two sets, where another directory id counts as a difference.
     pub(crate) fn difference(&self, other: &VoterSet) -> usize {
         let lacks = |set: &VoterSet, voter: &Voter| {
-            set.get(voter.key.id).is_none_or(|member| member.key != voter.key)
+            set.get(voter.key.id)
+                .is_none_or(|member| member.key != voter.key)
         };
-        let left: Vec<NodeId> =
-            self.iter().filter(|voter| lacks(other, voter)).map(|voter| voter.key.id).collect();
-        let came = other.iter().filter(|voter| lacks(self, voter) && !left.contains(&voter.key.id));
+        let left: Vec<NodeId> = self
+            .iter()
+            .filter(|voter| lacks(other, voter))
+            .map(|voter| voter.key.id)
+            .collect();
+        let came = other
+            .iter()
+            .filter(|voter| lacks(self, voter) && !left.contains(&voter.key.id));
         left.len() + came.count()
     }
 
@@ -156,7 +167,9 @@ impl VoterSet {
 
     /// Whether `key` is a voter. A voter with an unknown directory id matches by node id alone.
     pub fn contains(&self, key: ReplicaKey) -> bool {
-        self.0.get(&key.id).is_some_and(|voter| voter.key.is_same(key))
+        self.0
+            .get(&key.id)
+            .is_some_and(|voter| voter.key.is_same(key))
     }
 
     /// Whether `key` is the only voter.
@@ -196,7 +209,12 @@ impl VoterSet {
             },
             ..voters_record::Voter::default()
         });
-        VotersRecord { version: 0, voters: voters.collect(), ..VotersRecord::default() }
+
+        VotersRecord {
+            version: 0,
+            voters: voters.collect(),
+            ..VotersRecord::default()
+        }
     }
 
     /// Decodes a set from a log or snapshot.
@@ -206,8 +224,12 @@ impl VoterSet {
             host: endpoint.host.to_string(),
             port: endpoint.port,
         };
+
         let voter = |voter: &voters_record::Voter| Voter {
-            key: ReplicaKey { id: NodeId(voter.voter_id), directory: voter.voter_directory_id },
+            key: ReplicaKey {
+                id: NodeId(voter.voter_id),
+                directory: voter.voter_directory_id,
+            },
             endpoints: voter.endpoints.iter().map(endpoint).collect(),
             kraft_versions: (
                 voter.k_raft_version_feature.min_supported_version,
@@ -240,8 +262,15 @@ pub(crate) mod tests {
 
     pub(crate) fn voter(id: i32) -> Voter {
         Voter {
-            key: ReplicaKey { id: NodeId(id), directory: Uuid::from_entropy(id as u64, 7) },
-            endpoints: vec![Endpoint { name: "CONTROLLER".into(), host: "localhost".into(), port: 9093 }],
+            key: ReplicaKey {
+                id: NodeId(id),
+                directory: Uuid::from_entropy(id as u64, 7),
+            },
+            endpoints: vec![Endpoint {
+                name: "CONTROLLER".into(),
+                host: "localhost".into(),
+                port: 9093,
+            }],
             kraft_versions: (0, 1),
         }
     }
@@ -250,7 +279,9 @@ pub(crate) mod tests {
         /// The set as a static configuration defines it, without directory ids.
         pub(crate) fn without_disks(&self) -> VoterSet {
             let mut set = self.clone();
-            set.0.values_mut().for_each(|voter| voter.key.directory = Uuid::ZERO);
+            set.0
+                .values_mut()
+                .for_each(|voter| voter.key.directory = Uuid::ZERO);
             set
         }
     }
@@ -266,10 +297,23 @@ pub(crate) mod tests {
     #[test]
     fn invalid_sets_are_rejected() {
         assert_eq!(VoterSet::new(vec![]), Err(InvalidVoters::Empty));
-        assert_eq!(VoterSet::new(vec![voter(1), voter(1)]), Err(InvalidVoters::Twice(NodeId(1))));
-        assert_eq!(VoterSet::new(vec![voter(-1)]), Err(InvalidVoters::Id(NodeId(-1))));
-        let unreachable = Voter { endpoints: vec![], ..voter(1) };
-        assert_eq!(VoterSet::new(vec![unreachable]), Err(InvalidVoters::NoEndpoint(NodeId(1))));
+        assert_eq!(
+            VoterSet::new(vec![voter(1), voter(1)]),
+            Err(InvalidVoters::Twice(NodeId(1)))
+        );
+        assert_eq!(
+            VoterSet::new(vec![voter(-1)]),
+            Err(InvalidVoters::Id(NodeId(-1)))
+        );
+
+        let unreachable = Voter {
+            endpoints: vec![],
+            ..voter(1)
+        };
+        assert_eq!(
+            VoterSet::new(vec![unreachable]),
+            Err(InvalidVoters::NoEndpoint(NodeId(1)))
+        );
     }
 
     #[test]
@@ -277,8 +321,15 @@ pub(crate) mod tests {
         let set = VoterSet::new(vec![voter(1)]).unwrap();
         let key = voter(1).key;
         assert!(set.is_only(key));
-        assert!(!set.contains(ReplicaKey { directory: Uuid::ONE, ..key }));
-        assert!(!set.contains(ReplicaKey { id: NodeId(2), ..key }));
+        assert!(!set.contains(ReplicaKey {
+            directory: Uuid::ONE,
+            ..key
+        }));
+        assert!(!set.contains(ReplicaKey {
+            id: NodeId(2),
+            ..key
+        }));
+
         let mut unknown = voter(1);
         unknown.key.directory = Uuid::ZERO;
         assert!(VoterSet::new(vec![unknown]).unwrap().contains(key));

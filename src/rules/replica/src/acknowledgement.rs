@@ -67,8 +67,16 @@ pub(crate) fn decide(replica: &Replica, leader: Option<&Leader>, wait: AckWait) 
         sometimes!("leadership was lost before an acknowledgement");
         return Acknowledgement::Done(ErrorCode::NotLeaderOrFollower);
     };
-    always!(wait.leader_epoch <= replica.leader_epoch(), "appended in a future epoch: {wait:?}");
-    always!(wait.required <= replica.log_end(), "waits for records that were never appended: {wait:?}");
+
+    always!(
+        wait.leader_epoch <= replica.leader_epoch(),
+        "appended in a future epoch: {wait:?}"
+    );
+    always!(
+        wait.required <= replica.log_end(),
+        "waits for records that were never appended: {wait:?}"
+    );
+
     let reached = match wait.acks {
         Acks::All => replica.high_watermark().offset(),
         Acks::None | Acks::Leader => replica.own_end().offset(),
@@ -80,5 +88,6 @@ pub(crate) fn decide(replica: &Replica, leader: Option<&Leader>, wait: AckWait) 
         sometimes!("the ISR fell below min.insync.replicas after an append");
         return Acknowledgement::Done(ErrorCode::NotEnoughReplicasAfterAppend);
     }
+
     Acknowledgement::Done(ErrorCode::None)
 }

@@ -16,7 +16,9 @@ pub(crate) const UNKNOWN: BrokerEpoch = BrokerEpoch(-1);
 /// Whether `replica`, which fetched with the broker epoch `seen` (-1: unknown), may join the ISR as far as
 /// this node knows. The controller checks it again.
 pub(crate) fn is_eligible(active: &ActiveBrokers, replica: NodeId, seen: BrokerEpoch) -> bool {
-    active.get(&replica).is_some_and(|epoch| seen == UNKNOWN || *epoch == seen)
+    active
+        .get(&replica)
+        .is_some_and(|epoch| seen == UNKNOWN || *epoch == seen)
 }
 
 /// Rejects a fetch by an earlier incarnation of `replica` than the known one.

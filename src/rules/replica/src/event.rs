@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_types::{
-    BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId, Offset,
-    PartitionEpoch,
+    BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId,
+    Offset, PartitionEpoch,
 };
 
 use crate::eligible::ActiveBrokers;

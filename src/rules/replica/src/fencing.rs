@@ -15,6 +15,7 @@ pub fn check_leader_epoch(known: LeaderEpoch, requested: LeaderEpoch) -> Result<
         sometimes!("a request with an old leader epoch was fenced");
         return Err(ErrorCode::FencedLeaderEpoch);
     }
+
     sometimes!("a request knew a newer leader epoch");
     Err(ErrorCode::UnknownLeaderEpoch)
 }
@@ -28,8 +29,14 @@ mod tests {
         let known = LeaderEpoch(5);
         assert_eq!(check_leader_epoch(known, LeaderEpoch(5)), Ok(()));
         assert_eq!(check_leader_epoch(known, LeaderEpoch::UNKNOWN), Ok(()));
-        assert_eq!(check_leader_epoch(known, LeaderEpoch(4)), Err(ErrorCode::FencedLeaderEpoch));
-        assert_eq!(check_leader_epoch(known, LeaderEpoch(6)), Err(ErrorCode::UnknownLeaderEpoch));
+        assert_eq!(
+            check_leader_epoch(known, LeaderEpoch(4)),
+            Err(ErrorCode::FencedLeaderEpoch)
+        );
+        assert_eq!(
+            check_leader_epoch(known, LeaderEpoch(6)),
+            Err(ErrorCode::UnknownLeaderEpoch)
+        );
         assert_eq!(
             check_leader_epoch(LeaderEpoch::UNKNOWN, LeaderEpoch(0)),
             Err(ErrorCode::UnknownLeaderEpoch)

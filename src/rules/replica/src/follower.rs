@@ -46,11 +46,16 @@ pub enum Verdict {
 }
 
 /// Evaluates the answer to `asked`, where `next` is the fetch that would be sent now.
-pub(crate) fn check_answer(next: Option<NextFetch>, asked: NextFetch, answer: FetchAnswer) -> Verdict {
+pub(crate) fn check_answer(
+    next: Option<NextFetch>,
+    asked: NextFetch,
+    answer: FetchAnswer,
+) -> Verdict {
     if next != Some(asked) {
         sometimes!("a fetch response arrived after the follower's state had changed");
         return Verdict::Stale;
     }
+
     match (answer.error, answer.diverging) {
         (ErrorCode::None, Some(diverging)) => Verdict::Diverges(diverging),
         (ErrorCode::None, None) => Verdict::Append,

@@ -23,6 +23,7 @@ pub(crate) fn with_joined(
     if leader.proposed().is_some() || isr.contains(&replica) {
         return None;
     }
+
     let follower = leader.follower(replica)?;
     let log_end = follower.log_end?;
     let has_all = log_end.offset() >= high_watermark.offset() && log_end >= leader.epoch_start();
@@ -30,6 +31,7 @@ pub(crate) fn with_joined(
         sometimes!("a caught-up follower was not eligible for the ISR", has_all);
         return None;
     }
+
     let mut joined = isr.clone();
     joined.push(replica);
     Some(joined)
@@ -47,9 +49,11 @@ pub(crate) fn without_lagging(
     if leader.proposed().is_some() {
         return None;
     }
+
     let keeps_up = |replica: &&NodeId| {
         let follower = leader.follower(**replica);
-        **replica == node || follower.is_some_and(|follower| follower.is_caught_up(log_end, now, lag_max))
+        **replica == node
+            || follower.is_some_and(|follower| follower.is_caught_up(log_end, now, lag_max))
     };
     let kept: Vec<NodeId> = isr.iter().filter(keeps_up).copied().collect();
     always!(kept.contains(&node), "a leader always keeps up with itself");
@@ -65,11 +69,18 @@ pub(crate) fn with_epochs(
     isr: Vec<NodeId>,
 ) -> Vec<(NodeId, BrokerEpoch)> {
     always!(isr.contains(&node), "a leader does not leave its own ISR");
-    let epoch_of = |replica: NodeId| match replica == node {
-        true => active.get(&node).copied().unwrap_or(UNKNOWN),
-        false => leader.follower(replica).map_or(UNKNOWN, |follower| follower.broker_epoch),
+    let epoch_of = |replica: NodeId| {
+        if replica == node {
+            active.get(&node).copied().unwrap_or(UNKNOWN)
+        } else {
+            leader
+                .follower(replica)
+                .map_or(UNKNOWN, |follower| follower.broker_epoch)
+        }
     };
-    isr.into_iter().map(|replica| (replica, epoch_of(replica))).collect()
+    isr.into_iter()
+        .map(|replica| (replica, epoch_of(replica)))
+        .collect()
 }
 
 /// The AlterPartition request for the proposed ISR.
@@ -109,13 +120,22 @@ pub(crate) fn judge(
     now: Instant,
     lag_max: Duration,
 ) -> Answer {
-    let may_arrive = leader.unknown_since().is_some_and(|since| now <= since.after(lag_max));
+    let may_arrive = leader
+        .unknown_since()
+        .is_some_and(|since| now <= since.after(lag_max));
+
     match outcome {
-        Ok(altered) if altered.leader_epoch != leader.leadership().leader_epoch => Answer::Overtaken,
-        Ok(altered) if altered.partition_epoch < leader.leadership().partition_epoch => Answer::Overtaken,
+        Ok(altered) if altered.leader_epoch != leader.leadership().leader_epoch => {
+            Answer::Overtaken
+        }
+        Ok(altered) if altered.partition_epoch < leader.leadership().partition_epoch => {
+            Answer::Overtaken
+        }
         Ok(altered) => Answer::Accepted(altered),
         Err(ErrorCode::OperationNotAttempted | ErrorCode::IneligibleReplica) if may_arrive => {
-            sometimes!("an ISR change was rejected while an earlier copy of the request may be accepted");
+            sometimes!(
+                "an ISR change was rejected while an earlier copy of the request may be accepted"
+            );
             Answer::RetryRejected
         }
         Err(ErrorCode::OperationNotAttempted | ErrorCode::IneligibleReplica) => Answer::Rejected,

@@ -76,18 +76,37 @@ impl Follower {
     }
 
     /// Whether it was caught up at some time within `lag_max` before `now`.
-    pub(crate) fn is_caught_up(&self, leader_end: LogEndOffset, now: Instant, lag_max: Duration) -> bool {
-        self.log_end == Some(leader_end) || self.caught_up_at.is_some_and(|at| now <= at.after(lag_max))
+    pub(crate) fn is_caught_up(
+        &self,
+        leader_end: LogEndOffset,
+        now: Instant,
+        lag_max: Duration,
+    ) -> bool {
+        self.log_end == Some(leader_end)
+            || self.caught_up_at.is_some_and(|at| now <= at.after(lag_max))
     }
 }
 
 /// Checks what the controller guarantees for every registration.
 pub(crate) fn check_registration(leadership: &Leadership, node: NodeId) {
     always!(leadership.leader_epoch.get() >= 0, "a leader has an epoch");
-    always!(leadership.replicas.contains(&node), "{node:?} leads but is not a replica: {leadership:?}");
-    always!(leadership.isr.contains(&node), "{node:?} leads but is not in the ISR: {leadership:?}");
-    let isr_within = leadership.isr.iter().all(|replica| leadership.replicas.contains(replica));
-    always!(isr_within, "L12: the ISR is a subset of the replicas: {leadership:?}");
+    always!(
+        leadership.replicas.contains(&node),
+        "{node:?} leads but is not a replica: {leadership:?}"
+    );
+    always!(
+        leadership.isr.contains(&node),
+        "{node:?} leads but is not in the ISR: {leadership:?}"
+    );
+
+    let isr_within = leadership
+        .isr
+        .iter()
+        .all(|replica| leadership.replicas.contains(replica));
+    always!(
+        isr_within,
+        "L12: the ISR is a subset of the replicas: {leadership:?}"
+    );
 }
 
 impl Leader {
@@ -102,6 +121,7 @@ impl Leader {
     ) -> Leader {
         let leading_since = before.map_or(leadership.leader_epoch, |before| before.leading_since);
         always!(leading_since <= leadership.leader_epoch);
+
         let mut leader = Leader {
             leadership,
             epoch_start: log_end,
@@ -115,10 +135,14 @@ impl Leader {
 
     fn update_followers(&mut self, node: NodeId, now: Instant) {
         let Leadership { replicas, isr, .. } = &self.leadership;
-        self.followers.retain(|replica, _| replicas.contains(replica));
+        self.followers
+            .retain(|replica, _| replicas.contains(replica));
+
         for replica in replicas.iter().filter(|replica| **replica != node) {
             let in_sync = isr.contains(replica).then_some(now);
-            self.followers.entry(*replica).or_insert(Follower::new(in_sync));
+            self.followers
+                .entry(*replica)
+                .or_insert(Follower::new(in_sync));
         }
     }
 
@@ -130,20 +154,30 @@ impl Leader {
             sometimes!("a leader was told twice of one registration");
             return false;
         }
+
         let before = std::mem::replace(&mut self.leadership, leadership);
         self.proposed = None;
+
         // A replica that the controller removed may have lost its log. Its earlier progress must not bring it
         // back into the ISR.
-        for replica in before.isr.iter().filter(|replica| !self.leadership.isr.contains(replica)) {
+        for replica in before
+            .isr
+            .iter()
+            .filter(|replica| !self.leadership.isr.contains(replica))
+        {
             self.followers.remove(replica);
         }
+
         self.update_followers(node, now);
         true
     }
 
     /// The controller accepted the proposed ISR. The partition epoch may be unchanged (KAFKA-12751).
     pub(crate) fn accepted(&mut self, partition_epoch: PartitionEpoch, isr: Vec<NodeId>) {
-        always!(partition_epoch >= self.leadership.partition_epoch, "C10: the partition epoch fell");
+        always!(
+            partition_epoch >= self.leadership.partition_epoch,
+            "C10: the partition epoch fell"
+        );
         self.leadership.partition_epoch = partition_epoch;
         self.leadership.isr = isr;
         self.proposed = None;
@@ -152,7 +186,10 @@ impl Leader {
     /// Proposes a new ISR.
     pub(crate) fn propose(&mut self, isr: Vec<(NodeId, BrokerEpoch)>) {
         always!(self.proposed.is_none(), "one ISR change at a time");
-        self.proposed = Some(Proposal { isr, unknown_since: None });
+        self.proposed = Some(Proposal {
+            isr,
+            unknown_since: None,
+        });
     }
 
     /// The request failed with an unknown outcome: it may still reach the controller.
@@ -170,7 +207,12 @@ impl Leader {
     /// The proposal was rejected and cannot be accepted any more. The progress of a follower that may not join is
     /// forgotten: if its log directory has failed, it fetches no more, and would hold back the high watermark.
     pub(crate) fn withdraw(&mut self) {
-        for (replica, _) in self.proposed.take().into_iter().flat_map(|proposal| proposal.isr) {
+        for (replica, _) in self
+            .proposed
+            .take()
+            .into_iter()
+            .flat_map(|proposal| proposal.isr)
+        {
             if let Some(follower) = self.followers.get_mut(&replica)
                 && !self.leadership.isr.contains(&replica)
             {
@@ -181,19 +223,31 @@ impl Leader {
 
     /// The proposed ISR, with the broker epoch in which each member was seen to be caught up.
     pub(crate) fn proposed(&self) -> Option<&[(NodeId, BrokerEpoch)]> {
-        self.proposed.as_ref().map(|proposal| proposal.isr.as_slice())
+        self.proposed
+            .as_ref()
+            .map(|proposal| proposal.isr.as_slice())
     }
 
     /// Whether `replica` is in the current or the proposed ISR (KIP-497).
     pub(crate) fn may_be_in_sync(&self, replica: NodeId) -> bool {
-        let is_proposed =
-            |proposed: &[(NodeId, BrokerEpoch)]| proposed.iter().any(|(member, _)| *member == replica);
+        let is_proposed = |proposed: &[(NodeId, BrokerEpoch)]| {
+            proposed.iter().any(|(member, _)| *member == replica)
+        };
         self.leadership.isr.contains(&replica) || self.proposed().is_some_and(is_proposed)
     }
 
     /// Records a fetch. Returns false if the sender is not a replica.
-    pub(crate) fn fetched(&mut self, fetch: &FollowerFetch, leader_end: LogEndOffset, now: Instant) -> bool {
-        always!(fetch.log_end <= leader_end, "a follower's log end is above the leader's: {fetch:?}");
+    pub(crate) fn fetched(
+        &mut self,
+        fetch: &FollowerFetch,
+        leader_end: LogEndOffset,
+        now: Instant,
+    ) -> bool {
+        always!(
+            fetch.log_end <= leader_end,
+            "a follower's log end is above the leader's: {fetch:?}"
+        );
+
         let follower = self.followers.get_mut(&fetch.replica);
         if let Some(follower) = follower {
             follower.fetched(fetch, leader_end, now);
@@ -204,7 +258,9 @@ impl Leader {
 
     /// All replicas except this node.
     pub(crate) fn followers(&self) -> impl Iterator<Item = (NodeId, &Follower)> {
-        self.followers.iter().map(|(replica, follower)| (*replica, follower))
+        self.followers
+            .iter()
+            .map(|(replica, follower)| (*replica, follower))
     }
 
     pub(crate) fn follower(&self, replica: NodeId) -> Option<&Follower> {

@@ -56,12 +56,15 @@ use std::sync::Arc;
 
 use milena_probe::{always, sometimes};
 use milena_types::{
-    BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId, Offset,
+    BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId,
+    Offset,
 };
 
 pub use acknowledgement::{AckWait, Acknowledgement, Acks, UnknownAcks};
 pub use eligible::ActiveBrokers;
-pub use event::{Action, Alteration, Altered, Event, FollowerFetch, Leadership, OpenedLog, ReplicaConfig};
+pub use event::{
+    Action, Alteration, Altered, Event, FollowerFetch, Leadership, OpenedLog, ReplicaConfig,
+};
 pub use fencing::check_leader_epoch;
 pub use follower::{FetchAnswer, NextFetch, Verdict};
 pub use nearest::{Candidate, nearest};
@@ -101,16 +104,28 @@ enum Role {
 impl Replica {
     /// Creates the replica of `node` after its log was opened. It has no leader yet.
     pub fn new(node: NodeId, config: ReplicaConfig, log: OpenedLog) -> Replica {
-        always!(node.get() >= 0, "a replica needs a valid node id, not {node:?}");
-        always!(config.min_insync_replicas >= 1, "min.insync.replicas is at least 1");
-        always!(log.log_end.offset() >= Offset::ZERO, "a log end offset is not negative");
+        always!(
+            node.get() >= 0,
+            "a replica needs a valid node id, not {node:?}"
+        );
+        always!(
+            config.min_insync_replicas >= 1,
+            "min.insync.replicas is at least 1"
+        );
+        always!(
+            log.log_end.offset() >= Offset::ZERO,
+            "a log end offset is not negative"
+        );
+
         Replica {
             node,
             config,
             log_end: log.log_end,
             durable_end: log.log_end,
             high_watermark: HighWatermark(
-                log.high_watermark.offset().clamp(Offset::ZERO, log.log_end.offset()),
+                log.high_watermark
+                    .offset()
+                    .clamp(Offset::ZERO, log.log_end.offset()),
             ),
             leader_epoch: LeaderEpoch::UNKNOWN,
             truncations: 0,
@@ -152,16 +167,24 @@ impl Replica {
     /// Whether `replica` is in the current ISR or in the proposed one. Always false if this node does not
     /// lead.
     pub fn may_be_in_sync(&self, replica: NodeId) -> bool {
-        self.leader().is_some_and(|leader| leader.may_be_in_sync(replica))
+        self.leader()
+            .is_some_and(|leader| leader.may_be_in_sync(replica))
     }
 
     /// The next fetch. `None` if this node does not follow a leader, or if fetched records are not durable
     /// yet: a fetch acknowledges everything below its offset.
     pub fn next_fetch(&self) -> Option<NextFetch> {
-        let Role::Follows { leader, .. } = self.role else { return None };
+        let Role::Follows { leader, .. } = self.role else {
+            return None;
+        };
+
         let from = self.log_end.offset();
-        let fetch =
-            NextFetch { leader, leader_epoch: self.leader_epoch, from, truncations: self.truncations };
+        let fetch = NextFetch {
+            leader,
+            leader_epoch: self.leader_epoch,
+            from,
+            truncations: self.truncations,
+        };
         (self.own_end() == self.log_end).then_some(fetch)
     }
 
@@ -194,7 +217,11 @@ impl Replica {
 
     /// Like [`Replica::check_leader`], for a consumer. With `from_followers` it may also read from a follower
     /// (KIP-392).
-    pub fn check_reader(&self, current: LeaderEpoch, from_followers: bool) -> Result<(), ErrorCode> {
+    pub fn check_reader(
+        &self,
+        current: LeaderEpoch,
+        from_followers: bool,
+    ) -> Result<(), ErrorCode> {
         check_leader_epoch(self.leader_epoch, current)?;
         match self.role {
             Role::Leads(_) => Ok(()),
@@ -209,11 +236,16 @@ impl Replica {
     /// The in-sync followers from which a consumer can continue at `offset`, with their log end offsets:
     /// `offset` lies within their logs. Empty if this node does not lead.
     pub fn in_sync_at(&self, offset: Offset) -> Vec<(NodeId, LogEndOffset)> {
-        let Some(leader) = self.leader() else { return Vec::new() };
+        let Some(leader) = self.leader() else {
+            return Vec::new();
+        };
+
         let isr = &leader.leadership().isr;
         let holds = |(replica, follower): (NodeId, &leader::Follower)| {
             let log_end = follower.log_end.filter(|end| {
-                isr.contains(&replica) && follower.log_start.offset() <= offset && end.offset() >= offset
+                isr.contains(&replica)
+                    && follower.log_start.offset() <= offset
+                    && end.offset() >= offset
             })?;
             Some((replica, log_end))
         };
@@ -225,8 +257,12 @@ impl Replica {
     /// not lead.
     pub fn low_watermark(&self, own: LogStartOffset) -> Result<LogStartOffset, ErrorCode> {
         let leader = self.leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let living = leader.followers().filter(|(replica, _)| self.active.contains_key(replica));
-        Ok(living.map(|(_, follower)| follower.log_start).fold(own, LogStartOffset::min))
+        let living = leader
+            .followers()
+            .filter(|(replica, _)| self.active.contains_key(replica));
+        Ok(living
+            .map(|(_, follower)| follower.log_start)
+            .fold(own, LogStartOffset::min))
     }
 
     /// Like [`Replica::check_leader`], for a fetch by `replica` with `broker_epoch` (-1: unknown).
@@ -239,7 +275,9 @@ impl Replica {
         broker_epoch: BrokerEpoch,
     ) -> Result<(), ErrorCode> {
         self.check_leader(current)?;
-        let known = self.leader().is_some_and(|leader| leader.follower(replica).is_some());
+        let known = self
+            .leader()
+            .is_some_and(|leader| leader.follower(replica).is_some());
         if !known {
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
@@ -277,7 +315,11 @@ impl Replica {
 
     /// The offset up to which this replica counts its own log.
     fn own_end(&self) -> LogEndOffset {
-        if self.config.durable_acks { self.durable_end } else { self.log_end }
+        if self.config.durable_acks {
+            self.durable_end
+        } else {
+            self.log_end
+        }
     }
 
     fn leader(&self) -> Option<&Leader> {

@@ -24,8 +24,11 @@ pub fn nearest<'a>(
     if own == Some(rack) {
         return None;
     }
+
     let in_rack = followers.filter(|follower| follower.rack == Some(rack));
-    in_rack.max_by_key(|follower| (follower.log_end, follower.replica)).map(|follower| follower.replica)
+    in_rack
+        .max_by_key(|follower| (follower.log_end, follower.replica))
+        .map(|follower| follower.replica)
 }
 
 #[cfg(test)]
@@ -35,9 +38,16 @@ mod tests {
     use super::*;
 
     fn found(rack: &str, own: Option<&str>) -> Option<i32> {
-        let follower =
-            |id, rack, end| Candidate { replica: NodeId(id), rack, log_end: LogEndOffset(Offset(end)) };
-        let followers = [follower(2, Some("b"), 7), follower(3, Some("b"), 9), follower(4, None, 10)];
+        let follower = |id, rack, end| Candidate {
+            replica: NodeId(id),
+            rack,
+            log_end: LogEndOffset(Offset(end)),
+        };
+        let followers = [
+            follower(2, Some("b"), 7),
+            follower(3, Some("b"), 9),
+            follower(4, None, 10),
+        ];
         nearest(rack, own, followers.into_iter()).map(NodeId::get)
     }
 

@@ -12,7 +12,9 @@ use milena_types::{
 use crate::eligible::{ActiveBrokers, check_fetcher};
 use crate::isr::{self, Answer};
 use crate::leader::{self, Leader};
-use crate::{Action, Altered, Event, FollowerFetch, Leadership, Replica, ReplicaConfig, Role, watermark};
+use crate::{
+    Action, Altered, Event, FollowerFetch, Leadership, Replica, ReplicaConfig, Role, watermark,
+};
 
 impl Replica {
     fn become_leader(&mut self, leadership: Leadership, now: Instant, actions: &mut Vec<Action>) {
@@ -20,8 +22,12 @@ impl Replica {
         if leadership.leader_epoch < self.leader_epoch {
             return;
         }
-        let (node, log_end, epoch) = (self.node, self.log_end, leadership.leader_epoch);
+
+        let node = self.node;
+        let log_end = self.log_end;
+        let epoch = leadership.leader_epoch;
         let newer = epoch > self.leader_epoch;
+
         match &mut self.role {
             Role::Leads(leader) if !newer => {
                 // a newer registration of the current epoch; metadata may arrive twice (KAFKA-12751)
@@ -36,30 +42,48 @@ impl Replica {
                     Role::Leads(before) => Some(*before),
                     Role::Idle | Role::Follows { .. } => None,
                 };
-                *role = Role::Leads(Box::new(Leader::start(leadership, before, node, log_end, now)));
+                *role = Role::Leads(Box::new(Leader::start(
+                    leadership, before, node, log_end, now,
+                )));
                 self.leader_epoch = epoch;
-                actions.push(Action::AssignEpochStart { leader_epoch: epoch, start: log_end });
+                actions.push(Action::AssignEpochStart {
+                    leader_epoch: epoch,
+                    start: log_end,
+                });
             }
         }
+
         self.advance(now, actions);
         actions.push(Action::ReviewWaiters);
     }
 
-    fn follow(&mut self, leader_epoch: LeaderEpoch, leader: Option<NodeId>, actions: &mut Vec<Action>) {
+    fn follow(
+        &mut self,
+        leader_epoch: LeaderEpoch,
+        leader: Option<NodeId>,
+        actions: &mut Vec<Action>,
+    ) {
         always!(leader != Some(self.node), "a replica cannot follow itself");
         if leader_epoch < self.leader_epoch {
             return;
         }
+
         let same = leader_epoch == self.leader_epoch;
-        if same && matches!(self.role, Role::Follows { leader: known, .. } if Some(known) == leader) {
+        if same && matches!(self.role, Role::Follows { leader: known, .. } if Some(known) == leader)
+        {
             sometimes!("a follower was told twice of its leader");
             return;
         }
+
         self.leader_epoch = leader_epoch;
         let next = match leader {
-            Some(leader) => Role::Follows { leader, high_watermark: HighWatermark(Offset::ZERO) },
+            Some(leader) => Role::Follows {
+                leader,
+                high_watermark: HighWatermark(Offset::ZERO),
+            },
             None => Role::Idle,
         };
+
         if let Role::Leads(_) = std::mem::replace(&mut self.role, next) {
             sometimes!("a leader became a follower", leader.is_some());
             actions.push(Action::ReviewWaiters);
@@ -87,8 +111,10 @@ impl Replica {
         if log_end <= self.durable_end {
             return;
         }
+
         self.durable_end = log_end;
         let advanced = self.advance(now, actions);
+
         // acks=1 waits only for the disk
         if advanced || (self.config.durable_acks && self.is_leader()) {
             actions.push(Action::ReviewWaiters);
@@ -96,11 +122,15 @@ impl Replica {
     }
 
     fn truncated(&mut self, log_end: LogEndOffset) {
-        always!(log_end <= self.log_end, "a truncation cannot lengthen the log: {log_end:?}");
+        always!(
+            log_end <= self.log_end,
+            "a truncation cannot lengthen the log: {log_end:?}"
+        );
         always!(!self.is_leader(), "L10: a leader never truncates its log");
         self.truncations += 1;
         self.log_end = log_end;
         self.durable_end = self.durable_end.min(log_end);
+
         if log_end.offset() < self.high_watermark.offset() {
             sometimes!("a log was cut below its high watermark");
             self.high_watermark = HighWatermark(log_end.offset());
@@ -108,7 +138,10 @@ impl Replica {
     }
 
     fn log_reset(&mut self, at: Offset, actions: &mut Vec<Action>) {
-        always!(at >= self.log_end.offset(), "a log restarts at or after its old end: {at:?}");
+        always!(
+            at >= self.log_end.offset(),
+            "a log restarts at or after its old end: {at:?}"
+        );
         always!(!self.is_leader(), "a leader never restarts its log");
         self.truncations += 1;
         self.log_end = LogEndOffset(at);
@@ -126,6 +159,7 @@ impl Replica {
         if leader_epoch != self.leader_epoch {
             return;
         }
+
         if let Role::Follows { high_watermark, .. } = &mut self.role {
             *high_watermark = reported;
             self.advance(now, actions);
@@ -136,33 +170,53 @@ impl Replica {
         if check_fetcher(&self.active, fetch.replica, fetch.broker_epoch).is_err() {
             return;
         }
-        let log_end = LogEndOffset(fetch.log_end.offset().clamp(Offset::ZERO, self.log_end.offset()));
-        let (end, high_watermark, active) = (self.log_end, self.high_watermark, self.active.clone());
-        let Some(leader) = self.leader_mut() else { return };
-        let started = leader.follower(fetch.replica).map(|follower| follower.log_start);
+
+        let log_end = LogEndOffset(
+            fetch
+                .log_end
+                .offset()
+                .clamp(Offset::ZERO, self.log_end.offset()),
+        );
+        let end = self.log_end;
+        let high_watermark = self.high_watermark;
+        let active = self.active.clone();
+        let Some(leader) = self.leader_mut() else {
+            return;
+        };
+
+        let started = leader
+            .follower(fetch.replica)
+            .map(|follower| follower.log_start);
         if !leader.fetched(&FollowerFetch { log_end, ..fetch }, end, now) {
             return;
         }
+
         if started < Some(fetch.log_start) {
             // DeleteRecords waits until all replicas have deleted the records
             actions.push(Action::ReviewWaiters);
         }
+
         if let Some(joined) = isr::with_joined(leader, fetch.replica, high_watermark, &active) {
             sometimes!("a leader proposed to add a follower to the ISR");
             self.propose(joined, actions);
         }
+
         if self.advance(now, actions) {
             actions.push(Action::ReviewWaiters);
         }
     }
 
     fn check_follower_lag(&mut self, now: Instant, actions: &mut Vec<Action>) {
-        let (node, log_end, lag_max) = (self.node, self.log_end, self.config.lag_time_max);
+        let node = self.node;
+        let log_end = self.log_end;
+        let lag_max = self.config.lag_time_max;
         let Some(leader) = self.leader() else { return };
+
         if let Some(kept) = isr::without_lagging(leader, node, log_end, now, lag_max) {
             sometimes!("a leader proposed to remove a lagging follower from the ISR");
             self.propose(kept, actions);
         }
+
         // a lagging follower outside the ISR no longer holds back the high watermark
         if self.advance(now, actions) {
             actions.push(Action::ReviewWaiters);
@@ -170,7 +224,8 @@ impl Replica {
     }
 
     fn propose(&mut self, isr: Vec<NodeId>, actions: &mut Vec<Action>) {
-        let (node, active) = (self.node, self.active.clone());
+        let node = self.node;
+        let active = self.active.clone();
         let leader = self.leader_mut().expect("only a leader proposes an ISR");
         let isr = isr::with_epochs(leader, node, &active, isr);
         leader.propose(isr);
@@ -180,7 +235,9 @@ impl Replica {
     fn request_change(&self, actions: &mut Vec<Action>) {
         let leader = self.leader().expect("only a leader proposes an ISR");
         let alteration = isr::alteration(leader);
-        actions.push(Action::AlterPartition(alteration.expect("an ISR was proposed")));
+        actions.push(Action::AlterPartition(
+            alteration.expect("an ISR was proposed"),
+        ));
     }
 
     fn altered(
@@ -190,12 +247,19 @@ impl Replica {
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        let (node, lag_max) = (self.node, self.config.lag_time_max);
-        let Some(leader) = self.leader_mut() else { return };
+        let node = self.node;
+        let lag_max = self.config.lag_time_max;
+        let Some(leader) = self.leader_mut() else {
+            return;
+        };
+
         if leader.proposed().is_none() || leader.leadership().partition_epoch != asked_on {
-            sometimes!("an AlterPartition response arrived after the metadata had settled the change");
+            sometimes!(
+                "an AlterPartition response arrived after the metadata had settled the change"
+            );
             return;
         }
+
         match isr::judge(leader, outcome, now, lag_max) {
             Answer::Accepted(altered) if altered.isr.contains(&node) => {
                 leader.accepted(altered.partition_epoch, altered.isr);
@@ -220,7 +284,12 @@ impl Replica {
         }
     }
 
-    fn brokers_changed(&mut self, active: Arc<ActiveBrokers>, now: Instant, actions: &mut Vec<Action>) {
+    fn brokers_changed(
+        &mut self,
+        active: Arc<ActiveBrokers>,
+        now: Instant,
+        actions: &mut Vec<Action>,
+    ) {
         self.active = active;
         // brokers that are no longer active do not hold back the high watermark
         if self.advance(now, actions) || self.is_leader() {
@@ -229,10 +298,14 @@ impl Replica {
     }
 
     fn config_changed(&mut self, config: ReplicaConfig, now: Instant, actions: &mut Vec<Action>) {
-        always!(config.min_insync_replicas >= 1, "min.insync.replicas is at least 1");
+        always!(
+            config.min_insync_replicas >= 1,
+            "min.insync.replicas is at least 1"
+        );
         if config == self.config {
             return;
         }
+
         self.config = config;
         self.advance(now, actions);
         if self.is_leader() {
@@ -242,7 +315,8 @@ impl Replica {
 
     /// Raises the high watermark if possible, and returns whether it rose.
     fn advance(&mut self, now: Instant, actions: &mut Vec<Action>) -> bool {
-        let (own_end, log_end) = (self.own_end(), self.log_end);
+        let own_end = self.own_end();
+        let log_end = self.log_end;
         let reached = match &self.role {
             Role::Idle => None,
             Role::Leads(leader) => {
@@ -259,7 +333,13 @@ impl Replica {
         if reached <= self.high_watermark {
             return false;
         }
-        always!(reached.offset() <= self.log_end.offset(), "L6: {reached:?} is past {:?}", self.log_end);
+
+        always!(
+            reached.offset() <= self.log_end.offset(),
+            "L6: {reached:?} is past {:?}",
+            self.log_end
+        );
+
         if self.config.durable_acks {
             always!(
                 reached.offset() <= self.durable_end.offset(),
@@ -267,9 +347,13 @@ impl Replica {
                 self.durable_end
             );
         }
+
         self.high_watermark = reached;
         let leader_epoch = self.leader_epoch;
-        actions.push(Action::AdvanceHighWatermark { leader_epoch, high_watermark: reached });
+        actions.push(Action::AdvanceHighWatermark {
+            leader_epoch,
+            high_watermark: reached,
+        });
         true
     }
 }
@@ -282,14 +366,21 @@ impl React for Replica {
         let before = (self.high_watermark, self.leader_epoch, self.next_fetch());
         let is_cut = matches!(event, Event::Truncated { .. });
         let now = now.monotonic;
+
         match event {
             Event::BecomeLeader(leadership) => self.become_leader(leadership, now, actions),
-            Event::Follow { leader_epoch, leader } => self.follow(leader_epoch, leader, actions),
+            Event::Follow {
+                leader_epoch,
+                leader,
+            } => self.follow(leader_epoch, leader, actions),
             Event::Appended { log_end } => self.appended(log_end, now, actions),
             Event::Durable { log_end } => self.durable(log_end, now, actions),
             Event::Truncated { log_end } => self.truncated(log_end),
             Event::LogReset { at } => self.log_reset(at, actions),
-            Event::LeaderHighWatermark { leader_epoch, high_watermark } => {
+            Event::LeaderHighWatermark {
+                leader_epoch,
+                high_watermark,
+            } => {
                 self.leader_high_watermark(leader_epoch, high_watermark, now, actions);
             }
             Event::Fetched(fetch) => self.fetched(fetch, now, actions),
@@ -298,11 +389,21 @@ impl React for Replica {
             Event::CheckFollowerLag => self.check_follower_lag(now, actions),
             Event::ConfigChanged(config) => self.config_changed(config, now, actions),
         }
+
         if self.next_fetch() != before.2 {
             actions.push(Action::ReviewFetch);
         }
-        always!(is_cut || self.high_watermark >= before.0, "L6: the high watermark fell from {:?}", before.0);
-        always!(self.leader_epoch >= before.1, "the leader epoch fell from {:?}", before.1);
+
+        always!(
+            is_cut || self.high_watermark >= before.0,
+            "L6: the high watermark fell from {:?}",
+            before.0
+        );
+        always!(
+            self.leader_epoch >= before.1,
+            "the leader epoch fell from {:?}",
+            before.1
+        );
         always!(self.durable_end <= self.log_end);
         always!(self.high_watermark.offset() <= self.log_end.offset());
     }

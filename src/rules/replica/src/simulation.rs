@@ -62,27 +62,50 @@ impl Simulation {
     fn new(seed: u64, durable_acks: bool) -> Simulation {
         let controller = Controller::new(NODES.map(NodeId).collect());
         let now = Instant(1);
-        let nodes = NODES.map(|id| Node::new(NodeId(id), durable_acks)).collect();
-        let (random, invariants) = (Random(SplitMix64::new(seed)), Invariants::default());
-        let (messages, values, wiped) = (Vec::new(), 0, false);
-        let mut simulation =
-            Simulation { random, now, controller, nodes, messages, invariants, values, durable_acks, wiped };
+        let nodes = NODES
+            .map(|id| Node::new(NodeId(id), durable_acks))
+            .collect();
+        let random = Random(SplitMix64::new(seed));
+        let invariants = Invariants::default();
+        let messages = Vec::new();
+        let values = 0;
+        let wiped = false;
+        let mut simulation = Simulation {
+            random,
+            now,
+            controller,
+            nodes,
+            messages,
+            invariants,
+            values,
+            durable_acks,
+            wiped,
+        };
+
         for at in 0..simulation.nodes.len() {
             simulation.restart(at);
             simulation.catch_up(at);
         }
+
         for at in 0..simulation.nodes.len() {
             simulation.heartbeat(at);
         }
+
         simulation
     }
 
     fn time(&self) -> Now {
-        Now { monotonic: self.now, wall: Timestamp(0) }
+        Now {
+            monotonic: self.now,
+            wall: Timestamp(0),
+        }
     }
 
     fn at(&self, node: NodeId) -> usize {
-        self.nodes.iter().position(|candidate| candidate.id == node).expect("the node exists")
+        self.nodes
+            .iter()
+            .position(|candidate| candidate.id == node)
+            .expect("the node exists")
     }
 
     /// Executes one random step.
@@ -102,11 +125,16 @@ impl Simulation {
             997..999 => self.shut_down(at),
             _ => self.wipe(at),
         }
+
         self.check_invariants();
     }
 
     fn advance_time(&mut self) {
-        let span = if self.random.chance(15) { LAG_MAX } else { Duration::from_millis(500) };
+        let span = if self.random.chance(15) {
+            LAG_MAX
+        } else {
+            Duration::from_millis(500)
+        };
         self.now = self.now.after(span);
         for at in 0..self.nodes.len() {
             self.check_follower_lag(at);

@@ -70,16 +70,31 @@ mod tests {
     use super::*;
 
     fn of(epoch: i32, end: i64) -> EpochEnd {
-        EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end) }
+        EpochEnd {
+            epoch: LeaderEpoch(epoch),
+            end: Offset(end),
+        }
     }
 
     #[test]
     fn the_leader_detects_diverging_logs() {
         let ask = |epoch, from, known| divergence(LeaderEpoch(epoch), Offset(from), known);
-        assert_eq!(ask(-1, 9, None), Ok(None), "without an epoch nothing is checked");
+        assert_eq!(
+            ask(-1, 9, None),
+            Ok(None),
+            "without an epoch nothing is checked"
+        );
         assert_eq!(ask(3, 9, Some(of(3, 12))), Ok(None));
-        assert_eq!(ask(3, 9, Some(of(3, 8))), Ok(Some(of(3, 8))), "the epoch ends earlier at the leader");
-        assert_eq!(ask(3, 9, Some(of(2, 12))), Ok(Some(of(2, 12))), "the leader knows no epoch 3");
+        assert_eq!(
+            ask(3, 9, Some(of(3, 8))),
+            Ok(Some(of(3, 8))),
+            "the epoch ends earlier at the leader"
+        );
+        assert_eq!(
+            ask(3, 9, Some(of(2, 12))),
+            Ok(Some(of(2, 12))),
+            "the leader knows no epoch 3"
+        );
         assert_eq!(ask(3, 9, None), Err(ErrorCode::OffsetOutOfRange));
     }
 
@@ -88,7 +103,11 @@ mod tests {
         let cut = |leader, own| truncation_point(leader, own, LogEndOffset(Offset(20))).get();
         assert_eq!(cut(of(3, 8), Some(of(3, 12))), 8);
         assert_eq!(cut(of(3, 15), Some(of(3, 12))), 12);
-        assert_eq!(cut(of(3, 15), Some(of(2, 10))), 10, "the follower has no epoch 3: its next fetch uses 2");
+        assert_eq!(
+            cut(of(3, 15), Some(of(2, 10))),
+            10,
+            "the follower has no epoch 3: its next fetch uses 2"
+        );
         assert_eq!(cut(of(3, 15), None), 15);
         assert_eq!(cut(of(3, 25), None), 20, "never past its own end");
     }
@@ -97,7 +116,10 @@ mod tests {
     fn an_out_of_range_log_is_truncated_or_restarted() {
         let end = LogEndOffset(Offset(10));
         assert_eq!(reset(Offset(0), Offset(8), end), Reset::Truncate(Offset(8)));
-        assert_eq!(reset(Offset(12), Offset(20), end), Reset::RestartAt(Offset(12)));
+        assert_eq!(
+            reset(Offset(12), Offset(20), end),
+            Reset::RestartAt(Offset(12))
+        );
         assert_eq!(reset(Offset(5), Offset(20), end), Reset::Keep);
         assert_eq!(reset(Offset(10), Offset(10), end), Reset::Keep);
     }

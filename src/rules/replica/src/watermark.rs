@@ -25,12 +25,14 @@ pub(crate) fn reached(
     if leader.is_under_min_isr(config) {
         return None;
     }
+
     let mut lowest = own_end;
     for (replica, follower) in leader.followers() {
         let may_join = || {
             follower.is_caught_up(log_end, now, config.lag_time_max)
                 && is_eligible(active, replica, follower.broker_epoch)
         };
+
         if leader.may_be_in_sync(replica) {
             // wait for its first fetch in this epoch
             lowest = lowest.min(follower.log_end?);
@@ -40,6 +42,7 @@ pub(crate) fn reached(
             lowest = lowest.min(end);
         }
     }
+
     always!(lowest <= own_end);
     Some(HighWatermark(lowest.offset()))
 }

@@ -19,7 +19,10 @@ pub struct InvalidPrincipal(pub String);
 impl Principal {
     /// The principal with this type and name.
     pub fn new(kind: &str, name: &str) -> Principal {
-        Principal { text: format!("{kind}:{name}").into(), colon: kind.len() }
+        Principal {
+            text: format!("{kind}:{name}").into(),
+            colon: kind.len(),
+        }
     }
 
     /// `User:name`.
@@ -52,7 +55,9 @@ impl FromStr for Principal {
     type Err = InvalidPrincipal;
 
     fn from_str(text: &str) -> Result<Principal, InvalidPrincipal> {
-        let (kind, name) = text.split_once(':').ok_or_else(|| InvalidPrincipal(text.to_owned()))?;
+        let (kind, name) = text
+            .split_once(':')
+            .ok_or_else(|| InvalidPrincipal(text.to_owned()))?;
         Ok(Principal::new(kind, name))
     }
 }
@@ -75,7 +80,10 @@ pub struct Identity {
 impl Identity {
     /// The identity of a principal that used no delegation token.
     pub fn of(principal: Principal) -> Identity {
-        Identity { principal, is_token: false }
+        Identity {
+            principal,
+            is_token: false,
+        }
     }
 
     /// The identity of a connection without authentication.

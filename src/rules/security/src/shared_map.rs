@@ -59,7 +59,9 @@ impl<K, V> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.floor(key).filter(|(found, _)| (*found).borrow() == key).map(|(_, value)| value)
+        self.floor(key)
+            .filter(|(found, _)| (*found).borrow() == key)
+            .map(|(_, value)| value)
     }
 
     /// Whether `key` has a value.
@@ -75,15 +77,20 @@ impl<K, V> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (mut link, mut best) = (&self.root, None);
+        let mut link = &self.root;
+        let mut best = None;
         while let Some(node) = link {
             let entry = Some((&node.entry.0, &node.entry.1));
             match key.cmp(node.entry.0.borrow()) {
                 Ordering::Less => link = &node.children[LEFT],
                 Ordering::Equal => return entry,
-                Ordering::Greater => (link, best) = (&node.children[RIGHT], entry),
+                Ordering::Greater => {
+                    link = &node.children[RIGHT];
+                    best = entry;
+                }
             }
         }
+
         best
     }
 
@@ -92,7 +99,8 @@ impl<K, V> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (mut link, mut path) = (&self.root, Vec::new());
+        let mut link = &self.root;
+        let mut path = Vec::new();
         while let Some(node) = link {
             if key <= node.entry.0.borrow() {
                 path.push(node.as_ref());
@@ -101,6 +109,7 @@ impl<K, V> SharedMap<K, V> {
                 link = &node.children[RIGHT];
             }
         }
+
         Entries { path }
     }
 
@@ -141,7 +150,10 @@ impl<K, V> Node<K, V> {
 /// Makes the child on `side` the root of this subtree.
 fn rotate<K, V>(root: &mut Arc<Node<K, V>>, side: usize) {
     let old = Arc::make_mut(root);
-    let Some(mut child) = old.children[side].take() else { return };
+    let Some(mut child) = old.children[side].take() else {
+        return;
+    };
+
     old.children[side] = Arc::make_mut(&mut child).children[1 - side].take();
     old.update_height();
     let old = std::mem::replace(root, child);
@@ -153,24 +165,32 @@ fn rotate<K, V>(root: &mut Arc<Node<K, V>>, side: usize) {
 /// Restores the balance of a subtree after the height of one child has changed by one.
 fn balance<K, V>(root: &mut Arc<Node<K, V>>) {
     let node = Arc::make_mut(root);
-    let (left, right) = (height(&node.children[LEFT]), height(&node.children[RIGHT]));
+    let left = height(&node.children[LEFT]);
+    let right = height(&node.children[RIGHT]);
     if left.abs_diff(right) < 2 {
         return node.update_height();
     }
+
     let side = if left > right { LEFT } else { RIGHT };
     if let Some(child) = &mut node.children[side]
         && height(&child.children[1 - side]) > height(&child.children[side])
     {
         rotate(child, 1 - side);
     }
+
     rotate(root, side);
 }
 
 fn insert<K: Ord, V>(link: &mut Link<K, V>, entry: Arc<(K, V)>) -> bool {
     let Some(root) = link else {
-        *link = Some(Arc::new(Node { entry, children: [None, None], height: 1 }));
+        *link = Some(Arc::new(Node {
+            entry,
+            children: [None, None],
+            height: 1,
+        }));
         return true;
     };
+
     let node = Arc::make_mut(root);
     let is_new = match entry.0.cmp(&node.entry.0) {
         Ordering::Less => insert(&mut node.children[LEFT], entry),
@@ -180,6 +200,7 @@ fn insert<K: Ord, V>(link: &mut Link<K, V>, entry: Arc<(K, V)>) -> bool {
             false
         }
     };
+
     balance(root);
     is_new
 }
@@ -198,6 +219,7 @@ fn remove<K: Borrow<Q>, V, Q: Ord + ?Sized>(link: &mut Link<K, V>, key: &Q) {
             }
         },
     }
+
     balance(root);
 }
 
@@ -209,6 +231,7 @@ fn pop_first<K, V>(link: &mut Link<K, V>) -> Option<Arc<(K, V)>> {
         *link = node.children[RIGHT].take();
         return Some(first);
     };
+
     balance(root);
     Some(first)
 }
@@ -240,13 +263,20 @@ impl<'a, K, V> Iterator for Entries<'a, K, V> {
 
 impl<K, V> Clone for Node<K, V> {
     fn clone(&self) -> Self {
-        Node { entry: self.entry.clone(), children: self.children.clone(), height: self.height }
+        Node {
+            entry: self.entry.clone(),
+            children: self.children.clone(),
+            height: self.height,
+        }
     }
 }
 
 impl<K, V> Clone for SharedMap<K, V> {
     fn clone(&self) -> Self {
-        SharedMap { root: self.root.clone(), len: self.len }
+        SharedMap {
+            root: self.root.clone(),
+            len: self.len,
+        }
     }
 }
 
@@ -282,7 +312,8 @@ mod tests {
 
     fn checked_height(link: &Link<u8, u8>) -> u8 {
         let Some(node) = link else { return 0 };
-        let (left, right) = (checked_height(&node.children[LEFT]), checked_height(&node.children[RIGHT]));
+        let left = checked_height(&node.children[LEFT]);
+        let right = checked_height(&node.children[RIGHT]);
         assert!(left.abs_diff(right) < 2);
         assert_eq!(node.height, 1 + left.max(right));
         node.height
@@ -316,12 +347,16 @@ mod tests {
     fn a_change_after_a_clone_copies_one_path() {
         fn unshared(link: &Link<u32, ()>) -> usize {
             let own = link.as_ref().filter(|node| Arc::strong_count(node) == 1);
-            own.map_or(0, |node| 1 + node.children.iter().map(unshared).sum::<usize>())
+            own.map_or(0, |node| {
+                1 + node.children.iter().map(unshared).sum::<usize>()
+            })
         }
+
         let mut map = SharedMap::new();
         for key in 0..10_000 {
             map.insert(key, ());
         }
+
         let before = map.clone();
         map.remove(&77);
         assert!((1..30).contains(&unshared(&map.root)));

@@ -21,7 +21,9 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The transactional id of a producer's request. `None` for other requests.
 pub(crate) fn transactional_id(request: &Request) -> Option<Str> {
     match request {
-        Request::InitProducerId { request, .. } => Some(request.transactional_id.clone().unwrap_or_default()),
+        Request::InitProducerId { request, .. } => {
+            Some(request.transactional_id.clone().unwrap_or_default())
+        }
         Request::AddPartitions { transaction, .. } => Some(transaction.transactional_id.clone()),
         Request::AddOffsets { request, .. } => Some(request.transactional_id.clone()),
         Request::EndTxn { request, .. } => Some(request.transactional_id.clone()),
@@ -43,28 +45,57 @@ pub(crate) fn answer(
     context: &mut Context,
 ) -> Decision<Reply> {
     match request {
-        Request::InitProducerId { version, request, .. } => {
+        Request::InitProducerId {
+            version, request, ..
+        } => {
             let decision = init_producer_id(existing, request, settings, context);
-            reply(decision, |producer| Reply::InitProducerId(messages::init_response(Ok(producer), *version)))
+            reply(decision, |producer| {
+                Reply::InitProducerId(messages::init_response(Ok(producer), *version))
+            })
         }
-        Request::AddPartitions { version, transaction } => {
-            add_partitions(existing, transaction, *version, context)
-        }
-        Request::AddOffsets { request, partition, .. } => {
+        Request::AddPartitions {
+            version,
+            transaction,
+        } => add_partitions(existing, transaction, *version, context),
+        Request::AddOffsets {
+            request, partition, ..
+        } => {
             let topic = TopicName::new(OFFSETS_TOPIC).expect("the name is valid");
             let mut added = Partitions::default();
             added.insert(&topic, *partition);
-            let producer = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+            let producer = (
+                ProducerId(request.producer_id),
+                ProducerEpoch(request.producer_epoch),
+            );
             let decision = rules::add_partitions(existing, producer, &added, 0, context.now);
-            reply(decision, |()| Reply::AddOffsets(AddOffsetsToTxnResponse::default()))
+            reply(decision, |()| {
+                Reply::AddOffsets(AddOffsetsToTxnResponse::default())
+            })
         }
         Request::EndTxn { version, request } => {
-            let producer = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+            let producer = (
+                ProducerId(request.producer_id),
+                ProducerEpoch(request.producer_epoch),
+            );
+
             // records of version 0 lack the fields that version 2 of the protocol needs
             let raises_epoch = *version >= 5 && context.transaction_version >= 1;
-            let client_version = if raises_epoch { CLIENT_WITH_EPOCH_BUMP } else { 0 };
-            let decision = rules::end(existing, producer, request.committed, client_version, context);
-            reply(decision, |producer| Reply::EndTxn(messages::end_response(Ok(producer), *version)))
+            let client_version = if raises_epoch {
+                CLIENT_WITH_EPOCH_BUMP
+            } else {
+                0
+            };
+
+            let decision = rules::end(
+                existing,
+                producer,
+                request.committed,
+                client_version,
+                context,
+            );
+            reply(decision, |producer| {
+                Reply::EndTxn(messages::end_response(Ok(producer), *version))
+            })
         }
         _ => unreachable!("{request:?} is not about one transaction"),
     }
@@ -76,21 +107,32 @@ pub(crate) fn refused(request: &Request, error: ErrorCode) -> Reply {
         Request::InitProducerId { version, .. } => {
             Reply::InitProducerId(messages::init_response(Err(error), *version))
         }
-        Request::AddPartitions { version, transaction } => {
+        Request::AddPartitions {
+            version,
+            transaction,
+        } => {
             let error = ErrorCode::from_wire(code_for(error, *version, 2)).unwrap_or(error);
             Reply::AddPartitions(messages::partition_results(transaction, |_, _| error))
         }
         Request::AddOffsets { version, .. } => {
             let error_code = code_for(error, *version, 2);
-            Reply::AddOffsets(AddOffsetsToTxnResponse { error_code, ..Default::default() })
+            Reply::AddOffsets(AddOffsetsToTxnResponse {
+                error_code,
+                ..Default::default()
+            })
         }
-        Request::EndTxn { version, .. } => Reply::EndTxn(messages::end_response(Err(error), *version)),
+        Request::EndTxn { version, .. } => {
+            Reply::EndTxn(messages::end_response(Err(error), *version))
+        }
         _ => Reply::Done,
     }
 }
 
 fn reply<T>(decision: Decision<T>, reply: impl FnOnce(T) -> Reply) -> Decision<Reply> {
-    Decision { next: decision.next, answer: decision.answer.map(reply) }
+    Decision {
+        next: decision.next,
+        answer: decision.answer.map(reply),
+    }
 }
 
 fn init_producer_id(
@@ -103,9 +145,15 @@ fn init_producer_id(
         let timeout_ms = checked_timeout(request, settings)?;
         Ok((expected, timeout_ms))
     });
+
     match checked {
-        Ok((expected, timeout_ms)) => rules::init_producer_id(existing, expected, timeout_ms, context),
-        Err(error) => Decision { next: None, answer: Err(error) },
+        Ok((expected, timeout_ms)) => {
+            rules::init_producer_id(existing, expected, timeout_ms, context)
+        }
+        Err(error) => Decision {
+            next: None,
+            answer: Err(error),
+        },
     }
 }
 
@@ -120,6 +168,7 @@ fn checked_timeout(request: &InitProducerIdRequest, settings: &Settings) -> Resu
     if request.enable2_pc {
         return Ok(NO_TIMEOUT_MS);
     }
+
     match u64::try_from(request.transaction_timeout_ms) {
         Ok(ms) if ms > 0 && Duration::from_millis(ms) <= settings.max_timeout => {
             Ok(request.transaction_timeout_ms)
@@ -134,27 +183,44 @@ fn add_partitions(
     version: i16,
     context: &Context,
 ) -> Decision<Reply> {
-    let producer = (ProducerId(transaction.producer_id), ProducerEpoch(transaction.producer_epoch));
+    let producer = (
+        ProducerId(transaction.producer_id),
+        ProducerEpoch(transaction.producer_epoch),
+    );
     if transaction.verify_only {
         let verified = rules::verify_partitions(existing, producer);
-        let answer =
-            verified.map(|verdict| Reply::AddPartitions(messages::partition_results(transaction, verdict)));
+        let answer = verified
+            .map(|verdict| Reply::AddPartitions(messages::partition_results(transaction, verdict)));
         return Decision { next: None, answer };
     }
+
     if let Some(refused) = messages::refuse_invalid_partitions(transaction) {
-        return Decision { next: None, answer: Ok(Reply::AddPartitions(refused)) };
+        return Decision {
+            next: None,
+            answer: Ok(Reply::AddPartitions(refused)),
+        };
     }
+
     let mut added = Partitions::default();
     for topic in &transaction.topics {
-        let Ok(name) = TopicName::new(&topic.name) else { continue };
+        let Ok(name) = TopicName::new(&topic.name) else {
+            continue;
+        };
         for partition in &topic.partitions {
             added.insert(&name, PartitionIndex(*partition));
         }
     }
+
     // only brokers send these versions, for clients of version 2
-    let client_version = if version >= 4 { CLIENT_WITH_EPOCH_BUMP } else { 0 };
+    let client_version = if version >= 4 {
+        CLIENT_WITH_EPOCH_BUMP
+    } else {
+        0
+    };
     let decision = rules::add_partitions(existing, producer, &added, client_version, context.now);
     reply(decision, |()| {
-        Reply::AddPartitions(messages::partition_results(transaction, |_, _| ErrorCode::None))
+        Reply::AddPartitions(messages::partition_results(transaction, |_, _| {
+            ErrorCode::None
+        }))
     })
 }

@@ -36,10 +36,15 @@ impl Entry {
     /// Notes that these partitions have the marker. Returns whether all have it now.
     pub(crate) fn mark(&mut self, partitions: &[TopicPartition]) -> bool {
         for partition in partitions {
-            if self.state.partitions.contains(partition.topic.as_str(), partition.partition) {
+            if self
+                .state
+                .partitions
+                .contains(partition.topic.as_str(), partition.partition)
+            {
                 self.marked.insert(&partition.topic, partition.partition);
             }
         }
+
         self.marked == self.state.partitions
     }
 }
@@ -57,7 +62,12 @@ pub(crate) struct Entries {
 impl Entries {
     /// No ids. One that is not used for `id_expiration` expires.
     pub(crate) fn new(id_expiration: Duration) -> Entries {
-        Entries { by_id: BTreeMap::new(), deadlines: BTreeSet::new(), id_expiration, now: None }
+        Entries {
+            by_id: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            id_expiration,
+            now: None,
+        }
     }
 
     /// Sets the time, from which new deadlines are computed. The first call sets the deadlines of all ids.
@@ -65,9 +75,11 @@ impl Entries {
         if self.now.replace(now).is_some() {
             return;
         }
+
         for (id, entry) in &mut self.by_id {
             entry.deadline = deadline(&entry.state, self.id_expiration, now);
-            self.deadlines.extend(entry.deadline.map(|deadline| (deadline, id.clone())));
+            self.deadlines
+                .extend(entry.deadline.map(|deadline| (deadline, id.clone())));
         }
     }
 
@@ -98,15 +110,27 @@ impl Entries {
             let both = [before.state.status, state.status];
             both == [Status::Ongoing; 2] && before.state.started == state.started
         });
+
         let deadline = match before {
             // a clock that jumped since must not end the transaction
             Some(before) if is_same_transaction => before.deadline,
-            _ => self.now.and_then(|now| deadline(&state, self.id_expiration, now)),
+            _ => self
+                .now
+                .and_then(|now| deadline(&state, self.id_expiration, now)),
         };
+
         let decision = before.map_or(offset, |before| before.offset);
         self.forget_deadline(&id);
-        self.deadlines.extend(deadline.map(|deadline| (deadline, id.clone())));
-        let entry = Entry { state, offset, decision, marked: Partitions::default(), deadline };
+        self.deadlines
+            .extend(deadline.map(|deadline| (deadline, id.clone())));
+
+        let entry = Entry {
+            state,
+            offset,
+            decision,
+            marked: Partitions::default(),
+            deadline,
+        };
         self.by_id.insert(id, entry);
     }
 
@@ -123,7 +147,10 @@ impl Entries {
 
     /// The first `max` ids whose deadline has passed.
     pub(crate) fn due(&self, now: Instant, max: usize) -> Vec<Str> {
-        let due = self.deadlines.iter().take_while(|(deadline, _)| *deadline <= now);
+        let due = self
+            .deadlines
+            .iter()
+            .take_while(|(deadline, _)| *deadline <= now);
         due.take(max).map(|(_, id)| id.clone()).collect()
     }
 
@@ -137,7 +164,11 @@ impl Entries {
     }
 
     fn forget_deadline(&mut self, id: &Str) {
-        if let Some(deadline) = self.by_id.get_mut(id).and_then(|entry| entry.deadline.take()) {
+        if let Some(deadline) = self
+            .by_id
+            .get_mut(id)
+            .and_then(|entry| entry.deadline.take())
+        {
             self.deadlines.remove(&(deadline, id.clone()));
         }
     }
@@ -148,12 +179,19 @@ fn deadline(state: &Transaction, id_expiration: Duration, now: Now) -> Option<In
     let (since, span) = match state.status {
         Status::PrepareCommit | Status::PrepareAbort => return None,
         Status::Ongoing if state.timeout_ms == NO_TIMEOUT_MS => return None,
-        Status::Ongoing => {
-            (state.started, Duration::from_millis(u64::try_from(state.timeout_ms).unwrap_or_default()))
+        Status::Ongoing => (
+            state.started,
+            Duration::from_millis(u64::try_from(state.timeout_ms).unwrap_or_default()),
+        ),
+        Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
+            (state.updated, id_expiration)
         }
-        Status::Empty | Status::CompleteCommit | Status::CompleteAbort => (state.updated, id_expiration),
     };
-    Some(now.monotonic.after(span.saturating_sub(age(since, now.wall))))
+
+    Some(
+        now.monotonic
+            .after(span.saturating_sub(age(since, now.wall))),
+    )
 }
 
 /// How long ago `since` was. Zero if another node's clock was ahead.

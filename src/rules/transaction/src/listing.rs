@@ -5,7 +5,9 @@ use milena_types::{ErrorCode, Timestamp};
 use milena_wire::Str;
 use milena_wire::messages::describe_transactions_response as described;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
-use milena_wire::messages::list_transactions_response::{ListTransactionsResponse, TransactionState};
+use milena_wire::messages::list_transactions_response::{
+    ListTransactionsResponse, TransactionState,
+};
 
 use crate::partitions::Partitions;
 use crate::status::Status;
@@ -15,7 +17,10 @@ use crate::transaction::Transaction;
 const PATTERN_BYTES_MAX: usize = 1024 * 1024;
 
 /// Describes a transactional id. `marked` are the partitions that have the marker already.
-pub(crate) fn describe(id: Str, state: Option<(&Transaction, &Partitions)>) -> described::TransactionState {
+pub(crate) fn describe(
+    id: Str,
+    state: Option<(&Transaction, &Partitions)>,
+) -> described::TransactionState {
     let error = |error: ErrorCode, id| described::TransactionState {
         error_code: error.code(),
         transactional_id: id,
@@ -24,7 +29,10 @@ pub(crate) fn describe(id: Str, state: Option<(&Transaction, &Partitions)>) -> d
     if id.is_empty() {
         return error(ErrorCode::InvalidRequest, id);
     }
-    let Some((state, marked)) = state else { return error(ErrorCode::TransactionalIdNotFound, id) };
+    let Some((state, marked)) = state else {
+        return error(ErrorCode::TransactionalIdNotFound, id);
+    };
+
     let topics = state.partitions.topics_without(marked).into_iter();
     described::TransactionState {
         transactional_id: id,
@@ -34,7 +42,11 @@ pub(crate) fn describe(id: Str, state: Option<(&Transaction, &Partitions)>) -> d
         producer_id: state.producer_id.0,
         producer_epoch: state.producer_epoch.0,
         topics: topics
-            .map(|(topic, partitions)| described::TopicData { topic, partitions, ..Default::default() })
+            .map(|(topic, partitions)| described::TopicData {
+                topic,
+                partitions,
+                ..Default::default()
+            })
             .collect(),
         ..Default::default()
     }
@@ -46,10 +58,19 @@ pub(crate) fn list<'a>(
     request: &ListTransactionsRequest,
     now: Timestamp,
 ) -> ListTransactionsResponse {
-    let Ok(pattern) = pattern(request.transactional_id_pattern.as_deref().unwrap_or_default()) else {
+    let Ok(pattern) = pattern(
+        request
+            .transactional_id_pattern
+            .as_deref()
+            .unwrap_or_default(),
+    ) else {
         let error_code = ErrorCode::InvalidRegularExpression.code();
-        return ListTransactionsResponse { error_code, ..Default::default() };
+        return ListTransactionsResponse {
+            error_code,
+            ..Default::default()
+        };
     };
+
     let is_selected = |(id, state): &(&Str, &Transaction)| {
         let ids = &request.producer_id_filters;
         let names = &request.state_filters;
@@ -59,13 +80,21 @@ pub(crate) fn list<'a>(
             && (request.duration_filter < 0 || age_ms > request.duration_filter)
             && pattern.as_ref().is_none_or(|pattern| pattern.matches(id))
     };
-    let listed = states.filter(is_selected).map(|(id, state)| TransactionState {
-        transactional_id: id.clone(),
-        producer_id: state.producer_id.0,
-        transaction_state: Str::from_static(state.status.name()),
-        ..Default::default()
-    });
-    let unknown = request.state_filters.iter().filter(|name| !Status::is_name(name)).cloned();
+
+    let listed = states
+        .filter(is_selected)
+        .map(|(id, state)| TransactionState {
+            transactional_id: id.clone(),
+            producer_id: state.producer_id.0,
+            transaction_state: Str::from_static(state.status.name()),
+            ..Default::default()
+        });
+
+    let unknown = request
+        .state_filters
+        .iter()
+        .filter(|name| !Status::is_name(name))
+        .cloned();
     ListTransactionsResponse {
         transaction_states: listed.collect(),
         unknown_state_filters: unknown.collect(),

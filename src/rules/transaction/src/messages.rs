@@ -26,6 +26,7 @@ pub fn transactions_of(
     if version >= BATCHED_VERSION {
         return request.transactions;
     }
+
     vec![AddPartitionsToTxnTransaction {
         transactional_id: request.v3_and_below_transactional_id,
         producer_id: request.v3_and_below_producer_id,
@@ -36,13 +37,25 @@ pub fn transactions_of(
 }
 
 /// The response with the results of all transactions of a request.
-pub fn response_with(results: Vec<AddPartitionsToTxnResult>, version: i16) -> AddPartitionsToTxnResponse {
+pub fn response_with(
+    results: Vec<AddPartitionsToTxnResult>,
+    version: i16,
+) -> AddPartitionsToTxnResponse {
     if version >= BATCHED_VERSION {
-        return AddPartitionsToTxnResponse { results_by_transaction: results, ..Default::default() };
+        return AddPartitionsToTxnResponse {
+            results_by_transaction: results,
+            ..Default::default()
+        };
     }
-    let results_by_topic_v3_and_below =
-        results.into_iter().flat_map(|transaction| transaction.topic_results).collect();
-    AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() }
+
+    let results_by_topic_v3_and_below = results
+        .into_iter()
+        .flat_map(|transaction| transaction.topic_results)
+        .collect();
+    AddPartitionsToTxnResponse {
+        results_by_topic_v3_and_below,
+        ..Default::default()
+    }
 }
 
 /// Refuses the whole transaction if `check` finds an error for one of its partitions. The other partitions
@@ -53,21 +66,32 @@ pub fn refuse_partitions(
 ) -> Option<AddPartitionsToTxnResult> {
     let is_error = |topic: &str, partition: &i32| check(topic, *partition).is_error();
     let mut topics = transaction.topics.iter();
-    topics.any(|topic| topic.partitions.iter().any(|partition| is_error(&topic.name, partition))).then(|| {
-        partition_results(transaction, |topic, partition| match check(topic, partition) {
-            ErrorCode::None => ErrorCode::OperationNotAttempted,
-            error => error,
+    topics
+        .any(|topic| {
+            topic
+                .partitions
+                .iter()
+                .any(|partition| is_error(&topic.name, partition))
         })
-    })
+        .then(|| {
+            partition_results(transaction, |topic, partition| {
+                match check(topic, partition) {
+                    ErrorCode::None => ErrorCode::OperationNotAttempted,
+                    error => error,
+                }
+            })
+        })
 }
 
 /// Refuses topic names that no topic can have, and negative partition indexes.
 pub(crate) fn refuse_invalid_partitions(
     transaction: &AddPartitionsToTxnTransaction,
 ) -> Option<AddPartitionsToTxnResult> {
-    refuse_partitions(transaction, |topic, partition| match TopicName::new(topic) {
-        Ok(_) if partition >= 0 => ErrorCode::None,
-        _ => ErrorCode::UnknownTopicOrPartition,
+    refuse_partitions(transaction, |topic, partition| {
+        match TopicName::new(topic) {
+            Ok(_) if partition >= 0 => ErrorCode::None,
+            _ => ErrorCode::UnknownTopicOrPartition,
+        }
     })
 }
 
@@ -81,11 +105,20 @@ pub(crate) fn partition_results(
         partition_error_code: code(topic, partition).code(),
         ..Default::default()
     };
-    let topics = transaction.topics.iter().map(|topic| AddPartitionsToTxnTopicResult {
-        name: topic.name.clone(),
-        results_by_partition: topic.partitions.iter().map(|index| result(&topic.name, *index)).collect(),
-        ..Default::default()
-    });
+
+    let topics = transaction
+        .topics
+        .iter()
+        .map(|topic| AddPartitionsToTxnTopicResult {
+            name: topic.name.clone(),
+            results_by_partition: topic
+                .partitions
+                .iter()
+                .map(|index| result(&topic.name, *index))
+                .collect(),
+            ..Default::default()
+        });
+
     AddPartitionsToTxnResult {
         transactional_id: transaction.transactional_id.clone(),
         topic_results: topics.collect(),
@@ -96,14 +129,22 @@ pub(crate) fn partition_results(
 /// The code for a client. Before `known_since`, clients do not know `PRODUCER_FENCED`.
 pub(crate) fn code_for(error: ErrorCode, version: i16, known_since: i16) -> i16 {
     match error {
-        ErrorCode::ProducerFenced if version < known_since => ErrorCode::InvalidProducerEpoch.code(),
+        ErrorCode::ProducerFenced if version < known_since => {
+            ErrorCode::InvalidProducerEpoch.code()
+        }
         error => error.code(),
     }
 }
 
 /// The producer that wants to go on with its id. `None` for a new one.
-pub(crate) fn expected_producer(request: &InitProducerIdRequest) -> Result<Option<Producer>, ErrorCode> {
-    let producer = (ProducerId(request.producer_id), ProducerEpoch(request.producer_epoch));
+pub(crate) fn expected_producer(
+    request: &InitProducerIdRequest,
+) -> Result<Option<Producer>, ErrorCode> {
+    let producer = (
+        ProducerId(request.producer_id),
+        ProducerEpoch(request.producer_epoch),
+    );
+
     match producer {
         (ProducerId::NONE, ProducerEpoch::NONE) => Ok(None),
         (ProducerId::NONE, _) | (_, ProducerEpoch::NONE) => Err(ErrorCode::InvalidRequest),
@@ -112,19 +153,44 @@ pub(crate) fn expected_producer(request: &InitProducerIdRequest) -> Result<Optio
 }
 
 /// The reply to InitProducerId.
-pub(crate) fn init_response(answer: Result<Producer, ErrorCode>, version: i16) -> InitProducerIdResponse {
+pub(crate) fn init_response(
+    answer: Result<Producer, ErrorCode>,
+    version: i16,
+) -> InitProducerIdResponse {
     let (error_code, (id, epoch)) = match answer {
         Ok(producer) => (ErrorCode::None.code(), producer),
-        Err(error) => (code_for(error, version, 4), (ProducerId::NONE, ProducerEpoch::NONE)),
+        Err(error) => (
+            code_for(error, version, 4),
+            (ProducerId::NONE, ProducerEpoch::NONE),
+        ),
     };
-    InitProducerIdResponse { error_code, producer_id: id.0, producer_epoch: epoch.0, ..Default::default() }
+
+    InitProducerIdResponse {
+        error_code,
+        producer_id: id.0,
+        producer_epoch: epoch.0,
+        ..Default::default()
+    }
 }
 
 /// The reply to EndTxn.
-pub(crate) fn end_response(answer: Result<Option<Producer>, ErrorCode>, version: i16) -> EndTxnResponse {
-    let error_code = answer.err().map_or(ErrorCode::None.code(), |error| code_for(error, version, 2));
-    let (id, epoch) = answer.ok().flatten().unwrap_or((ProducerId::NONE, ProducerEpoch::NONE));
-    EndTxnResponse { error_code, producer_id: id.0, producer_epoch: epoch.0, ..Default::default() }
+pub(crate) fn end_response(
+    answer: Result<Option<Producer>, ErrorCode>,
+    version: i16,
+) -> EndTxnResponse {
+    let error_code = answer
+        .err()
+        .map_or(ErrorCode::None.code(), |error| code_for(error, version, 2));
+    let (id, epoch) = answer
+        .ok()
+        .flatten()
+        .unwrap_or((ProducerId::NONE, ProducerEpoch::NONE));
+    EndTxnResponse {
+        error_code,
+        producer_id: id.0,
+        producer_epoch: epoch.0,
+        ..Default::default()
+    }
 }
 
 /// Whether the text fits in a record: its length takes 15 bits.

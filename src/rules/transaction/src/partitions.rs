@@ -15,7 +15,10 @@ impl Partitions {
     pub(crate) fn insert(&mut self, topic: &TopicName, partition: PartitionIndex) -> bool {
         match self.0.get_mut(topic) {
             Some(partitions) => partitions.insert(partition),
-            None => self.0.insert(topic.clone(), BTreeSet::from([partition])).is_none(),
+            None => self
+                .0
+                .insert(topic.clone(), BTreeSet::from([partition]))
+                .is_none(),
         }
     }
 
@@ -28,13 +31,17 @@ impl Partitions {
 
     /// Whether the set contains this partition.
     pub(crate) fn contains(&self, topic: &str, partition: PartitionIndex) -> bool {
-        self.0.get(topic).is_some_and(|partitions| partitions.contains(&partition))
+        self.0
+            .get(topic)
+            .is_some_and(|partitions| partitions.contains(&partition))
     }
 
     /// Whether the set contains all partitions of `others`.
     pub(crate) fn contains_all(&self, others: &Partitions) -> bool {
         let contains = |(topic, wanted): (&TopicName, &BTreeSet<PartitionIndex>)| {
-            self.0.get(topic).is_some_and(|partitions| partitions.is_superset(wanted))
+            self.0
+                .get(topic)
+                .is_some_and(|partitions| partitions.is_superset(wanted))
         };
         others.0.iter().all(contains)
     }
@@ -47,8 +54,13 @@ impl Partitions {
     /// The topics with their partitions, without those in `excluded`. Both are in order.
     pub(crate) fn topics_without(&self, excluded: &Partitions) -> Vec<(Str, Vec<i32>)> {
         let rest = |(topic, partitions): (&TopicName, &BTreeSet<PartitionIndex>)| {
-            let is_left = |partition: &&PartitionIndex| !excluded.contains(topic.as_str(), **partition);
-            let left: Vec<i32> = partitions.iter().filter(is_left).map(|partition| partition.0).collect();
+            let is_left =
+                |partition: &&PartitionIndex| !excluded.contains(topic.as_str(), **partition);
+            let left: Vec<i32> = partitions
+                .iter()
+                .filter(is_left)
+                .map(|partition| partition.0)
+                .collect();
             (!left.is_empty()).then(|| (Str::from(topic), left))
         };
         self.0.iter().filter_map(rest).collect()
@@ -61,24 +73,34 @@ impl Partitions {
 
     /// The size of the set in a record, at most.
     pub(crate) fn bytes(&self) -> usize {
-        self.0.iter().map(|(topic, partitions)| topic.as_str().len() + 16 + 4 * partitions.len()).sum()
+        self.0
+            .iter()
+            .map(|(topic, partitions)| topic.as_str().len() + 16 + 4 * partitions.len())
+            .sum()
     }
 
     /// Reads the partitions of a record. A topic whose name is invalid cannot exist, so it is skipped.
     pub(crate) fn from_record(topics: &[PartitionsSchema]) -> Partitions {
         let mut partitions = Partitions::default();
         for topic in topics {
-            let Ok(name) = TopicName::new(&topic.topic) else { continue };
+            let Ok(name) = TopicName::new(&topic.topic) else {
+                continue;
+            };
             for partition in &topic.partition_ids {
                 partitions.insert(&name, PartitionIndex(*partition));
             }
         }
+
         partitions
     }
 
     /// The partitions for a record.
     pub(crate) fn to_record(&self) -> Vec<PartitionsSchema> {
-        let schema = |(topic, partition_ids)| PartitionsSchema { topic, partition_ids, ..Default::default() };
+        let schema = |(topic, partition_ids)| PartitionsSchema {
+            topic,
+            partition_ids,
+            ..Default::default()
+        };
         self.topics().into_iter().map(schema).collect()
     }
 }

@@ -24,6 +24,9 @@ impl Record {
     pub fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeError> {
         let record = TransactionRecord::decode(key, value)?;
         let value_version = record.version_newest();
-        Ok(Record { record, value_version })
+        Ok(Record {
+            record,
+            value_version,
+        })
     }
 }

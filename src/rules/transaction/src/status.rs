@@ -32,7 +32,9 @@ impl Status {
 
     /// The state with this number in a record. Kafka writes no other numbers.
     pub(crate) fn from_record(number: i8) -> Option<Status> {
-        Self::ALL.into_iter().find(|status| status.to_record() == number)
+        Self::ALL
+            .into_iter()
+            .find(|status| status.to_record() == number)
     }
 
     /// Its number in a record.

@@ -119,8 +119,19 @@ impl Transaction {
     ) -> Transaction {
         let mut partitions = self.partitions.clone();
         partitions.extend(added);
-        let started = if self.status == Status::Ongoing { self.started } else { now };
-        Transaction { status: Status::Ongoing, partitions, started, client_version, ..self.next(now) }
+        let started = if self.status == Status::Ongoing {
+            self.started
+        } else {
+            now
+        };
+
+        Transaction {
+            status: Status::Ongoing,
+            partitions,
+            started,
+            client_version,
+            ..self.next(now)
+        }
     }
 
     /// Ended by its producer, or by the coordinator under version 2. Under version 2, the markers and the
@@ -133,15 +144,27 @@ impl Transaction {
         next_producer_id: ProducerId,
         now: Timestamp,
     ) -> Transaction {
-        let status = if is_committed { Status::PrepareCommit } else { Status::PrepareAbort };
-        let mut ended = Transaction { status, client_version, next_producer_id, ..self.next(now) };
+        let status = if is_committed {
+            Status::PrepareCommit
+        } else {
+            Status::PrepareAbort
+        };
+        let mut ended = Transaction {
+            status,
+            client_version,
+            next_producer_id,
+            ..self.next(now)
+        };
+
         if client_version >= CLIENT_WITH_EPOCH_BUMP {
             ended.producer_epoch = epoch_after(self.producer_epoch);
             ended.last_producer_epoch = self.producer_epoch;
         }
+
         if self.status != Status::Ongoing {
             ended.started = now;
         }
+
         ended.completed_if_marked(now)
     }
 
@@ -160,14 +183,23 @@ impl Transaction {
     /// Complete: all its partitions have the marker.
     pub(crate) fn completed(&self, now: Timestamp) -> Transaction {
         let is_committed = self.status.prepared();
-        always!(is_committed.is_some(), "only a decided transaction can be completed: {self:?}");
+        always!(
+            is_committed.is_some(),
+            "only a decided transaction can be completed: {self:?}"
+        );
+
         let (producer_id, producer_epoch) = self.producer_after_completion();
         sometimes!(
             "a producer got a new id because its epochs were exhausted",
             producer_id != self.producer_id
         );
+
         Transaction {
-            status: if is_committed == Some(true) { Status::CompleteCommit } else { Status::CompleteAbort },
+            status: if is_committed == Some(true) {
+                Status::CompleteCommit
+            } else {
+                Status::CompleteAbort
+            },
             producer_id,
             producer_epoch,
             next_producer_id: ProducerId::NONE,
@@ -177,12 +209,20 @@ impl Transaction {
     }
 
     fn completed_if_marked(self, now: Timestamp) -> Transaction {
-        if self.partitions.is_empty() { self.completed(now) } else { self }
+        if self.partitions.is_empty() {
+            self.completed(now)
+        } else {
+            self
+        }
     }
 
     /// What all transitions have in common.
     fn next(&self, now: Timestamp) -> Transaction {
-        Transaction { previous_producer_id: self.producer_id, updated: now, ..self.clone() }
+        Transaction {
+            previous_producer_id: self.producer_id,
+            updated: now,
+            ..self.clone()
+        }
     }
 
     /// Reads the state from a record. `None` if its status is unknown.
@@ -195,7 +235,9 @@ impl Transaction {
             next_producer_id: ProducerId(value.next_producer_id),
             last_producer_epoch: last_producer_epoch(&value.unknown_tagged_fields),
             timeout_ms: value.transaction_timeout_ms,
-            partitions: Partitions::from_record(value.transaction_partitions.as_deref().unwrap_or_default()),
+            partitions: Partitions::from_record(
+                value.transaction_partitions.as_deref().unwrap_or_default(),
+            ),
             started: Timestamp(value.transaction_start_timestamp_ms),
             updated: Timestamp(value.transaction_last_update_timestamp_ms),
             client_version: value.client_transaction_version,
@@ -218,6 +260,7 @@ impl Transaction {
         if version < 1 {
             return value;
         }
+
         TransactionLogValue {
             previous_producer_id: self.previous_producer_id.0,
             next_producer_id: self.next_producer_id.0,
@@ -239,15 +282,23 @@ pub(crate) fn epoch_after(epoch: ProducerEpoch) -> ProducerEpoch {
 }
 
 fn last_producer_epoch(tags: &[TaggedField]) -> ProducerEpoch {
-    let tag = tags.iter().find(|field| field.tag == LAST_PRODUCER_EPOCH_TAG);
+    let tag = tags
+        .iter()
+        .find(|field| field.tag == LAST_PRODUCER_EPOCH_TAG);
     let epoch = tag.and_then(|field| <[u8; 2]>::try_from(&field.data[..]).ok());
-    epoch.map_or(ProducerEpoch::NONE, |epoch| ProducerEpoch(i16::from_be_bytes(epoch)))
+    epoch.map_or(ProducerEpoch::NONE, |epoch| {
+        ProducerEpoch(i16::from_be_bytes(epoch))
+    })
 }
 
 fn tags_with(last_producer_epoch: ProducerEpoch) -> UnknownTags {
     if last_producer_epoch == ProducerEpoch::NONE {
         return UnknownTags::new();
     }
+
     let data = Bytes::copy_from_slice(&last_producer_epoch.0.to_be_bytes());
-    UnknownTags::from(vec![TaggedField { tag: LAST_PRODUCER_EPOCH_TAG, data }])
+    UnknownTags::from(vec![TaggedField {
+        tag: LAST_PRODUCER_EPOCH_TAG,
+        data,
+    }])
 }

@@ -65,12 +65,19 @@ impl Transactions {
             if entry.state.status.prepared().is_none() {
                 continue;
             }
+
             sometimes!("a coordinator completed the transaction of an earlier one");
-            match entry.state.partitions.is_empty() {
-                true => outcome.records.push(self.record(id, &entry.state.completed(now.wall))),
-                false => outcome.jobs.push(self.markers(id, &entry.state, entry.decision)),
+            if entry.state.partitions.is_empty() {
+                outcome
+                    .records
+                    .push(self.record(id, &entry.state.completed(now.wall)))
+            } else {
+                outcome
+                    .jobs
+                    .push(self.markers(id, &entry.state, entry.decision))
             }
         }
+
         outcome
     }
 
@@ -92,7 +99,9 @@ impl Transactions {
     ) {
         for (token, request) in requests {
             let answer = self.serve_one(id, &mut changed, &request, now, outcome);
-            let existing = changed.as_ref().or_else(|| self.entries.get(id).map(|entry| &entry.state));
+            let existing = changed
+                .as_ref()
+                .or_else(|| self.entries.get(id).map(|entry| &entry.state));
             let is_prepared = existing.is_some_and(|state| state.status.prepared().is_some());
             let reply = match answer {
                 Ok(reply) => reply,
@@ -106,6 +115,7 @@ impl Transactions {
             };
             outcome.replies.push((token, reply));
         }
+
         if self.producer_ids.has_lacked() {
             outcome.jobs.push(Job::AllocateProducerIds);
         }
@@ -128,7 +138,10 @@ impl Transactions {
             };
             let existing = changed.as_ref().or(entry.map(|entry| &entry.state));
             let decision = answer(existing, request, &self.settings, &mut context);
-            let Some(next) = decision.next else { return decision.answer };
+            let Some(next) = decision.next else {
+                return decision.answer;
+            };
+
             if next.status.prepared().is_some() {
                 if !outcome.records.is_empty() {
                     // the decision would follow a record whose offset is unknown
@@ -137,9 +150,11 @@ impl Transactions {
                 let decision = entry.map_or(Offset::ZERO, |entry| entry.next_decision());
                 outcome.jobs.push(self.markers(id, &next, decision));
             }
+
             outcome.records.push(self.record(id, &next));
             let is_complete = next.status == Status::CompleteAbort;
             *changed = Some(next);
+
             match decision.answer {
                 // a transaction without partitions is aborted at once, so the producer need not ask again
                 Err(ErrorCode::ConcurrentTransactions) if is_complete => {}
@@ -156,50 +171,70 @@ impl Transactions {
         now: Now,
         outcome: &mut Changes,
     ) {
-        let Some(entry) = self.entries.get_mut(id) else { return };
+        let Some(entry) = self.entries.get_mut(id) else {
+            return;
+        };
         if entry.state.status.prepared().is_none() || entry.decision != decision {
             sometimes!("markers of an earlier transaction were reported late");
             return;
         }
+
         if entry.mark(partitions) {
             let completed = entry.state.completed(now.wall);
             outcome.records.push(self.record(id, &completed));
             let waiting = self.waiting.take(id);
-            sometimes!("a request waited for the end of a transaction", !waiting.is_empty());
+            sometimes!(
+                "a request waited for the end of a transaction",
+                !waiting.is_empty()
+            );
             self.serve(id, Some(completed), waiting, now, outcome);
         }
     }
 
     /// Aborts a transaction that timed out, or removes an id that expired.
     fn expire_one(&mut self, id: &Str, now: Now, outcome: &mut Changes) {
-        let Some(entry) = self.entries.get(id) else { return };
+        let Some(entry) = self.entries.get(id) else {
+            return;
+        };
         if entry.state.status != Status::Ongoing {
             sometimes!("a transactional id expired");
             outcome.records.push(tombstone(id));
             return;
         }
+
         let mut context = Context {
             now: now.wall,
             transaction_version: self.transaction_version,
             producer_ids: &mut self.producer_ids,
         };
         let Ok(aborted) = rules::abort(&entry.state, &mut context) else {
-            self.entries.postpone(id, now.monotonic.after(PRODUCER_ID_WAIT));
+            self.entries
+                .postpone(id, now.monotonic.after(PRODUCER_ID_WAIT));
             return;
         };
+
         sometimes!("a transaction timed out");
         outcome.jobs.push(Job::Log(timed_out(id, &entry.state)));
+
         if aborted.status.prepared().is_some() {
-            outcome.jobs.push(self.markers(id, &aborted, entry.next_decision()));
+            outcome
+                .jobs
+                .push(self.markers(id, &aborted, entry.next_decision()));
         }
+
         outcome.records.push(self.record(id, &aborted));
     }
 
     fn record(&self, id: &Str, state: &Transaction) -> Record {
         let value_version = if self.transaction_version >= 1 { 1 } else { 0 };
-        let key = TransactionLogKey { transactional_id: id.clone() };
+        let key = TransactionLogKey {
+            transactional_id: id.clone(),
+        };
         let record = TransactionRecord::TransactionLog(key, Some(state.to_record(value_version)));
-        Record { record, value_version }
+        Record {
+            record,
+            value_version,
+        }
     }
 
     fn markers(&self, id: &Str, state: &Transaction, decision: Offset) -> Job {
@@ -208,6 +243,7 @@ impl Transactions {
             partition_indexes,
             ..WritableTxnMarkerTopic::default()
         };
+
         let marker = WritableTxnMarker {
             producer_id: state.producer_id.0,
             producer_epoch: state.producer_epoch.0,
@@ -217,22 +253,40 @@ impl Transactions {
             transaction_version: i8::try_from(state.client_version).unwrap_or_default(),
             ..WritableTxnMarker::default()
         };
-        Job::WriteMarkers { transactional_id: id.clone(), decision, marker }
+
+        Job::WriteMarkers {
+            transactional_id: id.clone(),
+            decision,
+            marker,
+        }
     }
 }
 
 fn tombstone(id: &Str) -> Record {
-    let key = TransactionLogKey { transactional_id: id.clone() };
-    Record { record: TransactionRecord::TransactionLog(key, None), value_version: 0 }
+    let key = TransactionLogKey {
+        transactional_id: id.clone(),
+    };
+    Record {
+        record: TransactionRecord::TransactionLog(key, None),
+        value_version: 0,
+    }
 }
 
 fn timed_out(id: &Str, state: &Transaction) -> Note {
-    let Transaction { producer_id, producer_epoch, timeout_ms, .. } = state;
+    let Transaction {
+        producer_id,
+        producer_epoch,
+        timeout_ms,
+        ..
+    } = state;
     let line = format!(
         "the transaction of {id:?} is aborted because it took more than {timeout_ms} ms \
          (producer id {producer_id}, epoch {producer_epoch})"
     );
-    Note { line, is_warning: false }
+    Note {
+        line,
+        is_warning: false,
+    }
 }
 
 impl Decide for Transactions {
@@ -244,20 +298,31 @@ impl Decide for Transactions {
 
     fn decide(&mut self, token: u64, request: Request, now: Now) -> Changes {
         self.entries.set_time(now);
-        if let Request::InitProducerId { new_producer_id, .. } = &request {
+        if let Request::InitProducerId {
+            new_producer_id, ..
+        } = &request
+        {
             self.producer_ids.add(*new_producer_id);
         }
+
         let mut outcome = Outcome::nothing();
         let reply = match request {
             Request::DescribeTransaction(id) => {
-                let state = self.entries.get(&id).map(|entry| (&entry.state, &entry.marked));
+                let state = self
+                    .entries
+                    .get(&id)
+                    .map(|entry| (&entry.state, &entry.marked));
                 Reply::DescribeTransaction(listing::describe(id, state))
             }
             Request::ListTransactions(request) => {
                 let states = self.entries.iter().map(|(id, entry)| (id, &entry.state));
                 Reply::ListTransactions(listing::list(states, &request, now.wall))
             }
-            Request::MarkersWritten { transactional_id, decision, partitions } => {
+            Request::MarkersWritten {
+                transactional_id,
+                decision,
+                partitions,
+            } => {
                 self.markers_written(&transactional_id, decision, &partitions, now, &mut outcome);
                 Reply::Done
             }
@@ -287,21 +352,27 @@ impl Decide for Transactions {
         self.entries.set_time(now);
         let mut outcome = Outcome::nothing();
         for (token, request) in self.waiting.expired(now.monotonic) {
-            outcome.replies.push((token, refused(&request, ErrorCode::ConcurrentTransactions)));
+            outcome
+                .replies
+                .push((token, refused(&request, ErrorCode::ConcurrentTransactions)));
         }
+
         // those that lack a producer id are postponed, and others may be due
         while outcome.records.is_empty() {
             let due = self.entries.due(now.monotonic, EXPIRED_MAX);
             if due.is_empty() {
                 break;
             }
+
             for id in due {
                 self.expire_one(&id, now, &mut outcome);
             }
         }
+
         if self.producer_ids.has_lacked() {
             outcome.jobs.push(Job::AllocateProducerIds);
         }
+
         outcome
     }
 
@@ -316,6 +387,10 @@ impl Decide for Transactions {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.entries.next_deadline().into_iter().chain(self.waiting.next_deadline()).min()
+        self.entries
+            .next_deadline()
+            .into_iter()
+            .chain(self.waiting.next_deadline())
+            .min()
     }
 }

@@ -37,6 +37,7 @@ impl Waiting {
         if requests.len() >= WAITING_PER_ID_MAX {
             return Err(request);
         }
+
         requests.push((token, request));
         self.until.push_back((now.after(WAIT), id.clone(), token));
         Ok(())
@@ -56,12 +57,16 @@ impl Waiting {
     pub(crate) fn expired(&mut self, now: Instant) -> Vec<(u64, Request)> {
         let mut expired = Vec::new();
         while let Some((_, id, token)) = self.until.pop_front_if(|(until, ..)| *until <= now) {
-            let Some(requests) = self.by_id.get_mut(&id) else { continue };
+            let Some(requests) = self.by_id.get_mut(&id) else {
+                continue;
+            };
+
             expired.extend(requests.extract_if(.., |(other, _)| *other == token));
             if requests.is_empty() {
                 self.by_id.remove(&id);
             }
         }
+
         expired
     }
 }

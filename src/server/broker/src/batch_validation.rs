@@ -2,7 +2,9 @@
 //! other connections. The number of jobs and the memory of idle validators are limited.
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchError, BatchHeader, Compression, ProduceRules, Validator, validate_produce};
+use milena_batch::{
+    Batch, BatchError, BatchHeader, Compression, ProduceRules, Validator, validate_produce,
+};
 use milena_probe::{always, sometimes};
 use milena_runtime::{OffLane, Runtime, Shared};
 
@@ -40,7 +42,10 @@ enum Place {
 impl Validators {
     /// No validators yet: they are created when they are needed.
     pub(crate) fn new(runtime: &Runtime, off_lane: &OffLane) -> Validators {
-        Validators { idle: runtime.shared(Vec::new()), off_lane: off_lane.clone() }
+        Validators {
+            idle: runtime.shared(Vec::new()),
+            off_lane: off_lane.clone(),
+        }
     }
 
     /// Validates the batches in `records`.
@@ -64,8 +69,10 @@ impl Validators {
             }
             Place::BlockingJob => {}
         }
+
         sometimes!("a batch is checked off the lane");
         let slot = self.off_lane.slot().await;
+
         // after the wait for a slot, so that waiting requests do not hold validators
         let mut validator = self.take().await;
         let job = move || {
@@ -97,17 +104,32 @@ impl Validators {
 /// left.
 fn place_of(records: &Bytes, rules: &ProduceRules, budget: &WorkBudget) -> Place {
     let codec = BatchHeader::parse(records).and_then(|header| header.attributes.compression());
-    if rules.stored_as.is_some_and(|stored_as| codec != Ok(stored_as.codec)) {
+    if rules
+        .stored_as
+        .is_some_and(|stored_as| codec != Ok(stored_as.codec))
+    {
         return Place::BlockingJob;
     }
+
     if codec == Ok(Compression::None) {
-        return if records.len() <= UNCOMPRESSED_ON_LANE_MAX { Place::Lane } else { Place::BlockingJob };
+        return if records.len() <= UNCOMPRESSED_ON_LANE_MAX {
+            Place::Lane
+        } else {
+            Place::BlockingJob
+        };
     }
+
     let left = usize::try_from(budget.inflatable()).unwrap_or(usize::MAX);
     if records.len() > COMPRESSED_ON_LANE_MAX || left == 0 {
         return Place::BlockingJob;
     }
-    Place::LaneUpTo(rules.max_decompressed_bytes.min(DECOMPRESSED_ON_LANE_MAX).min(left))
+
+    Place::LaneUpTo(
+        rules
+            .max_decompressed_bytes
+            .min(DECOMPRESSED_ON_LANE_MAX)
+            .min(left),
+    )
 }
 
 /// The result for a batch; `None` if it expands to more than `max` bytes and the topic allows that.
@@ -118,8 +140,13 @@ fn validate_on_lane(
     max: usize,
 ) -> Option<Result<Vec<Batch>, BatchError>> {
     always!(max <= rules.max_decompressed_bytes, "{max} {rules:?}");
-    let verdict =
-        validator.validate(records.clone(), &ProduceRules { max_decompressed_bytes: max, ..*rules });
+    let verdict = validator.validate(
+        records.clone(),
+        &ProduceRules {
+            max_decompressed_bytes: max,
+            ..*rules
+        },
+    );
     let expands = verdict == Err(BatchError::DecompressedTooLarge(max));
     let is_undecided = expands && max < rules.max_decompressed_bytes;
     (!is_undecided).then_some(verdict)

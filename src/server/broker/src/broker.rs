@@ -79,15 +79,19 @@ impl Broker {
         metalog: &MetaLog,
     ) -> Result<Arc<Broker>, String> {
         let broker = Broker::create(runtime, config, directories, controller).await;
+
         // a broker that is rejected must not have changed a log, nor fetched with the id of another broker
         broker.lifecycle.register().await?;
         broker.updates.start(metalog);
         broker.lifecycle.until_unfenced().await?;
         broker.start_tasks();
+
         // the first client must find this broker in the metadata
         let id = broker.registration.node_id;
         let is_listed = broker.metadata.until(|now| now.image.is_active(id));
-        let _ = runtime.timeout(broker.config.server.broker_session_timeout, is_listed).await;
+        let _ = runtime
+            .timeout(broker.config.server.broker_session_timeout, is_listed)
+            .await;
         Ok(Arc::new(broker))
     }
 
@@ -105,6 +109,7 @@ impl Broker {
         let registration = Registration::new(runtime, config.server.node_id);
         let controller = ControllerClient::new(runtime, controller, &metadata);
         let off_lane = OffLane::new(runtime);
+
         let services = PartitionServices {
             node_id: config.server.node_id,
             purgatory: Purgatory::start(runtime),
@@ -112,6 +117,7 @@ impl Broker {
             directory_reports: ReportQueue::new(runtime),
             throttles: Throttles::new(runtime),
         };
+
         let reports = Arc::new(DirectoryReports {
             runtime: runtime.clone(),
             queue: services.directory_reports.clone(),
@@ -120,6 +126,7 @@ impl Broker {
             registration: registration.clone(),
             directories: directories.clone(),
         });
+
         let lifecycle = Lifecycle {
             runtime: runtime.clone(),
             config: config.clone(),
@@ -131,6 +138,7 @@ impl Broker {
             registration: registration.clone(),
             reports: reports.clone(),
         };
+
         let producer_ids = Arc::new(ProducerIds::new(&controller, &registration));
         let coordinators = Arc::new(Coordinators::new(&CoordinatorServices {
             runtime,
@@ -139,6 +147,7 @@ impl Broker {
             purgatory: &services.purgatory,
             producer_ids: &producer_ids,
         }));
+
         Broker {
             runtime: runtime.clone(),
             authorizer: Authorizer::from_config(&config.server.security),
@@ -152,7 +161,13 @@ impl Broker {
             auto_topic_creation: AutoTopicCreation::new(runtime, &controller, &config.server),
             moves: Arc::new(ReplicaMoves::new(runtime)),
             lifecycle: Arc::new(lifecycle),
-            updates: Arc::new(metadata_updates(runtime, &config, &services, &reports, &coordinators)),
+            updates: Arc::new(metadata_updates(
+                runtime,
+                &config,
+                &services,
+                &reports,
+                &coordinators,
+            )),
             coordinators,
             config,
             metadata,
@@ -164,9 +179,17 @@ impl Broker {
 
     /// Starts the tasks that run until the process ends.
     fn start_tasks(&self) {
-        let Broker { runtime, metadata, registration, directories, .. } = self;
+        let Broker {
+            runtime,
+            metadata,
+            registration,
+            directories,
+            ..
+        } = self;
+
         let server = &self.config.server;
         let reports = &self.lifecycle.reports;
+
         let isr_changes = IsrChanges {
             runtime: runtime.clone(),
             queue: self.updates.opening.services.isr_changes.clone(),
@@ -174,6 +197,7 @@ impl Broker {
             controller: self.controller.clone(),
             registration: registration.clone(),
         };
+
         let mover = ReplicaMover {
             runtime: runtime.clone(),
             moves: self.moves.clone(),
@@ -182,12 +206,18 @@ impl Broker {
             registration: registration.clone(),
             removal: self.updates.removal.logs.clone(),
         };
+
         let retention = RetentionSchedule {
             initial_delay: server.initial_task_delay,
             interval: server.retention_check_interval,
         };
         self.lifecycle.start_heartbeats();
-        checkpoints::start(runtime, directories, metadata, self.config.checkpoint_interval);
+        checkpoints::start(
+            runtime,
+            directories,
+            metadata,
+            self.config.checkpoint_interval,
+        );
         isr_changes.start();
         reports.start();
         leader::start_lag_checks(runtime, metadata, server.replication.lag_time_max);
@@ -196,7 +226,16 @@ impl Broker {
         retention::start_retention(runtime, directories, metadata, retention);
         retention::start_trash(runtime, directories);
         cleaner::start(runtime, directories, metadata, registration, server.cleaner);
-        scrubber::start(runtime, directories, metadata, registration, reports, server.scrubber);
+
+        scrubber::start(
+            runtime,
+            directories,
+            metadata,
+            registration,
+            reports,
+            server.scrubber,
+        );
+
         replica_repair::start_checks(runtime, metadata, registration, reports);
         retention::start_reserves(runtime, directories);
     }
@@ -215,24 +254,35 @@ impl Broker {
         metadata_log: impl Future<Output = Result<(), String>>,
     ) -> Result<(), String> {
         if self.config.server.controlled_shutdown {
-            self.lifecycle.shut_down(self.config.shutdown_patience).await;
+            self.lifecycle
+                .shut_down(self.config.shutdown_patience)
+                .await;
         }
+
         // an update that is opening logs publishes them first, so that they are closed too, and changes nothing after
         // the clean shutdown
         self.updates.close().await;
         checkpoints::note_high_watermarks(&self.directories, &self.metadata).await;
         let closed = self.close_all().await;
+
         // the clean-shutdown file covers the metadata log too
         let metadata_log = metadata_log.await;
         if self.directories.has_failed() {
             return Err(self.directories.failed().await);
         }
+
         closed.and(metadata_log)?;
+
         // a log that was never opened was not synced by this process, so the next start must read it (KAFKA-15375)
-        if !self.snapshot().await.holds_all_of(self.config.server.node_id) {
+        if !self
+            .snapshot()
+            .await
+            .holds_all_of(self.config.server.node_id)
+        {
             tracing::warn!("a partition is out of service, so the next start will check all logs");
             return Ok(());
         }
+
         clean_shutdown::write_all(&self.directories, self.registration.epoch()).await
     }
 
@@ -241,25 +291,36 @@ impl Broker {
         let places = Arc::new(Semaphore::new(LOGS_AT_ONCE));
         let (sender, mut closed) = mpsc::channel(LOGS_AT_ONCE);
         for hosted in self.snapshot().await.hosted.values() {
-            let Hosted::Online(partition) = hosted.clone() else { continue };
+            let Hosted::Online(partition) = hosted.clone() else {
+                continue;
+            };
+
             // the failure was reported when it happened, and the next start recovers the log
             if partition.directory().has_failed() && !partition.directory().role().metadata {
                 continue;
             }
-            let (places, sender) = (places.clone(), sender.clone());
+
+            let places = places.clone();
+            let sender = sender.clone();
             self.runtime.spawn(Lane::Data, "close-log", async move {
-                let place = places.acquire().await.expect("the semaphore is never closed");
+                let place = places
+                    .acquire()
+                    .await
+                    .expect("the semaphore is never closed");
                 let result = partition.close().await;
                 drop(place);
+
                 // this fails only if the node is being dropped
                 let _ = sender.send(result).await;
             });
         }
+
         drop(sender);
         let mut first = Ok(());
         while let Some(result) = closed.recv().await {
             first = first.and(result);
         }
+
         first
     }
 
@@ -285,11 +346,23 @@ impl Broker {
 
     /// What `request` may do under the newest published ACLs.
     pub(crate) fn access(&self, request: &Request) -> Access {
-        let Some(authorizer) = &self.authorizer else { return Access::OPEN };
-        let (principal, address) =
-            (request.connection.identity.principal.clone(), request.connection.peer.ip());
-        let caller = Caller { principal, address, api: request.key };
-        Access::new(authorizer, self.snapshot_now().image.acls(), caller, self.runtime.clock.now())
+        let Some(authorizer) = &self.authorizer else {
+            return Access::OPEN;
+        };
+
+        let principal = request.connection.identity.principal.clone();
+        let address = request.connection.peer.ip();
+        let caller = Caller {
+            principal,
+            address,
+            api: request.key,
+        };
+        Access::new(
+            authorizer,
+            self.snapshot_now().image.acls(),
+            caller,
+            self.runtime.clock.now(),
+        )
     }
 
     /// Waits until the node must stop, and returns the reason. The failure of one of several log directories is not
@@ -307,12 +380,18 @@ fn metadata_updates(
     reports: &Arc<DirectoryReports>,
     coordinators: &Arc<Coordinators>,
 ) -> MetadataUpdates {
-    let DirectoryReports { metadata, registration, directories, .. } = &**reports;
+    let DirectoryReports {
+        metadata,
+        registration,
+        directories,
+        ..
+    } = &**reports;
     let logs = LogRemoval {
         directories: directories.clone(),
         delay_ms: config.server.topic_defaults.file_delete_delay_ms,
         entropy: runtime.entropy.clone(),
     };
+
     let fetchers = Fetchers::new(FetcherContext {
         runtime: runtime.clone(),
         config: config.clone(),
@@ -320,6 +399,7 @@ fn metadata_updates(
         registration: registration.clone(),
         throttle: services.throttles.follower.clone(),
     });
+
     let opening = LogOpening {
         runtime: runtime.clone(),
         directories: directories.clone(),
@@ -327,6 +407,7 @@ fn metadata_updates(
         services: services.clone(),
         settings: BrokerSettings::of(&config.server),
     };
+
     MetadataUpdates {
         runtime: runtime.clone(),
         config: config.clone(),
@@ -335,7 +416,10 @@ fn metadata_updates(
         registration: registration.clone(),
         throttles: services.throttles.clone(),
         opening: Arc::new(opening),
-        removal: ReplicaRemoval { fetchers: Arc::new(fetchers), logs },
+        removal: ReplicaRemoval {
+            fetchers: Arc::new(fetchers),
+            logs,
+        },
         reports: reports.clone(),
         coordinators: coordinators.clone(),
         is_closed: Mutex::new(false),

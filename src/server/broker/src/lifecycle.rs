@@ -12,7 +12,9 @@ use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
-use milena_wire::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
+use milena_wire::messages::broker_registration_request::{
+    BrokerRegistrationRequest, Feature, Listener,
+};
 
 use crate::broker_config::BrokerConfig;
 use crate::controller::client::ControllerClient;
@@ -62,11 +64,19 @@ impl Lifecycle {
         let request = self.registration_request();
         let timeout = self.config.server.broker_registration_timeout;
         let deadline = self.runtime.now().monotonic.after(timeout);
+
         let mut failures = 0;
         loop {
             self.check_directories().await?;
-            match self.controller.send(Request::RegisterBroker(request.clone())).await {
-                Ok(CommittedReply { reply: Reply::RegisterBroker(reply), .. }) => {
+            match self
+                .controller
+                .send(Request::RegisterBroker(request.clone()))
+                .await
+            {
+                Ok(CommittedReply {
+                    reply: Reply::RegisterBroker(reply),
+                    ..
+                }) => {
                     match ErrorCode::from_wire(reply.error_code) {
                         Some(ErrorCode::None) => {
                             always!(reply.broker_epoch >= 0, "a registered broker has an epoch");
@@ -75,7 +85,9 @@ impl Lifecycle {
                         }
                         // the session of an earlier process has not expired yet
                         Some(ErrorCode::DuplicateBrokerRegistration) => {
-                            sometimes!("a registration waited for an earlier incarnation's session to end");
+                            sometimes!(
+                                "a registration waited for an earlier incarnation's session to end"
+                            );
                             if self.runtime.now().monotonic >= deadline {
                                 return Err(self.explain_duplicate(timeout));
                             }
@@ -84,10 +96,17 @@ impl Lifecycle {
                         other => return Err(self.explain_rejection(reply.error_code, other)),
                     }
                 }
-                Ok(_) => return Err("the controller answered a registration with something else".to_owned()),
+                Ok(_) => {
+                    return Err(
+                        "the controller answered a registration with something else".to_owned()
+                    );
+                }
                 Err(_) => sometimes!("a registration found no controller"),
             }
-            self.runtime.sleep(exponential_backoff(RETRY, RETRY_MAX, failures)).await;
+
+            self.runtime
+                .sleep(exponential_backoff(RETRY, RETRY_MAX, failures))
+                .await;
             failures = failures.saturating_add(1);
         }
     }
@@ -125,6 +144,7 @@ impl Lifecycle {
             Some(ErrorCode::InconsistentClusterId) => "the controller belongs to another cluster",
             _ => "see the log of the controller",
         };
+
         format!(
             "the controller rejected the registration of node {} of cluster {}: {reason}: {name} ({code})",
             self.config.server.node_id, self.config.cluster_id
@@ -174,6 +194,7 @@ impl Lifecycle {
             "a node went on without a log directory that failed",
             !offline_log_dirs.is_empty() && !self.directories.has_failed()
         );
+
         let request = BrokerHeartbeatRequest {
             broker_id: self.registration.node_id.get(),
             broker_epoch: self.registration.epoch().get(),
@@ -184,8 +205,12 @@ impl Lifecycle {
             cordoned_log_dirs: self.cordoned(),
             ..Default::default()
         };
+
         match self.controller.send(Request::Heartbeat(request)).await {
-            Ok(CommittedReply { reply: Reply::Heartbeat(reply), .. }) => Some(reply),
+            Ok(CommittedReply {
+                reply: Reply::Heartbeat(reply),
+                ..
+            }) => Some(reply),
             _ => None,
         }
     }
@@ -203,11 +228,13 @@ impl Lifecycle {
         let mut wanted = WantedState::Fenced;
         loop {
             self.check_directories().await?;
+
             // otherwise it might become leader with an empty log, and the other replicas would truncate theirs
             if wanted == WantedState::Fenced && self.reports.report_lost_logs().await {
                 self.directories.mark_used().await;
                 wanted = WantedState::Active;
             }
+
             match self.heartbeat(wanted).await {
                 Some(reply) if !reply.is_fenced && reply.error_code == ErrorCode::None.code() => {
                     return Ok(());
@@ -230,13 +257,22 @@ impl Lifecycle {
         self.runtime.spawn(Lane::Control, "heartbeats", async move {
             loop {
                 lifecycle.until_next_heartbeat().await;
+
                 // a lost heartbeat: the session can expire, and leaders change
                 if buggify!("heartbeat: one is left out") {
                     continue;
                 }
+
                 let is_stopping = lifecycle.registration.is_stopping();
-                let wanted = if is_stopping { WantedState::Stopped } else { WantedState::Active };
-                let Some(reply) = lifecycle.heartbeat(wanted).await else { continue };
+                let wanted = if is_stopping {
+                    WantedState::Stopped
+                } else {
+                    WantedState::Active
+                };
+                let Some(reply) = lifecycle.heartbeat(wanted).await else {
+                    continue;
+                };
+
                 if ErrorCode::from_wire(reply.error_code) == Some(ErrorCode::StaleBrokerEpoch) {
                     sometimes!("a broker that had been unregistered registered again");
                     if let Err(problem) = lifecycle.register().await {
@@ -263,12 +299,19 @@ impl Lifecycle {
     /// `timeout`.
     pub(crate) async fn shut_down(&self, timeout: Duration) {
         let released = async {
-            while !self.heartbeat(WantedState::Stopped).await.is_none_or(|reply| reply.should_shut_down) {
+            while !self
+                .heartbeat(WantedState::Stopped)
+                .await
+                .is_none_or(|reply| reply.should_shut_down)
+            {
                 self.runtime.sleep(RETRY).await;
             }
         };
+
         if self.runtime.timeout(timeout, released).await.is_err() {
-            tracing::warn!("the controller did not move all leaders away in time; the broker stops anyway");
+            tracing::warn!(
+                "the controller did not move all leaders away in time; the broker stops anyway"
+            );
         }
     }
 }

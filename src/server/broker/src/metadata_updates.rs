@@ -73,7 +73,9 @@ impl MetadataUpdates {
     /// Everything that was committed before this start is applied at once. Partitions must not become leader and
     /// follower in every past epoch, because their logs are newer than that.
     pub(crate) fn start(self: &Arc<MetadataUpdates>, metalog: &MetaLog) {
-        let (updates, metalog) = (self.clone(), metalog.clone());
+        let updates = self.clone();
+        let metalog = metalog.clone();
+
         // a controller offers its own state for snapshots
         let offers_snapshots = !self.config.server.roles.controller;
         self.runtime.spawn(Lane::Data, "metadata-updates", async move {
@@ -108,9 +110,11 @@ impl MetadataUpdates {
                         new.changed.extend(topics);
                     }
                 }
+
                 // the high watermark that the leader reported, not the end of the local log: the whole history must be
                 // known before a log is taken for a stray one
                 let known = metalog.known_high_watermark().map(HighWatermark::offset);
+
                 // the history includes this registration, and so all partitions that moved to other brokers before it
                 let registered = Offset(updates.registration.epoch().get()).next();
                 let known = known.map(|known| known.max(registered));
@@ -120,6 +124,7 @@ impl MetadataUpdates {
                     if !std::mem::replace(&mut is_cleaned_up, true) {
                         updates.clean_up(&new).await;
                     }
+
                     let changed = std::mem::take(&mut new.changed);
                     updates.publish(&new.image, metalog.kraft_version(), changed.clone()).await;
                     if updates.has_logs_to_retry(&changed).await {
@@ -137,7 +142,10 @@ impl MetadataUpdates {
 
     /// Cleans up the log directories before the first partition is opened.
     async fn clean_up(&self, new: &Unpublished) {
-        let deleted = new.changed.iter().filter(|id| new.image.topic_by_id(**id).is_none());
+        let deleted = new
+            .changed
+            .iter()
+            .filter(|id| new.image.topic_by_id(**id).is_none());
         let stray_logs = StrayLogs {
             removal: &self.removal.logs,
             node_id: self.registration.node_id,
@@ -152,15 +160,19 @@ impl MetadataUpdates {
         if topics.is_empty() {
             return false;
         }
+
         let snapshot = self.metadata.snapshot().await;
-        topics.iter().filter_map(|id| snapshot.image.topic_by_id(*id)).any(|topic| {
-            let ids = topic
-                .partitions
-                .keys()
-                .map(|index| TopicIdPartition { topic_id: topic.id, partition: *index });
-            ids.filter_map(|id| snapshot.hosted.get(&id))
-                .any(|hosted| matches!(hosted, Hosted::Offline { can_retry: true }))
-        })
+        topics
+            .iter()
+            .filter_map(|id| snapshot.image.topic_by_id(*id))
+            .any(|topic| {
+                let ids = topic.partitions.keys().map(|index| TopicIdPartition {
+                    topic_id: topic.id,
+                    partition: *index,
+                });
+                ids.filter_map(|id| snapshot.hosted.get(&id))
+                    .any(|hosted| matches!(hosted, Hosted::Offline { can_retry: true }))
+            })
     }
 
     /// Removes the partitions that had an error of the disk from the snapshot, so that they are opened again. Returns
@@ -174,12 +186,14 @@ impl MetadataUpdates {
             .filter(|(_, hosted)| can_retry(hosted))
             .map(|(id, _)| id.topic_id)
             .collect();
+
         if !topics.is_empty() {
             sometimes!("a partition out of service was tried again");
             let mut next = (*snapshot).clone();
             next.hosted.retain(|_, hosted| !can_retry(hosted));
             self.metadata.publish(next).await;
         }
+
         topics
     }
 
@@ -188,37 +202,60 @@ impl MetadataUpdates {
         if *is_closed {
             return;
         }
+
         let current = (*self.metadata.snapshot().await).clone();
-        let mut next = Snapshot { image: image.clone(), kraft_version, ..current };
+        let mut next = Snapshot {
+            image: image.clone(),
+            kraft_version,
+            ..current
+        };
         apply_active_brokers(image, &mut next).await;
+
         let server = &self.config.server;
         let settings = server.settings.under(dynamic(image, server.node_id));
         let before = self.metadata.snapshot().await;
-        log_ignored_settings(dynamic(&before.image, server.node_id), dynamic(image, server.node_id));
+        log_ignored_settings(
+            dynamic(&before.image, server.node_id),
+            dynamic(image, server.node_id),
+        );
         self.throttles.configure(&settings).await;
-        self.directories.cordon(settings.value("cordoned.log.dirs").list());
+        self.directories
+            .cordon(settings.value("cordoned.log.dirs").list());
+
         for id in &changed {
             match image.topic_by_id(*id) {
                 Some(topic) => {
                     let in_effect = self.topic_settings(topic, image, &before.image, &settings);
                     next.settings.insert(*id, Arc::new(in_effect));
                     self.remove_moved(topic, &mut next).await;
-                    replica_repair::remove_damaged(server.node_id, &self.removal, topic, &mut next).await;
+                    replica_repair::remove_damaged(server.node_id, &self.removal, topic, &mut next)
+                        .await;
                 }
                 None => self.remove_topic(*id, &mut next).await,
             }
         }
+
         self.open_missing(&changed, &mut next).await;
         let mut busy = Vec::new();
         for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
             busy.extend(self.apply_to_partitions(topic, &next).await);
         }
+
         until_applied(&self.runtime, &busy).await;
-        let deleted = changed.iter().filter(|id| image.topic_by_id(**id).is_none());
-        let deleted = deleted.filter_map(|id| Some((before.image.topic_by_id(*id)?.name.clone(), *id)));
-        self.coordinators.apply(&next, &deleted.collect::<Vec<_>>()).await;
-        always!(next.settings.len() == image.topic_count(), "every topic of the image has settings");
+        let deleted = changed
+            .iter()
+            .filter(|id| image.topic_by_id(**id).is_none());
+        let deleted =
+            deleted.filter_map(|id| Some((before.image.topic_by_id(*id)?.name.clone(), *id)));
+        self.coordinators
+            .apply(&next, &deleted.collect::<Vec<_>>())
+            .await;
+        always!(
+            next.settings.len() == image.topic_count(),
+            "every topic of the image has settings"
+        );
         self.metadata.publish(next).await;
+
         let now = self.metadata.snapshot().await;
         for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
             self.reports.check(topic, &now);
@@ -231,47 +268,86 @@ impl MetadataUpdates {
         let places = Arc::new(Semaphore::new(LOGS_AT_ONCE));
         let (sender, mut opened) = mpsc::channel(LOGS_AT_ONCE);
         let before = self.metadata.snapshot().await;
+
         for topic in changed.iter().filter_map(|id| next.image.topic_by_id(*id)) {
-            let settings = next.settings.get(&topic.id).expect("settings are made before logs are opened");
+            let settings = next
+                .settings
+                .get(&topic.id)
+                .expect("settings are made before logs are opened");
+
             for (index, registered) in &topic.partitions {
-                let id = TopicIdPartition { topic_id: topic.id, partition: *index };
+                let id = TopicIdPartition {
+                    topic_id: topic.id,
+                    partition: *index,
+                };
                 if next.hosted.contains_key(&id) || !registered.replicas.contains(&node) {
                     continue;
                 }
-                let earlier =
-                    before.image.topic_by_id(topic.id).and_then(|earlier| earlier.partition(*index));
+
+                let earlier = before
+                    .image
+                    .topic_by_id(topic.id)
+                    .and_then(|earlier| earlier.partition(*index));
                 let was_here = earlier.is_some_and(|earlier| earlier.replicas.contains(&node));
                 let is_new = before.image.next_offset() > Offset::ZERO && !was_here;
-                let name = TopicPartition { topic: topic.name.clone(), partition: *index };
+                let name = TopicPartition {
+                    topic: topic.name.clone(),
+                    partition: *index,
+                };
                 let resolve = |id| self.directories.resolve(id);
                 let replica = ReplicaMetadata::of(registered, node, is_new, resolve);
-                let wanted = WantedLog { name, id, settings: settings.clone(), replica };
-                let (opening, places, sender) = (self.opening.clone(), places.clone(), sender.clone());
+                let wanted = WantedLog {
+                    name,
+                    id,
+                    settings: settings.clone(),
+                    replica,
+                };
+
+                let opening = self.opening.clone();
+                let places = places.clone();
+                let sender = sender.clone();
                 self.runtime.spawn(Lane::Data, "open-log", async move {
-                    let place = places.acquire().await.expect("the semaphore is never closed");
+                    let place = places
+                        .acquire()
+                        .await
+                        .expect("the semaphore is never closed");
                     let hosted = opening.open(wanted).await;
                     drop(place);
+
                     // this fails only if the node is being dropped
                     let _ = sender.send((id, hosted)).await;
                 });
             }
         }
+
         drop(sender);
         while let Some((id, hosted)) = opened.recv().await {
             if let Hosted::Online(partition) = &hosted {
                 partition.change_active_brokers(next.active.clone()).await;
             }
-            always!(next.hosted.insert(id, hosted).is_none(), "{id:?} was opened twice");
+
+            always!(
+                next.hosted.insert(id, hosted).is_none(),
+                "{id:?} was opened twice"
+            );
         }
     }
 
     /// Tells the partitions of `topic` on this node their settings and their leader. Returns those that were busy and
     /// apply the change later.
     async fn apply_to_partitions(&self, topic: &Topic, next: &Snapshot) -> Vec<Arc<Partition>> {
-        let settings = next.settings.get(&topic.id).expect("every topic of the image has settings");
+        let settings = next
+            .settings
+            .get(&topic.id)
+            .expect("every topic of the image has settings");
+
         let mut busy = Vec::new();
         for (index, registered) in &topic.partitions {
-            let id = TopicIdPartition { topic_id: topic.id, partition: *index };
+            let id = TopicIdPartition {
+                topic_id: topic.id,
+                partition: *index,
+            };
+
             if let Some(Hosted::Online(partition)) = next.hosted.get(&id) {
                 let event = self.leadership_event(registered);
                 let leader_to_follow = match &event {
@@ -282,12 +358,17 @@ impl MetadataUpdates {
                 if matches!(event, Event::Follow { .. }) {
                     partition.state.with(|state| state.repair.follows()).await;
                 }
-                let change = MetadataChange { settings: self.opening.settings.with(settings, *index), event };
+
+                let change = MetadataChange {
+                    settings: self.opening.settings.with(settings, *index),
+                    event,
+                };
                 if partition.change(change).await {
                     busy.push(partition.clone());
                 }
             }
         }
+
         busy
     }
 
@@ -304,7 +385,10 @@ impl MetadataUpdates {
                 isr: registered.isr.clone(),
             })
         } else {
-            Event::Follow { leader_epoch: registered.leader_epoch, leader: registered.leader }
+            Event::Follow {
+                leader_epoch: registered.leader_epoch,
+                leader: registered.leader,
+            }
         }
     }
 
@@ -320,7 +404,8 @@ impl MetadataUpdates {
         let name = topic.name.as_str();
         let own = image.topic_overrides(name);
         let stored = TopicConfig::stored(settings, dynamic(image, self.registration.node_id), own);
-        let is_known = before.topic_by_id(topic.id).is_some() && before.topic_overrides(name) == own;
+        let is_known =
+            before.topic_by_id(topic.id).is_some() && before.topic_overrides(name) == own;
         for problem in stored.problems.iter().filter(|_| !is_known) {
             match problem {
                 InvalidConfig::UnknownKey(key) => {
@@ -331,20 +416,30 @@ impl MetadataUpdates {
                 }
             }
         }
+
         if stored.config.deletes_nothing && !is_known {
             tracing::warn!(topic = %name, "no records are deleted or compacted, because a setting for that cannot be read");
         }
+
         stored.config
     }
 
     /// Removes the partitions of a deleted topic. Their logs are deleted before another topic can have its name (L18).
     async fn remove_topic(&self, id: TopicId, next: &mut Snapshot) {
         next.settings.remove(&id);
-        let removed: Vec<TopicIdPartition> =
-            next.hosted.keys().filter(|partition| partition.topic_id == id).copied().collect();
+        let removed: Vec<TopicIdPartition> = next
+            .hosted
+            .keys()
+            .filter(|partition| partition.topic_id == id)
+            .copied()
+            .collect();
         let before = self.metadata.snapshot().await;
+
         for partition in removed {
-            let topic = before.image.topic_by_id(id).expect("a hosted partition has a topic");
+            let topic = before
+                .image
+                .topic_by_id(id)
+                .expect("a hosted partition has a topic");
             self.removal.remove(&topic.name, partition, next).await;
             sometimes!("a partition was deleted");
         }
@@ -353,8 +448,14 @@ impl MetadataUpdates {
     /// Removes the partitions of `topic` that moved to other brokers, which have all committed records (KIP-455).
     async fn remove_moved(&self, topic: &Topic, next: &mut Snapshot) {
         for (index, registered) in &topic.partitions {
-            let id = TopicIdPartition { topic_id: topic.id, partition: *index };
-            if !registered.replicas.contains(&self.registration.node_id) && next.hosted.contains_key(&id) {
+            let id = TopicIdPartition {
+                topic_id: topic.id,
+                partition: *index,
+            };
+
+            if !registered.replicas.contains(&self.registration.node_id)
+                && next.hosted.contains_key(&id)
+            {
                 sometimes!("a partition went to other brokers");
                 tracing::info!(partition = %names::log_dir(&topic.name, *index), "the partition moved to other brokers, and is deleted here");
                 self.removal.remove(&topic.name, id, next).await;
@@ -369,8 +470,12 @@ impl Unpublished {
             self.image.apply(record, base_offset.plus(position));
             match record {
                 MetadataRecord::Topic(topic) => drop(self.changed.insert(topic.topic_id)),
-                MetadataRecord::Partition(partition) => drop(self.changed.insert(partition.topic_id)),
-                MetadataRecord::PartitionChange(change) => drop(self.changed.insert(change.topic_id)),
+                MetadataRecord::Partition(partition) => {
+                    drop(self.changed.insert(partition.topic_id))
+                }
+                MetadataRecord::PartitionChange(change) => {
+                    drop(self.changed.insert(change.topic_id))
+                }
                 MetadataRecord::RemoveTopic(topic) => drop(self.changed.insert(topic.topic_id)),
                 // a setting of brokers can apply to all topics, and the record has no topic ids
                 MetadataRecord::Config(_) => self.all_changed(),
@@ -383,14 +488,18 @@ impl Unpublished {
 
     fn restore(&mut self, records: &[MetadataRecord], end: Offset) {
         let was_behind = self.image.next_offset() > Offset::ZERO;
-        sometimes!("a broker that was behind went on from a snapshot", was_behind);
+        sometimes!(
+            "a broker that was behind went on from a snapshot",
+            was_behind
+        );
         self.all_changed();
         self.image = Image::restore(records, end);
         self.all_changed();
     }
 
     fn all_changed(&mut self) {
-        self.changed.extend(self.image.topics().map(|topic| topic.id));
+        self.changed
+            .extend(self.image.topics().map(|topic| topic.id));
     }
 }
 
@@ -401,6 +510,7 @@ async fn apply_active_brokers(image: &Image, next: &mut Snapshot) {
     if active == *next.active {
         return;
     }
+
     next.active = Arc::new(active);
     for hosted in next.hosted.values() {
         if let Hosted::Online(partition) = hosted {
@@ -414,9 +524,11 @@ fn log_ignored_settings(before: Dynamic<'_>, now: Dynamic<'_>) {
     if (before.own, before.cluster) == (now.own, now.cluster) {
         return;
     }
+
     for problem in now.unreadable() {
         tracing::warn!(%problem, "a broker setting cannot be read; topics that would delete records by it keep all of them");
     }
+
     for key in now.ignored() {
         tracing::info!(%key, "a broker setting that cannot be changed while the broker runs is ignored");
     }

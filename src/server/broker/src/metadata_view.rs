@@ -28,6 +28,7 @@ impl MetadataView {
             hosted: Default::default(),
             settings: Default::default(),
         };
+
         MetadataView {
             snapshot: runtime.shared(Arc::new(empty)),
             published: Arc::new(Signal::new()),
@@ -60,20 +61,25 @@ impl MetadataView {
                     next.image.next_offset() >= snapshot.image.next_offset(),
                     "C8: the metadata that handlers see never goes back"
                 );
-                self.has_quotas.store(!next.image.client_quotas().is_empty(), Ordering::Relaxed);
+                self.has_quotas
+                    .store(!next.image.client_quotas().is_empty(), Ordering::Relaxed);
                 *snapshot = next;
             })
             .await;
+
         self.published.raise();
     }
 
     /// Waits until a snapshot is published that meets `condition`.
     pub(crate) async fn until(&self, mut condition: impl FnMut(&Snapshot) -> bool) {
-        self.published.until(|| self.snapshot.with_now(|snapshot| condition(snapshot))).await;
+        self.published
+            .until(|| self.snapshot.with_now(|snapshot| condition(snapshot)))
+            .await;
     }
 
     /// The offset of the last metadata record in the snapshot; -1 if there is none.
     pub(crate) fn offset(&self) -> Offset {
-        self.snapshot.with_now(|snapshot| snapshot.image.next_offset().plus(-1))
+        self.snapshot
+            .with_now(|snapshot| snapshot.image.next_offset().plus(-1))
     }
 }

@@ -16,7 +16,11 @@ pub(crate) struct Registration {
 impl Registration {
     /// A broker that is not registered yet.
     pub(crate) fn new(runtime: &Runtime, node_id: NodeId) -> Registration {
-        Registration { node_id, epoch: runtime.shared(BrokerEpoch(-1)), is_stopping: runtime.shared(false) }
+        Registration {
+            node_id,
+            epoch: runtime.shared(BrokerEpoch(-1)),
+            is_stopping: runtime.shared(false),
+        }
     }
 
     /// The epoch that the controller gave the broker when it registered last; -1 before the first time.
@@ -27,7 +31,10 @@ impl Registration {
     /// Notes that the broker registered and got the epoch `registered`.
     pub(crate) fn set_epoch(&self, registered: BrokerEpoch) {
         self.epoch.with_now(|epoch| {
-            always!(registered > *epoch, "a new registration has a higher epoch: {registered} after {epoch}");
+            always!(
+                registered > *epoch,
+                "a new registration has a higher epoch: {registered} after {epoch}"
+            );
             *epoch = registered;
         });
     }
@@ -39,6 +46,8 @@ impl Registration {
 
     /// Notes that the node is about to stop.
     pub(crate) async fn stop(&self) {
-        self.is_stopping.with(|is_stopping| *is_stopping = true).await;
+        self.is_stopping
+            .with(|is_stopping| *is_stopping = true)
+            .await;
     }
 }

@@ -48,21 +48,37 @@ impl Throttles {
     /// No limits.
     pub(crate) fn new(runtime: &Runtime) -> Throttles {
         let none = || Throttle::new(runtime);
-        Throttles { leader: none(), follower: none(), directories: none() }
+        Throttles {
+            leader: none(),
+            follower: none(),
+            directories: none(),
+        }
     }
 
     /// Applies the rates in `settings`.
     pub(crate) async fn configure(&self, settings: &Settings) {
-        self.leader.set(settings.rate("leader.replication.throttled.rate")).await;
-        self.follower.set(settings.rate("follower.replication.throttled.rate")).await;
-        self.directories.set(settings.rate("replica.alter.log.dirs.io.max.bytes.per.second")).await;
+        self.leader
+            .set(settings.rate("leader.replication.throttled.rate"))
+            .await;
+        self.follower
+            .set(settings.rate("follower.replication.throttled.rate"))
+            .await;
+        self.directories
+            .set(settings.rate("replica.alter.log.dirs.io.max.bytes.per.second"))
+            .await;
     }
 }
 
 impl Throttle {
     fn new(runtime: &Runtime) -> Throttle {
-        let none = (f64::INFINITY, Budget::new(f64::INFINITY, runtime.clock.now()));
-        Throttle { runtime: runtime.clone(), rate: runtime.shared(none) }
+        let none = (
+            f64::INFINITY,
+            Budget::new(f64::INFINITY, runtime.clock.now()),
+        );
+        Throttle {
+            runtime: runtime.clone(),
+            rate: runtime.shared(none),
+        }
     }
 
     /// Changes the rate, and clears the debt.
@@ -85,7 +101,9 @@ impl Throttle {
     /// Notes that `bytes` were sent.
     pub(crate) async fn spend(&self, bytes: usize) {
         let now = self.runtime.clock.now();
-        self.rate.with(|(_, budget)| budget.charge(now, bytes as u64)).await;
+        self.rate
+            .with(|(_, budget)| budget.charge(now, bytes as u64))
+            .await;
     }
 
     /// The time until more can be sent.

@@ -109,12 +109,17 @@ impl BrokerService {
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
         let access = &broker.access(&request);
+
         match request.key {
             ApiKey::Produce => Call::pipelined(produce::handle(broker, access, request).await),
             ApiKey::Fetch => fetch::handle(broker, access, request).await,
             // open to every client
-            ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request).await.into(),
-            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => handler::sasl::handle(request).await.into(),
+            ApiKey::ApiVersions => handler::api_versions::handle(broker, SERVED, request)
+                .await
+                .into(),
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
+                handler::sasl::handle(request).await.into()
+            }
             // Boxed, so that the future of a Produce or Fetch is not as large as that of the largest handler.
             _ => Box::pin(self.answer_other(access, request)).await.into(),
         }
@@ -130,32 +135,46 @@ impl BrokerService {
             }
             ApiKey::Metadata => handler::metadata::handle(broker, access, request).await,
             ApiKey::DeleteRecords => admin::delete_records::handle(broker, access, request).await,
-            ApiKey::InitProducerId => transactions::init_producer_id::handle(broker, access, request).await,
+            ApiKey::InitProducerId => {
+                transactions::init_producer_id::handle(broker, access, request).await
+            }
             ApiKey::AddPartitionsToTxn => {
                 transactions::add_partitions_to_txn::handle(broker, access, request).await
             }
             ApiKey::AddOffsetsToTxn => {
                 transactions::add_offsets_to_txn::handle(broker, access, request).await
             }
-            ApiKey::TxnOffsetCommit => groups::txn_offset_commit::handle(broker, access, request).await,
+            ApiKey::TxnOffsetCommit => {
+                groups::txn_offset_commit::handle(broker, access, request).await
+            }
             ApiKey::EndTxn => transactions::end_txn::handle(broker, access, request).await,
-            ApiKey::WriteTxnMarkers => transactions::write_txn_markers::handle(broker, access, request).await,
+            ApiKey::WriteTxnMarkers => {
+                transactions::write_txn_markers::handle(broker, access, request).await
+            }
             ApiKey::DescribeTransactions => {
                 transactions::describe_transactions::handle(broker, access, request).await
             }
             ApiKey::ListTransactions => {
                 transactions::list_transactions::handle(broker, access, request).await
             }
-            ApiKey::DescribeCluster => handler::describe_cluster::handle(broker, access, request).await,
+            ApiKey::DescribeCluster => {
+                handler::describe_cluster::handle(broker, access, request).await
+            }
             ApiKey::DescribeTopicPartitions => {
                 handler::describe_topic_partitions::handle(broker, access, request).await
             }
             ApiKey::AlterReplicaLogDirs => {
                 admin::alter_replica_log_dirs::handle(broker, access, request).await
             }
-            ApiKey::DescribeLogDirs => admin::describe_log_dirs::handle(broker, access, request).await,
-            ApiKey::DescribeConfigs => admin::describe_configs::handle(broker, access, request).await,
-            ApiKey::FindCoordinator => handler::find_coordinator::handle(broker, access, request).await,
+            ApiKey::DescribeLogDirs => {
+                admin::describe_log_dirs::handle(broker, access, request).await
+            }
+            ApiKey::DescribeConfigs => {
+                admin::describe_configs::handle(broker, access, request).await
+            }
+            ApiKey::FindCoordinator => {
+                handler::find_coordinator::handle(broker, access, request).await
+            }
             ApiKey::DescribeProducers => {
                 transactions::describe_producers::handle(broker, access, request).await
             }
@@ -192,7 +211,9 @@ impl BrokerService {
             ApiKey::StreamsGroupDescribe => {
                 groups::streams_group_describe::handle(broker, access, request).await
             }
-            ApiKey::DescribeGroups => groups::describe_groups::handle(broker, access, request).await,
+            ApiKey::DescribeGroups => {
+                groups::describe_groups::handle(broker, access, request).await
+            }
             ApiKey::DeleteGroups => groups::delete_groups::handle(broker, access, request).await,
 
             // These go with the client's identity to the controller, which authorizes them.
@@ -217,7 +238,9 @@ impl BrokerService {
             ApiKey::CreateAcls
             | ApiKey::DeleteAcls
             | ApiKey::AlterClientQuotas
-            | ApiKey::AlterUserScramCredentials => admin::alter_security::handle(broker, request).await,
+            | ApiKey::AlterUserScramCredentials => {
+                admin::alter_security::handle(broker, request).await
+            }
             other => {
                 let reason = format!("{} is not served here", other.name());
                 Reply::Close { reason }.ready()
@@ -238,8 +261,12 @@ mod tests {
     fn served_apis_are_listed_once_and_belong_to_brokers() {
         let once: BTreeSet<i16> = SERVED.iter().map(|key| key.code()).collect();
         assert_eq!(once.len(), SERVED.len());
+
         for key in SERVED {
-            assert!(key.is_served_by(ApiListener::Broker), "{key} is no API of a broker");
+            assert!(
+                key.is_served_by(ApiListener::Broker),
+                "{key} is no API of a broker"
+            );
         }
     }
 
@@ -247,14 +274,22 @@ mod tests {
     #[test]
     fn every_served_api_has_documented_and_compared_permissions() {
         let words = |text: &'static str| text.split(|letter: char| !letter.is_ascii_alphanumeric());
-        let rows =
-            include_str!("../../../../docs/acls.md").lines().filter_map(|line| line.strip_prefix("| "));
-        let documented: BTreeSet<&str> =
-            rows.filter_map(|row| row.split('|').next()).flat_map(words).collect();
+        let rows = include_str!("../../../../docs/acls.md")
+            .lines()
+            .filter_map(|line| line.strip_prefix("| "));
+        let documented: BTreeSet<&str> = rows
+            .filter_map(|row| row.split('|').next())
+            .flat_map(words)
+            .collect();
         let compared: BTreeSet<&str> =
             words(include_str!("../../../../tests/security/matrix_cases.py")).collect();
+
         for key in SERVED {
-            assert!(documented.contains(key.name()), "docs/acls.md has no row for {}", key.name());
+            assert!(
+                documented.contains(key.name()),
+                "docs/acls.md has no row for {}",
+                key.name()
+            );
             assert!(
                 compared.contains(key.name()),
                 "tests/security/matrix_cases.py has no case for {}",

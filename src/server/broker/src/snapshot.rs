@@ -47,15 +47,24 @@ impl Snapshot {
     pub fn holds_all_of(&self, node: NodeId) -> bool {
         let is_online = |id| matches!(self.hosted.get(&id), Some(Hosted::Online(_)));
         self.image.topics().all(|topic| {
-            let own = topic.partitions.iter().filter(|(_, partition)| partition.replicas.contains(&node));
-            own.map(|(index, _)| TopicIdPartition { topic_id: topic.id, partition: *index }).all(is_online)
+            let own = topic
+                .partitions
+                .iter()
+                .filter(|(_, partition)| partition.replicas.contains(&node));
+            own.map(|(index, _)| TopicIdPartition {
+                topic_id: topic.id,
+                partition: *index,
+            })
+            .all(is_online)
         })
     }
 
     /// The topic called `name`, or `UNKNOWN_TOPIC_OR_PARTITION`. Requests look up a topic once for all its partitions,
     /// because a name can be as long as a request.
     pub fn topic_named(&self, name: &str) -> Result<&Topic, ErrorCode> {
-        self.image.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)
+        self.image
+            .topic(name)
+            .ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 
     /// The partition `index` of the topic called `name`.
@@ -96,9 +105,19 @@ impl Snapshot {
     /// node has no replica, or with `KAFKA_STORAGE_ERROR` if its log could not be opened.
     pub fn partition_of(&self, topic: &Topic, index: i32) -> Result<Found, ErrorCode> {
         let partition = PartitionIndex(index);
-        topic.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        let settings = self.settings.get(&topic.id).expect("every topic of the image has settings");
-        match self.hosted.get(&TopicIdPartition { topic_id: topic.id, partition }) {
+        topic
+            .partition(partition)
+            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+
+        let settings = self
+            .settings
+            .get(&topic.id)
+            .expect("every topic of the image has settings");
+
+        match self.hosted.get(&TopicIdPartition {
+            topic_id: topic.id,
+            partition,
+        }) {
             Some(Hosted::Online(partition)) => Ok((partition.clone(), settings.clone())),
             Some(Hosted::Offline { .. }) => Err(ErrorCode::KafkaStorageError),
             None => Err(ErrorCode::NotLeaderOrFollower),

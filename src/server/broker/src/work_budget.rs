@@ -24,7 +24,10 @@ pub(crate) struct WorkBudget {
 impl WorkBudget {
     /// A full budget.
     pub(crate) fn new() -> WorkBudget {
-        WorkBudget { inflatable: INFLATED_MAX, used: 0 }
+        WorkBudget {
+            inflatable: INFLATED_MAX,
+            used: 0,
+        }
     }
 
     /// The number of bytes that can still be decompressed on the lane.
@@ -65,7 +68,8 @@ mod tests {
     #[test]
     fn a_request_yields_after_a_number_of_bytes() {
         let (runtime, _) = jobs::runtime();
-        let works: [fn(&mut WorkBudget); 2] = [|budget| budget.inflated(1000), |budget| budget.read(1000)];
+        let works: [fn(&mut WorkBudget); 2] =
+            [|budget| budget.inflated(1000), |budget| budget.read(1000)];
         for work in works {
             let mut budget = WorkBudget::new();
             let mut waited = Vec::new();
@@ -76,6 +80,7 @@ mod tests {
                 }
                 work(&mut budget);
             }
+
             // each costs 1,256 bytes of 65,536
             assert_eq!(waited, [53, 106, 159]);
         }
@@ -85,7 +90,9 @@ mod tests {
     fn a_request_yields_after_a_number_of_empty_partitions() {
         let (runtime, _) = jobs::runtime();
         let mut budget = WorkBudget::new();
-        let waits: usize = (0..1024).map(|_| jobs::finish(budget.next_partition(&runtime)).1).sum();
+        let waits: usize = (0..1024)
+            .map(|_| jobs::finish(budget.next_partition(&runtime)).1)
+            .sum();
         assert_eq!(waits, 3);
     }
 }

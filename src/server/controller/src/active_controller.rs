@@ -4,7 +4,9 @@
 use std::collections::VecDeque;
 
 use milena_machine::{Decide, Note, Now};
-use milena_metadata::{ApiError, CommittedReply, Image, Metadata, Reply, Request, RequestInput, Settings};
+use milena_metadata::{
+    ApiError, CommittedReply, Image, Metadata, Reply, Request, RequestInput, Settings,
+};
 use milena_metalog::AppendError;
 use milena_probe::{always, sometimes};
 use milena_runtime::sync::oneshot;
@@ -42,9 +44,17 @@ pub(crate) struct ActiveController {
 
 impl ActiveController {
     /// Starts with the committed image. Call [`ActiveController::activate`] next.
-    pub(crate) fn new(epoch: LeaderEpoch, settings: Settings, committed: &Image) -> ActiveController {
+    pub(crate) fn new(
+        epoch: LeaderEpoch,
+        settings: Settings,
+        committed: &Image,
+    ) -> ActiveController {
         let metadata = Metadata::new(settings, committed.clone());
-        ActiveController { epoch, metadata, pending: VecDeque::new() }
+        ActiveController {
+            epoch,
+            metadata,
+            pending: VecDeque::new(),
+        }
     }
 
     /// Logs the first records of this epoch.
@@ -77,11 +87,13 @@ impl ActiveController {
         always!(outcome.replies.len() == 1, "each decision has one reply");
         let (_, mut reply) = outcome.replies.pop().expect("there is one reply");
         log_notes(&outcome.jobs);
+
         let appended = if is_atomic(&request) {
             self.append(log, outcome.records).await
         } else {
             self.append_all(log, outcome.records).await
         };
+
         match appended {
             Ok(()) => {}
             // the request is at fault; nothing of an atomic decision was logged, and the logged parts of
@@ -95,23 +107,41 @@ impl ActiveController {
             }
             Err(AppendFailed(AppendError::Record(cause))) => {
                 sometimes!("a request was rejected because a record cannot be encoded");
-                reply = request.error_reply(&ApiError::new(ErrorCode::InvalidRequest, cause.to_string()));
+                reply = request
+                    .error_reply(&ApiError::new(ErrorCode::InvalidRequest, cause.to_string()));
             }
             Err(failed) => {
                 // answered with the other waiting requests, when the new leader is known
-                self.pending.push_back(PendingReply { position: Offset(i64::MAX), reply, answer });
+                self.pending.push_back(PendingReply {
+                    position: Offset(i64::MAX),
+                    reply,
+                    answer,
+                });
                 return Err(failed);
             }
         }
+
         let position = self.metadata.image().next_offset();
-        always!(self.pending.back().is_none_or(|last| last.position <= position), "replies are out of order");
-        self.pending.push_back(PendingReply { position, reply, answer });
+        always!(
+            self.pending
+                .back()
+                .is_none_or(|last| last.position <= position),
+            "replies are out of order"
+        );
+        self.pending.push_back(PendingReply {
+            position,
+            reply,
+            answer,
+        });
         Ok(())
     }
 
     /// Handles everything that is due at `now`.
     pub(crate) async fn expire(&mut self, log: &dyn Log, now: Now) -> Result<(), AppendFailed> {
-        while let Some(deadline) = self.next_deadline().filter(|deadline| *deadline <= now.monotonic) {
+        while let Some(deadline) = self
+            .next_deadline()
+            .filter(|deadline| *deadline <= now.monotonic)
+        {
             let outcome = self.metadata.expire(now);
             let is_done = !outcome.records.is_empty() || self.next_deadline() != Some(deadline);
             always!(is_done, "nothing was due at a deadline");
@@ -119,6 +149,7 @@ impl ActiveController {
             log_notes(&outcome.jobs);
             self.append_all(log, outcome.records).await?;
         }
+
         Ok(())
     }
 
@@ -129,10 +160,15 @@ impl ActiveController {
         ended: Ended,
         now: Now,
     ) -> Result<(), AppendFailed> {
-        let Ended { broker, epoch, since } = ended;
+        let Ended {
+            broker,
+            epoch,
+            since,
+        } = ended;
         if !self.metadata.process_ended(broker, epoch, since) {
             return Ok(());
         }
+
         tracing::info!(
             "the process of broker {broker} seems to have ended: its connection was closed and new ones are refused"
         );
@@ -143,12 +179,20 @@ impl ActiveController {
     pub(crate) fn release(&mut self, committed: &Image) {
         let next = committed.next_offset();
         self.metadata.skip_to(next);
+
         while let Some(first) = self.pending.pop_front_if(|first| first.position <= next) {
             // the caller may have stopped waiting
-            let _ = first.answer.send(Ok(CommittedReply { reply: first.reply, visible_at: first.position }));
+            let _ = first.answer.send(Ok(CommittedReply {
+                reply: first.reply,
+                visible_at: first.position,
+            }));
         }
+
         if next == self.metadata.image().next_offset() {
-            always!(self.pending.is_empty(), "a reply waits although everything is committed");
+            always!(
+                self.pending.is_empty(),
+                "a reply waits although everything is committed"
+            );
             milena_probe::expensive!(
                 committed.has_same_state(self.metadata.image()),
                 "C11: the controller's image differs from the committed one"
@@ -158,26 +202,44 @@ impl ActiveController {
 
     /// Ends this epoch. It is unknown whether the waiting requests took effect.
     pub(crate) fn resign(self, error: NotController) {
-        sometimes!("a controller resigned with replies waiting", !self.pending.is_empty());
+        sometimes!(
+            "a controller resigned with replies waiting",
+            !self.pending.is_empty()
+        );
         for pending in self.pending {
             let _ = pending.answer.send(Err(error));
         }
     }
 
     /// Appends the records of a decision as one atomic batch and applies them.
-    async fn append(&mut self, log: &dyn Log, records: Vec<MetadataRecord>) -> Result<(), AppendFailed> {
+    async fn append(
+        &mut self,
+        log: &dyn Log,
+        records: Vec<MetadataRecord>,
+    ) -> Result<(), AppendFailed> {
         if records.is_empty() {
             return Ok(());
         }
-        let last = log.append(self.epoch, records.clone()).await.map_err(AppendFailed)?;
+
+        let last = log
+            .append(self.epoch, records.clone())
+            .await
+            .map_err(AppendFailed)?;
         let base = last.plus(1 - records.len() as i64);
-        always!(base >= self.metadata.image().next_offset(), "the log end fell to {base:?}");
+        always!(
+            base >= self.metadata.image().next_offset(),
+            "the log end fell to {base:?}"
+        );
         self.metadata.apply_batch(&records, base);
         Ok(())
     }
 
     /// Like `append`, but uses several batches if one is too small.
-    async fn append_all(&mut self, log: &dyn Log, records: Vec<MetadataRecord>) -> Result<(), AppendFailed> {
+    async fn append_all(
+        &mut self,
+        log: &dyn Log,
+        records: Vec<MetadataRecord>,
+    ) -> Result<(), AppendFailed> {
         match self.append(log, records.clone()).await {
             Err(AppendFailed(AppendError::TooLarge { .. })) if records.len() > 1 => {
                 sometimes!("a decision was logged in several batches");
@@ -199,28 +261,39 @@ impl ActiveController {
         let mut rest = VecDeque::from([records]);
         if supports_transactions {
             let name = Some(Str::from("Decision in parts"));
-            let begin = BeginTransactionRecord { name, ..Default::default() };
+            let begin = BeginTransactionRecord {
+                name,
+                ..Default::default()
+            };
             rest.push_front(vec![MetadataRecord::BeginTransaction(begin)]);
-            rest.push_back(vec![MetadataRecord::EndTransaction(EndTransactionRecord::default())]);
+            rest.push_back(vec![MetadataRecord::EndTransaction(
+                EndTransactionRecord::default(),
+            )]);
         }
+
         while let Some(mut part) = rest.pop_front() {
             match self.append(log, part.clone()).await {
                 Err(AppendFailed(AppendError::TooLarge { .. })) if part.len() > 1 => {
                     rest.push_front(part.split_off(part.len() / 2));
                     rest.push_front(part);
                 }
-                Err(AppendFailed(error @ (AppendError::TooLarge { .. } | AppendError::Record(_))))
-                    if supports_transactions =>
-                {
+                Err(AppendFailed(
+                    error @ (AppendError::TooLarge { .. } | AppendError::Record(_)),
+                )) if supports_transactions => {
                     sometimes!("a decision in several batches was aborted");
                     let reason = Some(Str::from("a record cannot be written"));
-                    let abort = AbortTransactionRecord { reason, ..Default::default() };
-                    self.append(log, vec![MetadataRecord::AbortTransaction(abort)]).await?;
+                    let abort = AbortTransactionRecord {
+                        reason,
+                        ..Default::default()
+                    };
+                    self.append(log, vec![MetadataRecord::AbortTransaction(abort)])
+                        .await?;
                     return Err(AppendFailed(error));
                 }
                 appended => appended?,
             }
         }
+
         Ok(())
     }
 }
@@ -257,9 +330,10 @@ fn is_atomic(request: &Request) -> bool {
 
 fn log_notes(notes: &[Note]) {
     for Note { line, is_warning } in notes {
-        match is_warning {
-            true => tracing::warn!("{line}"),
-            false => tracing::info!("{line}"),
+        if is_warning {
+            tracing::warn!("{line}")
+        } else {
+            tracing::info!("{line}")
         }
     }
 }

@@ -19,12 +19,20 @@ pub(crate) fn versions(key: ApiKey) -> Option<RangeInclusive<i16>> {
                 | ApiKey::SaslHandshake
                 | ApiKey::SaslAuthenticate
         );
-    if is_own { Some(key.versions()) } else { milena_metalog::supports(key) }
+
+    if is_own {
+        Some(key.versions())
+    } else {
+        milena_metalog::supports(key)
+    }
 }
 
 /// Whether only the leader of the quorum can answer. Tools send these requests through any broker.
 pub(crate) fn is_leaders(key: ApiKey) -> bool {
-    matches!(key, ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter)
+    matches!(
+        key,
+        ApiKey::DescribeQuorum | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter
+    )
 }
 
 #[cfg(test)]
@@ -35,11 +43,18 @@ mod tests {
 
     #[test]
     fn all_served_apis_belong_to_controllers() {
-        let served: Vec<ApiKey> =
-            ApiKey::ALL.iter().copied().filter(|key| versions(*key).is_some()).collect();
+        let served: Vec<ApiKey> = ApiKey::ALL
+            .iter()
+            .copied()
+            .filter(|key| versions(*key).is_some())
+            .collect();
         assert!(served.len() > 15, "{served:?}");
+
         for key in served {
-            assert!(key.is_served_by(ApiListener::Controller), "{key} is not a controller API");
+            assert!(
+                key.is_served_by(ApiListener::Controller),
+                "{key} is not a controller API"
+            );
         }
     }
 }

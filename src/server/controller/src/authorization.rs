@@ -18,7 +18,11 @@ pub(crate) struct Authorization {
 
 impl Authorization {
     pub(crate) fn new(authorizer: Authorizer) -> Authorization {
-        Authorization { authorizer, is_loaded: false, early_denials: DenialLimit::default() }
+        Authorization {
+            authorizer,
+            is_loaded: false,
+            early_denials: DenialLimit::default(),
+        }
     }
 
     /// Checks the permission that all requests of the API need, and returns the sender's permissions.
@@ -32,18 +36,24 @@ impl Authorization {
         self.is_loaded |= high_watermark.is_some_and(|end| image.next_offset() >= end);
         let caller = requester.caller(key);
         if !self.is_loaded && !self.authorizer.is_super_user(&caller.principal) {
-            let message =
-                "This controller has not read the ACLs yet, and admits only super.users until then.";
-            audit(&caller, Outcome::Denied(&self.early_denials, now), format_args!("{message}"));
+            let message = "This controller has not read the ACLs yet, and admits only super.users until then.";
+            audit(
+                &caller,
+                Outcome::Denied(&self.early_denials, now),
+                format_args!("{message}"),
+            );
             return Err(ApiError::new(ErrorCode::NotController, message));
         }
+
         let access = Access::new(&self.authorizer, image.acls(), caller, now);
+
         // the decision writes an allowed request to the audit log
         let is_checked_later = milena_metadata::Request::KEYS.contains(&key)
             && cluster_operation(key).is_none_or(|operation| access.allows_cluster(operation));
         if !is_checked_later {
             check_api(&access, key)?;
         }
+
         Ok(access)
     }
 }
@@ -53,14 +63,20 @@ pub(crate) fn requester_of(request: &Request) -> Requester {
     Requester {
         identity: request.connection.identity.clone(),
         address: request.connection.peer.ip(),
-        client_id: request.client_id.as_ref().map(Str::to_string).unwrap_or_default(),
+        client_id: request
+            .client_id
+            .as_ref()
+            .map(Str::to_string)
+            .unwrap_or_default(),
         version: request.version,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use milena_security::acl::{AclBinding, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
+    use milena_security::acl::{
+        AclBinding, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType,
+    };
     use milena_security::{Identity, Principal};
     use milena_types::Uuid;
     use milena_wire::metadata_record::MetadataRecord;
@@ -95,14 +111,19 @@ mod tests {
             operation,
             permission: Permission::Allow,
         };
+
         let mut image = Image::new();
-        image.apply(&MetadataRecord::AccessControlEntry(acl.to_record(Uuid::ONE)), Offset(7));
+        image.apply(
+            &MetadataRecord::AccessControlEntry(acl.to_record(Uuid::ONE)),
+            Offset(7),
+        );
         image
     }
 
     #[test]
     fn only_super_users_are_admitted_until_the_image_has_caught_up() {
-        let mut authorization = Authorization::new(Authorizer::new(["User:admin".to_owned()], true));
+        let mut authorization =
+            Authorization::new(Authorizer::new(["User:admin".to_owned()], true));
         let image = image(Operation::ClusterAction);
         let mut vote = |end, user| admit(&mut authorization, (&image, end), user, ApiKey::Vote);
         assert_eq!(vote(None, "admin"), Ok(()));
@@ -110,7 +131,10 @@ mod tests {
         assert_eq!(vote(Some(9), "node"), Err(ErrorCode::NotController));
         assert_eq!(vote(Some(8), "node"), Ok(()));
         assert_eq!(vote(Some(99), "node"), Ok(()), "a later lag does not count");
-        assert_eq!(vote(Some(99), "ann"), Err(ErrorCode::ClusterAuthorizationFailed));
+        assert_eq!(
+            vote(Some(99), "ann"),
+            Err(ErrorCode::ClusterAuthorizationFailed)
+        );
     }
 
     #[test]
@@ -118,11 +142,16 @@ mod tests {
         let opened = |operation| {
             let mut authorization = Authorization::new(Authorizer::new([], false));
             let image = image(operation);
-            let mut is_admitted = |user, key| admit(&mut authorization, (&image, Some(8)), user, key).is_ok();
-            let served = ApiKey::ALL.iter().filter(|key| apis::versions(**key).is_some());
-            let opened = served.filter(|key| is_admitted("node", **key) && !is_admitted("ann", **key));
+            let mut is_admitted =
+                |user, key| admit(&mut authorization, (&image, Some(8)), user, key).is_ok();
+            let served = ApiKey::ALL
+                .iter()
+                .filter(|key| apis::versions(**key).is_some());
+            let opened =
+                served.filter(|key| is_admitted("node", **key) && !is_admitted("ann", **key));
             opened.map(|key| key.name()).collect::<Vec<_>>().join(" ")
         };
+
         assert_eq!(
             opened(Operation::ClusterAction),
             "Fetch Vote BeginQuorumEpoch EndQuorumEpoch AlterPartition Envelope FetchSnapshot \

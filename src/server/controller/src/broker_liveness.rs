@@ -47,23 +47,41 @@ pub(crate) struct BrokerLiveness {
 
 impl BrokerLiveness {
     /// Creates it without connections. Ended processes are reported through `ended`.
-    pub(crate) fn new(runtime: &Runtime, own: NodeId, ended: mpsc::Sender<Ended>) -> BrokerLiveness {
-        BrokerLiveness { runtime: runtime.clone(), own, watched: BTreeMap::new(), ended }
+    pub(crate) fn new(
+        runtime: &Runtime,
+        own: NodeId,
+        ended: mpsc::Sender<Ended>,
+    ) -> BrokerLiveness {
+        BrokerLiveness {
+            runtime: runtime.clone(),
+            own,
+            watched: BTreeMap::new(),
+            ended,
+        }
     }
 
     /// Watches exactly the brokers that are unfenced in `image`.
     pub(crate) fn update(&mut self, image: &Image) {
         self.watched.retain(|id, (epoch, task)| {
-            let serves = image.broker(*id).is_some_and(|broker| !broker.fenced && broker.epoch == *epoch);
+            let serves = image
+                .broker(*id)
+                .is_some_and(|broker| !broker.fenced && broker.epoch == *epoch);
             if !serves {
                 task.abort();
             }
             serves
         });
-        for broker in image.brokers().filter(|broker| !broker.fenced && broker.id != self.own) {
+
+        for broker in image
+            .brokers()
+            .filter(|broker| !broker.fenced && broker.id != self.own)
+        {
             // the listener between brokers; other listeners may have addresses like localhost that lead to
             // another process here
-            let Some(endpoint) = broker.endpoints.first() else { continue };
+            let Some(endpoint) = broker.endpoints.first() else {
+                continue;
+            };
+
             self.watched.entry(broker.id).or_insert_with(|| {
                 let watcher = Watcher {
                     runtime: self.runtime.clone(),
@@ -72,7 +90,12 @@ impl BrokerLiveness {
                     endpoint: endpoint.clone(),
                     ended: self.ended.clone(),
                 };
-                (broker.epoch, self.runtime.spawn(Lane::Control, "broker liveness", watcher.run()))
+
+                (
+                    broker.epoch,
+                    self.runtime
+                        .spawn(Lane::Control, "broker liveness", watcher.run()),
+                )
             });
         }
     }
@@ -104,14 +127,18 @@ impl Watcher {
             until_closed(&mut connection).await;
             drop(connection);
             tracing::debug!(broker = %self.broker, "the liveness connection to a broker was closed");
+
             // a process that is ending may still accept connections; if a host accepts and closes them again
             // and again, the attempts become rarer
             if self.runtime.clock.now().since(opened) < RETRY_MAX {
-                self.runtime.sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, short_connections)).await;
+                self.runtime
+                    .sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, short_connections))
+                    .await;
                 short_connections = short_connections.saturating_add(1);
             } else {
                 short_connections = 0;
             }
+
             connection = self.reconnect().await;
         }
     }
@@ -125,16 +152,23 @@ impl Watcher {
                     tracing::debug!(broker = %self.broker, "a liveness connection to a broker was opened");
                     return connection;
                 }
-                Err(error) => tracing::debug!(broker = %self.broker, %error, "a broker is unreachable"),
+                Err(error) => {
+                    tracing::debug!(broker = %self.broker, %error, "a broker is unreachable")
+                }
             }
-            self.runtime.sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, tried)).await;
+
+            self.runtime
+                .sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, tried))
+                .await;
             tried = tried.saturating_add(1);
         }
     }
 
     /// Connects again after a closed connection. Reports the broker when enough connections were refused.
     async fn reconnect(&self) -> Connection {
-        let (mut refusals, mut failures, mut since) = (0, 0, self.runtime.clock.now());
+        let mut refusals = 0;
+        let mut failures = 0;
+        let mut since = self.runtime.clock.now();
         loop {
             match self.connect().await {
                 Ok(connection) => {
@@ -143,26 +177,40 @@ impl Watcher {
                 }
                 Err(ErrorKind::ConnectionRefused) => refusals += 1,
                 Err(_) => {
-                    (refusals, since) = (0, self.runtime.clock.now());
+                    refusals = 0;
+                    since = self.runtime.clock.now();
                     failures += 1;
                 }
             }
+
             if refusals >= REFUSALS {
-                let ended = Ended { broker: self.broker, epoch: self.epoch, since };
+                let ended = Ended {
+                    broker: self.broker,
+                    epoch: self.epoch,
+                    since,
+                };
                 // reported repeatedly, because this node may become the active controller later; a full queue
                 // already has such reports
                 let _ = self.ended.try_send(ended);
             }
+
             let is_reported = refusals > REFUSALS;
-            let pause =
-                if is_reported { RETRY_MIN * 8 } else { exponential_backoff(RETRY_MIN, RETRY_MAX, failures) };
+            let pause = if is_reported {
+                RETRY_MIN * 8
+            } else {
+                exponential_backoff(RETRY_MIN, RETRY_MAX, failures)
+            };
             self.runtime.sleep(pause).await;
         }
     }
 
     async fn connect(&self) -> Result<Connection, ErrorKind> {
         let to = &self.endpoint;
-        match self.runtime.timeout(CONNECT_MAX, self.runtime.network.connect(&to.host, to.port)).await {
+        match self
+            .runtime
+            .timeout(CONNECT_MAX, self.runtime.network.connect(&to.host, to.port))
+            .await
+        {
             Ok(connected) => connected.map_err(|error| error.kind()),
             Err(_) => Err(ErrorKind::TimedOut),
         }
@@ -172,5 +220,10 @@ impl Watcher {
 /// Waits until the connection is closed. Received bytes are ignored.
 async fn until_closed(connection: &mut Connection) {
     let mut ignored = [0; 64];
-    while connection.read.read(&mut ignored).await.is_ok_and(|read| read > 0) {}
+    while connection
+        .read
+        .read(&mut ignored)
+        .await
+        .is_ok_and(|read| read > 0)
+    {}
 }

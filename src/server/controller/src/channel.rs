@@ -10,7 +10,9 @@ use bytes::Bytes;
 use milena_metadata::{CommittedReply, Reply, Request, Requester};
 use milena_metalog::{Endpoint, Leadership, MetaLog};
 use milena_probe::sometimes;
-use milena_rpc::{ClientSecurity, Reply as Sent, Request as Received, RpcClient, RpcConfig, RpcError};
+use milena_rpc::{
+    ClientSecurity, Reply as Sent, Request as Received, RpcClient, RpcConfig, RpcError,
+};
 use milena_runtime::{Lane, Runtime, Shared, select};
 use milena_types::{ErrorCode, Instant, Offset};
 
@@ -124,7 +126,10 @@ impl CallError {
         match self {
             CallError::NotController | CallError::NoLeader => false,
             CallError::Rpc(error) => {
-                matches!(error, RpcError::Unsupported { .. } | RpcError::Encode(_) | RpcError::Decode(_))
+                matches!(
+                    error,
+                    RpcError::Unsupported { .. } | RpcError::Encode(_) | RpcError::Decode(_)
+                )
             }
             CallError::Envelope(code) => !code.is_retriable(),
             CallError::Invalid(_) => true,
@@ -152,7 +157,13 @@ impl Channel {
         local: Option<Arc<dyn LocalController>>,
     ) -> Channel {
         let (runtime, connections) = (runtime.clone(), runtime.shared(BTreeMap::new()));
-        Channel(Arc::new(Inner { runtime, config, metalog, local, connections }))
+        Channel(Arc::new(Inner {
+            runtime,
+            config,
+            metalog,
+            local,
+            connections,
+        }))
     }
 
     /// Sends `request` to the active controller and waits up to `patience` for its reply. The controller
@@ -164,13 +175,16 @@ impl Channel {
         patience: Duration,
     ) -> Result<CommittedReply, Unreachable> {
         let deadline = self.0.runtime.now().monotonic.after(patience);
-        let (reply, visible_at) = match self.call(&Query::Decide(Box::new(request), client), deadline).await?
+        let (reply, visible_at) = match self
+            .call(&Query::Decide(Box::new(request), client), deadline)
+            .await?
         {
             QueryAnswer::Decided(reply, visible_at) => (*reply, visible_at),
             QueryAnswer::Forwarded(_) | QueryAnswer::HighWatermark(_) => {
                 unreachable!("invariant broken: a decision got another answer")
             }
         };
+
         let visible_at = match visible_at {
             Some(known) => known,
             // the controller that decided is unreachable, but every later leader has what it committed
@@ -183,7 +197,11 @@ impl Channel {
     }
 
     /// Forwards a client's request to the active controller and waits up to `patience` for the reply.
-    pub async fn forward(&self, request: Received, patience: Duration) -> Result<Sent, Unreachable> {
+    pub async fn forward(
+        &self,
+        request: Received,
+        patience: Duration,
+    ) -> Result<Sent, Unreachable> {
         let deadline = self.0.runtime.now().monotonic.after(patience);
         match self.call(&Query::Forward(request), deadline).await? {
             QueryAnswer::Forwarded(reply) => Ok(reply),
@@ -196,9 +214,13 @@ impl Channel {
     /// Ready when the active controller may no longer know that this node is alive: the connection for
     /// heartbeats breaks, or the leader is no longer the one at the time of this call.
     pub fn until_lost(&self) -> impl Future<Output = ()> + Send + use<> {
-        let (inner, leadership) = (self.0.clone(), self.0.metalog.leadership());
+        let inner = self.0.clone();
+        let leadership = self.0.metalog.leadership();
+
         // looked up now, because the connection may break before the future is polled
-        let known = inner.connections.with_now(|all| all.get(&Purpose::Liveness).cloned());
+        let known = inner
+            .connections
+            .with_now(|all| all.get(&Purpose::Liveness).cloned());
         let known = known.filter(|known| known.client.broken().is_none());
         async move {
             let broken = async {
@@ -230,11 +252,13 @@ impl Channel {
                 tracing::warn!(%reason, tries, "the active controller cannot answer this request");
                 return Err(Unreachable::Final);
             }
+
             let now = inner.runtime.now().monotonic;
             if now >= deadline {
                 tracing::warn!(%reason, tries, "no active controller answered in time");
                 return Err(Unreachable::Late);
             }
+
             let changed = inner.metalog.until_leadership_changes(leadership);
             select! {
                 () = inner.runtime.sleep_until(deadline.min(now.after(PAUSE))) => {}
@@ -253,7 +277,10 @@ impl Inner {
         leadership: Leadership,
         deadline: Instant,
     ) -> Result<QueryAnswer, CallError> {
-        let late = || RpcError::TimedOut { what: "no answer".to_owned() };
+        let late = || RpcError::TimedOut {
+            what: "no answer".to_owned(),
+        };
+
         if leadership.is_self {
             let local = self.local.as_ref().ok_or(CallError::NotController)?;
             return select! {
@@ -261,9 +288,11 @@ impl Inner {
                 () = self.runtime.sleep_until(deadline) => Err(late().into()),
             };
         }
+
         if leadership.leader.is_none() {
             return Err(CallError::NoLeader);
         }
+
         select! {
             answer = self.call_remote(query) => answer,
             _ = self.metalog.until_leadership_changes(leadership) => Err(CallError::NotController),
@@ -276,13 +305,18 @@ impl Inner {
             Query::Decide(request, requester) => (request.as_ref(), requester.as_ref()),
             Query::Forward(request) => {
                 let client = self.client(Purpose::Clients).await?;
-                return call::forward(&client, request).await.map(QueryAnswer::Forwarded);
+                return call::forward(&client, request)
+                    .await
+                    .map(QueryAnswer::Forwarded);
             }
             Query::HighWatermark => {
                 let client = self.client(Purpose::Clients).await?;
-                return call::high_watermark(&client).await.map(QueryAnswer::HighWatermark);
+                return call::high_watermark(&client)
+                    .await
+                    .map(QueryAnswer::HighWatermark);
             }
         };
+
         let purpose = match request {
             Request::RegisterBroker(_) | Request::Heartbeat(_) | Request::RegisterController(_) => {
                 Purpose::Liveness
@@ -292,19 +326,26 @@ impl Inner {
         };
         let client = self.client(purpose).await?;
         let reply = call::call(&client, request, requester).await?;
-        let visible_at = match is_forwarded(request.key()) {
+        let visible_at = if is_forwarded(request.key()) {
             // the high watermark now covers everything that the reply depends on
-            true => call::high_watermark(&client).await.ok(),
-            false => Some(Offset::ZERO),
+            call::high_watermark(&client).await.ok()
+        } else {
+            Some(Offset::ZERO)
         };
         Ok(QueryAnswer::Decided(Box::new(reply), visible_at))
     }
 
     /// Calls the controller in this process. Dropping the future does not cancel the request.
-    async fn call_local(&self, local: &dyn LocalController, query: &Query) -> Result<QueryAnswer, CallError> {
+    async fn call_local(
+        &self,
+        local: &dyn LocalController,
+        query: &Query,
+    ) -> Result<QueryAnswer, CallError> {
         match query {
             Query::Decide(request, requester) => {
-                let answer = local.decide(Request::clone(request), requester.clone()).await;
+                let answer = local
+                    .decide(Request::clone(request), requester.clone())
+                    .await;
                 answer
                     .map(|CommittedReply { reply, visible_at }| {
                         QueryAnswer::Decided(Box::new(reply), Some(visible_at))
@@ -317,23 +358,36 @@ impl Inner {
             },
             Query::HighWatermark => {
                 let high_watermark = self.metalog.committed().await;
-                high_watermark.map(QueryAnswer::HighWatermark).ok_or(CallError::NotController)
+                high_watermark
+                    .map(QueryAnswer::HighWatermark)
+                    .ok_or(CallError::NotController)
             }
         }
     }
 
     async fn client(&self, purpose: Purpose) -> Result<RpcClient, CallError> {
         let endpoints = self.metalog.leader_endpoints();
-        let named = endpoints.iter().find(|endpoint| endpoint.name == self.config.listener);
-        let to = named.or(endpoints.first()).cloned().ok_or(CallError::NoLeader)?;
-        let known = self.connections.with(|all| all.get(&purpose).cloned()).await;
-        if let Some(known) = known.filter(|known| known.to == to && known.client.broken().is_none()) {
+        let named = endpoints
+            .iter()
+            .find(|endpoint| endpoint.name == self.config.listener);
+        let to = named
+            .or(endpoints.first())
+            .cloned()
+            .ok_or(CallError::NoLeader)?;
+        let known = self
+            .connections
+            .with(|all| all.get(&purpose).cloned())
+            .await;
+        if let Some(known) = known.filter(|known| known.to == to && known.client.broken().is_none())
+        {
             return Ok(known.client);
         }
+
         let timeout_max = match purpose {
             Purpose::Liveness => self.config.liveness_timeout,
             Purpose::Partitions | Purpose::Clients => Duration::MAX,
         };
+
         let config = RpcConfig {
             connect_timeout: self.config.connect_timeout.min(timeout_max),
             request_timeout: self.config.request_timeout.min(timeout_max),
@@ -342,8 +396,13 @@ impl Inner {
             ..RpcConfig::new(&self.config.client_id)
         };
         let client = RpcClient::connect_with(&self.runtime, &to.host, to.port, &config).await?;
-        let connected = Connected { to, client: client.clone() };
-        self.connections.with(|all| all.insert(purpose, connected)).await;
+        let connected = Connected {
+            to,
+            client: client.clone(),
+        };
+        self.connections
+            .with(|all| all.insert(purpose, connected))
+            .await;
         Ok(client)
     }
 }
@@ -366,8 +425,9 @@ fn joined(pieces: Vec<milena_wire::Piece>) -> Result<Bytes, CallError> {
 
 /// Returns `reply` unless its error code says that the node is not the active controller.
 fn of_active(code: i16, reply: Reply) -> Result<Reply, CallError> {
-    match code == ErrorCode::NotController.code() {
-        true => Err(CallError::NotController),
-        false => Ok(reply),
+    if code == ErrorCode::NotController.code() {
+        Err(CallError::NotController)
+    } else {
+        Ok(reply)
     }
 }

@@ -27,12 +27,17 @@ pub(crate) async fn register(
     registration: &ControllerRegistrationRequest,
     requester: Option<Requester>,
 ) -> Result<CommittedReply, NotController> {
-    let (id, incarnation) = (NodeId(registration.controller_id), registration.incarnation_id);
+    let id = NodeId(registration.controller_id);
+    let incarnation = registration.incarnation_id;
     let request = Request::RegisterController(registration.clone());
+
     let listeners = registration.listeners.iter();
-    let endpoints: Vec<(String, u16)> = listeners.map(|at| (at.host.to_string(), at.port)).collect();
+    let endpoints: Vec<(String, u16)> =
+        listeners.map(|at| (at.host.to_string(), at.port)).collect();
     let has_other_endpoints = controller.read_summary(move |image| {
-        let known = image.controllers().find(|one| one.id == id && one.incarnation != incarnation);
+        let known = image
+            .controllers()
+            .find(|one| one.id == id && one.incarnation != incarnation);
         known.is_some_and(|known| {
             !known
                 .endpoints
@@ -44,20 +49,36 @@ pub(crate) async fn register(
     if !has_other_endpoints.await || !are_two(metalog, id).await {
         return controller.call(request, requester).await;
     }
+
     sometimes!("a controller with a duplicate id was rejected");
-    let message =
-        format!("Another controller with node.id={id} runs: give one of the two another id, or stop it.");
+    let message = format!(
+        "Another controller with node.id={id} runs: give one of the two another id, or stop it."
+    );
     tracing::warn!("a controller cannot register: {message}");
-    let reply = request.error_reply(&ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
+
+    let reply = request.error_reply(&ApiError::new(
+        ErrorCode::DuplicateBrokerRegistration,
+        message,
+    ));
     let visible_at = controller.read_summary(|image| image.next_offset()).await;
     Ok(CommittedReply { reply, visible_at })
 }
 
 /// Whether replicas with that id and two directory ids fetch at the same time.
 async fn are_two(metalog: &MetaLog, id: NodeId) -> bool {
-    let Some(described) = metalog.describe().await else { return false };
+    let Some(described) = metalog.describe().await else {
+        return false;
+    };
+
     let now = described.at.monotonic;
-    let replicas = described.description.voters.iter().chain(&described.description.observers);
+    let replicas = described
+        .description
+        .voters
+        .iter()
+        .chain(&described.description.observers);
     let follows = |at| now.since(at) < FETCHED_WITHIN;
-    replicas.filter(|one| one.key.id == id && one.fetched_at.is_some_and(follows)).count() > 1
+    replicas
+        .filter(|one| one.key.id == id && one.fetched_at.is_some_and(follows))
+        .count()
+        > 1
 }

@@ -12,8 +12,14 @@ use crate::{Controller, NotController};
 
 /// The request and the new level, if the request changes `kraft.version`.
 pub(crate) fn new_level(request: &Request) -> Option<(&UpdateFeaturesRequest, i16)> {
-    let Request::UpdateFeatures(request) = request else { return None };
-    let update = request.feature_updates.iter().find(|update| update.feature == *KRAFT_VERSION)?;
+    let Request::UpdateFeatures(request) = request else {
+        return None;
+    };
+
+    let update = request
+        .feature_updates
+        .iter()
+        .find(|update| update.feature == *KRAFT_VERSION)?;
     (!request.validate_only).then_some((request, update.max_version_level))
 }
 
@@ -24,28 +30,47 @@ pub(crate) async fn update(
     (update, level): (&UpdateFeaturesRequest, i16),
     requester: Option<Requester>,
 ) -> Result<CommittedReply, NotController> {
-    let validation = UpdateFeaturesRequest { validate_only: true, ..update.clone() };
-    let validated = controller.call(Request::UpdateFeatures(validation), requester.clone()).await?;
+    let validation = UpdateFeaturesRequest {
+        validate_only: true,
+        ..update.clone()
+    };
+    let validated = controller
+        .call(Request::UpdateFeatures(validation), requester.clone())
+        .await?;
     if is_error(&validated.reply) {
         return Ok(validated);
     }
+
     let request = Request::UpdateFeatures(update.clone());
     let upgraded = metalog.upgrade(level).await;
     if upgraded == Err(ErrorCode::NotLeaderOrFollower) {
-        return Err(NotController { leader: metalog.leadership().leader });
+        return Err(NotController {
+            leader: metalog.leadership().leader,
+        });
     }
+
     if let Err(code) = upgraded {
-        let message = "The quorum has not changed the level of kraft.version, or not in time; try again.";
+        let message =
+            "The quorum has not changed the level of kraft.version, or not in time; try again.";
         let reply = request.error_reply(&ApiError::new(code, message));
         return Ok(CommittedReply { reply, ..validated });
     }
+
     let answered = controller.call(request, requester).await?;
+
     // the level is not in the image: a node knows it after it has read the quorum's control records
-    let known = metalog.known_high_watermark().map_or(answered.visible_at, HighWatermark::offset);
-    Ok(CommittedReply { visible_at: answered.visible_at.max(known), ..answered })
+    let known = metalog
+        .known_high_watermark()
+        .map_or(answered.visible_at, HighWatermark::offset);
+    Ok(CommittedReply {
+        visible_at: answered.visible_at.max(known),
+        ..answered
+    })
 }
 
 fn is_error(reply: &Reply) -> bool {
-    let Reply::UpdateFeatures(response) = reply else { return true };
+    let Reply::UpdateFeatures(response) = reply else {
+        return true;
+    };
     response.error_code != 0 || response.results.iter().any(|result| result.error_code != 0)
 }

@@ -80,7 +80,11 @@ type Answer = Result<CommittedReply, NotController>;
 /// A message for the controller's task.
 enum Call {
     /// Requests a decision.
-    Decide { request: Box<Request>, requester: Option<Requester>, answer: oneshot::Sender<Answer> },
+    Decide {
+        request: Box<Request>,
+        requester: Option<Requester>,
+        answer: oneshot::Sender<Answer>,
+    },
     /// Reads the committed image.
     Read(Box<dyn FnOnce(&Image) + Send>),
 }
@@ -95,11 +99,21 @@ pub struct Controller {
 impl Controller {
     /// Starts the controller of node `own`. It follows `metalog` from its start and is active whenever this
     /// node leads.
-    pub fn start(runtime: &Runtime, own: NodeId, metalog: MetaLog, settings: Settings) -> Controller {
+    pub fn start(
+        runtime: &Runtime,
+        own: NodeId,
+        metalog: MetaLog,
+        settings: Settings,
+    ) -> Controller {
         Controller::start_on(runtime, own, Arc::new(metalog), settings)
     }
 
-    fn start_on(runtime: &Runtime, own: NodeId, log: Arc<dyn Log>, settings: Settings) -> Controller {
+    fn start_on(
+        runtime: &Runtime,
+        own: NodeId,
+        log: Arc<dyn Log>,
+        settings: Settings,
+    ) -> Controller {
         let (calls, waiting) = mpsc::channel(CALLS_WAITING_MAX);
         let (ended_sender, ended) = mpsc::channel(ENDED_WAITING_MAX);
         let summary = runtime.shared(Image::new());
@@ -118,8 +132,17 @@ impl Controller {
         requester: Option<Requester>,
     ) -> Result<CommittedReply, NotController> {
         let (answer, answered) = oneshot::channel();
-        let (request, stopped) = (Box::new(request), NotController { leader: None });
-        self.calls.send(Call::Decide { request, requester, answer }).await.map_err(|_| stopped)?;
+        let request = Box::new(request);
+        let stopped = NotController { leader: None };
+        self.calls
+            .send(Call::Decide {
+                request,
+                requester,
+                answer,
+            })
+            .await
+            .map_err(|_| stopped)?;
+
         answered.await.unwrap_or(Err(stopped))
     }
 
@@ -146,7 +169,8 @@ impl Controller {
 /// The committed credentials, for logins on the controller listener.
 impl Credentials for Controller {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        self.summary.with_now(|summary| summary.scram(user, mechanism))
+        self.summary
+            .with_now(|summary| summary.scram(user, mechanism))
     }
 
     fn token(&self, id: &str) -> Option<DelegationToken> {

@@ -50,7 +50,9 @@ pub(crate) fn decode(received: &Received) -> Result<Request, DecodeError> {
 pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
     match reply {
         Reply::CreateTopics(response) => Sent::of(ticket, &response),
-        Reply::DeleteTopics(response) => Sent::of(ticket, &with_old_errors(ticket.version, response)),
+        Reply::DeleteTopics(response) => {
+            Sent::of(ticket, &with_old_errors(ticket.version, response))
+        }
         Reply::AlterConfigs(response) => Sent::of(ticket, &response),
         Reply::ReplaceConfigs(response) => Sent::of(ticket, &response),
         Reply::CreatePartitions(response) => Sent::of(ticket, &response),
@@ -63,7 +65,9 @@ pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
         }
         Reply::UnregisterBroker(response) => Sent::of(ticket, &response),
         Reply::UnregisterController(response) => Sent::of(ticket, &response),
-        Reply::UpdateFeatures(response) => Sent::of(ticket, &without_results(ticket.version, response)),
+        Reply::UpdateFeatures(response) => {
+            Sent::of(ticket, &without_results(ticket.version, response))
+        }
         Reply::AlterReassignments(response) => Sent::of(ticket, &response),
         Reply::ListReassignments(response) => Sent::of(ticket, &response),
         Reply::AlterPartition(response) => Sent::of(ticket, &response),
@@ -116,11 +120,21 @@ mod tests {
     #[test]
     fn errors_with_newer_fields_can_be_sent_in_every_version() {
         let error = ApiError::new(ErrorCode::ClusterAuthorizationFailed, "denied");
-        for request in [Request::ElectLeaders(Default::default()), Request::CreateToken(Default::default())] {
+        for request in [
+            Request::ElectLeaders(Default::default()),
+            Request::CreateToken(Default::default()),
+        ] {
             for version in request.key().versions() {
-                let ticket = Ticket { key: request.key(), version, correlation_id: 1 };
+                let ticket = Ticket {
+                    key: request.key(),
+                    version,
+                    correlation_id: 1,
+                };
                 let sent = encode(ticket, request.error_reply(&error));
-                assert!(matches!(sent, Sent::Send(_)), "{request:?} in version {version}");
+                assert!(
+                    matches!(sent, Sent::Send(_)),
+                    "{request:?} in version {version}"
+                );
             }
         }
     }

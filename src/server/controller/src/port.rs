@@ -2,7 +2,9 @@
 //! must not promise more than `metalog` does.
 
 use milena_metadata::{Image, Quorum, Request, Requester};
-use milena_metalog::{AppendError, Endpoint, Leadership, MetaEvent, MetaLog, MetaSubscription, Stopped};
+use milena_metalog::{
+    AppendError, Endpoint, Leadership, MetaEvent, MetaLog, MetaSubscription, Stopped,
+};
 use milena_rpc::Request as Received;
 use milena_runtime::BoxFuture;
 use milena_types::{Instant, LeaderEpoch, NodeId, Offset, Timestamp};
@@ -108,15 +110,20 @@ impl Log for MetaLog {
     fn offer_snapshot(&self, image: &Image, newest: Timestamp) {
         if self.is_snapshot_due() {
             let image = image.clone();
-            MetaLog::offer_snapshot(self, image.next_offset(), newest, move || image.to_records());
+            MetaLog::offer_snapshot(self, image.next_offset(), newest, move || {
+                image.to_records()
+            });
         }
     }
 
     fn quorum(&self) -> BoxFuture<'_, Option<Quorum>> {
         Box::pin(async move {
             let description = self.describe().await?.description;
-            let others =
-                description.voters.iter().map(|voter| voter.key.id).filter(|id| *id != self.node_id());
+            let others = description
+                .voters
+                .iter()
+                .map(|voter| voter.key.id)
+                .filter(|id| *id != self.node_id());
             Some(Quorum {
                 kraft_version: description.kraft_version,
                 unready: description.unready,

@@ -29,7 +29,10 @@ pub(crate) fn encode_identity(identity: &Identity) -> Result<Bytes, EncodeError>
 pub(crate) fn decode_identity(bytes: &Bytes) -> Option<Identity> {
     let encoded = bytes.strip_prefix(&VERSION.to_be_bytes())?;
     let data: DefaultPrincipalData = milena_wire::decode(bytes.slice_ref(encoded), VERSION).ok()?;
-    Some(Identity { principal: Principal::new(&data.r#type, &data.name), is_token: data.token_authenticated })
+    Some(Identity {
+        principal: Principal::new(&data.r#type, &data.name),
+        is_token: data.token_authenticated,
+    })
 }
 
 pub(crate) fn encode_address(address: IpAddr) -> Bytes {
@@ -41,7 +44,9 @@ pub(crate) fn encode_address(address: IpAddr) -> Bytes {
 
 pub(crate) fn decode_address(bytes: &[u8]) -> Option<IpAddr> {
     let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+    short
+        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+        .ok()
 }
 
 #[cfg(test)]
@@ -50,14 +55,21 @@ mod tests {
 
     #[test]
     fn an_identity_has_kafkas_encoding() {
-        let identity = Identity { principal: Principal::user("ann"), is_token: true };
+        let identity = Identity {
+            principal: Principal::user("ann"),
+            is_token: true,
+        };
         let bytes = encode_identity(&identity).unwrap();
         assert_eq!(&bytes[..], b"\0\0\x05User\x04ann\x01\0");
         assert_eq!(decode_identity(&bytes), Some(identity));
         for len in 0..bytes.len() {
             assert_eq!(decode_identity(&bytes.slice(..len)), None);
         }
-        assert_eq!(decode_identity(&Bytes::from_static(b"\0\x01\x05User\x04ann\x01\0")), None);
+
+        assert_eq!(
+            decode_identity(&Bytes::from_static(b"\0\x01\x05User\x04ann\x01\0")),
+            None
+        );
     }
 
     #[test]

@@ -49,23 +49,27 @@ pub fn register(runtime: &Runtime, channel: Channel, metalog: MetaLog, registrat
             }
             own.sleep(CHECK).await;
         }
+
         loop {
             let sent = channel.send(Request::RegisterController(request.clone()), None, PATIENCE).await;
             if sent == Err(Unreachable::Stopped) {
                 return;
             }
+
             if let Ok(milena_metadata::CommittedReply { reply: Reply::RegisterController(reply), .. }) = sent
             {
                 if reply.error_code == ErrorCode::None.code() {
                     own.sleep(REPEAT).await;
                     continue;
                 }
+
                 let message = reply.error_message.as_deref().unwrap_or_default();
                 tracing::warn!(
                     message,
                     "the active controller rejects the registration of this controller; trying again"
                 );
             }
+
             own.sleep(PAUSE).await;
         }
     });
@@ -79,12 +83,14 @@ fn request(registration: &Registration) -> ControllerRegistrationRequest {
         security_protocol: *security_protocol,
         ..Default::default()
     };
+
     let features = supported_features().iter().map(|(name, levels)| Feature {
         name: Str::from(*name),
         min_supported_version: *levels.start(),
         max_supported_version: *levels.end(),
         ..Default::default()
     });
+
     ControllerRegistrationRequest {
         controller_id: registration.node_id.get(),
         incarnation_id: registration.incarnation,

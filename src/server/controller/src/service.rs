@@ -40,7 +40,11 @@ impl ControllerService {
         metalog: MetaLog,
         port: RpcPort,
     ) -> Arc<ControllerService> {
-        let authorization = config.authorizer.clone().map(|it| runtime.shared(Authorization::new(it)));
+        let authorization = config
+            .authorizer
+            .clone()
+            .map(|it| runtime.shared(Authorization::new(it)));
+
         Arc::new(ControllerService {
             config,
             controller,
@@ -63,11 +67,19 @@ impl ControllerService {
         requester: Option<Requester>,
     ) -> Result<CommittedReply, NotController> {
         if let Decision::RegisterController(registration) = &request {
-            return duplicate_node_id::register(&self.controller, &self.metalog, registration, requester)
-                .await;
+            return duplicate_node_id::register(
+                &self.controller,
+                &self.metalog,
+                registration,
+                requester,
+            )
+            .await;
         }
+
         match kraft_version::new_level(&request) {
-            Some(update) => kraft_version::update(&self.controller, &self.metalog, update, requester).await,
+            Some(update) => {
+                kraft_version::update(&self.controller, &self.metalog, update, requester).await
+            }
             None => self.controller.call(request, requester).await,
         }
     }
@@ -76,7 +88,9 @@ impl ControllerService {
     pub async fn answer(&self, request: Request) -> Result<Reply, NotController> {
         match self.outcome(request, None).await {
             Outcome::Reply(reply) => Ok(reply),
-            Outcome::NotController(_) => Err(NotController { leader: self.metalog.leadership().leader }),
+            Outcome::NotController(_) => Err(NotController {
+                leader: self.metalog.leadership().leader,
+            }),
         }
     }
 
@@ -86,11 +100,21 @@ impl ControllerService {
     }
 
     /// The permissions of the sender of `request`, or the reply if it may not use the API.
-    async fn admit(&self, request: &Request, client: Option<&Requester>) -> Result<Access, Outcome> {
-        let Some(authorization) = &self.authorization else { return Ok(Access::OPEN) };
+    async fn admit(
+        &self,
+        request: &Request,
+        client: Option<&Requester>,
+    ) -> Result<Access, Outcome> {
+        let Some(authorization) = &self.authorization else {
+            return Ok(Access::OPEN);
+        };
+
         let requester = client.cloned().unwrap_or_else(|| requester_of(request));
-        let (end, now) =
-            (self.metalog.known_high_watermark().map(HighWatermark::offset), self.runtime.clock.now());
+        let end = self
+            .metalog
+            .known_high_watermark()
+            .map(HighWatermark::offset);
+        let now = self.runtime.clock.now();
         let admitted = self.controller.read_summary(|image| {
             authorization.with_now(|it| it.admit((image, end), (&requester, request.key), now))
         });
@@ -105,8 +129,12 @@ impl ControllerService {
     pub(crate) async fn outcome(&self, request: Request, client: Option<Requester>) -> Outcome {
         match request.key {
             ApiKey::ApiVersions => {
-                let reply =
-                    handler::api_versions::answer(&self.config, &self.controller, &self.metalog, &request);
+                let reply = handler::api_versions::answer(
+                    &self.config,
+                    &self.controller,
+                    &self.metalog,
+                    &request,
+                );
                 return Outcome::Reply(reply.await);
             }
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
@@ -114,10 +142,12 @@ impl ControllerService {
             }
             _ => {}
         }
+
         let access = match self.admit(&request, client.as_ref()).await {
             Ok(access) => access,
             Err(refused) => return refused,
         };
+
         match request.key {
             ApiKey::DescribeCluster => {
                 let active = self.metalog.leadership().leader;
@@ -131,43 +161,67 @@ impl ControllerService {
                 Outcome::Reply(reply.await)
             }
             ApiKey::DescribeConfigs => {
-                let reply =
-                    handler::describe_configs::answer(&self.config, &self.controller, &access, &request);
+                let reply = handler::describe_configs::answer(
+                    &self.config,
+                    &self.controller,
+                    &access,
+                    &request,
+                );
                 Outcome::Reply(reply.await)
             }
             ApiKey::DescribeAcls | ApiKey::DescribeUserScramCredentials => {
-                let reply = handler::describe_security::answer(&self.config, &self.controller, &request);
+                let reply =
+                    handler::describe_security::answer(&self.config, &self.controller, &request);
                 Outcome::Reply(reply.await)
             }
             key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
-            key if apis::is_leaders(key) && !self.leads() => {
-                Outcome::NotController(milena_metalog::serve(&self.metalog, &self.port, request).await)
-            }
+            key if apis::is_leaders(key) && !self.leads() => Outcome::NotController(
+                milena_metalog::serve(&self.metalog, &self.port, request).await,
+            ),
             _ => Outcome::Reply(milena_metalog::serve(&self.metalog, &self.port, request).await),
         }
     }
 
     async fn decide(&self, request: &Request, client: Option<Requester>) -> Outcome {
-        let (ticket, is_direct) = (request.ticket(), client.is_none());
+        let ticket = request.ticket();
+        let is_direct = client.is_none();
+
         let decoded = match messages::decode(request) {
             Ok(decoded) => decoded,
-            Err(error) => return Outcome::Reply(Reply::Close { reason: error.to_string() }),
+            Err(error) => {
+                return Outcome::Reply(Reply::Close {
+                    reason: error.to_string(),
+                });
+            }
         };
+
         // for a forwarded request, the broker has checked its client's connection
         if is_direct && is_about_tokens(request.key) && !is_authenticated(request) {
             let message = "Delegation tokens need an authenticated connection.";
             let error = ApiError::new(ErrorCode::DelegationTokenRequestNotAllowed, message);
             return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
         }
-        match self.call(decoded.clone(), Some(client.unwrap_or_else(|| requester_of(request)))).await {
+
+        match self
+            .call(
+                decoded.clone(),
+                Some(client.unwrap_or_else(|| requester_of(request))),
+            )
+            .await
+        {
             Ok(answered) => {
                 let throttle = u64::try_from(answered.reply.throttle_time_ms()).unwrap_or(0);
+
                 // a broker throttles its client itself
                 if is_direct && throttle > 0 {
-                    request
-                        .connection
-                        .mute_until(self.runtime.clock.now().after(Duration::from_millis(throttle)));
+                    request.connection.mute_until(
+                        self.runtime
+                            .clock
+                            .now()
+                            .after(Duration::from_millis(throttle)),
+                    );
                 }
+
                 Outcome::Reply(messages::encode(ticket, answered.reply))
             }
             Err(not_controller) => {
@@ -186,7 +240,9 @@ impl ControllerService {
             return refused.reply();
         }
         match handler::envelope::unwrap(&request) {
-            Ok((inner, client)) => handler::envelope::wrap(&request, self.outcome(inner, Some(client)).await),
+            Ok((inner, client)) => {
+                handler::envelope::wrap(&request, self.outcome(inner, Some(client)).await)
+            }
             Err(reply) => reply,
         }
     }
@@ -195,7 +251,9 @@ impl ControllerService {
 fn is_about_tokens(key: ApiKey) -> bool {
     matches!(
         key,
-        ApiKey::CreateDelegationToken | ApiKey::RenewDelegationToken | ApiKey::ExpireDelegationToken
+        ApiKey::CreateDelegationToken
+            | ApiKey::RenewDelegationToken
+            | ApiKey::ExpireDelegationToken
     )
 }
 
@@ -226,10 +284,15 @@ impl Service for Served {
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call> {
         let key = request.key;
         let reply: ReplyFuture = Box::pin(self.0.clone().reply(request));
+
         // decisions are made in the order of the requests, but their replies may wait for commits at the same
         // time
         let is_decided = Decision::KEYS.contains(&key) || key == ApiKey::Envelope;
-        let call = if is_decided { Call::pipelined(reply) } else { Call::barrier(reply) };
+        let call = if is_decided {
+            Call::pipelined(reply)
+        } else {
+            Call::barrier(reply)
+        };
         Box::pin(std::future::ready(call))
     }
 }

@@ -63,11 +63,18 @@ impl Shell {
     }
 
     /// Runs until the log ends, and then rejects the waiting requests.
-    pub(crate) async fn run(mut self, mut calls: mpsc::Receiver<Call>, mut ended: mpsc::Receiver<Ended>) {
+    pub(crate) async fn run(
+        mut self,
+        mut calls: mpsc::Receiver<Call>,
+        mut ended: mpsc::Receiver<Ended>,
+    ) {
         let mut subscription = self.log.subscribe();
         loop {
             self.set_timer();
-            let done = match self.wait(subscription.as_mut(), &mut calls, &mut ended).await {
+            let done = match self
+                .wait(subscription.as_mut(), &mut calls, &mut ended)
+                .await
+            {
                 Wake::Event(Some(event)) => self.handle_event(event).await,
                 Wake::Call(Some(call)) => self.handle_call(call).await,
                 Wake::Ended(ended) => self.process_ended(ended).await,
@@ -80,9 +87,11 @@ impl Shell {
                 self.append_failed(&failed);
             }
         }
+
         self.leader = None;
         self.resign();
         calls.close();
+
         while let Ok(call) = calls.try_recv() {
             if let Call::Decide { answer, .. } = call {
                 let _ = answer.send(Err(self.not_controller()));
@@ -98,7 +107,8 @@ impl Shell {
         calls: &mut mpsc::Receiver<Call>,
         ended: &mut mpsc::Receiver<Ended>,
     ) -> Wake {
-        let has_room = self.active.as_ref().is_none_or(ActiveController::has_room) && !calls.is_closed();
+        let has_room =
+            self.active.as_ref().is_none_or(ActiveController::has_room) && !calls.is_closed();
         let timer = async {
             match &mut self.timer {
                 Some((_, timer)) => timer.await,
@@ -116,7 +126,14 @@ impl Shell {
     /// Sets the only timer. If the deadline has moved to a later time, it is checked when the old timer
     /// fires.
     fn set_timer(&mut self) {
-        let Some(deadline) = self.active.as_ref().and_then(ActiveController::next_deadline) else { return };
+        let Some(deadline) = self
+            .active
+            .as_ref()
+            .and_then(ActiveController::next_deadline)
+        else {
+            return;
+        };
+
         if self.timer.as_ref().is_none_or(|(at, _)| deadline < *at) {
             self.timer = Some((deadline, self.runtime.sleep_until(deadline)));
         }
@@ -130,10 +147,18 @@ impl Shell {
                 self.committed = Image::restore(&records, id.end);
                 self.liveness.update(&self.committed);
                 let committed = &self.committed;
-                self.summary.with(|summary| committed.copy_summary(summary)).await;
+                self.summary
+                    .with(|summary| committed.copy_summary(summary))
+                    .await;
                 Ok(())
             }
-            MetaEvent::Committed { base_offset, last_offset, records, append_time, .. } => {
+            MetaEvent::Committed {
+                base_offset,
+                last_offset,
+                records,
+                append_time,
+                ..
+            } => {
                 always!(
                     base_offset >= self.committed.next_offset(),
                     "a batch was applied twice: {base_offset:?}"
@@ -141,33 +166,53 @@ impl Shell {
                 for (i, record) in records.iter().enumerate() {
                     self.committed.apply(record, base_offset.plus(i as i64));
                 }
+
                 self.committed.skip_to(last_offset.next());
-                milena_probe::expensive!(self.committed.check().is_ok(), "{:?}", self.committed.check());
+                milena_probe::expensive!(
+                    self.committed.check().is_ok(),
+                    "{:?}",
+                    self.committed.check()
+                );
+
                 let committed = &self.committed;
-                self.summary.with(|summary| committed.copy_summary(summary)).await;
+                self.summary
+                    .with(|summary| committed.copy_summary(summary))
+                    .await;
                 if let Some(active) = &mut self.active {
                     active.release(&self.committed);
                 }
+
                 // control batches do not change the image
                 if !records.is_empty() && !self.committed.in_transaction() {
                     self.liveness.update(&self.committed);
                     self.log.offer_snapshot(&self.committed, append_time);
                 }
+
                 Ok(())
             }
             MetaEvent::Leadership(leadership) => {
                 self.leader = leadership.leader;
-                let stays = self.active.as_ref().is_some_and(|active| active.epoch == leadership.epoch);
+                let stays = self
+                    .active
+                    .as_ref()
+                    .is_some_and(|active| active.epoch == leadership.epoch);
                 if stays && leadership.is_self {
                     return Ok(());
                 }
+
                 self.resign();
                 if !leadership.is_self {
                     return Ok(());
                 }
-                tracing::info!("this node is the active controller in epoch {}", leadership.epoch);
+
+                tracing::info!(
+                    "this node is the active controller in epoch {}",
+                    leadership.epoch
+                );
                 sometimes!("a controller became active");
-                let active = ActiveController::new(leadership.epoch, self.settings.clone(), &self.committed);
+
+                let active =
+                    ActiveController::new(leadership.epoch, self.settings.clone(), &self.committed);
                 let active = self.active.insert(active);
                 active.activate(self.log.as_ref(), self.runtime.now()).await
             }
@@ -176,23 +221,41 @@ impl Shell {
 
     async fn handle_call(&mut self, call: Call) -> Result<(), AppendFailed> {
         let (request, requester, answer) = match call {
-            Call::Decide { request, requester, answer } => (*request, requester, answer),
+            Call::Decide {
+                request,
+                requester,
+                answer,
+            } => (*request, requester, answer),
             Call::Read(read) => {
                 read(&self.committed);
                 return Ok(());
             }
         };
+
         let Some(active) = &mut self.active else {
             let _ = answer.send(Err(self.not_controller()));
             return Ok(());
         };
-        let entropy = (0..request.entropy_needed()).map(|_| self.runtime.entropy.next_u64()).collect();
+
+        let entropy = (0..request.entropy_needed())
+            .map(|_| self.runtime.entropy.next_u64())
+            .collect();
         let quorum = match request {
-            Request::UpdateFeatures(_) | Request::UnregisterController(_) => self.log.quorum().await,
+            Request::UpdateFeatures(_) | Request::UnregisterController(_) => {
+                self.log.quorum().await
+            }
             _ => None,
         };
-        let input = RequestInput { request, requester, entropy, quorum };
-        active.decide(self.log.as_ref(), input, self.runtime.now(), answer).await?;
+        let input = RequestInput {
+            request,
+            requester,
+            entropy,
+            quorum,
+        };
+        active
+            .decide(self.log.as_ref(), input, self.runtime.now(), answer)
+            .await?;
+
         // a reply that depends on nothing uncommitted can be sent at once
         active.release(&self.committed);
         Ok(())
@@ -201,7 +264,11 @@ impl Shell {
     /// Handles the report that a broker's process has ended.
     async fn process_ended(&mut self, ended: Ended) -> Result<(), AppendFailed> {
         match &mut self.active {
-            Some(active) => active.process_ended(self.log.as_ref(), ended, self.runtime.now()).await,
+            Some(active) => {
+                active
+                    .process_ended(self.log.as_ref(), ended, self.runtime.now())
+                    .await
+            }
             // the active controller on another node notices it as well
             None => Ok(()),
         }
@@ -219,26 +286,39 @@ impl Shell {
         match &failed.0 {
             AppendError::NotLeader(error) => {
                 sometimes!("a controller's append was refused");
-                self.leader = error.leadership.leader.filter(|_| !error.leadership.is_self);
+                self.leader = error
+                    .leadership
+                    .leader
+                    .filter(|_| !error.leadership.is_self);
             }
             AppendError::TooLarge { .. } | AppendError::Record(_) => {
-                tracing::error!("a metadata record cannot be written to the log: {}", failed.0);
+                tracing::error!(
+                    "a metadata record cannot be written to the log: {}",
+                    failed.0
+                );
                 self.leader = None;
             }
         }
+
         self.resign();
     }
 
     fn resign(&mut self) {
         self.timer = None;
         let error = self.not_controller();
+
         if let Some(active) = self.active.take() {
-            tracing::info!("this node is no longer the active controller of epoch {}", active.epoch);
+            tracing::info!(
+                "this node is no longer the active controller of epoch {}",
+                active.epoch
+            );
             active.resign(error);
         }
     }
 
     fn not_controller(&self) -> NotController {
-        NotController { leader: self.leader }
+        NotController {
+            leader: self.leader,
+        }
     }
 }

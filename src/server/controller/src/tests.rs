@@ -11,7 +11,8 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use milena_metadata::{
-    CommittedReply, ConfigRules, Image, Reply, Request, Settings, TopicConfigEntry, supported_features,
+    CommittedReply, ConfigRules, Image, Reply, Request, Settings, TopicConfigEntry,
+    supported_features,
 };
 use milena_metalog::{AppendError, Leadership, MetaEvent, NotLeader};
 use milena_runtime::BoxFuture;
@@ -114,10 +115,19 @@ impl World {
             hangs: false,
             follower: Some(follower),
         };
+
         let stepped = SteppedWorld::new();
         let log = Arc::new(TestLog(Mutex::new(state)));
-        let controller = Controller::start_on(&stepped.runtime(), NodeId(1), log.clone(), settings());
-        (World { stepped, log, events }, controller)
+        let controller =
+            Controller::start_on(&stepped.runtime(), NodeId(1), log.clone(), settings());
+        (
+            World {
+                stepped,
+                log,
+                events,
+            },
+            controller,
+        )
     }
 
     fn with<R>(&self, enter: impl FnOnce(&mut State) -> R) -> R {
@@ -129,13 +139,18 @@ impl World {
     }
 
     fn set_leader(&self, epoch: i32, leader: Option<i32>) {
-        let leadership =
-            Leadership { epoch: LeaderEpoch(epoch), leader: leader.map(NodeId), is_self: leader == Some(1) };
+        let leadership = Leadership {
+            epoch: LeaderEpoch(epoch),
+            leader: leader.map(NodeId),
+            is_self: leader == Some(1),
+        };
         self.with(|state| {
             state.epoch = leadership.epoch;
             state.leads = leadership.is_self;
         });
-        self.events.send(MetaEvent::Leadership(leadership)).expect("the controller is subscribed");
+        self.events
+            .send(MetaEvent::Leadership(leadership))
+            .expect("the controller is subscribed");
         self.settle();
     }
 
@@ -143,16 +158,30 @@ impl World {
     fn commit(&self) {
         for (base_offset, records) in self.with(|state| std::mem::take(&mut state.appended)) {
             let last_offset = base_offset.plus(records.len() as i64 - 1);
-            let (epoch, append_time) = (LeaderEpoch(0), Timestamp(0));
-            let event = MetaEvent::Committed { base_offset, last_offset, epoch, records, append_time };
-            self.events.send(event).expect("the controller is subscribed");
+            let epoch = LeaderEpoch(0);
+            let append_time = Timestamp(0);
+            let event = MetaEvent::Committed {
+                base_offset,
+                last_offset,
+                epoch,
+                records,
+                append_time,
+            };
+            self.events
+                .send(event)
+                .expect("the controller is subscribed");
         }
+
         self.settle();
     }
 
     fn names(&self) -> Vec<&'static str> {
         self.with(|state| {
-            state.appended.iter().flat_map(|(_, batch)| batch.iter().map(MetadataRecord::name)).collect()
+            state
+                .appended
+                .iter()
+                .flat_map(|(_, batch)| batch.iter().map(MetadataRecord::name))
+                .collect()
         })
     }
 
@@ -164,7 +193,10 @@ impl World {
         let controller = controller.clone();
         let mut answer: BoxFuture<'static, Answer> =
             Box::pin(async move { controller.call(request, None).await });
-        assert!(poll(answer.as_mut()).is_pending(), "the controller has not run yet");
+        assert!(
+            poll(answer.as_mut()).is_pending(),
+            "the controller has not run yet"
+        );
         self.settle();
         answer
     }
@@ -181,18 +213,27 @@ impl World {
     fn serve(&self, controller: &Controller) -> i64 {
         let mut answer = self.call(controller, registration(1));
         self.commit();
-        let Poll::Ready(Ok(CommittedReply { reply: Reply::RegisterBroker(reply), .. })) =
-            poll(answer.as_mut())
+
+        let Poll::Ready(Ok(CommittedReply {
+            reply: Reply::RegisterBroker(reply),
+            ..
+        })) = poll(answer.as_mut())
         else {
             panic!("no reply")
         };
+
         assert_eq!(reply.error_code, 0);
         let mut answer = self.call(controller, heartbeat(reply.broker_epoch));
         self.commit();
-        let Poll::Ready(Ok(CommittedReply { reply: Reply::Heartbeat(beat), .. })) = poll(answer.as_mut())
+
+        let Poll::Ready(Ok(CommittedReply {
+            reply: Reply::Heartbeat(beat),
+            ..
+        })) = poll(answer.as_mut())
         else {
             panic!("no reply")
         };
+
         assert!(!beat.is_fenced);
         reply.broker_epoch
     }
@@ -209,6 +250,7 @@ fn registration(incarnation: u64) -> Request {
         max_supported_version: *levels.end(),
         ..Default::default()
     });
+
     Request::RegisterBroker(BrokerRegistrationRequest {
         broker_id: 1,
         cluster_id: Str::from(CLUSTER),
@@ -229,16 +271,24 @@ fn heartbeat(broker_epoch: i64) -> Request {
 }
 
 fn create(name: &'static str, num_partitions: i32) -> Request {
-    let topic =
-        CreatableTopic { name: Str::from(name), num_partitions, replication_factor: 1, ..Default::default() };
-    Request::CreateTopics(CreateTopicsRequest { topics: vec![topic], ..Default::default() })
+    let topic = CreatableTopic {
+        name: Str::from(name),
+        num_partitions,
+        replication_factor: 1,
+        ..Default::default()
+    };
+    Request::CreateTopics(CreateTopicsRequest {
+        topics: vec![topic],
+        ..Default::default()
+    })
 }
 
 fn created(answer: Poll<Answer>) -> i16 {
     match answer {
-        Poll::Ready(Ok(CommittedReply { reply: Reply::CreateTopics(reply), .. })) => {
-            reply.topics[0].error_code
-        }
+        Poll::Ready(Ok(CommittedReply {
+            reply: Reply::CreateTopics(reply),
+            ..
+        })) => reply.topics[0].error_code,
         other => panic!("{other:?}"),
     }
 }
@@ -247,10 +297,19 @@ fn created(answer: Poll<Answer>) -> i16 {
 fn an_inactive_controller_rejects_requests_and_names_the_active_one() {
     let (world, controller) = World::new();
     let mut answer = world.call(&controller, create("t", 1));
-    assert_eq!(poll(answer.as_mut()), Poll::Ready(Err(NotController { leader: None })));
+    assert_eq!(
+        poll(answer.as_mut()),
+        Poll::Ready(Err(NotController { leader: None }))
+    );
     world.set_leader(3, Some(7));
+
     let mut answer = world.call(&controller, create("t", 1));
-    assert_eq!(poll(answer.as_mut()), Poll::Ready(Err(NotController { leader: Some(NodeId(7)) })));
+    assert_eq!(
+        poll(answer.as_mut()),
+        Poll::Ready(Err(NotController {
+            leader: Some(NodeId(7))
+        }))
+    );
     assert!(world.names().is_empty());
 }
 
@@ -262,7 +321,10 @@ fn only_the_first_active_controller_writes_the_first_records() {
     world.commit();
     world.set_leader(2, Some(7));
     world.set_leader(3, Some(1));
-    assert!(world.names().is_empty(), "the log already has the first records");
+    assert!(
+        world.names().is_empty(),
+        "the log already has the first records"
+    );
 }
 
 #[test]
@@ -270,19 +332,37 @@ fn a_reply_waits_until_everything_that_it_depends_on_is_committed() {
     let (world, controller) = World::with_active_controller();
     world.serve(&controller);
     let mut first = world.call(&controller, create("t", 2));
-    assert_eq!(world.names(), ["TopicRecord", "PartitionRecord", "PartitionRecord"]);
+    assert_eq!(
+        world.names(),
+        ["TopicRecord", "PartitionRecord", "PartitionRecord"]
+    );
+
     // this error depends on the first topic, which is not committed
     let mut second = world.call(&controller, create("t", 2));
     assert!(poll(first.as_mut()).is_pending() && poll(second.as_mut()).is_pending());
     world.commit();
     let first = poll(first.as_mut());
-    let Poll::Ready(Ok(CommittedReply { visible_at, .. })) = &first else { panic!("no reply") };
-    assert_eq!(*visible_at, world.with(|state| state.end), "the reply is visible at the log end");
+    let Poll::Ready(Ok(CommittedReply { visible_at, .. })) = &first else {
+        panic!("no reply")
+    };
+
+    assert_eq!(
+        *visible_at,
+        world.with(|state| state.end),
+        "the reply is visible at the log end"
+    );
     assert_eq!(created(first), 0);
-    assert_eq!(created(poll(second.as_mut())), ErrorCode::TopicAlreadyExists.code());
+    assert_eq!(
+        created(poll(second.as_mut())),
+        ErrorCode::TopicAlreadyExists.code()
+    );
+
     // a reply that depends only on committed records is sent at once
     let mut third = world.call(&controller, create("t", 2));
-    assert_eq!(created(poll(third.as_mut())), ErrorCode::TopicAlreadyExists.code());
+    assert_eq!(
+        created(poll(third.as_mut())),
+        ErrorCode::TopicAlreadyExists.code()
+    );
 }
 
 #[test]
@@ -294,16 +374,28 @@ fn a_rejected_append_discards_everything_uncommitted() {
         state.leads = false;
         state.epoch = LeaderEpoch(2);
     });
+
     let mut rejected = world.call(&controller, create("rejected", 1));
-    let lost = Poll::Ready(Err(NotController { leader: Some(NodeId(7)) }));
-    assert_eq!(poll(uncommitted.as_mut()), lost, "it is unknown whether the request took effect");
+    let lost = Poll::Ready(Err(NotController {
+        leader: Some(NodeId(7)),
+    }));
+    assert_eq!(
+        poll(uncommitted.as_mut()),
+        lost,
+        "it is unknown whether the request took effect"
+    );
     assert_eq!(poll(rejected.as_mut()), lost);
+
     // the new leader truncated the uncommitted records
     world.with(|state| state.appended.clear());
     world.set_leader(3, Some(1));
     let mut again = world.call(&controller, create("ahead", 1));
     world.commit();
-    assert_eq!(created(poll(again.as_mut())), 0, "the first request had no effect");
+    assert_eq!(
+        created(poll(again.as_mut())),
+        0,
+        "the first request had no effect"
+    );
 }
 
 #[test]
@@ -312,12 +404,21 @@ fn records_that_the_next_leader_committed_are_in_the_image() {
     world.serve(&controller);
     let mut uncommitted = world.call(&controller, create("t", 1));
     world.set_leader(2, Some(7));
-    assert_eq!(poll(uncommitted.as_mut()), Poll::Ready(Err(NotController { leader: Some(NodeId(7)) })));
+    assert_eq!(
+        poll(uncommitted.as_mut()),
+        Poll::Ready(Err(NotController {
+            leader: Some(NodeId(7))
+        }))
+    );
+
     // the other leader had the records and committed them
     world.commit();
     world.set_leader(3, Some(1));
     let mut again = world.call(&controller, create("t", 1));
-    assert_eq!(created(poll(again.as_mut())), ErrorCode::TopicAlreadyExists.code());
+    assert_eq!(
+        created(poll(again.as_mut())),
+        ErrorCode::TopicAlreadyExists.code()
+    );
 }
 
 #[test]
@@ -326,6 +427,7 @@ fn a_heartbeat_that_arrived_before_the_deadline_counts() {
     let epoch = world.serve(&controller);
     world.pass(SESSION);
     assert!(world.names().is_empty());
+
     // the heartbeat is in the queue when the deadline passes
     let call = controller.clone();
     let mut beat: BoxFuture<'static, Answer> =
@@ -348,11 +450,23 @@ fn decisions_that_exceed_a_batch_are_rejected_or_split() {
     world.commit();
     assert_eq!(created(poll(small.as_mut())), 0);
     world.with(|state| state.records_max = 3);
+
     let mut large = world.call(&controller, create("large", 6));
-    assert_eq!(created(poll(large.as_mut())), ErrorCode::PolicyViolation.code());
+    assert_eq!(
+        created(poll(large.as_mut())),
+        ErrorCode::PolicyViolation.code()
+    );
+
     // six partitions lose their leader, in batches of at most three records
     world.pass(SESSION + Duration::from_millis(1));
-    let batches = world.with(|state| state.appended.iter().map(|(_, batch)| batch.len()).collect::<Vec<_>>());
+    let batches = world.with(|state| {
+        state
+            .appended
+            .iter()
+            .map(|(_, batch)| batch.len())
+            .collect::<Vec<_>>()
+    });
+
     assert_eq!(
         batches.iter().sum::<usize>(),
         7 + 2,
@@ -360,8 +474,12 @@ fn decisions_that_exceed_a_batch_are_rejected_or_split() {
     );
     assert!(batches.iter().all(|records| *records <= 3), "{batches:?}");
     world.commit();
+
     let mut ok = world.call(&controller, create("t", 1));
-    assert_eq!(created(poll(ok.as_mut())), ErrorCode::TopicAlreadyExists.code());
+    assert_eq!(
+        created(poll(ok.as_mut())),
+        ErrorCode::TopicAlreadyExists.code()
+    );
 }
 
 #[test]
@@ -370,18 +488,30 @@ fn a_split_decision_that_cannot_be_completed_is_aborted() {
     world.serve(&controller);
     let _created = world.call(&controller, create("t", 6));
     world.commit();
-    world.with(|state| (state.records_max, state.too_large) = (3, Some("BrokerRegistrationChangeRecord")));
+    world.with(|state| {
+        (state.records_max, state.too_large) = (3, Some("BrokerRegistrationChangeRecord"))
+    });
     world.pass(SESSION + Duration::from_millis(1));
+
     let names = world.names();
-    let is_aborted =
-        names.first() == Some(&"BeginTransactionRecord") && names.last() == Some(&"AbortTransactionRecord");
+    let is_aborted = names.first() == Some(&"BeginTransactionRecord")
+        && names.last() == Some(&"AbortTransactionRecord");
     assert!(is_aborted, "{names:?}");
     world.with(|state| (state.records_max, state.too_large) = (usize::MAX, None));
     world.commit();
+
     // the next active controller decides again
     world.set_leader(2, Some(1));
     world.pass(SESSION + Duration::from_millis(1));
-    assert_eq!(world.names().iter().filter(|name| **name == "PartitionChangeRecord").count(), 6);
+
+    assert_eq!(
+        world
+            .names()
+            .iter()
+            .filter(|name| **name == "PartitionChangeRecord")
+            .count(),
+        6
+    );
 }
 
 #[test]
@@ -389,12 +519,22 @@ fn waiting_requests_fail_when_the_log_ends() {
     let (world, controller) = World::with_active_controller();
     world.serve(&controller);
     let mut waits = world.call(&controller, create("t", 1));
-    world.events.send(END).expect("the controller is subscribed");
+    world
+        .events
+        .send(END)
+        .expect("the controller is subscribed");
     world.settle();
-    assert_eq!(poll(waits.as_mut()), Poll::Ready(Err(NotController { leader: None })));
+    assert_eq!(
+        poll(waits.as_mut()),
+        Poll::Ready(Err(NotController { leader: None }))
+    );
+
     let mut late: BoxFuture<'static, Answer> =
         Box::pin(async move { controller.call(create("u", 1), None).await });
-    assert_eq!(poll(late.as_mut()), Poll::Ready(Err(NotController { leader: None })));
+    assert_eq!(
+        poll(late.as_mut()),
+        Poll::Ready(Err(NotController { leader: None }))
+    );
 }
 
 #[test]
@@ -406,18 +546,26 @@ fn the_same_entropy_gives_the_same_log() {
         let records = world.with(|state| state.appended.clone());
         world.commit();
         assert_eq!(created(poll(answer.as_mut())), 0);
+
         let mut image = Image::new();
         for (base, batch) in &records {
-            batch.iter().zip(base.0..).for_each(|(record, offset)| image.apply(record, Offset(offset)));
+            batch
+                .iter()
+                .zip(base.0..)
+                .for_each(|(record, offset)| image.apply(record, Offset(offset)));
         }
+
         (records, image.topic("t").expect("created").id)
     };
     assert_eq!(run(), run());
 }
 
 /// Stands for the end of the log.
-const END: MetaEvent =
-    MetaEvent::Leadership(Leadership { epoch: LeaderEpoch(i32::MAX), leader: None, is_self: false });
+const END: MetaEvent = MetaEvent::Leadership(Leadership {
+    epoch: LeaderEpoch(i32::MAX),
+    leader: None,
+    is_self: false,
+});
 
 struct Reader(mpsc::UnboundedReceiver<MetaEvent>);
 
@@ -437,16 +585,30 @@ impl Log for TestLog {
             if self.with(|state| state.hangs) {
                 std::future::pending::<()>().await;
             }
+
             self.with(|state| {
                 if !state.leads || epoch != state.epoch {
-                    let leadership =
-                        Leadership { epoch: state.epoch, leader: Some(NodeId(7)), is_self: false };
-                    return Err(AppendError::NotLeader(NotLeader { asked: epoch, leadership }));
+                    let leadership = Leadership {
+                        epoch: state.epoch,
+                        leader: Some(NodeId(7)),
+                        is_self: false,
+                    };
+                    return Err(AppendError::NotLeader(NotLeader {
+                        asked: epoch,
+                        leadership,
+                    }));
                 }
-                let is_too_large = records.iter().any(|record| Some(record.name()) == state.too_large);
+
+                let is_too_large = records
+                    .iter()
+                    .any(|record| Some(record.name()) == state.too_large);
                 if records.len() > state.records_max || is_too_large {
-                    return Err(AppendError::TooLarge { bytes: records.len(), max: state.records_max });
+                    return Err(AppendError::TooLarge {
+                        bytes: records.len(),
+                        max: state.records_max,
+                    });
                 }
+
                 let base = state.end;
                 state.end = base.plus(records.len() as i64);
                 state.appended.push((base, records));
@@ -463,7 +625,10 @@ impl Log for TestLog {
         None
     }
     fn subscribe(&self) -> Box<dyn Subscription> {
-        Box::new(Reader(self.with(|state| state.follower.take()).expect("there is one subscriber")))
+        Box::new(Reader(
+            self.with(|state| state.follower.take())
+                .expect("there is one subscriber"),
+        ))
     }
 }
 
@@ -473,8 +638,11 @@ fn features_can_be_read_while_the_disk_hangs() {
     world.serve(&controller);
     world.with(|state| state.hangs = true);
     let mut answer = world.call(&controller, create("t", 1));
-    let more: Vec<_> = (0..3).map(|_| world.call(&controller, create("u", 1))).collect();
+    let more: Vec<_> = (0..3)
+        .map(|_| world.call(&controller, create("u", 1)))
+        .collect();
     assert!(poll(answer.as_mut()).is_pending());
+
     let mut look = Box::pin(controller.read_summary(|image| image.feature("metadata.version")));
     assert!(matches!(poll(look.as_mut()), Poll::Ready(level) if level > 0));
     drop(more);

@@ -104,11 +104,13 @@ impl<R: Rules> Active<R> {
         let token = self.next_token;
         self.next_token += 1;
         let is_atomic = answer.is_some();
+
         match answer {
             Some(answer) => {
                 if self.waiting.len() >= WAITING_MAX {
                     self.waiting.retain(|_, answer| !answer.is_closed());
                 }
+
                 if self.waiting.len() >= WAITING_MAX {
                     // the caller may have stopped waiting
                     let _ = answer.send(Err(ErrorCode::CoordinatorNotAvailable));
@@ -118,6 +120,7 @@ impl<R: Rules> Active<R> {
             }
             None => self.kept.push_back((Offset(i64::MAX), request.clone())),
         }
+
         let only_writes = self.rules.only_writes(&request);
         let outcome = self.core.decide(token, request, now);
         match self.encode(&outcome.records, is_atomic) {
@@ -128,25 +131,34 @@ impl<R: Rules> Active<R> {
                 if let Some(answer) = self.waiting.remove(&token) {
                     let _ = answer.send(Err(ErrorCode::UnknownServerError));
                 }
+
                 if !only_writes {
                     return Err(LogError::Unavailable(reason));
                 }
             }
         }
+
         if !is_atomic && let Some((position, _)) = self.kept.back_mut() {
             *position = self.position;
         }
+
         Ok(())
     }
 
     /// Lets the core do what is due at `now`.
     pub(crate) fn expire(&mut self, now: Now) -> Result<(), LogError> {
-        while let Some(deadline) = self.core.next_deadline().filter(|deadline| *deadline <= now.monotonic) {
+        while let Some(deadline) = self
+            .core
+            .next_deadline()
+            .filter(|deadline| *deadline <= now.monotonic)
+        {
             let outcome = self.core.expire(now);
-            let is_done = !outcome.records.is_empty() || self.core.next_deadline() != Some(deadline);
+            let is_done =
+                !outcome.records.is_empty() || self.core.next_deadline() != Some(deadline);
             always!(is_done, "nothing was due at a deadline");
             self.take_own(outcome, now)?;
         }
+
         Ok(())
     }
 
@@ -155,6 +167,7 @@ impl<R: Rules> Active<R> {
         if self.position == self.unappended {
             return Ok(());
         }
+
         let batches = std::mem::replace(&mut self.batches, Batches::new(self.settings.compression));
         let base = log.append(batches.finish()).await?;
         if base != self.unappended {
@@ -163,6 +176,7 @@ impl<R: Rules> Active<R> {
                 "other records were written to the partition before offset {base}"
             )));
         }
+
         self.unappended = self.position;
         Ok(())
     }
@@ -170,18 +184,32 @@ impl<R: Rules> Active<R> {
     /// Sends the replies and starts the jobs whose records are committed.
     pub(crate) fn release(&mut self, log: &dyn Log, now: Instant) -> Result<(), LogError> {
         let committed = log.committed()?;
-        while let Some(first) = self.replies.pop_front_if(|first| first.position <= committed) {
+        while let Some(first) = self
+            .replies
+            .pop_front_if(|first| first.position <= committed)
+        {
             // the caller may have stopped waiting
             let _ = first.answer.send(Ok(first.reply));
         }
+
         while let Some(late) = self.replies.pop_front_if(|first| first.deadline <= now) {
             sometimes!("a reply of a coordinator waited too long for the commit");
             let _ = late.answer.send(Err(ErrorCode::CoordinatorNotAvailable));
         }
-        while let Some((_, job)) = self.jobs.pop_front_if(|(position, _)| *position <= committed) {
+
+        while let Some((_, job)) = self
+            .jobs
+            .pop_front_if(|(position, _)| *position <= committed)
+        {
             self.rules.start(job, &self.coordinator);
         }
-        while self.kept.pop_front_if(|(position, _)| *position <= committed).is_some() {}
+
+        while self
+            .kept
+            .pop_front_if(|(position, _)| *position <= committed)
+            .is_some()
+        {}
+
         Ok(())
     }
 
@@ -190,7 +218,10 @@ impl<R: Rules> Active<R> {
     pub(crate) fn resign(self) -> impl DoubleEndedIterator<Item = Request<R>> {
         let replies = self.replies.into_iter().map(|pending| pending.answer);
         let waiting: Vec<Sender<R>> = replies.chain(self.waiting.into_values()).collect();
-        sometimes!("a coordinator dropped its state with requests waiting", !waiting.is_empty());
+        sometimes!(
+            "a coordinator dropped its state with requests waiting",
+            !waiting.is_empty()
+        );
         for answer in waiting {
             let _ = answer.send(Err(ErrorCode::NotCoordinator));
         }
@@ -199,7 +230,8 @@ impl<R: Rules> Active<R> {
 
     fn encode(&self, records: &[Record<R>], is_atomic: bool) -> Result<Vec<Entry>, String> {
         let too_large = || "its records are too large for a batch".to_owned();
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for record in records {
             entries.push(self.rules.encode(record)?);
             bytes += size_of_all(&entries[entries.len() - 1..]);
@@ -208,13 +240,16 @@ impl<R: Rules> Active<R> {
                 return Err(too_large());
             }
         }
+
         check_size(&entries, is_atomic).map_err(|_| too_large())?;
         Ok(entries)
     }
 
     /// Takes a decision that no request asked for.
     fn take_own(&mut self, outcome: Outcome<R>, now: Now) -> Result<(), LogError> {
-        let entries = self.encode(&outcome.records, false).map_err(LogError::Unavailable)?;
+        let entries = self
+            .encode(&outcome.records, false)
+            .map_err(LogError::Unavailable)?;
         self.take(outcome, &entries, false, now);
         Ok(())
     }
@@ -225,15 +260,24 @@ impl<R: Rules> Active<R> {
             self.core.apply(record, self.position);
             self.position = self.position.next();
         }
+
         self.batches.add(entries, is_atomic, now.wall);
         let deadline = now.monotonic.after(self.settings.commit_timeout);
+
         for (token, reply) in outcome.replies {
             // requests that need no reply have no sender
             if let Some(answer) = self.waiting.remove(&token) {
                 let position = self.position;
-                self.replies.push_back(PendingReply { position, deadline, reply, answer });
+                self.replies.push_back(PendingReply {
+                    position,
+                    deadline,
+                    reply,
+                    answer,
+                });
             }
         }
-        self.jobs.extend(outcome.jobs.into_iter().map(|job| (self.position, job)));
+
+        self.jobs
+            .extend(outcome.jobs.into_iter().map(|job| (self.position, job)));
     }
 }

@@ -2,7 +2,8 @@
 //! two batches, because a crash may keep the first alone. Pure.
 
 use milena_batch::{
-    Batch, BatchBuilder, BatchError, Compression, EndMarker, Limits, Record, StoredBatch, read_end_marker,
+    Batch, BatchBuilder, BatchError, Compression, EndMarker, Limits, Record, StoredBatch,
+    read_end_marker,
 };
 use milena_types::{Offset, Sequence, Timestamp};
 use milena_wire::KeyValue;
@@ -25,9 +26,10 @@ pub(crate) struct TooLarge;
 
 /// Checks that the records of a decision can be packed. `is_atomic`: they must not be split over several batches.
 pub(crate) fn check_size(entries: &[Entry], is_atomic: bool) -> Result<(), TooLarge> {
-    match parts(entries, is_atomic).all(|part| size_of_all(part) <= DECISION_BYTES_MAX) {
-        true => Ok(()),
-        false => Err(TooLarge),
+    if parts(entries, is_atomic).all(|part| size_of_all(part) <= DECISION_BYTES_MAX) {
+        Ok(())
+    } else {
+        Err(TooLarge)
     }
 }
 
@@ -42,7 +44,12 @@ pub(crate) struct Batches {
 impl Batches {
     /// No batches yet.
     pub(crate) fn new(compression: Compression) -> Batches {
-        Batches { compression, closed: Vec::new(), open: None, bytes: 0 }
+        Batches {
+            compression,
+            closed: Vec::new(),
+            open: None,
+            bytes: 0,
+        }
     }
 
     /// The uncompressed size of all records.
@@ -60,6 +67,7 @@ impl Batches {
                 self.closed.push(marker_batch(*producer, *marker, now));
                 continue;
             }
+
             let batch = self.batch_with_space(producer_of(&part[0]), bytes);
             for entry in part {
                 if let Entry::Plain(record) | Entry::Transactional(_, record) = entry {
@@ -82,8 +90,11 @@ impl Batches {
         if !self.open.as_ref().is_some_and(is_usable) {
             self.close();
         }
+
         let compression = self.compression;
-        let (_, batch) = self.open.get_or_insert_with(|| (producer, new_batch(compression, producer)));
+        let (_, batch) = self
+            .open
+            .get_or_insert_with(|| (producer, new_batch(compression, producer)));
         batch
     }
 
@@ -104,8 +115,9 @@ fn new_batch(compression: Compression, producer: Option<Producer>) -> BatchBuild
 }
 
 fn marker_batch(Producer { id, epoch }: Producer, marker: EndMarker, now: Timestamp) -> Batch {
-    let mut batch =
-        BatchBuilder::new(Compression::None).producer(id, epoch, Sequence::NONE).transactional(true);
+    let mut batch = BatchBuilder::new(Compression::None)
+        .producer(id, epoch, Sequence::NONE)
+        .transactional(true);
     batch.append_control(now, marker.kind(), &marker.value());
     built(batch)
 }
@@ -117,7 +129,9 @@ fn built(batch: BatchBuilder) -> Batch {
 /// The groups of records that must be in the same batch.
 fn parts(entries: &[Entry], is_atomic: bool) -> impl Iterator<Item = &[Entry]> {
     let is_end = |entry: &Entry| matches!(entry, Entry::End(..));
-    entries.chunk_by(move |a, b| is_atomic && producer_of(a) == producer_of(b) && !is_end(a) && !is_end(b))
+    entries.chunk_by(move |a, b| {
+        is_atomic && producer_of(a) == producer_of(b) && !is_end(a) && !is_end(b)
+    })
 }
 
 fn producer_of(entry: &Entry) -> Option<Producer> {
@@ -130,9 +144,13 @@ fn producer_of(entry: &Entry) -> Option<Producer> {
 pub(crate) fn size_of_all(entries: &[Entry]) -> usize {
     let size_of = |entry: &Entry| match entry {
         Entry::Plain(record) | Entry::Transactional(_, record) => {
-            record.key.len() + record.value.as_ref().map_or(0, |value| value.len()) + RECORD_OVERHEAD_MAX
+            record.key.len()
+                + record.value.as_ref().map_or(0, |value| value.len())
+                + RECORD_OVERHEAD_MAX
         }
-        Entry::End(_, marker) => marker.kind().key().len() + marker.value().len() + RECORD_OVERHEAD_MAX,
+        Entry::End(_, marker) => {
+            marker.kind().key().len() + marker.value().len() + RECORD_OVERHEAD_MAX
+        }
     };
     entries.iter().map(size_of).sum()
 }
@@ -141,14 +159,23 @@ pub(crate) fn size_of_all(entries: &[Entry]) -> usize {
 pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchError> {
     let limits = Limits::default();
     batch.check_crc()?;
+
     let batch = match batch {
         StoredBatch::Legacy(batch) => {
-            return batch.records(&limits)?.map(|record| Ok(plain(record?))).collect();
+            return batch
+                .records(&limits)?
+                .map(|record| Ok(plain(record?)))
+                .collect();
         }
         StoredBatch::V2(batch) => batch,
     };
-    let (header, attributes) = (&batch.header, batch.header.attributes);
-    let producer = Producer { id: header.producer_id, epoch: header.producer_epoch };
+    let header = &batch.header;
+    let attributes = batch.header.attributes;
+    let producer = Producer {
+        id: header.producer_id,
+        epoch: header.producer_epoch,
+    };
+
     let mut entries = Vec::new();
     for record in batch.records(&limits)? {
         let record = record?;
@@ -158,6 +185,7 @@ pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchErr
             }
             continue;
         }
+
         let (offset, entry) = plain(record);
         entries.push(match entry {
             Entry::Plain(record) if attributes.is_transactional() => {
@@ -166,13 +194,22 @@ pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchErr
             other => (offset, other),
         });
     }
+
     Ok(entries)
 }
 
 /// A compacted topic has no records without a key; an empty key has no record type, and cannot be decoded.
 fn plain(record: Record) -> (Offset, Entry) {
-    let Record { offset, key, value, .. } = record;
-    (offset, Entry::Plain(KeyValue { key: key.unwrap_or_default(), value }))
+    let Record {
+        offset, key, value, ..
+    } = record;
+    (
+        offset,
+        Entry::Plain(KeyValue {
+            key: key.unwrap_or_default(),
+            value,
+        }),
+    )
 }
 
 #[cfg(test)]
@@ -186,7 +223,10 @@ mod tests {
     const NOW: Timestamp = Timestamp(7);
 
     fn producer(id: i64) -> Producer {
-        Producer { id: ProducerId(id), epoch: ProducerEpoch(3) }
+        Producer {
+            id: ProducerId(id),
+            epoch: ProducerEpoch(3),
+        }
     }
 
     fn record(key: usize, value: usize) -> KeyValue {
@@ -198,12 +238,19 @@ mod tests {
 
     fn stored(batches: Vec<Batch>) -> Vec<Entry> {
         let entries = |batch| read(&StoredBatch::V2(batch)).expect("its own batches can be read");
-        batches.into_iter().flat_map(entries).map(|(_, entry)| entry).collect()
+        batches
+            .into_iter()
+            .flat_map(entries)
+            .map(|(_, entry)| entry)
+            .collect()
     }
 
     fn entries() -> impl Strategy<Value = Vec<Entry>> {
         let record = || (1..40usize, 0..300_000usize).prop_map(|(key, value)| record(key, value));
-        let marker = |committed| EndMarker { committed, coordinator_epoch: 5 };
+        let marker = |committed| EndMarker {
+            committed,
+            coordinator_epoch: 5,
+        };
         let entry = prop_oneof![
             6 => record().prop_map(Entry::Plain),
             3 => (0..3i64, record()).prop_map(|(id, record)| Entry::Transactional(producer(id), record)),
@@ -239,14 +286,22 @@ mod tests {
         batches.add(std::slice::from_ref(&small), true, NOW);
         batches.add(&[half.clone(), half.clone(), half.clone()], true, NOW);
         batches.add(&[half.clone(), half.clone(), half], false, NOW);
-        let counts: Vec<i32> = batches.finish().iter().map(|batch| batch.header.records_count).collect();
+
+        let counts: Vec<i32> = batches
+            .finish()
+            .iter()
+            .map(|batch| batch.header.records_count)
+            .collect();
         assert_eq!(counts, [3, 3, 1, 1, 1]);
     }
 
     #[test]
     fn the_size_limit_is_for_each_request_or_record() {
         let large = Entry::Plain(record(10, DECISION_BYTES_MAX * 2 / 3));
-        assert_eq!(check_size(&[large.clone(), large.clone()], true), Err(TooLarge));
+        assert_eq!(
+            check_size(&[large.clone(), large.clone()], true),
+            Err(TooLarge)
+        );
         assert_eq!(check_size(&[large.clone(), large], false), Ok(()));
         let too_large = Entry::Plain(record(10, DECISION_BYTES_MAX));
         assert_eq!(check_size(&[too_large], false), Err(TooLarge));

@@ -33,8 +33,14 @@ struct State<R: Rules> {
 
 impl<R: Rules> Inbox<R> {
     pub(crate) fn new(runtime: &Runtime) -> Inbox<R> {
-        let state = State { calls: VecDeque::new(), is_stopped: false };
-        Inbox { state: runtime.shared(state), changed: Notify::new() }
+        let state = State {
+            calls: VecDeque::new(),
+            is_stopped: false,
+        };
+        Inbox {
+            state: runtime.shared(state),
+            changed: Notify::new(),
+        }
     }
 
     /// Adds a request, or refuses it.
@@ -47,9 +53,11 @@ impl<R: Rules> Inbox<R> {
             if is_full {
                 return Some((call, ErrorCode::CoordinatorNotAvailable));
             }
+
             state.calls.push_back(call);
             None
         });
+
         match refused {
             Some((call, code)) => refuse(call, code),
             None => self.changed.notify_one(),
@@ -60,7 +68,10 @@ impl<R: Rules> Inbox<R> {
     pub(crate) fn put_back(&self, requests: impl DoubleEndedIterator<Item = Request<R>>) {
         self.state.with_now(|state| {
             for request in requests.rev() {
-                state.calls.push_front(Call { request, answer: None });
+                state.calls.push_front(Call {
+                    request,
+                    answer: None,
+                });
             }
         });
     }
@@ -78,13 +89,17 @@ impl<R: Rules> Inbox<R> {
     /// Refuses all waiting requests, except those that must not get lost.
     pub(crate) fn refuse_all(&self, code: ErrorCode) {
         let refused = self.state.with_now(|state| {
-            let (refused, kept) =
-                std::mem::take(&mut state.calls).into_iter().partition(|call| call.answer.is_some());
+            let (refused, kept) = std::mem::take(&mut state.calls)
+                .into_iter()
+                .partition(|call| call.answer.is_some());
             state.calls = kept;
             refused
         });
         let refused: VecDeque<Call<R>> = refused;
-        sometimes!("requests reached a coordinator that was loading", !refused.is_empty());
+        sometimes!(
+            "requests reached a coordinator that was loading",
+            !refused.is_empty()
+        );
         refused.into_iter().for_each(|call| refuse(call, code));
     }
 
@@ -94,7 +109,9 @@ impl<R: Rules> Inbox<R> {
             state.is_stopped = true;
             std::mem::take(&mut state.calls)
         });
-        calls.into_iter().for_each(|call| refuse(call, ErrorCode::NotCoordinator));
+        calls
+            .into_iter()
+            .for_each(|call| refuse(call, ErrorCode::NotCoordinator));
         self.changed.notify_one();
     }
 

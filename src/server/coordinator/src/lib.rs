@@ -55,7 +55,9 @@ pub struct Coordinator<R: Rules> {
 
 impl<R: Rules> Clone for Coordinator<R> {
     fn clone(&self) -> Self {
-        Coordinator { inbox: self.inbox.clone() }
+        Coordinator {
+            inbox: self.inbox.clone(),
+        }
     }
 }
 
@@ -69,8 +71,16 @@ impl<R: Rules> Coordinator<R> {
         settings: Settings,
     ) -> Coordinator<R> {
         let inbox = Arc::new(Inbox::new(runtime));
-        let (runtime, name) = (runtime.clone(), name.to_owned());
-        let shell = Shell { runtime: runtime.clone(), name, rules, log, settings, inbox: inbox.clone() };
+        let runtime = runtime.clone();
+        let name = name.to_owned();
+        let shell = Shell {
+            runtime: runtime.clone(),
+            name,
+            rules,
+            log,
+            settings,
+            inbox: inbox.clone(),
+        };
         runtime.spawn(Lane::Data, "coordinator", shell.run());
         Coordinator { inbox }
     }
@@ -78,14 +88,20 @@ impl<R: Rules> Coordinator<R> {
     /// Sends a request at once, before the returned future is polled. Dropping the future does not cancel the request.
     pub fn call(&self, request: Request<R>) -> impl Future<Output = Answer<R>> + Send + use<R> {
         let (answer, answered) = oneshot::channel();
-        self.inbox.push(Call { request, answer: Some(answer) });
+        self.inbox.push(Call {
+            request,
+            answer: Some(answer),
+        });
         async { answered.await.unwrap_or(Err(ErrorCode::NotCoordinator)) }
     }
 
     /// Sends a request whose reply is not needed. It is handled before all later requests, even if the state must be
     /// loaded first, and again if its records were lost.
     pub fn inform(&self, request: Request<R>) {
-        self.inbox.push(Call { request, answer: None });
+        self.inbox.push(Call {
+            request,
+            answer: None,
+        });
     }
 
     /// Whether the coordinator has ended, so that it needs no reports of its jobs.

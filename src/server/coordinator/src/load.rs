@@ -29,9 +29,16 @@ pub(crate) async fn load<R: Rules>(
     log: &dyn Log,
 ) -> Result<Loaded<R>, LogError> {
     let history = log.history().await?;
-    let (start, end) = (history.start(), history.end());
+    let start = history.start();
+    let end = history.end();
     always!(start <= end, "a log from {start:?} to {end:?}");
-    let mut loaded = Loaded { core: rules.new_core(), end, records: 0 };
+
+    let mut loaded = Loaded {
+        core: rules.new_core(),
+        end,
+        records: 0,
+    };
+
     let mut next = start;
     let mut since_yield = 0;
     while next < end {
@@ -40,16 +47,22 @@ pub(crate) async fn load<R: Rules>(
             // compaction removed the last records
             break;
         }
+
         while !bytes.is_empty() {
             let before = bytes.len();
-            next = loaded.replay_first(rules, &mut bytes, start).map_err(LogError::Unavailable)?;
+            next = loaded
+                .replay_first(rules, &mut bytes, start)
+                .map_err(LogError::Unavailable)?;
             since_yield += before - bytes.len();
-            if since_yield >= YIELD_BYTES || buggify!("coordinator: a load yields after each batch") {
+
+            if since_yield >= YIELD_BYTES || buggify!("coordinator: a load yields after each batch")
+            {
                 since_yield = 0;
                 runtime.tasks.yield_now().await;
             }
         }
     }
+
     // this node may have stopped leading, and read what another leader truncates
     log.committed()?;
     Ok(loaded)
@@ -57,23 +70,31 @@ pub(crate) async fn load<R: Rules>(
 
 impl<R: Rules> Loaded<R> {
     /// Applies the first batch of `bytes` and removes it. Returns the offset after it.
-    fn replay_first(&mut self, rules: &R, bytes: &mut bytes::Bytes, start: Offset) -> Result<Offset, String> {
+    fn replay_first(
+        &mut self,
+        rules: &R,
+        bytes: &mut bytes::Bytes,
+        start: Offset,
+    ) -> Result<Offset, String> {
         let batch = StoredBatch::split_first(bytes).map_err(|error| error.to_string())?;
         let batch = batch.ok_or("a batch is incomplete")?;
         let last = batch.last_offset();
-        let entries =
-            batches::read(&batch).map_err(|error| format!("the batch up to offset {last}: {error}"))?;
+        let entries = batches::read(&batch)
+            .map_err(|error| format!("the batch up to offset {last}: {error}"))?;
         for (offset, entry) in entries {
             if offset < start {
                 continue;
             }
-            let record =
-                rules.decode(entry).map_err(|error| format!("the record at offset {offset}: {error}"))?;
+
+            let record = rules
+                .decode(entry)
+                .map_err(|error| format!("the record at offset {offset}: {error}"))?;
             if let Some(record) = record {
                 self.core.apply(&record, offset);
                 self.records += 1;
             }
         }
+
         Ok(last.next())
     }
 }

@@ -24,7 +24,8 @@ pub type Outcome<R> = milena_machine::Outcome<Record<R>, Token, Reply<R>, Job<R>
 /// One kind of coordinator: its core, and the format of its records.
 pub trait Rules: Sized + Send + Sync + 'static {
     /// The core.
-    type Core: Decide<Token = Token, Request: Clone + Send, Reply: Send, Record: Send, Job: Send> + Send;
+    type Core: Decide<Token = Token, Request: Clone + Send, Reply: Send, Record: Send, Job: Send>
+        + Send;
 
     /// A core without state. The records of the log are applied to it in order.
     fn new_core(&self) -> Self::Core;

@@ -44,6 +44,7 @@ impl<R: Rules> Shell<R> {
             if self.runtime.clock.now().since(begun) > PAUSE_MAX {
                 failures = 0;
             }
+
             match &error {
                 LogError::Fenced => break,
                 LogError::NotLeading => {
@@ -54,9 +55,12 @@ impl<R: Rules> Shell<R> {
                     tracing::warn!(partition = %self.name, %error, "the state of the coordinator is loaded again");
                 }
             }
-            self.pause(exponential_backoff(PAUSE_MIN, PAUSE_MAX, failures), &error).await;
+
+            self.pause(exponential_backoff(PAUSE_MIN, PAUSE_MAX, failures), &error)
+                .await;
             failures = failures.saturating_add(1);
         }
+
         self.inbox.stop();
     }
 
@@ -67,7 +71,8 @@ impl<R: Rules> Shell<R> {
             () = self.refuse_until_stopped() => return Err(LogError::Fenced),
             loaded = load(&self.runtime, &*self.rules, &*self.log) => loaded?,
         };
-        let (records, ms) = (loaded.records, self.runtime.clock.now().since(begun).as_millis());
+        let records = loaded.records;
+        let ms = self.runtime.clock.now().since(begun).as_millis();
         if records > 0 {
             tracing::info!(partition = %self.name, "the coordinator has loaded {records} records in {ms} ms");
         }
@@ -93,7 +98,9 @@ impl<R: Rules> Shell<R> {
 
     /// Serves requests until an error, which it returns. The state is dropped then.
     async fn serve(&self, loaded: Loaded<R>) -> LogError {
-        let coordinator = Coordinator { inbox: self.inbox.clone() };
+        let coordinator = Coordinator {
+            inbox: self.inbox.clone(),
+        };
         let mut active = Active::new(self.rules.clone(), coordinator, self.settings, loaded);
         let Err(error) = self.work(&mut active).await;
         self.inbox.put_back(active.resign());
@@ -104,15 +111,18 @@ impl<R: Rules> Shell<R> {
         let log = &*self.log;
         let mut timer: Option<(Instant, BoxFuture<'static, ()>)> = None;
         active.activate(self.runtime.now())?;
+
         loop {
             active.append(log).await?;
             active.release(log, self.runtime.clock.now())?;
+
             if let Some(deadline) = active.next_deadline()
                 && timer.as_ref().is_none_or(|(at, _)| deadline < *at)
             {
                 // a deadline that moved to a later time is checked when the old timer fires
                 timer = Some((deadline, self.runtime.sleep_until(deadline)));
             }
+
             if active.has_room() && !self.inbox.is_empty() {
                 self.runtime.tasks.yield_now().await;
             } else {
@@ -128,14 +138,17 @@ impl<R: Rules> Shell<R> {
                     () = due => timer = None,
                 }
             }
+
             if self.inbox.is_stopped() {
                 return Err(LogError::Fenced);
             }
+
             while active.has_room()
                 && let Some(call) = self.inbox.pop()
             {
                 active.decide(call, self.runtime.now())?;
             }
+
             // after the requests, so that a heartbeat that has arrived counts
             active.expire(self.runtime.now())?;
         }

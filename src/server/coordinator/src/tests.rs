@@ -33,11 +33,19 @@ fn text(value: &str) -> Result<Said, ErrorCode> {
 #[test]
 fn replies_wait_for_the_commit_of_everything_that_they_depend_on() {
     let (world, board) = World::serving();
-    assert_eq!(done(world.call(&board, Board::get("a"))), Ok(Said::Value(None)));
+    assert_eq!(
+        done(world.call(&board, Board::get("a"))),
+        Ok(Said::Value(None))
+    );
+
     let mut write = world.call(&board, Board::set("a", "1"));
     let mut read = world.call(&board, Board::get("a"));
     assert!(waits(&mut write) && waits(&mut read));
-    assert_eq!(world.with(|state| state.jobs.len()), 0, "jobs wait for the commit too");
+    assert_eq!(
+        world.with(|state| state.jobs.len()),
+        0,
+        "jobs wait for the commit too"
+    );
     world.commit();
     assert_eq!(done(write), Ok(Said::Done));
     assert_eq!(done(read), text("1"));
@@ -47,11 +55,16 @@ fn replies_wait_for_the_commit_of_everything_that_they_depend_on() {
 #[test]
 fn requests_that_wait_together_share_an_append() {
     let (world, board) = World::serving();
-    let sent: Vec<Pending> = (0..20).map(|i| world.send(&board, Board::set(&i.to_string(), "x"))).collect();
+    let sent: Vec<Pending> = (0..20)
+        .map(|i| world.send(&board, Board::set(&i.to_string(), "x")))
+        .collect();
     world.settle();
     world.commit();
     assert!(sent.into_iter().all(|one| done(one) == Ok(Said::Done)));
-    assert_eq!(world.with(|state| (state.appends, state.log.len(), state.end)), (1, 1, Offset(20)));
+    assert_eq!(
+        world.with(|state| (state.appends, state.log.len(), state.end)),
+        (1, 1, Offset(20))
+    );
 }
 
 #[test]
@@ -80,12 +93,14 @@ fn acknowledged_records_survive_a_failover_and_all_others_are_refused() {
     let write = world.call(&board, Board::set("a", "1"));
     world.commit();
     assert_eq!(done(write), Ok(Said::Done));
+
     let lost = world.call(&board, Board::set("a", "2"));
     let waiting = world.call(&board, Board::wait_for("b"));
     world.elect();
     for refused in [lost, waiting, world.call(&board, Board::get("a"))] {
         assert_eq!(done(refused), Err(ErrorCode::NotCoordinator));
     }
+
     let next = world.start();
     world.settle();
     assert_eq!(done(world.call(&next, Board::get("a"))), text("1"));
@@ -109,6 +124,7 @@ fn loaded_records_are_not_shown_before_they_are_committed() {
     let _write = world.call(&board, Board::set("a", "1"));
     board.stop();
     world.settle();
+
     let next = world.start();
     world.settle();
     let mut read = world.call(&next, Board::get("a"));
@@ -124,10 +140,14 @@ fn requests_are_refused_during_the_load_but_information_is_kept() {
     world.commit();
     board.stop();
     world.with(|state| state.reads_hang = true);
+
     let next = world.start();
     next.inform(Board::set("b", "2"));
     world.settle();
-    assert_eq!(done(world.call(&next, Board::get("a"))), Err(ErrorCode::CoordinatorLoadInProgress));
+    assert_eq!(
+        done(world.call(&next, Board::get("a"))),
+        Err(ErrorCode::CoordinatorLoadInProgress)
+    );
     world.with(|state| state.reads_hang = false);
     world.settle();
     world.commit();
@@ -144,11 +164,20 @@ fn a_failed_load_is_tried_again() {
     world.with(|state| state.unreadable = Some("a read error"));
     let next = world.start();
     world.settle();
+
     for _ in 0..5 {
-        assert_eq!(done(world.call(&next, Board::get("a"))), Err(ErrorCode::CoordinatorLoadInProgress));
+        assert_eq!(
+            done(world.call(&next, Board::get("a"))),
+            Err(ErrorCode::CoordinatorLoadInProgress)
+        );
         world.pass(Duration::from_secs(10));
     }
-    assert_eq!(world.with(|state| state.loads), 1 + 6, "it tries again after each pause");
+
+    assert_eq!(
+        world.with(|state| state.loads),
+        1 + 6,
+        "it tries again after each pause"
+    );
     world.with(|state| state.unreadable = None);
     world.pass(Duration::from_secs(10));
     assert_eq!(done(world.call(&next, Board::get("a"))), text("1"));
@@ -161,9 +190,16 @@ fn a_node_that_does_not_lead_yet_waits_for_its_partition() {
     world.change(|state| state.leads = false);
     let board = world.start();
     world.settle();
-    assert_eq!(done(world.call(&board, Board::get("a"))), Err(ErrorCode::CoordinatorLoadInProgress));
+    assert_eq!(
+        done(world.call(&board, Board::get("a"))),
+        Err(ErrorCode::CoordinatorLoadInProgress)
+    );
     world.change(|state| state.leads = true);
-    assert_eq!(done(world.call(&board, Board::get("a"))), Ok(Said::Value(None)), "no time has passed");
+    assert_eq!(
+        done(world.call(&board, Board::get("a"))),
+        Ok(Said::Value(None)),
+        "no time has passed"
+    );
 }
 
 #[test]
@@ -174,35 +210,55 @@ fn after_a_failed_append_the_state_is_loaded_again() {
     assert_eq!(done(write), Ok(Said::Done));
     world.with(|state| state.fails_once = true);
     board.inform(Board::set("b", "2"));
+
     let failed = world.call(&board, Board::set("a", "3"));
     assert_eq!(done(failed), Err(ErrorCode::NotCoordinator));
     world.pass(Duration::from_secs(1));
     world.commit();
     assert_eq!(done(world.call(&board, Board::get("a"))), text("1"));
-    assert_eq!(done(world.call(&board, Board::get("b"))), text("2"), "information is not lost");
+    assert_eq!(
+        done(world.call(&board, Board::get("b"))),
+        text("2"),
+        "information is not lost"
+    );
 }
 
 #[test]
 fn while_the_disk_is_full_requests_are_refused_without_effect() {
     let (world, board) = World::serving();
     world.with(|state| state.is_full = true);
-    assert_eq!(done(world.call(&board, Board::set("a", "1"))), Err(ErrorCode::NotCoordinator));
-    assert_eq!(done(world.call(&board, Board::set("a", "1"))), Err(ErrorCode::CoordinatorLoadInProgress));
+    assert_eq!(
+        done(world.call(&board, Board::set("a", "1"))),
+        Err(ErrorCode::NotCoordinator)
+    );
+    assert_eq!(
+        done(world.call(&board, Board::set("a", "1"))),
+        Err(ErrorCode::CoordinatorLoadInProgress)
+    );
     world.with(|state| state.is_full = false);
     world.pass(Duration::from_secs(1));
-    assert_eq!(done(world.call(&board, Board::get("a"))), Ok(Said::Value(None)));
+    assert_eq!(
+        done(world.call(&board, Board::get("a"))),
+        Ok(Said::Value(None))
+    );
 }
 
 #[test]
 fn records_of_others_in_the_log_are_loaded() {
     let (world, board) = World::serving();
+
     // an administrator's client can write to internal topics
     let other = world.start();
     world.settle();
     let _written = world.call(&other, Board::set("a", "1"));
     other.stop();
+
     let write = world.call(&board, Board::set("b", "2"));
-    assert_eq!(done(write), Err(ErrorCode::NotCoordinator), "it was computed without the other record");
+    assert_eq!(
+        done(write),
+        Err(ErrorCode::NotCoordinator),
+        "it was computed without the other record"
+    );
     world.pass(Duration::from_secs(1));
     world.commit();
     assert_eq!(done(world.call(&board, Board::get("a"))), text("1"));
@@ -229,7 +285,10 @@ fn deadlines_of_the_core_are_met() {
     let (world, board) = World::serving();
     assert_eq!(done(world.call(&board, Asked::Ring)), Ok(Said::Done));
     world.pass(Duration::from_millis(999));
-    assert_eq!(done(world.call(&board, Board::get("rung"))), Ok(Said::Value(None)));
+    assert_eq!(
+        done(world.call(&board, Board::get("rung"))),
+        Ok(Said::Value(None))
+    );
     world.pass(Duration::from_millis(1));
     world.commit();
     assert_eq!(done(world.call(&board, Board::get("rung"))), text("yes"));
@@ -239,19 +298,37 @@ fn deadlines_of_the_core_are_met() {
 fn a_request_with_too_many_bytes_is_refused_alone_if_it_only_writes() {
     let (world, board) = World::serving();
     let half = "x".repeat(DECISION_BYTES_MAX / 2);
-    let texts = |names: [&str; 2]| Asked::Set(names.map(|name| (name.to_owned(), half.clone())).to_vec());
-    assert_eq!(done(world.call(&board, texts(["a", "b"]))), Err(ErrorCode::UnknownServerError));
-    assert_eq!(done(world.call(&board, Board::get("a"))), Ok(Said::Value(None)));
+    let texts =
+        |names: [&str; 2]| Asked::Set(names.map(|name| (name.to_owned(), half.clone())).to_vec());
+    assert_eq!(
+        done(world.call(&board, texts(["a", "b"]))),
+        Err(ErrorCode::UnknownServerError)
+    );
+    assert_eq!(
+        done(world.call(&board, Board::get("a"))),
+        Ok(Said::Value(None))
+    );
     assert_eq!(world.with(|state| state.loads), 1);
+
     // information is written in several batches
     board.inform(texts(["a", "b"]));
     world.settle();
     world.commit();
-    assert!(matches!(done(world.call(&board, Board::get("b"))), Ok(Said::Value(Some(_)))));
+    assert!(matches!(
+        done(world.call(&board, Board::get("b"))),
+        Ok(Said::Value(Some(_)))
+    ));
+
     // what is waiting would be answered although nothing was written
     let waiting = world.call(&board, Board::wait_for("awaited"));
-    assert_eq!(done(world.call(&board, texts(["awaited", "b"]))), Err(ErrorCode::UnknownServerError));
+    assert_eq!(
+        done(world.call(&board, texts(["awaited", "b"]))),
+        Err(ErrorCode::UnknownServerError)
+    );
     assert_eq!(done(waiting), Err(ErrorCode::NotCoordinator));
     world.pass(Duration::from_secs(1));
-    assert_eq!(done(world.call(&board, Board::get("awaited"))), Ok(Said::Value(None)));
+    assert_eq!(
+        done(world.call(&board, Board::get("awaited"))),
+        Ok(Said::Value(None))
+    );
 }

@@ -3,7 +3,8 @@
 
 use bytes::Bytes;
 use milena_batch::{
-    Batch, BatchBuilder, BatchError, Compression, ControlRecordType, HEADER_LEN, Limits, read_control,
+    Batch, BatchBuilder, BatchError, Compression, ControlRecordType, HEADER_LEN, Limits,
+    read_control,
 };
 use milena_quorum::ControlRecord;
 use milena_types::{LeaderEpoch, Offset, Timestamp};
@@ -44,7 +45,11 @@ pub(crate) fn encode(record: &MetadataRecord) -> Result<Bytes, EncodeError> {
 
 /// The maximum size of a batch of `values`.
 pub(crate) fn size_max(values: &[Bytes]) -> usize {
-    HEADER_LEN + values.iter().map(|value| value.len() + RECORD_OVERHEAD_MAX).sum::<usize>()
+    HEADER_LEN
+        + values
+            .iter()
+            .map(|value| value.len() + RECORD_OVERHEAD_MAX)
+            .sum::<usize>()
 }
 
 /// Builds a batch with the records of one decision, starting at `base`.
@@ -57,7 +62,12 @@ pub(crate) fn data(values: &[Bytes], base: Offset, epoch: LeaderEpoch, now: Time
 }
 
 /// Builds a control batch of the quorum, starting at `base`.
-pub(crate) fn control(records: &[ControlRecord], base: Offset, epoch: LeaderEpoch, now: Timestamp) -> Bytes {
+pub(crate) fn control(
+    records: &[ControlRecord],
+    base: Offset,
+    epoch: LeaderEpoch,
+    now: Timestamp,
+) -> Bytes {
     let mut batch = BatchBuilder::new(Compression::None).leader_epoch(epoch);
     for record in records {
         match record {
@@ -67,16 +77,24 @@ pub(crate) fn control(records: &[ControlRecord], base: Offset, epoch: LeaderEpoc
             ControlRecord::KRaftVersion(record) => {
                 put(&mut batch, now, ControlRecordType::KRaftVersion, record)
             }
-            ControlRecord::Voters(record) => put(&mut batch, now, ControlRecordType::KRaftVoters, record),
+            ControlRecord::Voters(record) => {
+                put(&mut batch, now, ControlRecordType::KRaftVoters, record)
+            }
         }
     }
+
     batch.build(base)
 }
 
 /// Adds one control record.
-pub(crate) fn put<M: Message>(batch: &mut BatchBuilder, now: Timestamp, kind: ControlRecordType, record: &M) {
-    let value =
-        milena_wire::encode(record, CONTROL_VERSION).expect("the quorum's control records can be encoded");
+pub(crate) fn put<M: Message>(
+    batch: &mut BatchBuilder,
+    now: Timestamp,
+    kind: ControlRecordType,
+    record: &M,
+) {
+    let value = milena_wire::encode(record, CONTROL_VERSION)
+        .expect("the quorum's control records can be encoded");
     batch.append_control(now, kind, &value);
 }
 
@@ -110,11 +128,17 @@ pub(crate) fn read_control_batch(batch: &Batch) -> Result<Vec<(Offset, ControlRe
         };
         records.push((record.offset, control));
     }
+
     Ok(records)
 }
 
 /// Decodes the value of a control record. Its first field is its version (KIP-595).
 fn read<M: Message>(value: Bytes) -> Result<M, DecodeError> {
-    let version = value.first_chunk::<2>().map_or(0, |bytes| i16::from_be_bytes(*bytes));
-    milena_wire::decode(value, version.clamp(*M::VERSIONS.start(), *M::VERSIONS.end()))
+    let version = value
+        .first_chunk::<2>()
+        .map_or(0, |bytes| i16::from_be_bytes(*bytes));
+    milena_wire::decode(
+        value,
+        version.clamp(*M::VERSIONS.start(), *M::VERSIONS.end()),
+    )
 }

@@ -17,7 +17,10 @@ use crate::{MetaLogError, names};
 /// The maximum size of a file, which holds a few feature levels, configurations and credentials.
 const BYTES_MAX: u64 = 1 << 20;
 /// The id of a snapshot that covers no records of the log.
-const EMPTY: SnapshotId = SnapshotId { end: Offset::ZERO, epoch: LeaderEpoch(0) };
+const EMPTY: SnapshotId = SnapshotId {
+    end: Offset::ZERO,
+    epoch: LeaderEpoch(0),
+};
 
 /// Stores `records` for the first controller. Without records, removes the file of an interrupted formatting.
 pub(crate) async fn store(
@@ -32,7 +35,12 @@ pub(crate) async fn store(
             _ => Ok(()),
         };
     }
-    let contents = Contents { newest: now, voters: None, records: records.to_vec() };
+
+    let contents = Contents {
+        newest: now,
+        voters: None,
+        records: records.to_vec(),
+    };
     let bytes: Result<Vec<_>, String> = contents::encode(EMPTY, &contents).collect();
     let bytes = bytes.expect("records of formatting can be encoded");
     checkpoint::replace(disk, names::BOOTSTRAP_RECORDS, bytes.concat()).await
@@ -41,9 +49,16 @@ pub(crate) async fn store(
 /// Reads the records that formatting stored for the first controller. Empty if there are none.
 pub async fn bootstrap_records(disk: &Arc<dyn Disk>) -> Result<Vec<MetadataRecord>, MetaLogError> {
     let mut records = Vec::new();
-    for path in [names::BOOTSTRAP_RECORDS.to_owned(), names::bootstrap_checkpoint()] {
-        let failed = |error: io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), &error);
-        let bad = |reason| MetaLogError::BootstrapRecords { path: format!("{}/{path}", disk.path()), reason };
+    for path in [
+        names::BOOTSTRAP_RECORDS.to_owned(),
+        names::bootstrap_checkpoint(),
+    ] {
+        let failed =
+            |error: io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), &error);
+        let bad = |reason| MetaLogError::BootstrapRecords {
+            path: format!("{}/{path}", disk.path()),
+            reason,
+        };
         let file = match disk.open(&path, Open::Read).await {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -53,10 +68,12 @@ pub async fn bootstrap_records(disk: &Arc<dyn Disk>) -> Result<Vec<MetadataRecor
         if len > BYTES_MAX {
             return Err(bad(format!("it has {len} bytes")));
         }
+
         let mut bytes = vec![0; len as usize];
         file.read_exact_at(0, &mut bytes).await.map_err(failed)?;
         records.extend(contents::decode(EMPTY, bytes.into()).map_err(bad)?.records);
     }
+
     Ok(records)
 }
 
@@ -78,6 +95,7 @@ mod tests {
                 other => panic!("{other:?}"),
             })
             .collect();
+
         let expected = [
             ("metadata.version", 29),
             ("eligible.leader.replicas.version", 1),
@@ -86,9 +104,14 @@ mod tests {
             ("transaction.version", 2),
         ];
         assert_eq!(levels, expected);
+
         let again: Result<Vec<_>, String> = contents::encode(EMPTY, &read).collect();
         let again = again.unwrap().concat();
-        assert_eq!(again.len(), kafkas.len(), "only the timestamps may differ from Kafka's file");
+        assert_eq!(
+            again.len(),
+            kafkas.len(),
+            "only the timestamps may differ from Kafka's file"
+        );
         assert_eq!(contents::decode(EMPTY, again.into()), Ok(read));
     }
 }

@@ -42,9 +42,15 @@ impl MetaLogConfig {
     /// Kafka's defaults.
     pub fn new(node_id: NodeId, directory_id: DirectoryId) -> MetaLogConfig {
         MetaLogConfig {
-            local: ReplicaKey { id: node_id, directory: directory_id },
+            local: ReplicaKey {
+                id: node_id,
+                directory: directory_id,
+            },
             // snapshots cover all deleted segments, so only readers with open files still need them
-            log: LogConfig { file_delete_delay_ms: 0, ..LogConfig::default() },
+            log: LogConfig {
+                file_delete_delay_ms: 0,
+                ..LogConfig::default()
+            },
             snapshots: SnapshotConfig::DEFAULT,
             batch_bytes_max: 8 << 20,
             uncommitted_bytes_max: 32 << 20,

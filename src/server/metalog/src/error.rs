@@ -132,20 +132,40 @@ pub struct Stopped;
 
 impl MetaLogError {
     pub(crate) fn io(directory: &str, what: impl Into<String>, cause: &io::Error) -> MetaLogError {
-        MetaLogError::Io { directory: directory.to_owned(), what: what.into(), cause: cause.to_string() }
+        MetaLogError::Io {
+            directory: directory.to_owned(),
+            what: what.into(),
+            cause: cause.to_string(),
+        }
     }
 
     /// The log could not be opened. Corruption is distinguished from a disk error, which a retry may fix.
     pub(crate) fn log(directory: &str, what: &str, cause: &LogError) -> MetaLogError {
-        if let LogError::Damaged { offset, recovery_point, reason, .. } = cause {
-            let reason =
-                format!("{reason}, although everything below offset {recovery_point} had been synced");
+        if let LogError::Damaged {
+            offset,
+            recovery_point,
+            reason,
+            ..
+        } = cause
+        {
+            let reason = format!(
+                "{reason}, although everything below offset {recovery_point} had been synced"
+            );
             return MetaLogError::damaged(directory, offset.get(), reason);
         }
+
         if let LogError::BadFile { path, reason } = cause {
-            return MetaLogError::BadFile { path: path.clone(), reason: reason.clone() };
+            return MetaLogError::BadFile {
+                path: path.clone(),
+                reason: reason.clone(),
+            };
         }
-        MetaLogError::Io { directory: directory.to_owned(), what: what.into(), cause: cause.to_string() }
+
+        MetaLogError::Io {
+            directory: directory.to_owned(),
+            what: what.into(),
+            cause: cause.to_string(),
+        }
     }
 
     /// The log could not be read at `offset`.
@@ -159,10 +179,17 @@ impl MetaLogError {
     }
 
     pub(crate) fn damaged(directory: &str, offset: i64, reason: impl ToString) -> MetaLogError {
-        MetaLogError::Damaged { directory: directory.to_owned(), offset, reason: reason.to_string() }
+        MetaLogError::Damaged {
+            directory: directory.to_owned(),
+            offset,
+            reason: reason.to_string(),
+        }
     }
 
     pub(crate) fn vote(cause: InvalidElection) -> MetaLogError {
-        MetaLogError::QuorumState { path: crate::names::QUORUM_STATE.to_owned(), reason: cause.to_string() }
+        MetaLogError::QuorumState {
+            path: crate::names::QUORUM_STATE.to_owned(),
+            reason: cause.to_string(),
+        }
     }
 }

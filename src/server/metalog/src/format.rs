@@ -33,33 +33,59 @@ pub struct MetaFormat {
 /// Formats `disk` as a metadata log directory: first the bootstrap checkpoint, then `meta.properties`.
 /// Everything is durable on return. Fails without changes if the directory is already formatted or holds
 /// records.
-pub async fn format(rt: &Runtime, disk: &Arc<dyn Disk>, format: MetaFormat) -> Result<(), MetaLogError> {
+pub async fn format(
+    rt: &Runtime,
+    disk: &Arc<dyn Disk>,
+    format: MetaFormat,
+) -> Result<(), MetaLogError> {
     let failed = |what: &str, error: &io::Error| MetaLogError::io(disk.path(), what, error);
     let properties = MetaProperties::read(disk)
         .await
         .map_err(|error| MetaLogError::log(disk.path(), "reading `meta.properties`", &error))?;
     if properties.is_some() {
-        return Err(MetaLogError::AlreadyFormatted { directory: disk.path().to_owned() });
+        return Err(MetaLogError::AlreadyFormatted {
+            directory: disk.path().to_owned(),
+        });
     }
-    let voters = match format.voters.is_empty() {
-        true => None,
-        false => Some(VoterSet::new(format.voters)?),
+
+    let voters = if format.voters.is_empty() {
+        None
+    } else {
+        Some(VoterSet::new(format.voters)?)
     };
-    let own = voters.as_ref().and_then(|voters| voters.get(format.node_id));
+
+    let own = voters
+        .as_ref()
+        .and_then(|voters| voters.get(format.node_id));
     if let Some(own) = own.filter(|own| own.key.directory != format.directory_id) {
-        let local = ReplicaKey { id: format.node_id, directory: format.directory_id };
-        return Err(SetupError::OtherDisk { local, expected: own.key.directory }.into());
+        let local = ReplicaKey {
+            id: format.node_id,
+            directory: format.directory_id,
+        };
+        return Err(SetupError::OtherDisk {
+            local,
+            expected: own.key.directory,
+        }
+        .into());
     }
+
     match disk.create_dir(names::DIR).await {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             if let Some(path) = first_with_records(disk).await? {
-                return Err(MetaLogError::HoldsRecords { directory: disk.path().to_owned(), path });
+                return Err(MetaLogError::HoldsRecords {
+                    directory: disk.path().to_owned(),
+                    path,
+                });
             }
         }
         Err(error) => return Err(failed("creating `__cluster_metadata-0`", &error)),
     }
-    disk.sync_dir("").await.map_err(|error| failed("syncing the log directory", &error))?;
+
+    disk.sync_dir("")
+        .await
+        .map_err(|error| failed("syncing the log directory", &error))?;
+
     match voters {
         Some(voters) => {
             let bytes = snapshot::bootstrap(&voters, rt.now().wall);
@@ -67,10 +93,11 @@ pub async fn format(rt: &Runtime, disk: &Arc<dyn Disk>, format: MetaFormat) -> R
                 .await
                 .map_err(|error| failed("writing the bootstrap checkpoint", &error))?;
         }
-        None => {
-            remove_voters(disk).await.map_err(|error| failed("removing the bootstrap checkpoint", &error))?
-        }
+        None => remove_voters(disk)
+            .await
+            .map_err(|error| failed("removing the bootstrap checkpoint", &error))?,
     }
+
     bootstrap_records::store(disk, &format.bootstrap_records, rt.now().wall)
         .await
         .map_err(|error| failed("writing `bootstrap.checkpoint`", &error))?;
@@ -79,7 +106,10 @@ pub async fn format(rt: &Runtime, disk: &Arc<dyn Disk>, format: MetaFormat) -> R
         node_id: format.node_id,
         directory_id: format.directory_id,
     };
-    properties.write(disk).await.map_err(|error| failed("writing `meta.properties`", &error))
+    properties
+        .write(disk)
+        .await
+        .map_err(|error| failed("writing `meta.properties`", &error))
 }
 
 /// Removes the bootstrap checkpoint that an interrupted formatting with other voters may have left.
@@ -100,17 +130,20 @@ pub async fn holds_records(disk: &Arc<dyn Disk>) -> Result<bool, MetaLogError> {
 
 /// Finds a file that formatting does not write: a non-empty segment, or a snapshot of the log.
 async fn first_with_records(disk: &Arc<dyn Disk>) -> Result<Option<String>, MetaLogError> {
-    let failed = |error: io::Error| MetaLogError::io(disk.path(), "looking for a metadata log", &error);
+    let failed =
+        |error: io::Error| MetaLogError::io(disk.path(), "looking for a metadata log", &error);
     let entries = match disk.list(names::DIR).await {
         // Kafka's formatter creates no such directory for a broker
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         entries => entries.map_err(failed)?,
     };
+
     for entry in entries {
         let path = format!("{}/{}", names::DIR, entry.name);
         if path.ends_with(".checkpoint") && path != names::bootstrap_checkpoint() {
             return Ok(Some(path));
         }
+
         if base_of(&entry.name, SegmentFile::Log).is_some() {
             let file = disk.open(&path, Open::Read).await.map_err(failed)?;
             if file.len().await.map_err(failed)? > 0 {
@@ -118,5 +151,6 @@ async fn first_with_records(disk: &Arc<dyn Disk>) -> Result<Option<String>, Meta
             }
         }
     }
+
     Ok(None)
 }

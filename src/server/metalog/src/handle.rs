@@ -43,7 +43,8 @@ impl MetaLog {
 
     /// The log start offset.
     pub fn log_start_offset(&self) -> Offset {
-        self.published.read_now(|state| state.view.log_start_offset.offset())
+        self.published
+            .read_now(|state| state.view.log_start_offset.offset())
     }
 
     /// Waits until this node leads.
@@ -75,12 +76,14 @@ impl MetaLog {
     /// The newest high watermark that this node has heard of. Its own log may end earlier. A reader that
     /// reaches it has read everything that was committed at that time.
     pub fn known_high_watermark(&self) -> Option<HighWatermark> {
-        self.published.read_now(|state| state.high_watermark.max(state.quorum.high_watermark))
+        self.published
+            .read_now(|state| state.high_watermark.max(state.quorum.high_watermark))
     }
 
     /// The known endpoints of the leader.
     pub fn leader_endpoints(&self) -> Vec<Endpoint> {
-        self.published.read_now(|state| state.quorum.leader_endpoints.clone())
+        self.published
+            .read_now(|state| state.quorum.leader_endpoints.clone())
     }
 
     /// While this node leads: the previous leader that it followed, if any, and since when that node is
@@ -92,7 +95,10 @@ impl MetaLog {
     /// The state of all replicas. `None` if this node does not lead.
     pub async fn describe(&self) -> Option<QuorumDescription> {
         let (reply, answer) = oneshot::channel();
-        self.incoming.send(Incoming::Describe { reply }).await.ok()?;
+        self.incoming
+            .send(Incoming::Describe { reply })
+            .await
+            .ok()?;
         answer.await.ok()?
     }
 
@@ -101,7 +107,10 @@ impl MetaLog {
     pub(crate) async fn may_add(&self, key: ReplicaKey) -> Result<(), ErrorCode> {
         let (reply, answer) = oneshot::channel();
         let stopped = ErrorCode::NotLeaderOrFollower;
-        self.incoming.send(Incoming::MayAdd { key, reply }).await.map_err(|_| stopped)?;
+        self.incoming
+            .send(Incoming::MayAdd { key, reply })
+            .await
+            .map_err(|_| stopped)?;
         answer.await.unwrap_or(Err(stopped))
     }
 
@@ -110,7 +119,14 @@ impl MetaLog {
     pub async fn upgrade(&self, kraft_version: i16) -> Result<(), ErrorCode> {
         let (reply, answer) = oneshot::channel();
         let stopped = ErrorCode::NotLeaderOrFollower;
-        self.incoming.send(Incoming::Upgrade { kraft_version, reply }).await.map_err(|_| stopped)?;
+        self.incoming
+            .send(Incoming::Upgrade {
+                kraft_version,
+                reply,
+            })
+            .await
+            .map_err(|_| stopped)?;
+
         match answer.await.map_err(|_| stopped)?.response.error {
             ErrorCode::None => Ok(()),
             error => Err(error),
@@ -119,7 +135,13 @@ impl MetaLog {
 
     /// The `kraft.version` in force here, committed or not.
     pub fn kraft_version(&self) -> i16 {
-        self.published.read_now(|state| state.quorum.voters.as_ref().map_or(0, |voters| voters.kraft_version))
+        self.published.read_now(|state| {
+            state
+                .quorum
+                .voters
+                .as_ref()
+                .map_or(0, |voters| voters.kraft_version)
+        })
     }
 
     /// The voters in force here, committed or not. `None` until the log has started.
@@ -136,15 +158,30 @@ impl MetaLog {
         records: Vec<MetadataRecord>,
     ) -> Result<Offset, AppendError> {
         always!(!records.is_empty(), "an append needs at least one record");
-        let values: Vec<Bytes> = records.iter().map(batches::encode).collect::<Result<_, _>>()?;
-        let (bytes, max) = (batches::size_max(&values), self.config.batch_bytes_max);
+        let values: Vec<Bytes> = records
+            .iter()
+            .map(batches::encode)
+            .collect::<Result<_, _>>()?;
+        let bytes = batches::size_max(&values);
+        let max = self.config.batch_bytes_max;
         if bytes > max {
             return Err(AppendError::TooLarge { bytes, max });
         }
+
         let (reply, answer) = oneshot::channel();
-        if self.appends.send(Append { epoch, values, reply }).await.is_err() {
+        if self
+            .appends
+            .send(Append {
+                epoch,
+                values,
+                reply,
+            })
+            .await
+            .is_err()
+        {
             return Err(self.not_leader(epoch));
         }
+
         match answer.await {
             Ok(answer) => answer,
             Err(_) => Err(self.not_leader(epoch)),
@@ -155,7 +192,10 @@ impl MetaLog {
     /// if there will be no answer. Dropping the future does not cancel the request.
     pub async fn ask(&self, request: Request) -> Option<Reply> {
         let (reply, answer) = oneshot::channel();
-        self.incoming.send(Incoming::Request { request, reply }).await.ok()?;
+        self.incoming
+            .send(Incoming::Request { request, reply })
+            .await
+            .ok()?;
         answer.await.ok()
     }
 
@@ -167,8 +207,15 @@ impl MetaLog {
 
     /// Subscribes to all committed records from `from`, in order, and to leadership changes.
     pub fn subscribe(&self, from: Offset) -> MetaSubscription {
-        let (published, directory) = (self.published.clone(), self.directory.clone());
-        MetaSubscription::new(published, self.disk.clone(), directory, from, self.config.read_bytes_max)
+        let published = self.published.clone();
+        let directory = self.directory.clone();
+        MetaSubscription::new(
+            published,
+            self.disk.clone(),
+            directory,
+            from,
+            self.config.read_bytes_max,
+        )
     }
 
     /// Whether a snapshot is due. The component that holds the committed state should call
@@ -187,7 +234,11 @@ impl MetaLog {
         records: impl FnOnce() -> Vec<MetadataRecord> + Send + 'static,
     ) {
         // if the driver is busy or stopped, a later offer serves as well
-        let _ = self.incoming.try_send(Incoming::Snapshot { end, newest, records: Box::new(records) });
+        let _ = self.incoming.try_send(Incoming::Snapshot {
+            end,
+            newest,
+            records: Box::new(records),
+        });
     }
 
     /// The newest snapshot on this node's disk.
@@ -214,6 +265,9 @@ impl MetaLog {
     }
 
     fn not_leader(&self, asked: LeaderEpoch) -> AppendError {
-        AppendError::NotLeader(NotLeader { asked, leadership: self.leadership() })
+        AppendError::NotLeader(NotLeader {
+            asked,
+            leadership: self.leadership(),
+        })
     }
 }

@@ -60,6 +60,6 @@ pub use snapshot::policy::SnapshotConfig;
 pub use subscription::{MetaEvent, MetaSubscription};
 
 pub use milena_quorum::{
-    Endpoint, InvalidVoters, Leadership, NotLeader, ReplicaKey, SnapshotId, Timeouts, Voter, VoterSet,
-    Voters, VotersOrigin,
+    Endpoint, InvalidVoters, Leadership, NotLeader, ReplicaKey, SnapshotId, Timeouts, Voter,
+    VoterSet, Voters, VotersOrigin,
 };

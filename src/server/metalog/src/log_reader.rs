@@ -27,13 +27,24 @@ pub(crate) async fn voters(
     read_bytes_max: usize,
     before: Option<Voters>,
 ) -> Result<(Vec<Voters>, u64), MetaLogError> {
-    let (mut voters, mut bytes_read): (Vec<Voters>, u64) = (before.into_iter().collect(), 0);
+    let mut voters: Vec<Voters> = before.into_iter().collect();
+    let mut bytes_read: u64 = 0;
     let mut kraft_version = voters.last().map_or(0, |voters| voters.kraft_version);
-    let not_formatted = || MetaLogError::NotFormatted { directory: disk.path().to_owned() };
-    let non_empty = |voters: Vec<Voters>, bytes| {
-        if voters.is_empty() { Err(not_formatted()) } else { Ok((voters, bytes)) }
+
+    let not_formatted = || MetaLogError::NotFormatted {
+        directory: disk.path().to_owned(),
     };
-    let Some(view) = view else { return non_empty(voters, 0) };
+    let non_empty = |voters: Vec<Voters>, bytes| {
+        if voters.is_empty() {
+            Err(not_formatted())
+        } else {
+            Ok((voters, bytes))
+        }
+    };
+    let Some(view) = view else {
+        return non_empty(voters, 0);
+    };
+
     let mut at = from.max(view.log_start_offset.offset());
     while at < view.log_end_offset.offset() {
         let before = at;
@@ -41,32 +52,49 @@ pub(crate) async fn voters(
         let mut bytes = read_batches(view, at, view.log_end_offset.offset(), read_bytes_max)
             .await
             .map_err(|error| MetaLogError::read(disk.path(), before, &error))?;
-        while let Some(batch) = Batch::split_first(&mut bytes).map_err(|error| damaged(error.to_string()))? {
+        while let Some(batch) =
+            Batch::split_first(&mut bytes).map_err(|error| damaged(error.to_string()))?
+        {
             at = batch.header.next_offset();
             bytes_read += batch.header.total_len() as u64;
             if !batch.header.attributes.is_control() {
                 continue;
             }
-            let records = batches::read_control_batch(&batch).map_err(|error| damaged(error.to_string()))?;
+
+            let records =
+                batches::read_control_batch(&batch).map_err(|error| damaged(error.to_string()))?;
             for (offset, record) in records {
                 match record {
                     ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
                     ControlRecord::Voters(record) => {
-                        let set = VoterSet::from_wire(&record).map_err(|error| damaged(error.to_string()))?;
-                        voters.push(Voters { set, kraft_version, origin: VotersOrigin::Log(offset) });
+                        let set = VoterSet::from_wire(&record)
+                            .map_err(|error| damaged(error.to_string()))?;
+                        voters.push(Voters {
+                            set,
+                            kraft_version,
+                            origin: VotersOrigin::Log(offset),
+                        });
                     }
                     ControlRecord::LeaderChange(_) => {}
                 }
             }
         }
+
         if at == before {
-            return Err(damaged("a batch is shorter than its header says".to_owned()));
+            return Err(damaged(
+                "a batch is shorter than its header says".to_owned(),
+            ));
         }
     }
-    always!(at >= view.log_end_offset.offset(), "part of the log was not read");
+
+    always!(
+        at >= view.log_end_offset.offset(),
+        "part of the log was not read"
+    );
     if let Some(newest) = voters.last_mut() {
         newest.kraft_version = kraft_version;
     }
+
     non_empty(voters, bytes_read)
 }
 
@@ -84,18 +112,27 @@ pub(crate) async fn read_batches(
 /// The voters in the bootstrap checkpoint; `None` if formatting named none.
 pub(crate) async fn bootstrap_voters(disk: &Arc<dyn Disk>) -> Result<Option<Voters>, MetaLogError> {
     let path = names::bootstrap_checkpoint();
-    let failed = |error: &io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), error);
+    let failed =
+        |error: &io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), error);
     let file = match disk.open(&path, milena_runtime::Open::Read).await {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(failed(&error)),
     };
+
     let len = file.len().await.map_err(|error| failed(&error))?;
     if len > CHECKPOINT_BYTES_MAX {
-        return Err(MetaLogError::damaged(disk.path(), 0, format!("`{path}` has {len} bytes")));
+        return Err(MetaLogError::damaged(
+            disk.path(),
+            0,
+            format!("`{path}` has {len} bytes"),
+        ));
     }
+
     let mut bytes = vec![0; len as usize];
-    file.read_exact_at(0, &mut bytes).await.map_err(|error| failed(&error))?;
+    file.read_exact_at(0, &mut bytes)
+        .await
+        .map_err(|error| failed(&error))?;
     snapshot::read_bootstrap(bytes.into())
         .map_err(|reason| MetaLogError::damaged(disk.path(), 0, format!("`{path}`: {reason}")))
 }

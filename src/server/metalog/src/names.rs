@@ -24,17 +24,26 @@ pub(crate) const PARTIAL_SUFFIX: &str = ".checkpoint.part";
 
 /// The path under which the snapshot `id` is written. `source` distinguishes two writes of the same snapshot.
 pub(crate) fn partial(id: SnapshotId, source: &str) -> String {
-    format!("{DIR}/{:020}-{:010}-{source}{PARTIAL_SUFFIX}", id.end.get(), id.epoch.get())
+    format!(
+        "{DIR}/{:020}-{:010}-{source}{PARTIAL_SUFFIX}",
+        id.end.get(),
+        id.epoch.get()
+    )
 }
 
 /// The id of the snapshot in the file `name`; `None` if it is not a snapshot.
 pub(crate) fn checkpoint_of(name: &str) -> Option<SnapshotId> {
     let (end, epoch) = name.strip_suffix(".checkpoint")?.split_once('-')?;
-    let is_number = |digits: &str, count| digits.len() == count && digits.bytes().all(|b| b.is_ascii_digit());
+    let is_number =
+        |digits: &str, count| digits.len() == count && digits.bytes().all(|b| b.is_ascii_digit());
     if !is_number(end, 20) || !is_number(epoch, 10) {
         return None;
     }
-    Some(SnapshotId { end: Offset(end.parse().ok()?), epoch: LeaderEpoch(epoch.parse().ok()?) })
+
+    Some(SnapshotId {
+        end: Offset(end.parse().ok()?),
+        epoch: LeaderEpoch(epoch.parse().ok()?),
+    })
 }
 
 /// The path of the checkpoint that formatting writes. It covers no records of the log.
@@ -48,20 +57,38 @@ mod tests {
 
     #[test]
     fn names_match_kafka() {
-        assert_eq!(bootstrap_checkpoint(), "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint");
+        assert_eq!(
+            bootstrap_checkpoint(),
+            "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"
+        );
         assert_eq!(
             checkpoint(Offset(1234), LeaderEpoch(56)),
             "__cluster_metadata-0/00000000000000001234-0000000056.checkpoint"
         );
-        let id = SnapshotId { end: Offset(1234), epoch: LeaderEpoch(56) };
-        assert_eq!(checkpoint_of("00000000000000001234-0000000056.checkpoint"), Some(id));
+
+        let id = SnapshotId {
+            end: Offset(1234),
+            epoch: LeaderEpoch(56),
+        };
+        assert_eq!(
+            checkpoint_of("00000000000000001234-0000000056.checkpoint"),
+            Some(id)
+        );
+
         let partial = partial(id, "taken");
-        assert_eq!(partial, "__cluster_metadata-0/00000000000000001234-0000000056-taken.checkpoint.part");
-        for other in
-            [&partial[DIR.len() + 1..], "1234-56.checkpoint", "+0000000000000001234-0000000056.checkpoint"]
-        {
+        assert_eq!(
+            partial,
+            "__cluster_metadata-0/00000000000000001234-0000000056-taken.checkpoint.part"
+        );
+
+        for other in [
+            &partial[DIR.len() + 1..],
+            "1234-56.checkpoint",
+            "+0000000000000001234-0000000056.checkpoint",
+        ] {
             assert_eq!(checkpoint_of(other), None, "{other}");
         }
+
         assert_eq!(TOPIC_ID.to_string(), "AAAAAAAAAAAAAAAAAAAAAQ");
     }
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_machine::Now;
-use milena_quorum::{Description, Endpoint, Peer, ReplicaKey, Request, Response, Timeouts, Voter, VoterSet};
+use milena_quorum::{
+    Description, Endpoint, Peer, ReplicaKey, Request, Response, Timeouts, Voter, VoterSet,
+};
 use milena_runtime::BoxFuture;
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Offset, Timestamp};
@@ -77,15 +79,33 @@ pub struct QuorumDescription {
 /// A message for the driver.
 pub(crate) enum Incoming {
     /// A request from another replica.
-    Request { request: Request, reply: oneshot::Sender<Reply> },
+    Request {
+        request: Request,
+        reply: oneshot::Sender<Reply>,
+    },
     /// A request for the state of all replicas.
-    Describe { reply: oneshot::Sender<Option<QuorumDescription>> },
+    Describe {
+        reply: oneshot::Sender<Option<QuorumDescription>>,
+    },
     /// Asks whether the leader could add a voter, as far as it can tell without contacting that node.
-    MayAdd { key: ReplicaKey, reply: oneshot::Sender<Result<(), ErrorCode>> },
+    MayAdd {
+        key: ReplicaKey,
+        reply: oneshot::Sender<Result<(), ErrorCode>>,
+    },
     /// The controller raises `kraft.version`.
-    Upgrade { kraft_version: i16, reply: oneshot::Sender<Reply> },
+    Upgrade {
+        kraft_version: i16,
+        reply: oneshot::Sender<Reply>,
+    },
     /// Offers a snapshot of the committed state below `end`.
-    Snapshot { end: Offset, newest: Timestamp, records: Records },
+    Snapshot {
+        end: Offset,
+        newest: Timestamp,
+        records: Records,
+    },
     /// The response to a request of this node.
-    Response { correlation: u64, reply: Result<Reply, SendError> },
+    Response {
+        correlation: u64,
+        reply: Result<Reply, SendError>,
+    },
 }

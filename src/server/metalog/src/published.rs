@@ -53,7 +53,8 @@ pub(crate) struct Published {
 impl State {
     /// The end of the committed records.
     pub(crate) fn committed(&self) -> Offset {
-        self.high_watermark.map_or(Offset::ZERO, HighWatermark::offset)
+        self.high_watermark
+            .map_or(Offset::ZERO, HighWatermark::offset)
     }
 
     /// Whether the record at `offset` can no longer be read from the log.
@@ -86,7 +87,11 @@ impl Published {
             failed: None,
             stopped: false,
         };
-        Published { state: rt.shared(state), changed: Signal::new() }
+
+        Published {
+            state: rt.shared(state),
+            changed: Signal::new(),
+        }
     }
 
     /// Reads the state.
@@ -131,14 +136,21 @@ impl Published {
             .with(|state| {
                 let before = (state.leadership.epoch, state.high_watermark);
                 change(state);
-                always!(state.leadership.epoch >= before.0, "the published epoch fell");
-                always!(state.high_watermark >= before.1, "the published high watermark fell");
+                always!(
+                    state.leadership.epoch >= before.0,
+                    "the published epoch fell"
+                );
+                always!(
+                    state.high_watermark >= before.1,
+                    "the published high watermark fell"
+                );
                 always!(
                     state.committed() <= state.view.log_end_offset.offset(),
                     "the published log ends before the high watermark"
                 );
             })
             .await;
+
         self.changed.raise();
     }
 

@@ -48,7 +48,10 @@ pub fn encode(state: ElectionState) -> String {
 
 /// Decodes the file.
 pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
-    let bad = |reason: String| MetaLogError::QuorumState { path: QUORUM_STATE.to_owned(), reason };
+    let bad = |reason: String| MetaLogError::QuorumState {
+        path: QUORUM_STATE.to_owned(),
+        reason,
+    };
     let line: Line = serde_json::from_str(text.lines().next().unwrap_or_default()).map_err(|error| {
         bad(format!(
             "the file is not the expected JSON ({error}); restore it, because a node must not vote twice"
@@ -60,6 +63,7 @@ pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
             line.data_version
         )));
     }
+
     if line.leader_epoch > EPOCH_MAX.get() {
         return Err(bad(format!(
             "no quorum can reach leaderEpoch {}, so the file was edited or corrupted; restore the \
@@ -67,10 +71,14 @@ pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
             line.leader_epoch
         )));
     }
+
     let directory = match &line.voted_directory_id {
-        Some(text) => text.parse().map_err(|error: milena_types::InvalidUuid| bad(error.to_string()))?,
+        Some(text) => text
+            .parse()
+            .map_err(|error: milena_types::InvalidUuid| bad(error.to_string()))?,
         None => Uuid::ZERO,
     };
+
     let data = QuorumStateData {
         leader_id: line.leader_id,
         leader_epoch: line.leader_epoch,
@@ -85,7 +93,11 @@ pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
 pub async fn read(disk: &Arc<dyn Disk>) -> Result<Option<ElectionState>, MetaLogError> {
     match checkpoint::read_text(disk, QUORUM_STATE).await {
         Ok(text) => text.as_deref().map(decode).transpose(),
-        Err(error) => Err(MetaLogError::io(disk.path(), "reading `quorum-state`", &error)),
+        Err(error) => Err(MetaLogError::io(
+            disk.path(),
+            "reading `quorum-state`",
+            &error,
+        )),
     }
 }
 
@@ -103,7 +115,12 @@ mod tests {
 
     #[test]
     fn the_line_matches_kafka() {
-        let led = ElectionState { epoch: LeaderEpoch(1), leader: Some(NodeId(1)), voted: None };
+        let led = ElectionState {
+            epoch: LeaderEpoch(1),
+            leader: Some(NodeId(1)),
+            voted: None,
+        };
+
         // written by Apache Kafka 4.3.1
         let kafkas = r#"{"leaderId":1,"leaderEpoch":1,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}"#;
         assert_eq!(encode(led), kafkas);
@@ -115,19 +132,31 @@ mod tests {
         let voted = ElectionState {
             epoch: LeaderEpoch(3),
             leader: None,
-            voted: Some(ReplicaKey { id: NodeId(2), directory: Uuid::from_entropy(1, 2) }),
+            voted: Some(ReplicaKey {
+                id: NodeId(2),
+                directory: Uuid::from_entropy(1, 2),
+            }),
         };
         assert_eq!(decode(&encode(voted)), Ok(voted));
+
         let old = r#"{"clusterId":"","leaderId":4,"leaderEpoch":2,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":4}],"data_version":0}"#;
         assert_eq!(
             decode(old),
-            Ok(ElectionState { epoch: LeaderEpoch(2), leader: Some(NodeId(4)), voted: None })
+            Ok(ElectionState {
+                epoch: LeaderEpoch(2),
+                leader: Some(NodeId(4)),
+                voted: None
+            })
         );
     }
 
     #[test]
     fn the_highest_epoch_can_be_read() {
-        let last = ElectionState { epoch: milena_quorum::EPOCH_MAX, leader: None, voted: None };
+        let last = ElectionState {
+            epoch: milena_quorum::EPOCH_MAX,
+            leader: None,
+            voted: None,
+        };
         assert_eq!(decode(&encode(last)), Ok(last));
     }
 
@@ -142,7 +171,10 @@ mod tests {
             r#"{"leaderId":1,"leaderEpoch":2147483646,"votedId":-1,"data_version":1}"#,
             r#"{"leaderId":1,"leaderEpoch":1,"votedId":1,"votedDirectoryId":"x","data_version":1}"#,
         ] {
-            assert!(matches!(decode(bad), Err(MetaLogError::QuorumState { .. })), "{bad}");
+            assert!(
+                matches!(decode(bad), Err(MetaLogError::QuorumState { .. })),
+                "{bad}"
+            );
         }
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_quorum::{
-    ChangeVotersRequest, Endpoint, FetchRequest, LogEnd, Peer, ReplicaKey, Request, Response, VoteRequest,
-    Voter,
+    ChangeVotersRequest, Endpoint, FetchRequest, LogEnd, Peer, ReplicaKey, Request, Response,
+    VoteRequest, Voter,
 };
 use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
 use milena_runtime::{BoxFuture, Lane, Runtime, Shared};
@@ -87,7 +87,11 @@ impl RpcPort {
     /// Creates a port without connections.
     pub fn new(runtime: &Runtime, config: RpcPortConfig) -> RpcPort {
         let (runtime, peers) = (runtime.clone(), runtime.shared(BTreeMap::new()));
-        RpcPort(Arc::new(Inner { runtime, config, peers }))
+        RpcPort(Arc::new(Inner {
+            runtime,
+            config,
+            peers,
+        }))
     }
 }
 
@@ -104,14 +108,22 @@ impl RpcPort {
         voter: &Voter,
         leader: (NodeId, LeaderEpoch),
     ) -> Result<(i16, i16), ErrorCode> {
-        let endpoint = self.0.preferred(&voter.endpoints).ok_or(ErrorCode::InvalidRequest)?;
+        let endpoint = self
+            .0
+            .preferred(&voter.endpoints)
+            .ok_or(ErrorCode::InvalidRequest)?;
         let Endpoint { host, port, .. } = endpoint;
         let request = async {
             let client = self.0.connect(endpoint).await?;
             let versions = client.call(&api_versions_request()).await?;
             Ok((versions, self.0.is_voter(&client, voter.key, leader).await?))
         };
-        let answer = self.0.runtime.timeout(self.0.config.request_timeout, request).await;
+        let answer = self
+            .0
+            .runtime
+            .timeout(self.0.config.request_timeout, request)
+            .await;
+
         let (versions, is_voter) = match answer {
             Ok(Ok(answer)) => answer,
             Ok(Err::<_, RequestError>(error)) => {
@@ -120,12 +132,19 @@ impl RpcPort {
             }
             Err(_) => return Err(ErrorCode::RequestTimedOut),
         };
+
         if !is_voter {
             tracing::warn!(host, port, voter = %voter.key.id, "another node answers at the address of a new voter");
             return Err(ErrorCode::InvalidVoterKey);
         }
-        let feature = versions.supported_features.iter().find(|feature| feature.name == *KRAFT_VERSION);
-        feature.map(|feature| (feature.min_version, feature.max_version)).ok_or(ErrorCode::InvalidRequest)
+
+        let feature = versions
+            .supported_features
+            .iter()
+            .find(|feature| feature.name == *KRAFT_VERSION);
+        feature
+            .map(|feature| (feature.min_version, feature.max_version))
+            .ok_or(ErrorCode::InvalidRequest)
     }
 }
 
@@ -147,15 +166,21 @@ impl QuorumPort for RpcPort {
         let inner = self.0.clone();
         Box::pin(async move {
             let endpoint = inner.preferred(&endpoints).cloned();
-            let answer =
-                inner.runtime.timeout(inner.config.request_timeout, inner.ask(endpoint.as_ref(), request));
+            let answer = inner.runtime.timeout(
+                inner.config.request_timeout,
+                inner.ask(endpoint.as_ref(), request),
+            );
+
             let (error, reason) = match answer.await {
                 Ok(Ok(reply)) => return Ok(reply),
                 Ok(Err(RequestError::Rpc(error))) if error.is_refused() => {
                     (SendError::Refused, error.to_string())
                 }
                 Ok(Err(error)) => (SendError::Lost, error.to_string()),
-                Err(_) => (SendError::Lost, format!("no answer within {:?}", inner.config.request_timeout)),
+                Err(_) => (
+                    SendError::Lost,
+                    format!("no answer within {:?}", inner.config.request_timeout),
+                ),
             };
             inner.log_failure(endpoint.as_ref(), &reason).await;
             Err(error)
@@ -165,12 +190,17 @@ impl QuorumPort for RpcPort {
 
 impl Inner {
     fn context(&self) -> Context<'_> {
-        Context { cluster_id: &self.config.cluster_id, listener: &self.config.listener }
+        Context {
+            cluster_id: &self.config.cluster_id,
+            listener: &self.config.listener,
+        }
     }
 
     /// The endpoint to use: that of the listener between controllers, otherwise the first one.
     fn preferred<'e>(&self, endpoints: &'e [Endpoint]) -> Option<&'e Endpoint> {
-        let named = endpoints.iter().find(|endpoint| endpoint.name == self.config.listener);
+        let named = endpoints
+            .iter()
+            .find(|endpoint| endpoint.name == self.config.listener);
         named.or(endpoints.first())
     }
 
@@ -180,10 +210,13 @@ impl Inner {
             tracing::debug!(reason, "a controller has no known endpoint");
             return;
         };
+
         let address = (host.clone(), *port);
         let before = self.remember(address, PeerState::Failing).await;
         match before {
-            Some(PeerState::Failing) => tracing::debug!(host, port, reason, "a controller does not answer"),
+            Some(PeerState::Failing) => {
+                tracing::debug!(host, port, reason, "a controller does not answer")
+            }
             _ => tracing::warn!(
                 host,
                 port,
@@ -207,10 +240,16 @@ impl Inner {
         {
             return Ok(client);
         }
+
         let client = self.connect(endpoint).await?;
         if let Some(PeerState::Failing) = self.peers.with(|peers| peers.remove(&address)).await {
-            tracing::info!(host = endpoint.host, port = endpoint.port, "a controller answers again");
+            tracing::info!(
+                host = endpoint.host,
+                port = endpoint.port,
+                "a controller answers again"
+            );
         }
+
         Ok(client)
     }
 
@@ -239,13 +278,23 @@ impl Inner {
             .await
     }
 
-    async fn ask(&self, endpoint: Option<&Endpoint>, request: Request) -> Result<Reply, RequestError> {
+    async fn ask(
+        &self,
+        endpoint: Option<&Endpoint>,
+        request: Request,
+    ) -> Result<Reply, RequestError> {
         let endpoint = endpoint.ok_or(RequestError::NoAddress)?;
         let client = self.client(endpoint).await?;
         let reply = self.ask_over(&client, request).await;
+
         if client.broken().is_none() {
-            self.remember((endpoint.host.clone(), endpoint.port), PeerState::Connected(client)).await;
+            self.remember(
+                (endpoint.host.clone(), endpoint.port),
+                PeerState::Connected(client),
+            )
+            .await;
         }
+
         reply
     }
 
@@ -254,32 +303,50 @@ impl Inner {
         let response = match request {
             Request::Vote(request) => self.vote(client, &request).await?,
             Request::BeginQuorumEpoch(request) => {
-                let request = |version| wire::begin_epoch::request_to_wire(context, version, &request);
+                let request =
+                    |version| wire::begin_epoch::request_to_wire(context, version, &request);
                 wire::begin_epoch::response_from_wire(context, &call(client, request).await?)?
             }
             Request::EndQuorumEpoch(request) => {
-                let request = |version| wire::end_epoch::request_to_wire(context, version, &request);
+                let request =
+                    |version| wire::end_epoch::request_to_wire(context, version, &request);
                 wire::end_epoch::response_from_wire(context, &call(client, request).await?)?
             }
             Request::Fetch(request) => return self.fetch(client, &request).await,
             Request::FetchSnapshot(request) => {
                 let max_bytes = self.config.fetch_limits.max_bytes;
-                let request =
-                    |version| wire::fetch_snapshot::request_to_wire(context, version, &request, max_bytes);
-                return Ok(wire::fetch_snapshot::response_from_wire(context, call(client, request).await?)?);
+                let request = |version| {
+                    wire::fetch_snapshot::request_to_wire(context, version, &request, max_bytes)
+                };
+                return Ok(wire::fetch_snapshot::response_from_wire(
+                    context,
+                    call(client, request).await?,
+                )?);
             }
             Request::ChangeVoters(request) => self.change_voters(client, &request).await?,
         };
-        Ok(Reply { response, records: Bytes::new() })
+
+        Ok(Reply {
+            response,
+            records: Bytes::new(),
+        })
     }
 
-    async fn vote(&self, client: &RpcClient, request: &VoteRequest) -> Result<Response, RequestError> {
+    async fn vote(
+        &self,
+        client: &RpcClient,
+        request: &VoteRequest,
+    ) -> Result<Response, RequestError> {
         let version = client.versions().pick::<WireVoteRequest>()?;
         if request.pre_vote && version < wire::vote::PRE_VOTE_SINCE {
             return Err(RequestError::NoPreVote(version));
         }
+
         let request = wire::vote::request_to_wire(self.context(), version, request);
-        Ok(wire::vote::response_from_wire(self.context(), &client.call_at(version, &request).await?)?)
+        Ok(wire::vote::response_from_wire(
+            self.context(),
+            &client.call_at(version, &request).await?,
+        )?)
     }
 
     /// Whether the peer is `voter`. Sends a pre-vote request that cannot change anything: a replica rejects
@@ -292,11 +359,18 @@ impl Inner {
     ) -> Result<bool, RequestError> {
         let request = VoteRequest {
             voter: Some(voter),
-            candidate: ReplicaKey { id: leader, directory: DirectoryId::ZERO },
+            candidate: ReplicaKey {
+                id: leader,
+                directory: DirectoryId::ZERO,
+            },
             epoch,
-            log: LogEnd { end: Offset::ZERO, epoch: LeaderEpoch(0) },
+            log: LogEnd {
+                end: Offset::ZERO,
+                epoch: LeaderEpoch(0),
+            },
             pre_vote: true,
         };
+
         match self.vote(client, &request).await {
             Ok(response) => match response.error {
                 ErrorCode::None => Ok(true),
@@ -311,13 +385,22 @@ impl Inner {
         }
     }
 
-    async fn fetch(&self, client: &RpcClient, request: &FetchRequest) -> Result<Reply, RequestError> {
+    async fn fetch(
+        &self,
+        client: &RpcClient,
+        request: &FetchRequest,
+    ) -> Result<Reply, RequestError> {
         let version = client.versions().pick::<WireFetchRequest>()?;
         if version < fetch::OLDEST {
             return Err(RequestError::OldFetch(version));
         }
-        let request = fetch::request_to_wire(self.context(), version, request, self.config.fetch_limits);
-        Ok(fetch::response_from_wire(self.context(), client.call_at(version, &request).await?)?)
+
+        let request =
+            fetch::request_to_wire(self.context(), version, request, self.config.fetch_limits);
+        Ok(fetch::response_from_wire(
+            self.context(),
+            client.call_at(version, &request).await?,
+        )?)
     }
 
     async fn change_voters(
@@ -326,19 +409,25 @@ impl Inner {
         request: &ChangeVotersRequest,
     ) -> Result<Response, RequestError> {
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
+
         // the responses to Add and Remove have no epoch
         let epoch = request.epoch.unwrap_or(LeaderEpoch(0));
-        Ok(match wire::voters::request_to_wire(self.context(), request, timeout_ms) {
-            wire::voters::WireRequest::Add(request) => {
-                wire::voters::response_from_wire(client.call(&request).await?.error_code, epoch)
-            }
-            wire::voters::WireRequest::Remove(request) => {
-                wire::voters::response_from_wire(client.call(&request).await?.error_code, epoch)
-            }
-            wire::voters::WireRequest::Update(request) => {
-                wire::voters::update_response_from_wire(self.context(), &client.call(&request).await?)
-            }
-        })
+        Ok(
+            match wire::voters::request_to_wire(self.context(), request, timeout_ms) {
+                wire::voters::WireRequest::Add(request) => {
+                    wire::voters::response_from_wire(client.call(&request).await?.error_code, epoch)
+                }
+                wire::voters::WireRequest::Remove(request) => {
+                    wire::voters::response_from_wire(client.call(&request).await?.error_code, epoch)
+                }
+                wire::voters::WireRequest::Update(request) => {
+                    wire::voters::update_response_from_wire(
+                        self.context(),
+                        &client.call(&request).await?,
+                    )
+                }
+            },
+        )
     }
 }
 

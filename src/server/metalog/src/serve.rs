@@ -34,11 +34,19 @@ pub fn supports(key: ApiKey) -> Option<RangeInclusive<i16>> {
 /// records. `port` sends requests to other replicas.
 pub async fn serve(metalog: &MetaLog, port: &RpcPort, request: Request) -> RpcReply {
     let answered = answer(metalog, port, &request).await;
-    answered.unwrap_or_else(|error| RpcReply::Close { reason: format!("a request cannot be read: {error}") })
+    answered.unwrap_or_else(|error| RpcReply::Close {
+        reason: format!("a request cannot be read: {error}"),
+    })
 }
 
-async fn answer(metalog: &MetaLog, port: &RpcPort, request: &Request) -> Result<RpcReply, DecodeError> {
-    let (version, ticket, context) = (request.version, request.ticket(), port.context());
+async fn answer(
+    metalog: &MetaLog,
+    port: &RpcPort,
+    request: &Request,
+) -> Result<RpcReply, DecodeError> {
+    let version = request.version;
+    let ticket = request.ticket();
+    let context = port.context();
     Ok(match request.key {
         ApiKey::Vote => {
             let request = vote::request_from_wire(context, &decode(request)?);
@@ -47,18 +55,28 @@ async fn answer(metalog: &MetaLog, port: &RpcPort, request: &Request) -> Result<
         }
         ApiKey::BeginQuorumEpoch => {
             let request = begin_epoch::request_from_wire(context, &decode(request)?);
-            let to_wire = |reply: Reply| begin_epoch::response_to_wire(context, version, &reply.response);
-            exchange(metalog, ticket, request, begin_epoch::error_response, to_wire).await
+            let to_wire =
+                |reply: Reply| begin_epoch::response_to_wire(context, version, &reply.response);
+            exchange(
+                metalog,
+                ticket,
+                request,
+                begin_epoch::error_response,
+                to_wire,
+            )
+            .await
         }
         ApiKey::EndQuorumEpoch => {
             let request = end_epoch::request_from_wire(context, &decode(request)?);
-            let to_wire = |reply: Reply| end_epoch::response_to_wire(context, version, &reply.response);
+            let to_wire =
+                |reply: Reply| end_epoch::response_to_wire(context, version, &reply.response);
             exchange(metalog, ticket, request, end_epoch::error_response, to_wire).await
         }
         ApiKey::Fetch => {
             let request = fetch::request_from_wire(context, version, &decode(request)?);
-            let to_wire =
-                |reply: Reply| fetch::response_to_wire(context, version, reply, metalog.log_start_offset());
+            let to_wire = |reply: Reply| {
+                fetch::response_to_wire(context, version, reply, metalog.log_start_offset())
+            };
             exchange(metalog, ticket, request, fetch::error_response, to_wire).await
         }
         ApiKey::FetchSnapshot => {
@@ -69,7 +87,15 @@ async fn answer(metalog: &MetaLog, port: &RpcPort, request: &Request) -> Result<
                 reply.records.truncate(max_bytes);
                 fetch_snapshot::response_to_wire(context, version, reply)
             };
-            exchange(metalog, ticket, request, fetch_snapshot::error_response, to_wire).await
+
+            exchange(
+                metalog,
+                ticket,
+                request,
+                fetch_snapshot::error_response,
+                to_wire,
+            )
+            .await
         }
         ApiKey::DescribeQuorum => {
             let request: DescribeQuorumRequest = decode(request)?;
@@ -79,19 +105,34 @@ async fn answer(metalog: &MetaLog, port: &RpcPort, request: &Request) -> Result<
             let request: AddRaftVoterRequest = decode(request)?;
             let request = add_voter_request(metalog, port, &request).await;
             let respond = |error| voters::add_response(error, voters::error_message(error));
-            exchange(metalog, ticket, request, respond, |reply| respond(reply.response.error)).await
+            exchange(metalog, ticket, request, respond, |reply| {
+                respond(reply.response.error)
+            })
+            .await
         }
         ApiKey::RemoveRaftVoter => {
             let request = voters::remove_from_wire(context, &decode(request)?);
             let respond = |error| voters::remove_response(error, voters::error_message(error));
-            exchange(metalog, ticket, request, respond, |reply| respond(reply.response.error)).await
+            exchange(metalog, ticket, request, respond, |reply| {
+                respond(reply.response.error)
+            })
+            .await
         }
         ApiKey::UpdateRaftVoter => {
             let request = voters::update_from_wire(context, &decode(request)?);
             let to_wire = |reply: Reply| voters::update_response_to_wire(context, &reply.response);
-            exchange(metalog, ticket, request, voters::update_error_response, to_wire).await
+            exchange(
+                metalog,
+                ticket,
+                request,
+                voters::update_error_response,
+                to_wire,
+            )
+            .await
         }
-        other => RpcReply::Close { reason: format!("{other:?} is not an API of the metadata log") },
+        other => RpcReply::Close {
+            reason: format!("{other:?} is not an API of the metadata log"),
+        },
     })
 }
 
@@ -103,6 +144,7 @@ async fn describe(
     if let Err(error) = describe_quorum::check_request(request) {
         return describe_quorum::error_response(request, error);
     }
+
     match metalog.describe().await {
         Some(description) => {
             describe_quorum::response_to_wire(&description, metalog.node_id().get(), version)
@@ -120,12 +162,18 @@ async fn add_voter_request(
     request: &AddRaftVoterRequest,
 ) -> Result<CoreRequest, ErrorCode> {
     let without_versions = voters::add_from_wire(port.context(), request, (0, 0))?;
-    let CoreRequest::ChangeVoters(ChangeVotersRequest { change: Change::Add(voter), .. }) = &without_versions
+    let CoreRequest::ChangeVoters(ChangeVotersRequest {
+        change: Change::Add(voter),
+        ..
+    }) = &without_versions
     else {
         unreachable!("invariant broken: AddRaftVoter becomes another change");
     };
+
     metalog.may_add(voter.key).await?;
-    let versions = port.kraft_versions(voter, (metalog.node_id(), metalog.leadership().epoch)).await?;
+    let versions = port
+        .kraft_versions(voter, (metalog.node_id(), metalog.leadership().epoch))
+        .await?;
     voters::add_from_wire(port.context(), request, versions)
 }
 
@@ -146,7 +194,11 @@ async fn exchange<M: Message>(
         Ok(request) => match metalog.ask(request).await {
             Some(reply) => to_wire(reply),
             // no error code fits, so the sender must retry here or at another replica
-            None => return RpcReply::Close { reason: "the metadata log does not answer".to_owned() },
+            None => {
+                return RpcReply::Close {
+                    reason: "the metadata log does not answer".to_owned(),
+                };
+            }
         },
     };
     RpcReply::of(ticket, &message)

@@ -56,10 +56,22 @@ impl MetaLog {
         peers: Option<Peers>,
     ) -> Result<MetaLog, MetaLogError> {
         // log segments are deleted only when a snapshot covers them
-        config.log.retention = Retention { delete: false, ms: -1, bytes: -1 };
-        let DiskState { setup, snapshots, obsolete, restart_at, voters, bytes_since } =
-            inspect(disk, points, &config, peers.as_ref()).await?;
+        config.log.retention = Retention {
+            delete: false,
+            ms: -1,
+            bytes: -1,
+        };
+
+        let DiskState {
+            setup,
+            snapshots,
+            obsolete,
+            restart_at,
+            voters,
+            bytes_since,
+        } = inspect(disk, points, &config, peers.as_ref()).await?;
         let expected_end = setup.log;
+
         let setup = match &peers {
             Some(peers) => with_peers(setup, peers, rt),
             None => {
@@ -71,6 +83,7 @@ impl MetaLog {
         if peers.is_some() {
             make_directory(disk).await?;
         }
+
         let mut log = open(rt, disk, points, &config).await?;
         let failed = |what| move |error| MetaLogError::log(disk.path(), what, &error);
         if let Some(end) = restart_at {
@@ -78,13 +91,21 @@ impl MetaLog {
                 .await
                 .map_err(failed("moving the log to the end of a snapshot"))?;
         }
+
         check_end(&log, expected_end).map_err(failed("reading the log"))?;
         if let Err(error) = snapshot::files::remove(disk, &obsolete).await {
             tracing::warn!(%error, "unfinished or obsolete metadata snapshots could not be deleted; the next start tries again");
         }
+
         let trigger = SnapshotTrigger::new(bytes_since, rt.now().monotonic);
         let snapshots = Snapshots::new(snapshots, voters, trigger);
-        let published = Arc::new(Published::new(rt, quorum.leadership(), log.view(), snapshots.newest()));
+        let published = Arc::new(Published::new(
+            rt,
+            quorum.leadership(),
+            log.view(),
+            snapshots.newest(),
+        ));
+
         let inbox = Inbox::new(rt);
         let (sender, appends) = sync::mpsc::channel(APPENDS_WAITING_MAX);
         let (incoming_sender, incoming) = sync::mpsc::channel(INCOMING_WAITING_MAX);
@@ -95,7 +116,12 @@ impl MetaLog {
             quorum,
             log,
             committer,
-            quorum_state: QuorumStateWriter::start(rt, disk.clone(), points.reserve().clone(), inbox.clone()),
+            quorum_state: QuorumStateWriter::start(
+                rt,
+                disk.clone(),
+                points.reserve().clone(),
+                inbox.clone(),
+            ),
             reserve: points.reserve().clone(),
             inbox: inbox.clone(),
             appends,
@@ -108,10 +134,20 @@ impl MetaLog {
             uncommitted: Uncommitted::default(),
         };
         rt.spawn(Lane::Control, "metalog", driver.run());
+
         let directory = disk.path().into();
         let incoming = incoming_sender;
-        let (config, disk) = (Arc::new(config), disk.clone());
-        Ok(MetaLog { published, appends: sender, incoming, inbox, config, disk, directory })
+        let config = Arc::new(config);
+        let disk = disk.clone();
+        Ok(MetaLog {
+            published,
+            appends: sender,
+            incoming,
+            inbox,
+            config,
+            disk,
+            directory,
+        })
     }
 }
 
@@ -140,28 +176,59 @@ async fn inspect(
 ) -> Result<DiskState, MetaLogError> {
     let directory = disk.path().to_owned();
     let configured = peers.map(configured_voters).transpose()?;
+
     match disk.list(names::DIR).await {
         Ok(_) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             // like Kafka's formatter, ours creates no metadata log directory when it names no voters
-            let Some(voters) = configured else { return Err(MetaLogError::NotFormatted { directory }) };
+            let Some(voters) = configured else {
+                return Err(MetaLogError::NotFormatted { directory });
+            };
+
             let setup = Setup::new(config.local, voters.clone());
-            let (snapshots, obsolete) = (Vec::new(), Vec::new());
-            let (restart_at, voters, bytes_since) = (None, vec![voters], 0);
-            return Ok(DiskState { setup, snapshots, obsolete, restart_at, voters, bytes_since });
+            let snapshots = Vec::new();
+            let obsolete = Vec::new();
+            let restart_at = None;
+            let voters = vec![voters];
+            let bytes_since = 0;
+            return Ok(DiskState {
+                setup,
+                snapshots,
+                obsolete,
+                restart_at,
+                voters,
+                bytes_since,
+            });
         }
-        Err(error) => return Err(MetaLogError::io(&directory, "listing `__cluster_metadata-0`", &error)),
+        Err(error) => {
+            return Err(MetaLogError::io(
+                &directory,
+                "listing `__cluster_metadata-0`",
+                &error,
+            ));
+        }
     }
+
     let saved = quorum_state::read(disk).await?;
     let view = Log::inspect(disk, names::DIR, config.log)
         .await
         .map_err(|error| MetaLogError::log(&directory, "reading the log", &error))?;
-    let own_start = view.as_ref().map_or(Offset::ZERO, |view| view.log_start_offset.offset());
-    let start = points.log_starts().get(names::DIR).unwrap_or(Offset::ZERO).max(own_start);
-    let ValidSnapshots { snapshots, obsolete, voters: snapshot_voters } =
-        valid_snapshots(disk, start).await?;
+    let own_start = view
+        .as_ref()
+        .map_or(Offset::ZERO, |view| view.log_start_offset.offset());
+    let start = points
+        .log_starts()
+        .get(names::DIR)
+        .unwrap_or(Offset::ZERO)
+        .max(own_start);
+    let ValidSnapshots {
+        snapshots,
+        obsolete,
+        voters: snapshot_voters,
+    } = valid_snapshots(disk, start).await?;
     let newest = snapshots.last().map(|snapshot| snapshot.id);
     let mut log = log_end(view.as_ref(), start, &snapshots);
+
     // after a crash, the log may end before a snapshot that the leader sent (KIP-630)
     let ahead = newest.filter(|id| (id.epoch, id.end) > (log.epoch, log.end));
     let before = match snapshot_voters {
@@ -174,18 +241,28 @@ async fn inspect(
     };
     let (voters, bytes_since) =
         log_reader::voters(disk, readable, from, config.read_bytes_max, before).await?;
+
     let mut epochs = epochs(view.as_ref(), start, log.end);
     let mut log_start = start;
     if let Some(id) = ahead {
-        log = LogEnd { end: id.end, epoch: id.epoch };
-        (epochs, log_start) = (EpochStarts::default(), id.end);
+        log = LogEnd {
+            end: id.end,
+            epoch: id.epoch,
+        };
+        epochs = EpochStarts::default();
+        log_start = id.end;
     }
+
     let mut earlier_voters = voters.clone();
     let Some(newest_voters) = earlier_voters.pop() else {
         return Err(MetaLogError::NotFormatted { directory });
     };
-    let snapshot_range =
-        snapshots.first().zip(snapshots.last()).map(|(oldest, newest)| (oldest.id, newest.id));
+
+    let snapshot_range = snapshots
+        .first()
+        .zip(snapshots.last())
+        .map(|(oldest, newest)| (oldest.id, newest.id));
+
     let setup = Setup {
         saved,
         log,
@@ -195,7 +272,15 @@ async fn inspect(
         snapshots: snapshot_range,
         ..Setup::new(config.local, newest_voters)
     };
-    Ok(DiskState { setup, snapshots, obsolete, restart_at: ahead.map(|id| id.end), voters, bytes_since })
+
+    Ok(DiskState {
+        setup,
+        snapshots,
+        obsolete,
+        restart_at: ahead.map(|id| id.end),
+        voters,
+        bytes_since,
+    })
 }
 
 /// The snapshots with which a node starts.
@@ -210,17 +295,25 @@ struct ValidSnapshots {
 
 /// The valid snapshots on the disk that end at or after `start`, the start of the log. A corrupted snapshot
 /// is skipped when an older one and the log hold the same records.
-async fn valid_snapshots(disk: &Arc<dyn Disk>, start: Offset) -> Result<ValidSnapshots, MetaLogError> {
+async fn valid_snapshots(
+    disk: &Arc<dyn Disk>,
+    start: Offset,
+) -> Result<ValidSnapshots, MetaLogError> {
     let failed = |error: io::Error| MetaLogError::io(disk.path(), "reading the snapshots", &error);
     let (ids, mut obsolete) = snapshot::files::list(disk).await.map_err(failed)?;
-    let (mut snapshots, mut voters): (Vec<StoredSnapshot>, Option<Voters>) = (Vec::new(), None);
+    let mut snapshots: Vec<StoredSnapshot> = Vec::new();
+    let mut voters: Option<Voters> = None;
     for id in ids.into_iter().rev() {
         let path = names::checkpoint(id.end, id.epoch);
         if id.end < start {
             obsolete.push(path);
             continue;
         }
-        match snapshot::files::read(disk, &path, id).await.map_err(failed)? {
+
+        match snapshot::files::read(disk, &path, id)
+            .await
+            .map_err(failed)?
+        {
             Ok((snapshot, contents)) => {
                 if snapshots.is_empty() {
                     voters = contents.voters;
@@ -229,26 +322,41 @@ async fn valid_snapshots(disk: &Arc<dyn Disk>, start: Offset) -> Result<ValidSna
             }
             Err(reason) => {
                 sometimes!("metalog: a corrupted snapshot was skipped");
-                tracing::error!(path, reason, "a metadata snapshot is corrupted and is skipped");
+                tracing::error!(
+                    path,
+                    reason,
+                    "a metadata snapshot is corrupted and is skipped"
+                );
             }
         }
     }
+
     if start > Offset::ZERO && snapshots.is_empty() {
         let reason = "the log starts there, and no snapshot of the earlier records can be read";
         return Err(MetaLogError::damaged(disk.path(), start.get(), reason));
     }
+
     snapshots.reverse();
-    Ok(ValidSnapshots { snapshots, obsolete, voters })
+    Ok(ValidSnapshots {
+        snapshots,
+        obsolete,
+        voters,
+    })
 }
 
 /// The voters when the disk names none: the configured ones, or an unknown set for a node that will join a
 /// quorum.
 fn configured_voters(peers: &Peers) -> Result<Voters, MetaLogError> {
-    let set = match peers.configured.is_empty() {
-        true => VoterSet::unknown(),
-        false => VoterSet::new(peers.configured.clone())?,
+    let set = if peers.configured.is_empty() {
+        VoterSet::unknown()
+    } else {
+        VoterSet::new(peers.configured.clone())?
     };
-    Ok(Voters { set, kraft_version: 0, origin: VotersOrigin::Bootstrap })
+    Ok(Voters {
+        set,
+        kraft_version: 0,
+        origin: VotersOrigin::Bootstrap,
+    })
 }
 
 /// Creates the directory of the log if formatting did not.
@@ -262,8 +370,22 @@ async fn make_directory(disk: &Arc<dyn Disk>) -> Result<(), MetaLogError> {
 }
 
 fn with_peers(setup: Setup, peers: &Peers, rt: &Runtime) -> Setup {
-    let Peers { endpoints, bootstrap, timeouts, auto_join, .. } = peers.clone();
-    Setup { endpoints, bootstrap, timeouts, auto_join, seed: rt.entropy.next_u64(), ..setup }
+    let Peers {
+        endpoints,
+        bootstrap,
+        timeouts,
+        auto_join,
+        ..
+    } = peers.clone();
+
+    Setup {
+        endpoints,
+        bootstrap,
+        timeouts,
+        auto_join,
+        seed: rt.entropy.next_u64(),
+        ..setup
+    }
 }
 
 /// Moves the log to `end`, the end of its snapshot. A crash came after that snapshot of the leader was stored
@@ -288,20 +410,32 @@ async fn restart_at_snapshot(
 fn check_end(log: &Log, expected: LogEnd) -> Result<(), LogError> {
     let view = log.view();
     let end = view.log_end_offset.offset();
+
     // a log without batches ends in the epoch of its snapshot
-    let own = view.latest_epoch().filter(|_| view.log_start_offset.offset() < end);
-    let opened = LogEnd { end, epoch: own.unwrap_or(expected.epoch) };
+    let own = view
+        .latest_epoch()
+        .filter(|_| view.log_start_offset.offset() < end);
+    let opened = LogEnd {
+        end,
+        epoch: own.unwrap_or(expected.epoch),
+    };
     if opened == expected {
         return Ok(());
     }
+
     if opened.end < expected.end {
         // the kernel may serve pages whose write failed until it drops them: those records were never on the
         // disk
         let error = io::Error::other(
             "the end of the log has disappeared since the last read: the disk did not store it",
         );
-        return Err(LogError::Io { dir: names::DIR.to_owned(), what: "opening it failed", error });
+        return Err(LogError::Io {
+            dir: names::DIR.to_owned(),
+            what: "opening it failed",
+            error,
+        });
     }
+
     Err(LogError::Damaged {
         dir: names::DIR.to_owned(),
         offset: expected.end,
@@ -313,18 +447,34 @@ fn check_end(log: &Log, expected: LogEnd) -> Result<(), LogError> {
 fn epochs(view: Option<&LogView>, start: Offset, end: Offset) -> EpochStarts {
     let mut known = view.map(|view| view.epochs().clone()).unwrap_or_default();
     known.truncate_from_start(start);
+
     // without batches, the snapshot is the only source of epochs
     known.truncate_from_end(end);
-    EpochStarts::new(known.entries().iter().map(|entry| (entry.epoch, entry.start)))
+    EpochStarts::new(
+        known
+            .entries()
+            .iter()
+            .map(|entry| (entry.epoch, entry.start)),
+    )
 }
 
 /// The end of a log that starts at `start`: the end of its snapshot or of its last batch. Batches below the
 /// start do not count.
 fn log_end(view: Option<&LogView>, start: Offset, snapshots: &[StoredSnapshot]) -> LogEnd {
-    let end = view.map_or(Offset::ZERO, |view| view.log_end_offset.offset()).max(start);
-    let covered = snapshots.iter().find(|snapshot| snapshot.id.end == end).map(|snapshot| snapshot.id.epoch);
-    let own = view.filter(|view| view.log_end_offset.offset() == end).and_then(LogView::latest_epoch);
-    LogEnd { end, epoch: covered.or(own).unwrap_or(LeaderEpoch(0)) }
+    let end = view
+        .map_or(Offset::ZERO, |view| view.log_end_offset.offset())
+        .max(start);
+    let covered = snapshots
+        .iter()
+        .find(|snapshot| snapshot.id.end == end)
+        .map(|snapshot| snapshot.id.epoch);
+    let own = view
+        .filter(|view| view.log_end_offset.offset() == end)
+        .and_then(LogView::latest_epoch);
+    LogEnd {
+        end,
+        epoch: covered.or(own).unwrap_or(LeaderEpoch(0)),
+    }
 }
 
 /// Recovers the log, or creates it in a directory that was only formatted. A full disk must not prevent a
@@ -346,7 +496,8 @@ async fn open(
                 space::make_room(rt, points.reserve()).await;
             }
             opened => {
-                return opened.map_err(|(what, error)| MetaLogError::log(disk.path(), what, &error));
+                return opened
+                    .map_err(|(what, error)| MetaLogError::log(disk.path(), what, &error));
             }
         }
     }

@@ -102,10 +102,17 @@ impl MetaSubscription {
                 self.reported = Some(leadership);
                 return Some(MetaEvent::Leadership(leadership));
             }
+
             if let Some(event) = self.ready.pop_front() {
-                let MetaEvent::Committed { base_offset, last_offset, .. } = &event else {
+                let MetaEvent::Committed {
+                    base_offset,
+                    last_offset,
+                    ..
+                } = &event
+                else {
                     continue;
                 };
+
                 always!(
                     *base_offset == self.next,
                     "the next event starts at {base_offset} instead of {}",
@@ -114,6 +121,7 @@ impl MetaSubscription {
                 self.next = last_offset.next();
                 return Some(event);
             }
+
             match published.wait(|state| self.step(state)).await {
                 Step::ReportLeadership => {}
                 Step::End => return None,
@@ -155,14 +163,18 @@ impl MetaSubscription {
         if self.unreported(state).is_some() {
             return Some(Step::ReportLeadership);
         }
+
         let committed = state.committed();
         let is_deleted = state.is_deleted(self.next);
         if is_deleted || self.next == Offset::ZERO {
-            let ahead = state.snapshot.filter(|id| id.end > self.next && id.end <= committed);
+            let ahead = state
+                .snapshot
+                .filter(|id| id.end > self.next && id.end <= committed);
             if ahead.is_some() || is_deleted {
                 return ahead.map(Step::LoadSnapshot);
             }
         }
+
         (committed > self.next).then(|| Step::Read(state.view.clone(), committed))
     }
 
@@ -171,57 +183,101 @@ impl MetaSubscription {
         let path = names::checkpoint(id.end, id.epoch);
         match snapshot::files::read(&self.disk, &path, id).await {
             Ok(Ok((_, contents))) => {
-                let (records, append_time) = (contents.records, contents.newest);
-                Ok(Some(MetaEvent::Snapshot { id, records, append_time }))
+                let records = contents.records;
+                let append_time = contents.newest;
+                Ok(Some(MetaEvent::Snapshot {
+                    id,
+                    records,
+                    append_time,
+                }))
             }
-            Ok(Err(reason)) => {
-                Err(MetaLogError::damaged(&self.directory, id.end.get(), format!("`{path}`: {reason}")))
-            }
+            Ok(Err(reason)) => Err(MetaLogError::damaged(
+                &self.directory,
+                id.end.get(),
+                format!("`{path}`: {reason}"),
+            )),
             Err(error)
                 if error.kind() == io::ErrorKind::NotFound
-                    && self.published.read(|state| state.snapshot != Some(id)).await =>
+                    && self
+                        .published
+                        .read(|state| state.snapshot != Some(id))
+                        .await =>
             {
                 Ok(None)
             }
-            Err(error) => Err(MetaLogError::io(&self.directory, format!("reading `{path}`"), &error)),
+            Err(error) => Err(MetaLogError::io(
+                &self.directory,
+                format!("reading `{path}`"),
+                &error,
+            )),
         }
     }
 
     /// Reads committed batches from `next`.
-    async fn read(&self, view: &LogView, below: Offset) -> Result<VecDeque<MetaEvent>, MetaLogError> {
-        let damaged = |reason: String| MetaLogError::damaged(&self.directory, self.next.get(), reason);
+    async fn read(
+        &self,
+        view: &LogView,
+        below: Offset,
+    ) -> Result<VecDeque<MetaEvent>, MetaLogError> {
+        let damaged =
+            |reason: String| MetaLogError::damaged(&self.directory, self.next.get(), reason);
+
         // a read may return any number of batches, even a single one
-        let max_bytes = if buggify!("metalog: a small read") { 1 } else { self.read_bytes_max };
+        let max_bytes = if buggify!("metalog: a small read") {
+            1
+        } else {
+            self.read_bytes_max
+        };
+
         let mut bytes = log_reader::read_batches(view, self.next, below, max_bytes)
             .await
             .map_err(|error| MetaLogError::read(&self.directory, self.next, &error))?;
         let mut ready = VecDeque::new();
-        while let Some(batch) = Batch::split_first(&mut bytes).map_err(|error| damaged(error.to_string()))? {
+        while let Some(batch) =
+            Batch::split_first(&mut bytes).map_err(|error| damaged(error.to_string()))?
+        {
             if batch.header.next_offset() <= self.next {
                 continue;
             }
-            batch.check_crc().map_err(|error| damaged(error.to_string()))?;
+
+            batch
+                .check_crc()
+                .map_err(|error| damaged(error.to_string()))?;
+
             // no checksum covers the base offset of a batch
             if batch.header.next_offset() > below {
                 let end = batch.header.next_offset();
-                return Err(damaged(format!("a batch ends at {end}, after the high watermark {below}")));
+                return Err(damaged(format!(
+                    "a batch ends at {end}, after the high watermark {below}"
+                )));
             }
-            ready.push_back(self.event(&batch).map_err(|error| damaged(error.to_string()))?);
+
+            ready.push_back(
+                self.event(&batch)
+                    .map_err(|error| damaged(error.to_string()))?,
+            );
         }
+
         if ready.is_empty() {
             return Err(damaged("a committed batch is missing".to_owned()));
         }
+
         sometimes!("metalog: several batches in one read", ready.len() > 1);
         Ok(ready)
     }
 
     fn event(&self, batch: &Batch) -> Result<MetaEvent, batches::BadBatch> {
         let header = &batch.header;
-        let mut records =
-            if header.attributes.is_control() { Vec::new() } else { batches::read_data(batch)? };
+        let mut records = if header.attributes.is_control() {
+            Vec::new()
+        } else {
+            batches::read_data(batch)?
+        };
+
         // the first batch may start before `next`
         let skipped = self.next.since(header.base_offset).max(0);
         records.drain(..(skipped as usize).min(records.len()));
+
         Ok(MetaEvent::Committed {
             base_offset: header.base_offset.plus(skipped),
             last_offset: header.last_offset(),

@@ -12,8 +12,8 @@ use crate::support::{config, record, replay};
 use milena_log::{Committer, RecoveryPoints};
 use milena_metalog::wire::fetch::FetchLimits;
 use milena_metalog::{
-    Endpoint, Leadership, MetaFormat, MetaLog, MetaLogConfig, Peers, QuorumPort, ReplicaKey, Reply, RpcPort,
-    RpcPortConfig, SendError, Voter, format,
+    Endpoint, Leadership, MetaFormat, MetaLog, MetaLogConfig, Peers, QuorumPort, ReplicaKey, Reply,
+    RpcPort, RpcPortConfig, SendError, Voter, format,
 };
 use milena_quorum::{FetchRequest, LogEnd, Peer, Request, Timeouts, VoteRequest};
 use milena_rpc::{Call, Limits, RpcClient, Server, Service};
@@ -46,15 +46,30 @@ impl QuorumPort for Port {
         request: Request,
     ) -> BoxFuture<'static, Result<Reply, SendError>> {
         let Port { from, world, nodes } = self.clone();
-        let to = (1..=3).map(NodeId).find(|id| host(*id) == endpoints[0].host).expect("a voter");
+        let to = (1..=3)
+            .map(NodeId)
+            .find(|id| host(*id) == endpoints[0].host)
+            .expect("a voter");
+
         let is_cut = move || world.is_blocked(&world.node(&host(from)), &world.node(&host(to)));
         Box::pin(async move {
             if is_cut() {
                 return Err(SendError::Lost);
             }
-            let node = nodes.lock().unwrap().get(&to).cloned().ok_or(SendError::Refused)?;
+
+            let node = nodes
+                .lock()
+                .unwrap()
+                .get(&to)
+                .cloned()
+                .ok_or(SendError::Refused)?;
+
             let reply = node.ask(request).await.ok_or(SendError::Lost)?;
-            if is_cut() { Err(SendError::Lost) } else { Ok(reply) }
+            if is_cut() {
+                Err(SendError::Lost)
+            } else {
+                Ok(reply)
+            }
         })
     }
 }
@@ -64,23 +79,35 @@ struct QuorumService(MetaLog, RpcPort);
 
 impl Service for QuorumService {
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
-        if key == ApiKey::ApiVersions { Some(key.versions()) } else { milena_metalog::supports(key) }
+        if key == ApiKey::ApiVersions {
+            Some(key.versions())
+        } else {
+            milena_metalog::supports(key)
+        }
     }
 
     fn call<'a>(&'a self, request: milena_rpc::Request) -> BoxFuture<'a, Call> {
         if request.key == ApiKey::ApiVersions {
-            let served = ApiKey::ALL.iter().filter_map(|key| Some((key, self.supports(*key)?)));
+            let served = ApiKey::ALL
+                .iter()
+                .filter_map(|key| Some((key, self.supports(*key)?)));
             let version = |(key, versions): (&ApiKey, RangeInclusive<i16>)| ApiVersion {
                 api_key: key.code(),
                 min_version: *versions.start(),
                 max_version: *versions.end(),
                 ..Default::default()
             };
-            let response =
-                ApiVersionsResponse { api_keys: served.map(version).collect(), ..Default::default() };
-            return Box::pin(std::future::ready(Call::ready(milena_rpc::Reply::of(&request, &response))));
+            let response = ApiVersionsResponse {
+                api_keys: served.map(version).collect(),
+                ..Default::default()
+            };
+            return Box::pin(std::future::ready(Call::ready(milena_rpc::Reply::of(
+                &request, &response,
+            ))));
         }
-        let (metalog, port) = (self.0.clone(), self.1.clone());
+
+        let metalog = self.0.clone();
+        let port = self.1.clone();
         let reply = async move { milena_metalog::serve(&metalog, &port, request).await };
         Box::pin(std::future::ready(Call::barrier(Box::pin(reply))))
     }
@@ -92,7 +119,10 @@ fn rpc() -> RpcPortConfig {
         listener: LISTENER.to_owned(),
         client_id: "raft-client".to_owned(),
         request_timeout: Duration::from_secs(2),
-        fetch_limits: FetchLimits { max_wait_ms: 500, max_bytes: 8 << 20 },
+        fetch_limits: FetchLimits {
+            max_wait_ms: 500,
+            max_bytes: 8 << 20,
+        },
         security: milena_rpc::ClientSecurity::default(),
     }
 }
@@ -107,8 +137,15 @@ fn directory(id: i32) -> DirectoryId {
 
 fn voter(id: i32) -> Voter {
     Voter {
-        key: ReplicaKey { id: NodeId(id), directory: directory(id) },
-        endpoints: vec![Endpoint { name: LISTENER.into(), host: host(NodeId(id)), port: PORT }],
+        key: ReplicaKey {
+            id: NodeId(id),
+            directory: directory(id),
+        },
+        endpoints: vec![Endpoint {
+            name: LISTENER.into(),
+            host: host(NodeId(id)),
+            port: PORT,
+        }],
         kraft_versions: (0, 1),
     }
 }
@@ -137,6 +174,7 @@ impl Cluster {
             config,
             disks: BTreeMap::new(),
         };
+
         for id in 1..=count {
             let disk = CrashDisk::of(&cluster.world, &host(NodeId(id)));
             let form = MetaFormat {
@@ -149,9 +187,11 @@ impl Cluster {
             block_on(format(&disk.runtime(), &disk.mount(), form)).unwrap();
             cluster.disks.insert(NodeId(id), disk);
         }
+
         for id in 1..=count {
             cluster.start(NodeId(id));
         }
+
         cluster
     }
 
@@ -160,12 +200,21 @@ impl Cluster {
         self.disks[&id].kill();
         let rt = self.disks[&id].runtime();
         let disk = self.disks[&id].mount();
-        let config = MetaLogConfig { local: voter(id.get()).key, ..self.config.clone() };
+        let config = MetaLogConfig {
+            local: voter(id.get()).key,
+            ..self.config.clone()
+        };
+
         let own_port = RpcPort::new(&rt, rpc());
         let peers = Peers {
-            port: match self.uses_kafka {
-                true => Arc::new(own_port.clone()),
-                false => Arc::new(Port { from: id, world: self.world.clone(), nodes: self.nodes.clone() }),
+            port: if self.uses_kafka {
+                Arc::new(own_port.clone())
+            } else {
+                Arc::new(Port {
+                    from: id,
+                    world: self.world.clone(),
+                    nodes: self.nodes.clone(),
+                })
             },
             endpoints: voter(id.get()).endpoints,
             configured: Vec::new(),
@@ -173,17 +222,22 @@ impl Cluster {
             timeouts: Timeouts::default(),
             auto_join: false,
         };
+
         let node = block_on(async {
             let points = RecoveryPoints::load(&rt, &disk).await.unwrap();
             let committer = Committer::start(&rt, Lane::Control, disk.clone());
-            MetaLog::join(&rt, &disk, &points, committer, config, peers).await.unwrap()
+            MetaLog::join(&rt, &disk, &points, committer, config, peers)
+                .await
+                .unwrap()
         });
+
         if self.uses_kafka {
             let listener = block_on(rt.network.listen(&host(id), PORT)).unwrap();
             let service = Arc::new(QuorumService(node.clone(), own_port));
             let server = milena_rpc::serve(&rt, LISTENER, listener, service, Limits::default());
             self.servers.lock().unwrap().insert(id, server);
         }
+
         self.nodes.lock().unwrap().insert(id, node);
     }
 
@@ -192,6 +246,7 @@ impl Cluster {
         for disk in self.disks.values() {
             disk.power_loss();
         }
+
         self.nodes.lock().unwrap().clear();
         self.world.heal_all();
         for id in self.disks.keys() {
@@ -202,11 +257,15 @@ impl Cluster {
     /// Breaks the connections of `id`, and lets nothing pass to it or from it. All other links work.
     fn isolate(&self, id: NodeId) {
         self.world.heal_all();
-        let Some(isolated) = self.disks.get(&id) else { return };
+        let Some(isolated) = self.disks.get(&id) else {
+            return;
+        };
+
         for (other_id, other) in &self.disks {
             if *other_id != id {
                 self.world.reset_connections(&isolated.node, &other.node);
-                self.world.partition(from_ref(&isolated.node), from_ref(&other.node));
+                self.world
+                    .partition(from_ref(&isolated.node), from_ref(&other.node));
             }
         }
     }
@@ -235,6 +294,7 @@ impl Cluster {
             }
             self.sleep(50);
         }
+
         panic!("no node leads after twenty seconds");
     }
 
@@ -242,8 +302,13 @@ impl Cluster {
     fn append(&self, leader: NodeId, leadership: Leadership, names: &[&str]) -> Offset {
         let node = self.node(leader);
         block_on(async {
-            let last =
-                node.append(leadership.epoch, names.iter().map(|name| record(name)).collect()).await.unwrap();
+            let last = node
+                .append(
+                    leadership.epoch,
+                    names.iter().map(|name| record(name)).collect(),
+                )
+                .await
+                .unwrap();
             node.committed_to(last).await.unwrap();
             last
         })
@@ -273,8 +338,13 @@ fn three_voters_elect_a_leader_and_return_the_same_records() {
         let (leader, leadership) = cluster.leader(&[1, 2, 3]);
         cluster.append(leader, leadership, &["a", "b"]);
         let last = cluster.append(leader, leadership, &["c"]);
+
         for id in 1..=3 {
-            assert_eq!(cluster.committed(NodeId(id), last), ["a", "b", "c"], "seed {seed}, node {id}");
+            assert_eq!(
+                cluster.committed(NodeId(id), last),
+                ["a", "b", "c"],
+                "seed {seed}, node {id}"
+            );
         }
     }
 }
@@ -286,6 +356,7 @@ fn an_isolated_leader_is_replaced_and_truncates_its_uncommitted_records() {
         let (old, leadership) = cluster.leader(&[1, 2, 3]);
         cluster.append(old, leadership, &["committed"]);
         cluster.isolate(old);
+
         // durable on this node only
         let isolated = cluster.node(old);
         block_on(isolated.append(leadership.epoch, vec![record("lost")])).unwrap();
@@ -294,8 +365,13 @@ fn an_isolated_leader_is_replaced_and_truncates_its_uncommitted_records() {
         assert!(next.epoch > leadership.epoch);
         let last = cluster.append(new, next, &["after"]);
         cluster.world.heal_all();
+
         for id in 1..=3 {
-            assert_eq!(cluster.committed(NodeId(id), last), ["committed", "after"], "seed {seed}, node {id}");
+            assert_eq!(
+                cluster.committed(NodeId(id), last),
+                ["committed", "after"],
+                "seed {seed}, node {id}"
+            );
         }
     }
 }
@@ -308,6 +384,7 @@ fn a_stopped_leader_is_replaced_and_can_rejoin() {
         let before = cluster.append(old, leadership, &["a"]);
         let node = cluster.node(old);
         block_on(node.shutdown()).unwrap();
+
         let others: Vec<i32> = (1..=3).filter(|id| NodeId(*id) != old).collect();
         let (new, next) = cluster.leader(&others);
         let last = cluster.append(new, next, &["b"]);
@@ -324,30 +401,40 @@ fn a_stopped_leader_is_replaced_and_can_rejoin() {
 
 #[test]
 fn acknowledged_records_survive_a_power_loss_of_all_nodes() {
-    let (mut kept, mut rounds) = (0, 0);
+    let mut kept = 0;
+    let mut rounds = 0;
     for seed in 0..12 {
         let cluster = Cluster::new(300 + seed, 3);
         let acknowledged: Arc<Mutex<BTreeMap<Offset, String>>> = Arc::default();
+
         for round in 0..4u64 {
             let (leader, leadership) = cluster.leader(&[1, 2, 3]);
-            let (node, shared) = (cluster.node(leader), acknowledged.clone());
+            let node = cluster.node(leader);
+            let shared = acknowledged.clone();
             let busy = async move {
                 for i in 0..200 {
                     let name = format!("{round}.{i}");
-                    let Ok(last) = node.append(leadership.epoch, vec![record(&name)]).await else { return };
+                    let Ok(last) = node.append(leadership.epoch, vec![record(&name)]).await else {
+                        return;
+                    };
+
                     if node.committed_to(last).await.is_ok() {
                         shared.lock().unwrap().insert(last, name);
                     }
                 }
             };
-            cluster.world.kill_within(200 + 977 * ((seed + round) % 7), busy);
+            cluster
+                .world
+                .kill_within(200 + 977 * ((seed + round) % 7), busy);
             cluster.power_loss();
             let (leader, leadership) = cluster.leader(&[1, 2, 3]);
             let end = cluster.append(leader, leadership, &["end"]);
+
             for id in 1..=3 {
                 let node = cluster.node(NodeId(id));
                 let all = block_on(async { replay(&mut node.subscribe(Offset(0)), end).await });
                 let seen: BTreeMap<Offset, String> = all.into_iter().collect();
+
                 for (offset, name) in acknowledged.lock().unwrap().iter() {
                     assert_eq!(
                         seen.get(offset),
@@ -356,11 +443,17 @@ fn acknowledged_records_survive_a_power_loss_of_all_nodes() {
                     );
                 }
             }
+
             rounds += 1;
         }
+
         kept += acknowledged.lock().unwrap().len();
     }
-    assert!(kept > 500 && rounds == 48, "the test is too weak: {kept} records in {rounds} rounds");
+
+    assert!(
+        kept > 500 && rounds == 48,
+        "the test is too weak: {kept} records in {rounds} rounds"
+    );
 }
 
 #[test]
@@ -370,29 +463,47 @@ fn all_nodes_return_the_same_records_after_partitions() {
         let mut expected = Vec::new();
         for round in 0..12u64 {
             let cut = NodeId(1 + ((seed * 7 + round * 3 + round / 4) % 4) as i32);
+
             // node 4 does not exist, so in some rounds all links work
             cluster.isolate(cut);
             cluster.sleep(300 * (round % 5));
+
             let (leader, leadership) = cluster.leader(&[1, 2, 3]);
             let name = format!("{round}");
             let node = cluster.node(leader);
             let rt = cluster.disks[&leader].runtime();
             let committed = block_on(async {
-                let Ok(last) = node.append(leadership.epoch, vec![record(&name)]).await else { return None };
-                rt.timeout(Duration::from_millis(800), node.committed_to(last)).await.ok()?.ok()?;
+                let Ok(last) = node.append(leadership.epoch, vec![record(&name)]).await else {
+                    return None;
+                };
+
+                rt.timeout(Duration::from_millis(800), node.committed_to(last))
+                    .await
+                    .ok()?
+                    .ok()?;
                 Some(last)
             });
+
             // a record without an acknowledgement may survive or not
             expected.extend(committed.map(|_| name));
         }
+
         cluster.world.heal_all();
         cluster.sleep(12_000);
         let (leader, leadership) = cluster.leader(&[1, 2, 3]);
         let end = cluster.append(leader, leadership, &["end"]);
-        let records: Vec<Vec<String>> = (1..=3).map(|id| cluster.committed(NodeId(id), end)).collect();
-        assert!(records[0] == records[1] && records[1] == records[2], "seed {seed}: {records:?}");
+        let records: Vec<Vec<String>> = (1..=3)
+            .map(|id| cluster.committed(NodeId(id), end))
+            .collect();
+        assert!(
+            records[0] == records[1] && records[1] == records[2],
+            "seed {seed}: {records:?}"
+        );
+
         let mut rest = records[0].iter();
-        let all = expected.iter().all(|name| rest.any(|record| record == name));
+        let all = expected
+            .iter()
+            .all(|name| rest.any(|record| record == name));
         assert!(
             all && expected.len() > 3,
             "seed {seed}: {expected:?} acknowledged, {:?} committed",
@@ -407,11 +518,17 @@ fn adding_an_unknown_voter_makes_the_leader_open_no_connection() {
     assert!(cluster.uses_kafka);
     let (leader, _) = cluster.leader(&[1, 2, 3]);
     let unknown = cluster.outsider("elsewhere");
-    cluster.world.alias("nowhere", &cluster.world.node("elsewhere"));
+    cluster
+        .world
+        .alias("nowhere", &cluster.world.node("elsewhere"));
     let mut listener = block_on(unknown.network.listen("elsewhere", PORT)).unwrap();
+
     let rt = cluster.outsider("tool");
     let codes: Vec<i16> = block_on(async {
-        let client = RpcClient::connect(&rt, &host(leader), PORT, "tool").await.unwrap();
+        let client = RpcClient::connect(&rt, &host(leader), PORT, "tool")
+            .await
+            .unwrap();
+
         let mut codes = Vec::new();
         for (voter_id, name) in [(77, "elsewhere"), (1, "elsewhere"), (78, "nowhere")] {
             let request = AddRaftVoterRequest {
@@ -429,12 +546,18 @@ fn adding_an_unknown_voter_makes_the_leader_open_no_connection() {
             };
             codes.push(client.call(&request).await.unwrap().error_code);
         }
+
         codes
     });
-    let (timeout, duplicate) = (ErrorCode::RequestTimedOut.code(), ErrorCode::DuplicateVoter.code());
+
+    let timeout = ErrorCode::RequestTimedOut.code();
+    let duplicate = ErrorCode::DuplicateVoter.code();
     assert_eq!(codes, [timeout, duplicate, timeout]);
     let accepted = block_on(unknown.timeout(Duration::from_secs(1), listener.accept()));
-    assert!(accepted.is_err(), "the leader connected to the unknown voter");
+    assert!(
+        accepted.is_err(),
+        "the leader connected to the unknown voter"
+    );
 }
 
 #[test]
@@ -447,21 +570,43 @@ fn a_vote_request_does_not_wait_behind_a_fetch() {
     let port = RpcPort::new(&rt, rpc());
     let observer = voter(9).key;
     let ask = |request| port.ask(Peer::Node(leader), voter(leader.get()).endpoints, request);
+
     let epoch = leadership.epoch;
     let log = LogEnd { epoch, end };
-    let fetch = FetchRequest { replica: observer, epoch, log, high_watermark: Some(end), may_wait: true };
-    let vote = VoteRequest { voter: None, candidate: observer, epoch, log, pre_vote: true };
+    let fetch = FetchRequest {
+        replica: observer,
+        epoch,
+        log,
+        high_watermark: Some(end),
+        may_wait: true,
+    };
+
+    let vote = VoteRequest {
+        voter: None,
+        candidate: observer,
+        epoch,
+        log,
+        pre_vote: true,
+    };
+
     block_on(async {
         let mut fetched = ask(Request::Fetch(fetch));
         milena_runtime::select! {
             _ = &mut fetched => panic!("there is nothing to fetch"),
             () = rt.sleep(Duration::from_millis(100)) => {}
         }
+
         let start = rt.now().monotonic;
         assert!(ask(Request::Vote(vote)).await.is_ok());
         let waited = rt.now().monotonic.since(start);
-        assert!(waited < Duration::from_millis(100), "{waited:?}: the fetch waits for 400 ms more");
-        assert!(fetched.await.is_ok(), "the fetch is answered after its wait");
+        assert!(
+            waited < Duration::from_millis(100),
+            "{waited:?}: the fetch waits for 400 ms more"
+        );
+        assert!(
+            fetched.await.is_ok(),
+            "the fetch is answered after its wait"
+        );
     });
 }
 
@@ -473,10 +618,14 @@ fn put_more(cluster: &Cluster, truth: &Truth, ids: &[i32], from: u64, count: u64
         let mut last = Offset(0);
         for value in from..from + count {
             let key = format!("key{}", value % 5);
-            last = node.append(leadership.epoch, vec![put(&key, value)]).await.unwrap();
+            last = node
+                .append(leadership.epoch, vec![put(&key, value)])
+                .await
+                .unwrap();
             node.committed_to(last).await.unwrap();
             truth.acknowledge(&key, value);
         }
+
         last
     })
 }
@@ -489,19 +638,38 @@ fn wait_until_read(cluster: &Cluster, reader: &Reader, end: Offset) {
         }
         cluster.sleep(20);
     }
-    panic!("the reader is at {:?} of {end} after forty seconds", reader.known().0);
+
+    panic!(
+        "the reader is at {:?} of {end} after forty seconds",
+        reader.known().0
+    );
 }
 
 fn follow_all(cluster: &Cluster, truth: &Truth) -> Vec<Reader> {
-    (1..=3).map(|id| follow(&cluster.disks[&NodeId(id)], &cluster.node(NodeId(id)), truth)).collect()
+    (1..=3)
+        .map(|id| {
+            follow(
+                &cluster.disks[&NodeId(id)],
+                &cluster.node(NodeId(id)),
+                truth,
+            )
+        })
+        .collect()
 }
 
 /// Isolates the `nth` follower of three nodes. Returns it and the other two.
 fn isolate_follower(cluster: &Cluster, nth: usize) -> (NodeId, Vec<i32>) {
     let (leader, _) = cluster.leader(&[1, 2, 3]);
-    let isolated = (1..=3).map(NodeId).filter(|id| *id != leader).nth(nth).unwrap();
+    let isolated = (1..=3)
+        .map(NodeId)
+        .filter(|id| *id != leader)
+        .nth(nth)
+        .unwrap();
     cluster.isolate(isolated);
-    (isolated, (1..=3).filter(|id| NodeId(*id) != isolated).collect())
+    (
+        isolated,
+        (1..=3).filter(|id| NodeId(*id) != isolated).collect(),
+    )
 }
 
 #[test]
@@ -512,21 +680,35 @@ fn a_follower_that_is_far_behind_gets_a_snapshot() {
         let truth = Truth::default();
         let readers = follow_all(&cluster, &truth);
         put_more(&cluster, &truth, &[1, 2, 3], 0, 5);
+
         let (isolated, others) = isolate_follower(&cluster, 0);
         put_more(&cluster, &truth, &others, 5, 100);
         cluster.sleep(500);
         let (leader, _) = cluster.leader(&others);
         let start = cluster.node(leader).log_start_offset();
-        assert!(start > cluster.node(isolated).high_watermark().unwrap().offset(), "seed {seed}: {start}");
+        assert!(
+            start > cluster.node(isolated).high_watermark().unwrap().offset(),
+            "seed {seed}: {start}"
+        );
         cluster.world.heal_all();
         let end = put_more(&cluster, &truth, &[1, 2, 3], 105, 20);
+
         for reader in &readers {
             wait_until_read(&cluster, reader, end);
-            assert_eq!(reader.known().1, truth.state_at(reader.known().0), "seed {seed}");
+            assert_eq!(
+                reader.known().1,
+                truth.state_at(reader.known().0),
+                "seed {seed}"
+            );
         }
-        assert!(cluster.node(isolated).log_start_offset() >= start, "the log must start after the snapshot");
+
+        assert!(
+            cluster.node(isolated).log_start_offset() >= start,
+            "the log must start after the snapshot"
+        );
         compared += truth.compared();
     }
+
     assert!(compared >= 10, "{compared} snapshots were read");
 }
 
@@ -537,6 +719,7 @@ fn all_nodes_agree_after_power_losses_during_snapshot_transfers() {
     for seed in 0..16u64 {
         let truth = Truth::default();
         let cluster = Cluster::with(700 + seed, 3, frequent_snapshots());
+
         let mut value = 0;
         for round in 0..5u64 {
             let readers = follow_all(&cluster, &truth);
@@ -544,6 +727,7 @@ fn all_nodes_agree_after_power_losses_during_snapshot_transfers() {
             put_more(&cluster, &truth, &others, value, 40);
             value += 40;
             cluster.world.heal_all();
+
             let disk = &cluster.disks[&isolated];
             let mut polls = 300 + 61 * ((seed * 5 + round * 11) % 50);
             if round % 2 == 0 {
@@ -552,25 +736,42 @@ fn all_nodes_agree_after_power_losses_during_snapshot_transfers() {
                 let _ = block_on(disk.runtime().timeout(Duration::from_secs(30), written));
                 polls = seed * 5 + round;
             }
-            cluster.world.kill_within(polls, cluster.world.sleep(Duration::from_secs(3600)));
+
+            cluster
+                .world
+                .kill_within(polls, cluster.world.sleep(Duration::from_secs(3600)));
             interrupted += u32::from(disk.paths().iter().any(|path| path.ends_with(".part")));
             drop(readers);
             cluster.power_loss();
         }
+
         let readers = follow_all(&cluster, &truth);
         let end = put_more(&cluster, &truth, &[1, 2, 3], value, 5);
+
         for (index, reader) in readers.iter().enumerate() {
             wait_until_read(&cluster, reader, end);
             let (at, state) = reader.known();
             assert_eq!(state, truth.state_at(at), "seed {seed}, node {}", index + 1);
+
             for (key, value) in &truth.0.lock().unwrap().acknowledged {
-                assert!(state.get(key).is_some_and(|now| now >= value), "seed {seed}: {key}={value}");
+                assert!(
+                    state.get(key).is_some_and(|now| now >= value),
+                    "seed {seed}: {key}={value}"
+                );
             }
         }
+
         compared += truth.compared();
     }
-    assert!(interrupted > 0, "the test is too weak: no transfer was interrupted");
-    assert!(compared > 50, "the test is too weak: {compared} snapshots were read");
+
+    assert!(
+        interrupted > 0,
+        "the test is too weak: no transfer was interrupted"
+    );
+    assert!(
+        compared > 50,
+        "the test is too weak: {compared} snapshots were read"
+    );
 }
 
 #[test]
@@ -579,13 +780,22 @@ fn a_log_that_ends_before_its_snapshot_restarts_at_the_snapshots_end() {
     let truth = Truth::default();
     let _readers = follow_all(&cluster, &truth);
     put_more(&cluster, &truth, &[1, 2, 3], 0, 5);
+
     let (isolated, others) = isolate_follower(&cluster, 0);
     put_more(&cluster, &truth, &others, 5, 60);
     cluster.sleep(500);
     let (leader, _) = cluster.leader(&others);
-    let newest = cluster.node(leader).newest_snapshot().expect("a snapshot was taken");
-    let path = format!("__cluster_metadata-0/{:020}-{:010}.checkpoint", newest.end.get(), newest.epoch.get());
+    let newest = cluster
+        .node(leader)
+        .newest_snapshot()
+        .expect("a snapshot was taken");
+    let path = format!(
+        "__cluster_metadata-0/{:020}-{:010}.checkpoint",
+        newest.end.get(),
+        newest.epoch.get()
+    );
     let bytes = cluster.disks[&leader].contents(&path).unwrap();
+
     // as if the power failed after the snapshot was renamed and before the log was changed
     cluster.disks[&isolated].plant(&path, &bytes);
     cluster.power_loss();

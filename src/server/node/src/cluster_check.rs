@@ -35,9 +35,20 @@ pub(crate) async fn check(
     if config.quorum.is_own {
         return Ok(());
     }
-    let is_own = |server: &Endpoint| own.iter().any(|own| own.host == server.host && own.port == server.port);
+
+    let is_own = |server: &Endpoint| {
+        own.iter()
+            .any(|own| own.host == server.host && own.port == server.port)
+    };
+
     let mut stranger = None;
-    for server in config.quorum.servers().iter().filter(|server| !is_own(server)).take(ASKED_MAX) {
+    for server in config
+        .quorum
+        .servers()
+        .iter()
+        .filter(|server| !is_own(server))
+        .take(ASKED_MAX)
+    {
         let asked = cluster_of(runtime, config, &properties.cluster_id, server, security);
         match runtime.timeout(PATIENCE, asked).await {
             Ok(Ok(cluster)) if cluster == properties.cluster_id => return Ok(()),
@@ -48,7 +59,11 @@ pub(crate) async fn check(
             Err(_) => tracing::debug!(%server, "a controller did not return its cluster in time"),
         }
     }
-    let Some((server, cluster)) = stranger else { return Ok(()) };
+
+    let Some((server, cluster)) = stranger else {
+        return Ok(());
+    };
+
     sometimes!("a node found only the controllers of another cluster");
     Err(format!(
         "the controller at {server} belongs to cluster {cluster}, but the data directory {} belongs to cluster {}. Nothing was \
@@ -72,6 +87,7 @@ async fn cluster_of(
         security: security.clone(),
         ..RpcConfig::new(&format!("node-{}", config.node_id))
     };
+
     let client = RpcClient::connect_with(runtime, &server.host, server.port, &rpc).await?;
     let speaks = client.versions().of_peer(ApiKey::ApiVersions);
     if speaks.is_some_and(|versions| versions.contains(&MEANT_FOR_SINCE)) {
@@ -86,12 +102,18 @@ async fn cluster_of(
             return Ok(own.to_owned());
         }
     }
-    let asked = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
+
+    let asked = DescribeClusterRequest {
+        endpoint_type: CONTROLLERS,
+        ..Default::default()
+    };
+
     let told = client.call(&asked).await?;
-    match told.error_code == ErrorCode::None.code() {
-        true => Ok(told.cluster_id.to_string()),
-        false => Err(RpcError::Refused {
+    if told.error_code == ErrorCode::None.code() {
+        Ok(told.cluster_id.to_string())
+    } else {
+        Err(RpcError::Refused {
             error: ErrorCode::from_wire(told.error_code).unwrap_or(ErrorCode::UnknownServerError),
-        }),
+        })
     }
 }

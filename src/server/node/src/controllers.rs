@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use milena_broker::{ControllerPort, NoController};
 use milena_config::{Listener, SecurityConfig, ServerConfig};
-use milena_controller::{Channel, ChannelConfig, Controller, ControllerService, Registration, ServiceConfig};
+use milena_controller::{
+    Channel, ChannelConfig, Controller, ControllerService, Registration, ServiceConfig,
+};
 use milena_log::meta_properties::MetaProperties;
 use milena_metadata::{CommittedReply, Request, Requester, SecuritySettings, TokenRules};
 use milena_metalog::MetaLog;
@@ -64,7 +66,14 @@ pub(crate) fn start(
         settings: config.settings.clone(),
         authorizer,
     };
-    ControllerService::new(runtime, own, controller, member.metalog.clone(), member.port.clone())
+
+    ControllerService::new(
+        runtime,
+        own,
+        controller,
+        member.metalog.clone(),
+        member.port.clone(),
+    )
 }
 
 fn token_rules(config: &SecurityConfig) -> Option<TokenRules> {
@@ -79,18 +88,26 @@ fn token_rules(config: &SecurityConfig) -> Option<TokenRules> {
 
 /// The initial feature levels and SCRAM credentials of a new cluster, as stored on `disk` by formatting with
 /// Milena or Kafka. They are used only while the metadata log has no content.
-pub(crate) async fn bootstrap(disk: &Arc<dyn Disk>, config: &ServerConfig) -> Result<Bootstrap, StartError> {
+pub(crate) async fn bootstrap(
+    disk: &Arc<dyn Disk>,
+    config: &ServerConfig,
+) -> Result<Bootstrap, StartError> {
     let mut chosen = Bootstrap::default();
+
     // the log may contain only an election, and without its first users a secured cluster is locked
     let security = &config.security;
     let is_secured = security.authorizer.is_some()
-        || security.listeners.values().any(|it| it.protocol() != SecurityProtocol::Plaintext);
+        || security
+            .listeners
+            .values()
+            .any(|it| it.protocol() != SecurityProtocol::Plaintext);
+
     if is_secured || !milena_metalog::holds_records(disk).await? {
         for record in milena_metalog::bootstrap_records(disk).await? {
             match record {
-                MetadataRecord::FeatureLevel(level) => {
-                    chosen.levels.push((level.name.to_string(), level.feature_level))
-                }
+                MetadataRecord::FeatureLevel(level) => chosen
+                    .levels
+                    .push((level.name.to_string(), level.feature_level)),
                 MetadataRecord::UserScramCredential(user) => chosen.credentials.push(user),
                 other => tracing::warn!(
                     record = other.name(),
@@ -99,10 +116,13 @@ pub(crate) async fn bootstrap(disk: &Arc<dyn Disk>, config: &ServerConfig) -> Re
             }
         }
     }
+
     if chosen.levels.is_empty() {
         chosen.levels = milena_metadata::initial_levels();
     }
-    let unknown = |reason| StartError::NotYet(format!("`{}/{BOOTSTRAP_RECORDS}`: {reason}", disk.path()));
+
+    let unknown =
+        |reason| StartError::NotYet(format!("`{}/{BOOTSTRAP_RECORDS}`: {reason}", disk.path()));
     milena_metadata::check_initial_levels(&chosen.levels).map_err(unknown)?;
     Ok(chosen)
 }
@@ -137,14 +157,25 @@ pub(crate) fn register(
 ) {
     let listener = |listener: &Listener| {
         let endpoint = &listener.endpoint;
-        (listener.name.clone(), endpoint.host.clone(), endpoint.port, listener.security.wire())
+        (
+            listener.name.clone(),
+            endpoint.host.clone(),
+            endpoint.port,
+            listener.security.wire(),
+        )
     };
+
     let registration = Registration {
         node_id: config.node_id,
         incarnation: runtime.entropy.uuid(),
         listeners: advertised.iter().map(listener).collect(),
     };
-    milena_controller::register(runtime, channel.clone(), member.metalog.clone(), registration);
+    milena_controller::register(
+        runtime,
+        channel.clone(),
+        member.metalog.clone(),
+        registration,
+    );
 }
 
 /// The connection to the controller in the same process, for a single node.
@@ -160,7 +191,11 @@ impl OwnController {
         own: Arc<ControllerService>,
         config: &ServerConfig,
     ) -> OwnController {
-        OwnController { runtime: runtime.clone(), own, patience: config.request_timeout }
+        OwnController {
+            runtime: runtime.clone(),
+            own,
+            patience: config.request_timeout,
+        }
     }
 
     /// Waits for `answer` up to the request timeout, because a disk may hang forever. The request itself is
@@ -179,8 +214,12 @@ impl OwnController {
 
 impl ControllerPort for OwnController {
     fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
-        let (own, runtime, patience) = (self.own.clone(), self.runtime.clone(), self.patience);
-        Box::pin(async move { OwnController::in_time(runtime, patience, own.call(request, None)).await })
+        let own = self.own.clone();
+        let runtime = self.runtime.clone();
+        let patience = self.patience;
+        Box::pin(
+            async move { OwnController::in_time(runtime, patience, own.call(request, None)).await },
+        )
     }
 
     fn send_for(
@@ -188,15 +227,24 @@ impl ControllerPort for OwnController {
         request: Request,
         requester: Requester,
     ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
-        let (own, runtime, patience) = (self.own.clone(), self.runtime.clone(), self.patience);
+        let own = self.own.clone();
+        let runtime = self.runtime.clone();
+        let patience = self.patience;
         Box::pin(async move {
             OwnController::in_time(runtime, patience, own.call(request, Some(requester))).await
         })
     }
 
-    fn pass_on(&self, request: milena_rpc::Request) -> BoxFuture<'static, Result<Reply, NoController>> {
-        let (own, runtime, patience) = (self.own.clone(), self.runtime.clone(), self.patience);
-        Box::pin(async move { OwnController::in_time(runtime, patience, own.answer(request)).await })
+    fn pass_on(
+        &self,
+        request: milena_rpc::Request,
+    ) -> BoxFuture<'static, Result<Reply, NoController>> {
+        let own = self.own.clone();
+        let runtime = self.runtime.clone();
+        let patience = self.patience;
+        Box::pin(
+            async move { OwnController::in_time(runtime, patience, own.answer(request)).await },
+        )
     }
 }
 
@@ -211,7 +259,11 @@ pub(crate) struct AnyController {
 impl AnyController {
     pub(crate) fn new(channel: Channel, config: &ServerConfig) -> AnyController {
         let heartbeat_patience = config.broker_session_timeout / 2;
-        AnyController { channel, heartbeat_patience, patience: config.request_timeout }
+        AnyController {
+            channel,
+            heartbeat_patience,
+            patience: config.request_timeout,
+        }
     }
 }
 
@@ -222,7 +274,12 @@ impl ControllerPort for AnyController {
             Request::Heartbeat(_) => self.heartbeat_patience,
             _ => self.patience,
         };
-        Box::pin(async move { channel.send(request, None, patience).await.map_err(|_| NoController) })
+        Box::pin(async move {
+            channel
+                .send(request, None, patience)
+                .await
+                .map_err(|_| NoController)
+        })
     }
 
     fn send_for(
@@ -230,18 +287,31 @@ impl ControllerPort for AnyController {
         request: Request,
         requester: Requester,
     ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
-        let (channel, patience) = (self.channel.clone(), self.patience);
-        Box::pin(
-            async move { channel.send(request, Some(requester), patience).await.map_err(|_| NoController) },
-        )
+        let channel = self.channel.clone();
+        let patience = self.patience;
+        Box::pin(async move {
+            channel
+                .send(request, Some(requester), patience)
+                .await
+                .map_err(|_| NoController)
+        })
     }
 
     fn until_lost(&self) -> BoxFuture<'static, ()> {
         Box::pin(self.channel.until_lost())
     }
 
-    fn pass_on(&self, request: milena_rpc::Request) -> BoxFuture<'static, Result<Reply, NoController>> {
-        let (channel, patience) = (self.channel.clone(), self.patience);
-        Box::pin(async move { channel.forward(request, patience).await.map_err(|_| NoController) })
+    fn pass_on(
+        &self,
+        request: milena_rpc::Request,
+    ) -> BoxFuture<'static, Result<Reply, NoController>> {
+        let channel = self.channel.clone();
+        let patience = self.patience;
+        Box::pin(async move {
+            channel
+                .forward(request, patience)
+                .await
+                .map_err(|_| NoController)
+        })
     }
 }

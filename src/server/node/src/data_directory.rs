@@ -170,7 +170,10 @@ pub struct NodeDirectories {
 impl NodeDirectories {
     /// The directory with the metadata log.
     pub fn metadata(&self) -> &NodeDirectory {
-        self.usable.iter().find(|one| one.role.metadata).expect("the metadata directory is usable")
+        self.usable
+            .iter()
+            .find(|one| one.role.metadata)
+            .expect("the metadata directory is usable")
     }
 }
 
@@ -197,17 +200,27 @@ pub async fn check_all(
     let (mounted, offline) = mount_all(runtime, config).await?;
     agree(&mounted, config.node_id)?;
     find_metadata(&mounted).await?;
-    let metadata = mounted.iter().find(|one| one.role.metadata).expect("the metadata directory is usable");
+    let metadata = mounted
+        .iter()
+        .find(|one| one.role.metadata)
+        .expect("the metadata directory is usable");
     if metadata.properties.is_none() && !config.quorum.is_own {
-        return Err(DirectoryError::NotFormatted { path: metadata.path.clone() });
+        return Err(DirectoryError::NotFormatted {
+            path: metadata.path.clone(),
+        });
     }
+
     Ok(CheckedDirectories { mounted, offline })
 }
 
 impl CheckedDirectories {
     /// The properties of the directory with the metadata log; `None` if it is new.
     pub fn properties(&self) -> Option<&MetaProperties> {
-        self.mounted.iter().find(|one| one.role.metadata)?.properties.as_ref()
+        self.mounted
+            .iter()
+            .find(|one| one.role.metadata)?
+            .properties
+            .as_ref()
     }
 
     /// Formats the new directories and returns all. A single node starts its own cluster, with itself as the
@@ -218,7 +231,10 @@ impl CheckedDirectories {
         config: &ServerConfig,
         endpoint: Option<Endpoint>,
     ) -> Result<NodeDirectories, DirectoryError> {
-        let CheckedDirectories { mounted, mut offline } = self;
+        let CheckedDirectories {
+            mounted,
+            mut offline,
+        } = self;
         let usable = format_new(runtime, mounted, config.node_id, endpoint, &mut offline).await?;
         Ok(NodeDirectories { usable, offline })
     }
@@ -229,27 +245,35 @@ pub(crate) async fn mount_all(
     runtime: &Runtime,
     config: &ServerConfig,
 ) -> Result<(Vec<Mounted>, Vec<String>), DirectoryError> {
-    let (mut mounted, mut offline) = (Vec::new(), Vec::new());
+    let mut mounted = Vec::new();
+    let mut offline = Vec::new();
     let mut wanted = Vec::new();
     let metadata = &config.metadata_log_dir;
     let own = (!config.log_dirs.contains(metadata)).then_some(metadata);
     for path in config.log_dirs.iter().chain(own) {
-        let role = Role { metadata: path == metadata, partitions: own != Some(path) };
+        let role = Role {
+            metadata: path == metadata,
+            partitions: own != Some(path),
+        };
+
         // check all directories before locking any, because locking creates a file
         match look(runtime, path).await {
             Ok(()) => wanted.push((path, role)),
             Err(error) => leave_out(path, role, error, &mut offline)?,
         }
     }
+
     for (path, role) in wanted {
         match mount(runtime, path, role).await {
             Ok(one) => mounted.push(one),
             Err(error) => leave_out(path, role, error, &mut offline)?,
         }
     }
+
     if !mounted.iter().any(|one| one.role.partitions) {
         return Err(DirectoryError::NoneLeft(offline.join(", ")));
     }
+
     Ok((mounted, offline))
 }
 
@@ -261,11 +285,14 @@ fn leave_out(
     error: DirectoryError,
     offline: &mut Vec<String>,
 ) -> Result<(), DirectoryError> {
-    let disk = matches!(error, DirectoryError::Unusable { .. } | DirectoryError::Empty { .. })
-        || matches!(error, DirectoryError::BadProperties(LogError::Io { .. }));
+    let disk = matches!(
+        error,
+        DirectoryError::Unusable { .. } | DirectoryError::Empty { .. }
+    ) || matches!(error, DirectoryError::BadProperties(LogError::Io { .. }));
     if role.metadata || !disk {
         return Err(error);
     }
+
     sometimes!("a node started without one of its log directories");
     tracing::error!(directory = path, %error, "log directory left out; its partitions are offline");
     offline.push(path.to_owned());
@@ -273,40 +300,83 @@ fn leave_out(
 }
 
 async fn look(runtime: &Runtime, path: &str) -> Result<(), DirectoryError> {
-    let unusable = |error: io::Error| DirectoryError::Unusable { path: path.to_owned(), error };
+    let unusable = |error: io::Error| DirectoryError::Unusable {
+        path: path.to_owned(),
+        error,
+    };
     let before = runtime.storage.peek(path).await.map_err(unusable)?;
     refuse_foreign(path, before.as_deref().unwrap_or_default())
 }
 
 async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, DirectoryError> {
-    let disk = runtime.storage.mount(path).await.map_err(|error| match error.kind() {
-        io::ErrorKind::ResourceBusy => DirectoryError::InUse { path: path.to_owned() },
-        _ => DirectoryError::Unusable { path: path.to_owned(), error },
-    })?;
+    let disk = runtime
+        .storage
+        .mount(path)
+        .await
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::ResourceBusy => DirectoryError::InUse {
+                path: path.to_owned(),
+            },
+            _ => DirectoryError::Unusable {
+                path: path.to_owned(),
+                error,
+            },
+        })?;
+
     let properties = MetaProperties::read(&disk).await?;
     if properties.is_some() {
         // the process that wrote the file may have been killed before its name was durable
-        let unusable = |error| DirectoryError::Unusable { path: path.to_owned(), error };
+        let unusable = |error| DirectoryError::Unusable {
+            path: path.to_owned(),
+            error,
+        };
         disk.sync_dir("").await.map_err(unusable)?;
     }
-    Ok(Mounted { path: path.to_owned(), role, disk, properties })
+
+    Ok(Mounted {
+        path: path.to_owned(),
+        role,
+        disk,
+        properties,
+    })
 }
 
 /// Checks that all directories belong to the same node and cluster, and that none is a copy. Changes nothing.
 fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
-    let formatted = || mounted.iter().filter_map(|one| Some((one.path.clone(), one.properties.as_ref()?)));
+    let formatted = || {
+        mounted
+            .iter()
+            .filter_map(|one| Some((one.path.clone(), one.properties.as_ref()?)))
+    };
+
     if let Some((path, owner)) = formatted().find(|(_, properties)| properties.node_id != node) {
-        return Err(DirectoryError::OtherNode { path, owner: owner.node_id, node });
+        return Err(DirectoryError::OtherNode {
+            path,
+            owner: owner.node_id,
+            node,
+        });
     }
-    let metadata = mounted.iter().find(|one| one.role.metadata).expect("the metadata directory is usable");
+
+    let metadata = mounted
+        .iter()
+        .find(|one| one.role.metadata)
+        .expect("the metadata directory is usable");
+
     let mut ids: BTreeMap<DirectoryId, String> = BTreeMap::new();
     for (path, properties) in formatted() {
         let Some(own) = &metadata.properties else {
-            let (other, cluster) = (path, properties.cluster_id.clone());
-            return Err(DirectoryError::NoMetadata { path: metadata.path.clone(), other, cluster });
+            let other = path;
+            let cluster = properties.cluster_id.clone();
+            return Err(DirectoryError::NoMetadata {
+                path: metadata.path.clone(),
+                other,
+                cluster,
+            });
         };
+
         if own.cluster_id != properties.cluster_id {
-            let (metadata, cluster) = (metadata.path.clone(), own.cluster_id.clone());
+            let metadata = metadata.path.clone();
+            let cluster = own.cluster_id.clone();
             return Err(DirectoryError::OtherCluster {
                 path,
                 owner: properties.cluster_id.clone(),
@@ -314,13 +384,20 @@ fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
                 cluster,
             });
         }
+
         if properties.directory_id == UNASSIGNED {
             continue;
         }
+
         if let Some(one) = ids.insert(properties.directory_id, path.clone()) {
-            return Err(DirectoryError::SameId { one, other: path, id: properties.directory_id });
+            return Err(DirectoryError::SameId {
+                one,
+                other: path,
+                id: properties.directory_id,
+            });
         }
     }
+
     Ok(())
 }
 
@@ -331,20 +408,32 @@ async fn find_metadata(mounted: &[Mounted]) -> Result<(), DirectoryError> {
         let entries = match one.disk.list("").await {
             Ok(entries) => entries,
             Err(error) if one.role.metadata => {
-                return Err(DirectoryError::Unusable { path: one.path.clone(), error });
+                return Err(DirectoryError::Unusable {
+                    path: one.path.clone(),
+                    error,
+                });
             }
             // errors of other directories are handled when they are used
             Err(_) => continue,
         };
+
         match entries.iter().any(|entry| entry.name == METADATA_LOG) {
             true if one.role.metadata => return Ok(()),
             true => other = Some(one.path.clone()),
             false => {}
         }
     }
-    let metadata = mounted.iter().find(|one| one.role.metadata).expect("the metadata directory is usable");
+
+    let metadata = mounted
+        .iter()
+        .find(|one| one.role.metadata)
+        .expect("the metadata directory is usable");
+
     match other {
-        Some(other) => Err(DirectoryError::MetadataElsewhere { path: metadata.path.clone(), other }),
+        Some(other) => Err(DirectoryError::MetadataElsewhere {
+            path: metadata.path.clone(),
+            other,
+        }),
         None => Ok(()),
     }
 }
@@ -358,8 +447,13 @@ async fn format_new(
     endpoint: Option<Endpoint>,
     offline: &mut Vec<String>,
 ) -> Result<Vec<NodeDirectory>, DirectoryError> {
-    let metadata = mounted.iter().find(|one| one.role.metadata).expect("the metadata directory is usable");
-    let has_run = metadata.properties.is_some() && milena_metalog::holds_records(&metadata.disk).await?;
+    let metadata = mounted
+        .iter()
+        .find(|one| one.role.metadata)
+        .expect("the metadata directory is usable");
+    let has_run =
+        metadata.properties.is_some() && milena_metalog::holds_records(&metadata.disk).await?;
+
     let own = match &metadata.properties {
         Some(properties) => identify(runtime, &metadata.disk, properties.clone()).await?,
         None => {
@@ -371,11 +465,20 @@ async fn format_new(
                     "meta.properties disappeared after it was written",
                 ),
             };
-            MetaProperties::read(&metadata.disk).await?.ok_or_else(vanished)?
+            MetaProperties::read(&metadata.disk)
+                .await?
+                .ok_or_else(vanished)?
         }
     };
+
     let mut taken = Vec::new();
-    for Mounted { path, role, disk, properties } in mounted {
+    for Mounted {
+        path,
+        role,
+        disk,
+        properties,
+    } in mounted
+    {
         let properties = match properties {
             _ if role.metadata => own.clone(),
             Some(properties) => match identify(runtime, &disk, properties).await {
@@ -386,26 +489,46 @@ async fn format_new(
                 }
             },
             None if has_run => {
-                sometimes!("a node that had run before started without a log directory that was empty");
-                let error = DirectoryError::Empty { path: path.clone(), cluster: own.cluster_id.clone() };
+                sometimes!(
+                    "a node that had run before started without a log directory that was empty"
+                );
+                let error = DirectoryError::Empty {
+                    path: path.clone(),
+                    cluster: own.cluster_id.clone(),
+                };
                 leave_out(&path, role, error, offline)?;
                 continue;
             }
             None => {
-                let properties = MetaProperties { directory_id: random(runtime), ..own.clone() };
+                let properties = MetaProperties {
+                    directory_id: random(runtime),
+                    ..own.clone()
+                };
+
                 if let Err(error) = properties.write(&disk).await {
-                    let error = DirectoryError::Unusable { path: path.clone(), error };
+                    let error = DirectoryError::Unusable {
+                        path: path.clone(),
+                        error,
+                    };
                     leave_out(&path, role, error, offline)?;
                     continue;
                 }
+
                 properties
             }
         };
-        taken.push(NodeDirectory { disk, properties, role });
+
+        taken.push(NodeDirectory {
+            disk,
+            properties,
+            role,
+        });
     }
-    match taken.iter().any(|taken| taken.role.partitions) {
-        true => Ok(taken),
-        false => Err(DirectoryError::NoneLeft(offline.join(", "))),
+
+    if taken.iter().any(|taken| taken.role.partitions) {
+        Ok(taken)
+    } else {
+        Err(DirectoryError::NoneLeft(offline.join(", ")))
     }
 }
 
@@ -418,15 +541,28 @@ async fn identify(
     if properties.directory_id != UNASSIGNED {
         return Ok(properties);
     }
-    let properties = MetaProperties { directory_id: random(runtime), ..properties };
-    let unusable = |error| DirectoryError::Unusable { path: disk.path().to_owned(), error };
+
+    let properties = MetaProperties {
+        directory_id: random(runtime),
+        ..properties
+    };
+    let unusable = |error| DirectoryError::Unusable {
+        path: disk.path().to_owned(),
+        error,
+    };
     properties.write(disk).await.map_err(unusable)?;
     Ok(properties)
 }
 
 /// Whether the directory at `path` is formatted.
 pub(crate) async fn is_formatted(runtime: &Runtime, path: &str) -> bool {
-    let entries = runtime.storage.peek(path).await.ok().flatten().unwrap_or_default();
+    let entries = runtime
+        .storage
+        .peek(path)
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_default();
     entries.iter().any(|entry| entry.name == META_PROPERTIES)
 }
 
@@ -440,13 +576,20 @@ fn refuse_foreign(path: &str, entries: &[Entry]) -> Result<(), DirectoryError> {
     if entries.iter().any(|entry| entry.name == META_PROPERTIES) {
         return Ok(());
     }
+
     let ours = |name: &str| {
         [METADATA_LOG, "lost+found", ".lock"].contains(&name)
-            || [META_PROPERTIES, BOOTSTRAP_RECORDS].iter().any(|written| name.starts_with(written))
+            || [META_PROPERTIES, BOOTSTRAP_RECORDS]
+                .iter()
+                .any(|written| name.starts_with(written))
     };
+
     match entries.iter().find(|entry| !ours(&entry.name)) {
         None => Ok(()),
-        Some(entry) => Err(DirectoryError::Foreign { path: path.to_owned(), first: entry.name.clone() }),
+        Some(entry) => Err(DirectoryError::Foreign {
+            path: path.to_owned(),
+            first: entry.name.clone(),
+        }),
     }
 }
 
@@ -457,8 +600,16 @@ async fn format(
     endpoint: Option<Endpoint>,
 ) -> Result<(), MetaLogError> {
     let directory_id = random(runtime);
-    let key = ReplicaKey { id: node, directory: directory_id };
-    let voter = Voter { key, endpoints: endpoint.into_iter().collect(), kraft_versions: KRAFT_VERSIONS };
+    let key = ReplicaKey {
+        id: node,
+        directory: directory_id,
+    };
+    let voter = Voter {
+        key,
+        endpoints: endpoint.into_iter().collect(),
+        kraft_versions: KRAFT_VERSIONS,
+    };
+
     let format = MetaFormat {
         node_id: node,
         cluster_id: random(runtime).to_string(),
@@ -475,7 +626,13 @@ mod tests {
     use milena_runtime::EntryKind;
 
     fn entries(names: &[&str]) -> Vec<Entry> {
-        names.iter().map(|name| Entry { name: (*name).to_owned(), kind: EntryKind::File }).collect()
+        names
+            .iter()
+            .map(|name| Entry {
+                name: (*name).to_owned(),
+                kind: EntryKind::File,
+            })
+            .collect()
     }
 
     #[test]
@@ -484,13 +641,21 @@ mod tests {
             &[][..],
             &["lost+found"],
             &["__cluster_metadata-0", "meta.properties.tmp"],
-            &["__cluster_metadata-0", "bootstrap.checkpoint", "bootstrap.checkpoint.tmp"],
+            &[
+                "__cluster_metadata-0",
+                "bootstrap.checkpoint",
+                "bootstrap.checkpoint.tmp",
+            ],
             &["a-0", "meta.properties"],
         ] {
             assert!(refuse_foreign("d", &entries(ours)).is_ok(), "{ours:?}");
         }
+
         for foreign in [&["letters.txt"][..], &["__cluster_metadata-0", "orders-0"]] {
-            assert!(refuse_foreign("d", &entries(foreign)).is_err(), "{foreign:?}");
+            assert!(
+                refuse_foreign("d", &entries(foreign)).is_err(),
+                "{foreign:?}"
+            );
         }
     }
 }

@@ -73,7 +73,9 @@ pub enum FormatError {
     #[error("{0}")]
     MetaLog(#[from] MetaLogError),
     /// A directory could not be written.
-    #[error("the data directory {path} cannot be written: {error}; run the command again when it can")]
+    #[error(
+        "the data directory {path} cannot be written: {error}; run the command again when it can"
+    )]
     Write {
         /// The directory.
         path: String,
@@ -90,15 +92,23 @@ impl FromStr for InitialController {
         let (place, directory) = text.rsplit_once(':').ok_or_else(wrong)?;
         let (id, endpoint) = place.split_once('@').ok_or_else(wrong)?;
         let id: i32 = id.parse().ok().filter(|id| *id >= 0).ok_or_else(wrong)?;
-        let endpoint = Endpoint::parse(endpoint).map_err(|reason| format!("{}: {reason}", wrong()))?;
-        let directory: DirectoryId = directory.parse().map_err(|error| format!("{}: {error}", wrong()))?;
+        let endpoint =
+            Endpoint::parse(endpoint).map_err(|reason| format!("{}: {reason}", wrong()))?;
+        let directory: DirectoryId = directory
+            .parse()
+            .map_err(|error| format!("{}: {error}", wrong()))?;
         if directory.is_reserved() {
             return Err(format!(
                 "{}: `{directory}` is not a valid directory id: create one with milena random-uuid",
                 wrong()
             ));
         }
-        Ok(InitialController { id: NodeId(id), endpoint, directory })
+
+        Ok(InitialController {
+            id: NodeId(id),
+            endpoint,
+            directory,
+        })
     }
 }
 
@@ -152,57 +162,115 @@ pub async fn format(
     config: &ServerConfig,
     asked: Formatting,
 ) -> Result<FormatOutcome, FormatError> {
-    let Formatting { cluster_id, first: format, mut levels, users, ignore } = asked;
+    let Formatting {
+        cluster_id,
+        first: format,
+        mut levels,
+        users,
+        ignore,
+    } = asked;
     let cluster_id = cluster_id.as_str();
+
     // a single node has no listener for controllers, and is formatted by hand only to get its first users
-    let is_alone = config.quorum.is_own && config.advertised_controllers.is_empty() && !users.is_empty();
+    let is_alone =
+        config.quorum.is_own && config.advertised_controllers.is_empty() && !users.is_empty();
     let format = match format {
         Format::Standalone | Format::Configured if is_alone => Format::Alone,
         other => other,
     };
     if users.len() > MAX_USERS {
-        return Err(FormatError::Request(format!("--add-scram can be given at most {MAX_USERS} times")));
+        return Err(FormatError::Request(format!(
+            "--add-scram can be given at most {MAX_USERS} times"
+        )));
     }
+
     if levels.is_empty() && !users.is_empty() {
         // Kafka refuses bootstrap records without a metadata version
         levels = milena_metadata::initial_levels();
     }
+
     if !levels.is_empty() {
         milena_metadata::check_initial_levels(&levels).map_err(FormatError::Request)?;
     }
+
     let has_voters = data_directory::is_formatted(runtime, &config.metadata_log_dir).await;
     check(config, cluster_id, &format, has_voters).map_err(FormatError::Request)?;
     let (mounted, offline) = data_directory::mount_all(runtime, config).await?;
     if let Some(path) = offline.first().filter(|_| !ignore) {
-        return Err(FormatError::Request(format!("the data directory {path} cannot be used")));
+        return Err(FormatError::Request(format!(
+            "the data directory {path} cannot be used"
+        )));
     }
+
     agree(&mounted, config, cluster_id, ignore)?;
     let voters = voters(runtime, config, format);
-    let own = voters.iter().find(|voter| voter.key.id == config.node_id).map(|voter| voter.key.directory);
+    let own = voters
+        .iter()
+        .find(|voter| voter.key.id == config.node_id)
+        .map(|voter| voter.key.directory);
     let mut formatted = Vec::new();
+
     // the metadata log first: if formatting is interrupted after it, the next start formats the rest
-    let (first, rest): (Vec<Mounted>, Vec<Mounted>) = mounted.into_iter().partition(|one| one.role.metadata);
-    let new = first.into_iter().chain(rest).filter(|one| one.properties.is_none());
-    for Mounted { path, role, disk, .. } in new {
-        let directory_id = own.filter(|_| role.metadata).unwrap_or_else(|| random(runtime));
-        let (node_id, cluster_id) = (config.node_id, cluster_id.to_owned());
+    let (first, rest): (Vec<Mounted>, Vec<Mounted>) =
+        mounted.into_iter().partition(|one| one.role.metadata);
+    let new = first
+        .into_iter()
+        .chain(rest)
+        .filter(|one| one.properties.is_none());
+
+    for Mounted {
+        path, role, disk, ..
+    } in new
+    {
+        let directory_id = own
+            .filter(|_| role.metadata)
+            .unwrap_or_else(|| random(runtime));
+        let node_id = config.node_id;
+        let cluster_id = cluster_id.to_owned();
+
         if role.metadata {
             // as in Kafka, features at level 0 are not stored
             let named = levels.iter().filter(|(_, level)| *level > 0);
             let credential = |user: &AddScram| user.to_record(|| runtime.entropy.next_u64());
-            let credentials = users.iter().map(credential).map(MetadataRecord::UserScramCredential);
-            let (voters, bootstrap_records) =
-                (voters.clone(), named.map(record).chain(credentials).collect());
-            let form = MetaFormat { node_id, cluster_id, directory_id, voters, bootstrap_records };
+            let credentials = users
+                .iter()
+                .map(credential)
+                .map(MetadataRecord::UserScramCredential);
+
+            let voters = voters.clone();
+            let bootstrap_records = named.map(record).chain(credentials).collect();
+            let form = MetaFormat {
+                node_id,
+                cluster_id,
+                directory_id,
+                voters,
+                bootstrap_records,
+            };
             milena_metalog::format(runtime, &disk, form).await?;
         } else {
-            let properties = MetaProperties { cluster_id, node_id, directory_id };
+            let properties = MetaProperties {
+                cluster_id,
+                node_id,
+                directory_id,
+            };
             let written = properties.write(&disk).await;
-            written.map_err(|error| FormatError::Write { path: path.clone(), error })?;
+            written.map_err(|error| FormatError::Write {
+                path: path.clone(),
+                error,
+            })?;
         }
-        formatted.push(Formatted { path, directory: directory_id, metadata: role.metadata });
+
+        formatted.push(Formatted {
+            path,
+            directory: directory_id,
+            metadata: role.metadata,
+        });
     }
-    Ok(FormatOutcome { formatted, left_out: offline })
+
+    Ok(FormatOutcome {
+        formatted,
+        left_out: offline,
+    })
 }
 
 /// Formats the directories of `config` for the cluster `cluster_id` if none of them is formatted, as Kafka's
@@ -231,23 +299,44 @@ pub async fn format_new(
     } else {
         Format::Configured
     };
-    format(runtime, config, Formatting { users, ..Formatting::of_the_rest(cluster_id, first) })
-        .await
-        .map(drop)
+    format(
+        runtime,
+        config,
+        Formatting {
+            users,
+            ..Formatting::of_the_rest(cluster_id, first)
+        },
+    )
+    .await
+    .map(drop)
 }
 
 fn record((name, level): &(String, i16)) -> MetadataRecord {
-    let (name, feature_level) = (Str::copy_from(name), *level);
-    MetadataRecord::FeatureLevel(FeatureLevelRecord { name, feature_level, ..Default::default() })
+    let name = Str::copy_from(name);
+    let feature_level = *level;
+    MetadataRecord::FeatureLevel(FeatureLevelRecord {
+        name,
+        feature_level,
+        ..Default::default()
+    })
 }
 
 /// `has_voters`: the directory of the metadata log is already formatted, so the initial voters are known.
-fn check(config: &ServerConfig, cluster_id: &str, format: &Format, has_voters: bool) -> Result<(), String> {
+fn check(
+    config: &ServerConfig,
+    cluster_id: &str,
+    format: &Format,
+    has_voters: bool,
+) -> Result<(), String> {
     if cluster_id.is_empty() || cluster_id.contains(char::is_whitespace) {
-        return Err(format!("`{cluster_id}` is not a valid cluster id: create one with milena random-uuid"));
+        return Err(format!(
+            "`{cluster_id}` is not a valid cluster id: create one with milena random-uuid"
+        ));
     }
+
     let is_controller = config.roles.controller;
     let is_static = !config.quorum.voters.is_empty();
+
     match format {
         Format::Standalone if !is_controller => Err("--standalone is for controllers, but this node is not one".to_owned()),
         Format::Configured if is_controller && !is_static && !has_voters => Err(
@@ -271,12 +360,18 @@ fn check(config: &ServerConfig, cluster_id: &str, format: &Format, has_voters: b
 
 /// Checks that this node listens for controllers at its address in `all`.
 fn check_own(all: &[InitialController], config: &ServerConfig) -> Result<(), String> {
-    let Some(own) = all.iter().find(|one| one.id == config.node_id) else { return Ok(()) };
-    let listens = config.controller_listeners().chain(&config.advertised_controllers);
+    let Some(own) = all.iter().find(|one| one.id == config.node_id) else {
+        return Ok(());
+    };
+
+    let listens = config
+        .controller_listeners()
+        .chain(&config.advertised_controllers);
     let ports: Vec<u16> = listens.map(|listener| listener.endpoint.port).collect();
     if ports.is_empty() || ports.contains(&own.endpoint.port) || ports.contains(&0) {
         return Ok(());
     }
+
     Err(format!(
         "--initial-controllers has the address {} for this node, but it listens for controllers on port {}",
         own.endpoint, ports[0]
@@ -288,6 +383,7 @@ fn check_initial(all: &[InitialController]) -> Result<(), String> {
     if all.is_empty() {
         return Err("--initial-controllers is empty".to_owned());
     }
+
     for (index, one) in all.iter().enumerate() {
         let is_same = |other: &&InitialController| {
             other.id == one.id || other.endpoint == one.endpoint || other.directory == one.directory
@@ -298,6 +394,7 @@ fn check_initial(all: &[InitialController]) -> Result<(), String> {
             ));
         }
     }
+
     Ok(())
 }
 
@@ -308,16 +405,24 @@ fn agree(
     cluster_id: &str,
     ignore: bool,
 ) -> Result<(), FormatError> {
-    for Mounted { path, properties, .. } in mounted {
-        let Some(properties) = properties else { continue };
+    for Mounted {
+        path, properties, ..
+    } in mounted
+    {
+        let Some(properties) = properties else {
+            continue;
+        };
+
         let path = path.clone();
         if !ignore {
             return Err(DirectoryError::AlreadyFormatted { path }.into());
         }
         if properties.node_id != config.node_id {
-            let (owner, node) = (properties.node_id, config.node_id);
+            let owner = properties.node_id;
+            let node = config.node_id;
             return Err(DirectoryError::OtherNode { path, owner, node }.into());
         }
+
         if properties.cluster_id != cluster_id {
             let owner = &properties.cluster_id;
             return Err(FormatError::Request(format!(
@@ -325,6 +430,7 @@ fn agree(
             )));
         }
     }
+
     Ok(())
 }
 
@@ -334,10 +440,18 @@ fn voters(runtime: &Runtime, config: &ServerConfig, format: Format) -> Vec<Voter
         endpoints: vec![endpoint],
         kraft_versions: KRAFT_VERSIONS,
     };
+
     match format {
         Format::Standalone => {
-            let own = config.advertised_controllers.first().expect("checked before");
-            vec![voter(config.node_id, random(runtime), listeners::endpoint(own))]
+            let own = config
+                .advertised_controllers
+                .first()
+                .expect("checked before");
+            vec![voter(
+                config.node_id,
+                random(runtime),
+                listeners::endpoint(own),
+            )]
         }
         Format::InitialControllers(all) => {
             let name = controller_listener(config);
@@ -346,13 +460,25 @@ fn voters(runtime: &Runtime, config: &ServerConfig, format: Format) -> Vec<Voter
                 host: one.endpoint.host.clone(),
                 port: one.endpoint.port,
             };
-            all.iter().map(|one| voter(one.id, one.directory, at(one))).collect()
+            all.iter()
+                .map(|one| voter(one.id, one.directory, at(one)))
+                .collect()
         }
         Format::Alone => {
-            let reached = config.advertised_controllers.first().or(config.advertised_listeners.first());
+            let reached = config
+                .advertised_controllers
+                .first()
+                .or(config.advertised_listeners.first());
             let endpoints = reached.map(listeners::endpoint).into_iter().collect();
-            let key = ReplicaKey { id: config.node_id, directory: random(runtime) };
-            vec![Voter { key, endpoints, kraft_versions: KRAFT_VERSIONS }]
+            let key = ReplicaKey {
+                id: config.node_id,
+                directory: random(runtime),
+            };
+            vec![Voter {
+                key,
+                endpoints,
+                kraft_versions: KRAFT_VERSIONS,
+            }]
         }
         Format::NoInitialControllers | Format::Configured => Vec::new(),
     }
@@ -368,8 +494,12 @@ mod tests {
     fn initial_controllers_have_kafkas_format() {
         let text = "1@[::1]:9093:JEXY6aqzQY-32P5TStzaFg";
         let one: InitialController = text.parse().unwrap();
-        assert_eq!((one.id, one.endpoint.host.as_str(), one.endpoint.port), (NodeId(1), "::1", 9093));
+        assert_eq!(
+            (one.id, one.endpoint.host.as_str(), one.endpoint.port),
+            (NodeId(1), "::1", 9093)
+        );
         assert_eq!(one.to_string(), text);
+
         for bad in [
             "1@a:9093",
             "a:9093:JEXY6aqzQY-32P5TStzaFg",
@@ -385,9 +515,15 @@ mod tests {
     fn the_own_address_must_be_a_controller_listener() {
         let lines = "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n\
                      controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=a:9093";
-        let (config, _) = ServerConfig::new(parse_properties(lines, "a.properties").unwrap()).unwrap();
-        let is_accepted =
-            |at: &str| check_own(&[format!("{at}:JEXY6aqzQY-32P5TStzaFg").parse().unwrap()], &config).is_ok();
+        let (config, _) =
+            ServerConfig::new(parse_properties(lines, "a.properties").unwrap()).unwrap();
+        let is_accepted = |at: &str| {
+            check_own(
+                &[format!("{at}:JEXY6aqzQY-32P5TStzaFg").parse().unwrap()],
+                &config,
+            )
+            .is_ok()
+        };
         assert!(is_accepted("1@a:9093") && is_accepted("2@b:9092"));
         assert!(!is_accepted("1@a:9092"), "this port is for clients");
     }
@@ -395,8 +531,9 @@ mod tests {
     #[test]
     fn initial_controllers_must_differ_in_all_parts() {
         let first = "1@a:9093:JEXY6aqzQY-32P5TStzaFg";
-        let is_accepted =
-            |second: &str| check_initial(&[first.parse().unwrap(), second.parse().unwrap()]).is_ok();
+        let is_accepted = |second: &str| {
+            check_initial(&[first.parse().unwrap(), second.parse().unwrap()]).is_ok()
+        };
         assert!(is_accepted("2@b:9093:KEXY6aqzQY-32P5TStzaFg"));
         assert!(!is_accepted("1@b:9093:KEXY6aqzQY-32P5TStzaFg"));
         assert!(!is_accepted("2@a:9093:KEXY6aqzQY-32P5TStzaFg"));

@@ -19,7 +19,8 @@ mod tls_stores;
 pub use data_directory::DirectoryError;
 pub use error::StartError;
 pub use format::{
-    Format, FormatError, FormatOutcome, Formatted, Formatting, InitialController, format, format_new,
+    Format, FormatError, FormatOutcome, Formatted, Formatting, InitialController, format,
+    format_new,
 };
 pub use node::Node;
 

@@ -44,15 +44,24 @@ pub(crate) struct Advertised {
 
 impl Listeners {
     /// Binds the listeners in `config`.
-    pub(crate) async fn bind(runtime: &Runtime, config: &ServerConfig) -> Result<Listeners, StartError> {
-        let (mut brokers, mut controllers) = (Vec::new(), Vec::new());
+    pub(crate) async fn bind(
+        runtime: &Runtime,
+        config: &ServerConfig,
+    ) -> Result<Listeners, StartError> {
+        let mut brokers = Vec::new();
+        let mut controllers = Vec::new();
         for listener in config.broker_listeners() {
             brokers.push(listen(runtime, listener.clone()).await?);
         }
+
         for listener in config.controller_listeners() {
             controllers.push(listen(runtime, listener.clone()).await?);
         }
-        Ok(Listeners { brokers, controllers })
+
+        Ok(Listeners {
+            brokers,
+            controllers,
+        })
     }
 
     /// The advertised listeners, with the ports that the system chose for port 0, and with this machine's
@@ -65,17 +74,26 @@ impl Listeners {
         let mut brokers = with_ports(&config.advertised_listeners, &self.brokers);
         let mut controllers = with_ports(&config.advertised_controllers, &self.controllers);
         brokers.sort_by_key(|listener| listener.name != config.inter_broker_listener_name);
+
         let all = brokers.iter_mut().chain(&mut controllers);
-        let without_host: Vec<&mut Listener> =
-            all.filter(|listener| listener.endpoint.host.is_empty()).collect();
+        let without_host: Vec<&mut Listener> = all
+            .filter(|listener| listener.endpoint.host.is_empty())
+            .collect();
         if !without_host.is_empty() {
             let name = own_name(runtime, config).await?;
             for listener in without_host {
                 listener.endpoint.host.clone_from(&name);
-                tracing::info!("advertised.listeners gives no host for {}: it is {listener}", listener.name);
+                tracing::info!(
+                    "advertised.listeners gives no host for {}: it is {listener}",
+                    listener.name
+                );
             }
         }
-        Ok(Advertised { brokers, controllers })
+
+        Ok(Advertised {
+            brokers,
+            controllers,
+        })
     }
 }
 
@@ -85,25 +103,39 @@ pub(crate) fn endpoint(listener: &Listener) -> milena_metalog::Endpoint {
         "" => "localhost".to_owned(),
         host => host.to_owned(),
     };
-    milena_metalog::Endpoint { name: listener.name.clone(), host, port: listener.endpoint.port }
+    milena_metalog::Endpoint {
+        name: listener.name.clone(),
+        host,
+        port: listener.endpoint.port,
+    }
 }
 
 fn with_ports(advertised: &[Listener], bound: &[BoundListener]) -> Vec<Listener> {
     let mut advertised = advertised.to_vec();
-    for listener in advertised.iter_mut().filter(|listener| listener.endpoint.port == 0) {
-        let own = bound.iter().find(|bound| bound.config.name == listener.name);
+    for listener in advertised
+        .iter_mut()
+        .filter(|listener| listener.endpoint.port == 0)
+    {
+        let own = bound
+            .iter()
+            .find(|bound| bound.config.name == listener.name);
         listener.endpoint.port = own.map_or(0, |bound| bound.address().port());
     }
+
     advertised
 }
 
 /// The canonical name of this machine, if it resolves to an address of this machine.
 async fn own_name(runtime: &Runtime, config: &ServerConfig) -> Result<String, StartError> {
     let is_alone = config.quorum.is_own;
-    let found = match runtime.timeout(NAME_LOOKUP_TIMEOUT, runtime.network.host_name()).await {
+    let found = match runtime
+        .timeout(NAME_LOOKUP_TIMEOUT, runtime.network.host_name())
+        .await
+    {
         Ok(found) => found,
         Err(_) => Err(io::ErrorKind::TimedOut.into()),
     };
+
     let found = match found {
         // binding to the name fails if its address belongs to another machine
         Ok(name) if is_alone => runtime.network.listen(&name, 0).await.map(|_| name),
@@ -151,10 +183,22 @@ mod tests {
     #[test]
     fn without_a_name_only_a_single_node_starts() {
         let unknown = || Err(io::Error::other("no address"));
-        assert_eq!(name_or_localhost(Ok("a.example".to_owned()), true).expect("a name"), "a.example");
-        assert_eq!(name_or_localhost(unknown(), true).expect("a name"), "localhost");
-        let refused =
-            name_or_localhost(unknown(), false).expect_err("other nodes would connect to themselves");
-        assert!(refused.to_string().contains("set advertised.listeners (no address)"), "{refused}");
+        assert_eq!(
+            name_or_localhost(Ok("a.example".to_owned()), true).expect("a name"),
+            "a.example"
+        );
+        assert_eq!(
+            name_or_localhost(unknown(), true).expect("a name"),
+            "localhost"
+        );
+
+        let refused = name_or_localhost(unknown(), false)
+            .expect_err("other nodes would connect to themselves");
+        assert!(
+            refused
+                .to_string()
+                .contains("set advertised.listeners (no address)"),
+            "{refused}"
+        );
     }
 }

@@ -14,7 +14,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_broker::{Broker, BrokerConfig, BrokerService, ControllerPort, LogDirectories, LogDirectory};
+use milena_broker::{
+    Broker, BrokerConfig, BrokerService, ControllerPort, LogDirectories, LogDirectory,
+};
 use milena_config::{Endpoint, Listener, ServerConfig};
 use milena_controller::ControllerService;
 use milena_log::meta_properties::MetaProperties;
@@ -64,39 +66,75 @@ impl Node {
         security::check_open_listeners(&config, &listeners)?;
         let advertised = listeners.advertised(runtime, &config).await?;
         let quotas = shared_limits(runtime, &config).await?;
-        let own = advertised.controllers.iter().map(listeners::endpoint).collect::<Vec<_>>();
+        let own = advertised
+            .controllers
+            .iter()
+            .map(listeners::endpoint)
+            .collect::<Vec<_>>();
+
         // no node connects to a single controller, but voters must have an endpoint (KIP-853)
-        let named = own.first().cloned().or_else(|| advertised.brokers.first().map(listeners::endpoint));
+        let named = own
+            .first()
+            .cloned()
+            .or_else(|| advertised.brokers.first().map(listeners::endpoint));
         let checked = data_directory::check_all(runtime, &config).await?;
-        let cluster_id = checked.properties().map(|properties| properties.cluster_id.as_str());
+        let cluster_id = checked
+            .properties()
+            .map(|properties| properties.cluster_id.as_str());
         let security = NodeSecurity::load(runtime, &config, cluster_id).await?;
-        if let Some(properties) = checked.properties().filter(|_| quorum::has_other_controllers(&config)) {
+
+        if let Some(properties) = checked
+            .properties()
+            .filter(|_| quorum::has_other_controllers(&config))
+        {
             cluster_check::check(runtime, &config, properties, &own, &security.controller)
                 .await
                 .map_err(StartError::WrongCluster)?;
         }
+
         let mut all = checked.prepare(runtime, &config, named).await?;
         let properties = all.metadata().properties.clone();
         let loaded = load(runtime, &mut all).await?;
         let metadata = loaded.iter().find(|directory| directory.role().metadata);
         let metadata = metadata.expect("without the metadata log's directory none is loaded");
         let at = (metadata.disk(), metadata.points());
-        let bootstrap = match config.roles.controller {
-            true => controllers::bootstrap(at.0, &config).await?,
-            false => controllers::Bootstrap::default(),
+        let bootstrap = if config.roles.controller {
+            controllers::bootstrap(at.0, &config).await?
+        } else {
+            controllers::Bootstrap::default()
         };
-        let member =
-            quorum::start(runtime, &config, at, &properties, own, security.controller.clone()).await?;
+
+        let member = quorum::start(
+            runtime,
+            &config,
+            at,
+            &properties,
+            own,
+            security.controller.clone(),
+        )
+        .await?;
+
         let controller = config
             .roles
             .controller
             .then(|| controllers::start(runtime, &member, &config, &properties, bootstrap));
+
         let own = (controller.as_ref(), advertised.controllers.as_slice());
-        let way = security.stores.guard(way(runtime, &config, &member, own, security.controller.clone()));
+        let way = security.stores.guard(way(
+            runtime,
+            &config,
+            &member,
+            own,
+            security.controller.clone(),
+        ));
+
         let controllers = match &controller {
-            Some(service) => serve_controllers(runtime, &config, listeners.controllers, service, &security),
+            Some(service) => {
+                serve_controllers(runtime, &config, listeners.controllers, service, &security)
+            }
             None => Vec::new(),
         };
+
         let mut node = Node {
             broker: None,
             metalog: member.metalog.clone(),
@@ -107,11 +145,16 @@ impl Node {
             security,
             reloading: None,
         };
+
         if !listeners.brokers.is_empty() {
             let directories = LogDirectories::new(runtime, loaded, all.offline);
-            let broker = node.start_broker(runtime, &config, directories, way).await?;
-            node.serve_clients(runtime, &config, broker, listeners.brokers, quotas).await;
+            let broker = node
+                .start_broker(runtime, &config, directories, way)
+                .await?;
+            node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
+                .await;
         }
+
         Ok(node)
     }
 
@@ -130,6 +173,7 @@ impl Node {
             inter_broker: self.security.inter_broker.clone(),
             server: config.clone(),
         };
+
         select! {
             broker = start_in_task(runtime, config, directories, controller, &self.metalog) => {
                 broker.map_err(StartError::Refused)
@@ -150,29 +194,46 @@ impl Node {
         let service = with_service_principals(Arc::new(BrokerService(broker.clone())), config);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
         let shared = limits(config, Lane::Data, quotas);
-        self.servers = serve(runtime, config, bound, &service, &shared, (&self.security, &credentials));
+        self.servers = serve(
+            runtime,
+            config,
+            bound,
+            &service,
+            &shared,
+            (&self.security, &credentials),
+        );
+
         self.broker = Some(broker);
     }
 
     /// The address for clients, or for controllers if the node is not a broker.
     pub fn address(&self) -> SocketAddr {
         let server = self.servers.first().or(self.controllers.first());
-        server.expect("a node has at least one listener").local_addr()
+        server
+            .expect("a node has at least one listener")
+            .local_addr()
     }
 
     /// The names and addresses of the listeners for clients and brokers, in the order of `listeners`.
     pub fn broker_listeners(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
-        self.servers.iter().map(|server| (server.name(), server.local_addr()))
+        self.servers
+            .iter()
+            .map(|server| (server.name(), server.local_addr()))
     }
 
     /// The names and addresses of the listeners for controllers.
     pub fn controller_listeners(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
-        self.controllers.iter().map(|server| (server.name(), server.local_addr()))
+        self.controllers
+            .iter()
+            .map(|server| (server.name(), server.local_addr()))
     }
 
     /// The advertised address of the listener `name`.
     pub fn advertised(&self, name: &str) -> Option<&Endpoint> {
-        self.advertised.iter().find(|listener| listener.name == name).map(|listener| &listener.endpoint)
+        self.advertised
+            .iter()
+            .find(|listener| listener.name == name)
+            .map(|listener| &listener.endpoint)
     }
 
     /// The cluster's id.
@@ -211,11 +272,18 @@ impl Node {
         if let Some(broker) = &self.broker {
             broker.prepare_to_stop().await;
         }
+
         Server::stop_all(self.servers).await;
         if let Some(reloading) = &self.reloading {
             reloading.abort();
         }
-        let metalog = async { self.metalog.shutdown().await.map_err(|error| error.to_string()) };
+
+        let metalog = async {
+            self.metalog
+                .shutdown()
+                .await
+                .map_err(|error| error.to_string())
+        };
         let stopped = match self.broker {
             Some(broker) => broker.stop(metalog).await,
             None => metalog.await,
@@ -235,9 +303,12 @@ fn way(
     security: ClientSecurity,
 ) -> Arc<dyn ControllerPort> {
     match own {
-        Some(own) if !member.in_company => Arc::new(OwnController::new(runtime, own.clone(), config)),
+        Some(own) if !member.in_company => {
+            Arc::new(OwnController::new(runtime, own.clone(), config))
+        }
         own => {
-            let channel = controllers::channel(runtime, config, &member.metalog, own.cloned(), security);
+            let channel =
+                controllers::channel(runtime, config, &member.metalog, own.cloned(), security);
             if own.is_some() {
                 controllers::register((runtime, member), &channel, config, advertised);
             }
@@ -255,10 +326,24 @@ fn serve_controllers(
     security: &NodeSecurity,
 ) -> Vec<Server> {
     // no limit per address, because several nodes may share one
-    let shared = ConnectionLimits { max: config.connections.max, ..ConnectionLimits::default() };
+    let shared = ConnectionLimits {
+        max: config.connections.max,
+        ..ConnectionLimits::default()
+    };
     let quotas = ConnectionQuotas::new(runtime, shared);
-    let limits = Limits { replace_idle_after: Duration::ZERO, ..limits(config, Lane::Control, quotas) };
-    serve(runtime, config, bound, &service.served(), &limits, (security, &service.credentials()))
+    let limits = Limits {
+        replace_idle_after: Duration::ZERO,
+        ..limits(config, Lane::Control, quotas)
+    };
+
+    serve(
+        runtime,
+        config,
+        bound,
+        &service.served(),
+        &limits,
+        (security, &service.credentials()),
+    )
 }
 
 /// Starts a server with `service` on each of the listeners.
@@ -279,8 +364,16 @@ fn serve(
             is_protected: is_shared && name == config.inter_broker_listener_name,
             ..limits.clone()
         };
+
         let security = security.of_listener(config, name, credentials);
-        milena_rpc::serve_secured(runtime, name, bound.listener, service.clone(), limits, security)
+        milena_rpc::serve_secured(
+            runtime,
+            name,
+            bound.listener,
+            service.clone(),
+            limits,
+            security,
+        )
     };
     bound.into_iter().map(serve).collect()
 }
@@ -300,6 +393,7 @@ async fn load(runtime: &Runtime, all: &mut NodeDirectories) -> Result<Vec<LogDir
             }
         }
     }
+
     Ok(loaded)
 }
 
@@ -309,6 +403,7 @@ async fn load_one(runtime: &Runtime, directory: &NodeDirectory) -> Result<LogDir
         // if the disk has a problem, later operations report it
         tracing::warn!(directory = directory.disk.path(), %error, "the reserved disk space could not be created");
     }
+
     let id = directory.properties.directory_id;
     LogDirectory::open(runtime, id, directory.role, directory.disk.clone(), points).await
 }
@@ -323,7 +418,8 @@ async fn start_in_task(
     metalog: &MetaLog,
 ) -> Result<Arc<Broker>, String> {
     let (started, told) = oneshot::channel();
-    let (own, metalog) = (runtime.clone(), metalog.clone());
+    let own = runtime.clone();
+    let metalog = metalog.clone();
     runtime.spawn(Lane::Data, "broker-start", async move {
         let broker = Broker::start(&own, config, directories, controller, &metalog).await;
         // the receiver is gone if the metadata log has failed
@@ -333,7 +429,10 @@ async fn start_in_task(
 }
 
 /// The connection limits for all listeners of clients and brokers together.
-async fn shared_limits(runtime: &Runtime, config: &ServerConfig) -> Result<ConnectionQuotas, StartError> {
+async fn shared_limits(
+    runtime: &Runtime,
+    config: &ServerConfig,
+) -> Result<ConnectionQuotas, StartError> {
     let connections = &config.connections;
     let mut limits = ConnectionLimits {
         max: connections.max,
@@ -341,6 +440,7 @@ async fn shared_limits(runtime: &Runtime, config: &ServerConfig) -> Result<Conne
         overrides: BTreeMap::new(),
         rate: connections.rate,
     };
+
     for (host, most) in &connections.overrides {
         let unknown = |error| {
             StartError::NotYet(format!(
@@ -348,8 +448,11 @@ async fn shared_limits(runtime: &Runtime, config: &ServerConfig) -> Result<Conne
             ))
         };
         let addresses = runtime.network.resolve(host).await.map_err(unknown)?;
-        limits.overrides.extend(addresses.into_iter().map(|address| (address, *most)));
+        limits
+            .overrides
+            .extend(addresses.into_iter().map(|address| (address, *most)));
     }
+
     Ok(ConnectionQuotas::new(runtime, limits))
 }
 

@@ -36,7 +36,11 @@ pub(crate) fn has_other_controllers(config: &ServerConfig) -> bool {
 
 /// The name of the controllers' listener.
 pub(crate) fn controller_listener(config: &ServerConfig) -> String {
-    config.controller_listener_names.first().cloned().unwrap_or_default()
+    config
+        .controller_listener_names
+        .first()
+        .cloned()
+        .unwrap_or_default()
 }
 
 /// Starts the metadata log on `disk`. `own` has the addresses of this node's controller.
@@ -50,14 +54,27 @@ pub(crate) async fn start(
 ) -> Result<Member, MetaLogError> {
     let committer = Committer::start(runtime, Lane::Control, disk.clone());
     let log_config = log_config(config, properties);
-    let port = RpcPort::new(runtime, port_config(config, &properties.cluster_id, security));
+    let port = RpcPort::new(
+        runtime,
+        port_config(config, &properties.cluster_id, security),
+    );
+
     if !has_other_controllers(config) {
         let metalog = MetaLog::start(runtime, disk, points, committer, log_config).await?;
-        return Ok(Member { metalog, port, in_company: false });
+        return Ok(Member {
+            metalog,
+            port,
+            in_company: false,
+        });
     }
+
     let peers = peers(config, port.clone(), own);
     let metalog = MetaLog::join(runtime, disk, points, committer, log_config, peers).await?;
-    Ok(Member { metalog, port, in_company: true })
+    Ok(Member {
+        metalog,
+        port,
+        in_company: true,
+    })
 }
 
 fn log_config(config: &ServerConfig, properties: &MetaProperties) -> MetaLogConfig {
@@ -88,7 +105,10 @@ fn port_config(config: &ServerConfig, cluster_id: &str, security: ClientSecurity
         listener: controller_listener(config),
         client_id: format!("raft-client-{}", config.node_id),
         request_timeout: config.quorum.request_timeout,
-        fetch_limits: FetchLimits { max_wait_ms: FETCH_WAIT_MS, max_bytes: config.quorum.fetch_max_bytes },
+        fetch_limits: FetchLimits {
+            max_wait_ms: FETCH_WAIT_MS,
+            max_bytes: config.quorum.fetch_max_bytes,
+        },
     }
 }
 
@@ -100,11 +120,16 @@ fn peers(config: &ServerConfig, port: RpcPort, own: Vec<Endpoint>) -> Peers {
         host: endpoint.host.clone(),
         port: endpoint.port,
     };
+
     let voter = |voter: &milena_config::Voter| Voter {
-        key: ReplicaKey { id: voter.id, directory: Uuid::ZERO },
+        key: ReplicaKey {
+            id: voter.id,
+            directory: Uuid::ZERO,
+        },
         endpoints: vec![at(&voter.endpoint)],
         kraft_versions: KRAFT_VERSIONS,
     };
+
     Peers {
         port: Arc::new(port),
         endpoints: own,

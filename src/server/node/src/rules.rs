@@ -17,7 +17,9 @@ pub struct TopicRules {
 impl TopicRules {
     /// The rules of the node with the configuration `config`.
     pub fn new(config: &ServerConfig) -> TopicRules {
-        TopicRules { settings: config.settings.clone() }
+        TopicRules {
+            settings: config.settings.clone(),
+        }
     }
 }
 
@@ -43,8 +45,12 @@ impl ConfigRules for TopicRules {
     }
 
     fn check_broker(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
-        let changed = changed.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        self.settings.check_dynamic(changed).map_err(|error| error.to_string())
+        let changed = changed
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        self.settings
+            .check_dynamic(changed)
+            .map_err(|error| error.to_string())
     }
 
     fn list_default(&self, name: &str) -> Option<String> {
@@ -56,15 +62,24 @@ impl ConfigRules for TopicRules {
         overrides: &BTreeMap<String, String>,
         cluster: &BTreeMap<String, String>,
     ) -> Vec<TopicConfigEntry> {
-        let dynamic = Dynamic { own: &BTreeMap::new(), cluster };
+        let dynamic = Dynamic {
+            own: &BTreeMap::new(),
+            cluster,
+        };
         let all = describe_topic(&self.settings, overrides, dynamic).into_iter();
+
         let entry = |described: milena_config::Described| TopicConfigEntry {
             sensitive: described.is_sensitive(),
             source: described.source,
             // the value as it was given, as in Kafka's answer to CreateTopics
-            value: overrides.get(described.name.as_ref()).cloned().or(described.value),
+            value: overrides
+                .get(described.name.as_ref())
+                .cloned()
+                .or(described.value),
             name: described.name.into_owned(),
         };
-        all.filter(|described| described.key.is_some_and(|key| !key.is_internal())).map(entry).collect()
+        all.filter(|described| described.key.is_some_and(|key| !key.is_internal()))
+            .map(entry)
+            .collect()
     }
 }

@@ -8,7 +8,9 @@ use milena_broker::Broker;
 use milena_config::{ClientSecuritySettings, ServerConfig};
 use milena_rpc::{ClientSecurity, ListenerSecurity, SaslListener};
 use milena_runtime::Runtime;
-use milena_security::sasl::{Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism};
+use milena_security::sasl::{
+    Credentials, DelegationToken, SaslServer, ScramCredential, ScramMechanism,
+};
 use milena_tls::{TlsAcceptor, TlsConnector};
 
 use crate::error::StartError;
@@ -36,13 +38,19 @@ impl NodeSecurity {
         cluster_id: Option<&str>,
     ) -> Result<NodeSecurity, StartError> {
         let settings = &config.security;
-        let has_sasl = settings.listeners.values().any(|listener| !listener.sasl.is_empty());
+        let has_sasl = settings
+            .listeners
+            .values()
+            .any(|listener| !listener.sasl.is_empty());
+
         // SCRAM derives the salts of unknown users from it, so it must not be guessable
         let seed = match cluster_id {
             None if has_sasl => runtime.entropy.uuid().to_string(),
             known => known.unwrap_or_default().to_owned(),
         };
-        let sasl = NodeSasl::new(runtime, config, &seed).await.map_err(refused)?;
+        let sasl = NodeSasl::new(runtime, config, &seed)
+            .await
+            .map_err(refused)?;
         let mut security = NodeSecurity {
             inter_broker: ClientSecurity::default(),
             controller: ClientSecurity::default(),
@@ -51,33 +59,57 @@ impl NodeSecurity {
         };
         let has_peers = has_other_controllers(config);
         let between_brokers = &config.inter_broker_listener_name;
+
         for (name, listener) in &settings.listeners {
             if let Some(tls) = listener.tls.clone() {
-                let acceptor = match has_peers && name == between_brokers {
-                    true => TlsAcceptor::load_between_nodes(runtime, tls).await,
-                    false => TlsAcceptor::load(runtime, tls).await,
+                let acceptor = if has_peers && name == between_brokers {
+                    TlsAcceptor::load_between_nodes(runtime, tls).await
+                } else {
+                    TlsAcceptor::load(runtime, tls).await
                 };
                 let acceptor = acceptor.map_err(|error| of_listener(name, error))?;
-                security.stores.add_acceptor(name, listener.protocol(), acceptor);
+                security
+                    .stores
+                    .add_acceptor(name, listener.protocol(), acceptor);
             }
+
             if !listener.sasl.is_empty() {
-                security.sasl.insert(name.clone(), sasl.server(&listener.sasl, name).await.map_err(refused)?);
+                security.sasl.insert(
+                    name.clone(),
+                    sasl.server(&listener.sasl, name).await.map_err(refused)?,
+                );
             }
         }
+
         if has_peers {
             let usable = without_missing_login(config, &sasl);
             security.inter_broker = security
-                .client(runtime, &sasl, (between_brokers.as_str(), &usable), TlsConnector::between_nodes)
+                .client(
+                    runtime,
+                    &sasl,
+                    (between_brokers.as_str(), &usable),
+                    TlsConnector::between_nodes,
+                )
                 .await?;
+
             let name = controller_listener(config);
-            security.controller =
-                security.client(runtime, &sasl, (&name, &settings.controller), TlsConnector::new).await?;
+            security.controller = security
+                .client(
+                    runtime,
+                    &sasl,
+                    (&name, &settings.controller),
+                    TlsConnector::new,
+                )
+                .await?;
         } else {
             // a single node connects to itself only to validate schema ids, so it starts without a login
             let to_brokers = (between_brokers.as_str(), &settings.inter_broker);
-            let to_itself = security.client(runtime, &sasl, to_brokers, TlsConnector::pinned).await;
+            let to_itself = security
+                .client(runtime, &sasl, to_brokers, TlsConnector::pinned)
+                .await;
             security.inter_broker = to_itself.unwrap_or_default();
         }
+
         Ok(security)
     }
 
@@ -91,11 +123,21 @@ impl NodeSecurity {
     ) -> Result<ClientSecurity, StartError> {
         let tls = settings.tls.clone().map(connector);
         if let Some(tls) = &tls {
-            tls.load(runtime).await.map_err(|error| of_listener(name, error))?;
-            self.stores.add_connector(name, settings.protocol(), tls.clone());
+            tls.load(runtime)
+                .await
+                .map_err(|error| of_listener(name, error))?;
+            self.stores
+                .add_connector(name, settings.protocol(), tls.clone());
         }
-        let login = settings.sasl.as_ref().map(|settings| sasl.client(settings, name));
-        Ok(ClientSecurity::new(tls, login.transpose().map_err(refused)?))
+
+        let login = settings
+            .sasl
+            .as_ref()
+            .map(|settings| sasl.client(settings, name));
+        Ok(ClientSecurity::new(
+            tls,
+            login.transpose().map_err(refused)?,
+        ))
     }
 
     /// How the listener `name` authenticates its clients.
@@ -106,13 +148,21 @@ impl NodeSecurity {
         credentials: &Arc<dyn Credentials>,
     ) -> ListenerSecurity {
         let settings = &config.security;
-        let mechanisms = settings.listeners.get(name).into_iter().flat_map(|listener| &listener.sasl);
+        let mechanisms = settings
+            .listeners
+            .get(name)
+            .into_iter()
+            .flat_map(|listener| &listener.sasl);
+
         let sasl = |server: &SaslServer| SaslListener {
             server: server.clone(),
             credentials: credentials.clone(),
             max_receive_bytes: settings.sasl_max_receive_size,
-            max_reauth: mechanisms.filter_map(|one| Some((one.mechanism.clone(), one.max_reauth?))).collect(),
+            max_reauth: mechanisms
+                .filter_map(|one| Some((one.mechanism.clone(), one.max_reauth?)))
+                .collect(),
         };
+
         ListenerSecurity {
             tls: self.stores.acceptor(name),
             sasl: self.sasl.get(name).map(sasl),
@@ -126,12 +176,17 @@ impl NodeSecurity {
 /// user name and password for them, since it may never have another broker to connect to.
 fn without_missing_login(config: &ServerConfig, sasl: &NodeSasl) -> ClientSecuritySettings {
     let mut settings = config.security.inter_broker.clone();
-    let with_password = settings.sasl.as_ref().filter(|login| login.mechanism != "OAUTHBEARER");
-    let missing =
-        with_password.and_then(|login| sasl.client(login, &config.inter_broker_listener_name).err());
+    let with_password = settings
+        .sasl
+        .as_ref()
+        .filter(|login| login.mechanism != "OAUTHBEARER");
+    let missing = with_password
+        .and_then(|login| sasl.client(login, &config.inter_broker_listener_name).err());
 
     if let Some(missing) = missing.filter(|_| config.quorum.is_own) {
-        tracing::warn!("this broker cannot log in to other brokers, so none should join it: {missing}");
+        tracing::warn!(
+            "this broker cannot log in to other brokers, so none should join it: {missing}"
+        );
         settings.sasl = None;
     }
     settings
@@ -146,8 +201,18 @@ fn of_listener(name: &str, error: impl std::fmt::Display) -> StartError {
 }
 
 /// Warns of listeners that other machines can reach and use without authentication, or refuses them.
-pub(crate) fn check_open_listeners(config: &ServerConfig, bound: &Listeners) -> Result<(), StartError> {
-    let authenticates = |name| config.security.listeners.get(name).is_some_and(|one| one.authenticates());
+pub(crate) fn check_open_listeners(
+    config: &ServerConfig,
+    bound: &Listeners,
+) -> Result<(), StartError> {
+    let authenticates = |name| {
+        config
+            .security
+            .listeners
+            .get(name)
+            .is_some_and(|one| one.authenticates())
+    };
+
     let all = bound.brokers.iter().chain(&bound.controllers);
     let reachable = all.filter(|bound| !bound.address().ip().to_canonical().is_loopback());
     let open: Vec<String> = reachable
@@ -157,13 +222,19 @@ pub(crate) fn check_open_listeners(config: &ServerConfig, bound: &Listeners) -> 
     if open.is_empty() {
         return Ok(());
     }
-    let fact = format!("other machines can connect to {} without authentication", open.join(" and "));
-    let advice = "use SASL or ssl.client.auth=required, or listen on 127.0.0.1 (see docs/security.md)";
+
+    let fact = format!(
+        "other machines can connect to {} without authentication",
+        open.join(" and ")
+    );
+    let advice =
+        "use SASL or ssl.client.auth=required, or listen on 127.0.0.1 (see docs/security.md)";
     if !config.security.allows_open_listeners {
         return Err(StartError::Security(format!(
             "{fact}, and milena.allow.open.listeners is false: {advice}"
         )));
     }
+
     tracing::warn!("{fact}: {advice}");
     Ok(())
 }

@@ -17,15 +17,31 @@ use milena_wire::{ApiKey, Str};
 pub(crate) const NAMES: [&str; 3] = ["registry", "connect", "sql"];
 
 /// `service`, at which the services of other nodes have their own principals. Without an authorizer that is `service`.
-pub(crate) fn with_service_principals(service: Arc<dyn Service>, config: &ServerConfig) -> Arc<dyn Service> {
-    let Some(authorizer) = &config.security.authorizer else { return service };
-    let (listener, super_users) = (config.inter_broker_listener_name.clone(), authorizer.super_users.clone());
-    Arc::new(Named { inner: service, proof: Proof::Broker { listener, super_users } })
+pub(crate) fn with_service_principals(
+    service: Arc<dyn Service>,
+    config: &ServerConfig,
+) -> Arc<dyn Service> {
+    let Some(authorizer) = &config.security.authorizer else {
+        return service;
+    };
+
+    let listener = config.inter_broker_listener_name.clone();
+    let super_users = authorizer.super_users.clone();
+    Arc::new(Named {
+        inner: service,
+        proof: Proof::Broker {
+            listener,
+            super_users,
+        },
+    })
 }
 
 /// `service` for the listener at which only the services of this node can log in.
 pub(crate) fn for_own_services(service: Arc<dyn Service>) -> Arc<dyn Service> {
-    Arc::new(Named { inner: service, proof: Proof::Login })
+    Arc::new(Named {
+        inner: service,
+        proof: Proof::Login,
+    })
 }
 
 /// What shows that a request comes from a service.
@@ -33,16 +49,26 @@ enum Proof {
     /// Only services can log in, each under its name.
     Login,
     /// A super user on the inter-broker listener names the service in its client id. It gains no permission by that.
-    Broker { listener: String, super_users: Vec<String> },
+    Broker {
+        listener: String,
+        super_users: Vec<String>,
+    },
 }
 
 impl Proof {
     /// The name of the service, and the client id without it.
-    fn service<'r>(&self, connection: &'r ConnectionInfo, client_id: &'r str) -> Option<(&'r str, &'r str)> {
+    fn service<'r>(
+        &self,
+        connection: &'r ConnectionInfo,
+        client_id: &'r str,
+    ) -> Option<(&'r str, &'r str)> {
         let principal = &connection.identity.principal;
         let (name, rest) = match self {
             Proof::Login => (principal.name(), client_id),
-            Proof::Broker { listener, super_users } => {
+            Proof::Broker {
+                listener,
+                super_users,
+            } => {
                 let named = client_id.strip_prefix(SERVICE_CLIENT_ID)?.split_once(':')?;
                 let is_super_user = super_users.iter().any(|user| user == principal.as_str());
                 (is_super_user && connection.listener == *listener && !connection.identity.is_token)
@@ -99,8 +125,11 @@ mod tests {
 
     #[test]
     fn only_a_super_user_on_the_inter_broker_listener_can_name_a_service() {
-        let proof =
-            Proof::Broker { listener: "INTERNAL".to_owned(), super_users: vec!["User:broker".to_owned()] };
+        let proof = Proof::Broker {
+            listener: "INTERNAL".to_owned(),
+            super_users: vec!["User:broker".to_owned()],
+        };
+
         let service = |user: &str, listener: &str, client_id: &str| {
             let address = SocketAddr::from(([127, 0, 0, 1], 1));
             let connection = ConnectionInfo {
@@ -113,11 +142,20 @@ mod tests {
                 is_authenticated: true,
                 mute: Default::default(),
             };
-            proof.service(&connection, client_id).map(|(name, rest)| format!("{name} {rest}"))
+            proof
+                .service(&connection, client_id)
+                .map(|(name, rest)| format!("{name} {rest}"))
         };
-        assert_eq!(service("broker", "INTERNAL", "milena-service:sql:a:b").as_deref(), Some("sql a:b"));
+
+        assert_eq!(
+            service("broker", "INTERNAL", "milena-service:sql:a:b").as_deref(),
+            Some("sql a:b")
+        );
         assert_eq!(service("ann", "INTERNAL", "milena-service:sql:a"), None);
         assert_eq!(service("broker", "EXTERNAL", "milena-service:sql:a"), None);
-        assert_eq!(service("broker", "INTERNAL", "milena-service:other:a"), None);
+        assert_eq!(
+            service("broker", "INTERNAL", "milena-service:other:a"),
+            None
+        );
     }
 }

@@ -28,7 +28,8 @@ const LOGIN_BYTES_MAX: usize = 4096;
 /// Whether a client without settings cannot work with this node.
 pub fn is_secured(config: &ServerConfig) -> bool {
     config.security.authorizer.is_some()
-        || broker_listeners(config).any(|(_, listener)| listener.protocol() != SecurityProtocol::Plaintext)
+        || broker_listeners(config)
+            .any(|(_, listener)| listener.protocol() != SecurityProtocol::Plaintext)
 }
 
 /// Whether this node needs a login or has ACLs.
@@ -43,9 +44,14 @@ pub fn user_listener(config: &ServerConfig) -> Option<(&str, &ListenerSecuritySe
     with_sasl.min_by_key(|(name, _)| *name == config.inter_broker_listener_name)
 }
 
-fn broker_listeners(config: &ServerConfig) -> impl Iterator<Item = (&str, &ListenerSecuritySettings)> {
+fn broker_listeners(
+    config: &ServerConfig,
+) -> impl Iterator<Item = (&str, &ListenerSecuritySettings)> {
     let settings = |name: &str| config.security.listeners.get_key_value(name);
-    config.broker_listeners().filter_map(move |it| settings(&it.name)).map(|(name, it)| (name.as_str(), it))
+    config
+        .broker_listeners()
+        .filter_map(move |it| settings(&it.name))
+        .map(|(name, it)| (name.as_str(), it))
 }
 
 /// How the node's broker connects to other brokers. The error is one sentence.
@@ -54,16 +60,27 @@ pub async fn inter_broker_security(
     config: &ServerConfig,
 ) -> Result<ClientSecurity, String> {
     let settings = &config.security.inter_broker;
+
     // the cluster id matters only to servers
-    let sasl = NodeSasl::new(runtime, config, "").await.map_err(|error| error.to_string())?;
-    let login = settings.sasl.as_ref().map(|login| sasl.client(login, &config.inter_broker_listener_name));
+    let sasl = NodeSasl::new(runtime, config, "")
+        .await
+        .map_err(|error| error.to_string())?;
+    let login = settings
+        .sasl
+        .as_ref()
+        .map(|login| sasl.client(login, &config.inter_broker_listener_name));
     let login = login.transpose().map_err(|error| error.to_string())?;
-    Ok(ClientSecurity::new(settings.tls.clone().map(TlsConnector::between_nodes), login))
+    Ok(ClientSecurity::new(
+        settings.tls.clone().map(TlsConnector::between_nodes),
+        login,
+    ))
 }
 
 /// A secret of 256 bits.
 pub fn new_secret(runtime: &Runtime) -> Secret {
-    Secret::new(String::from_iter((0..4).map(|_| format!("{:016x}", runtime.entropy.next_u64()))))
+    Secret::new(String::from_iter(
+        (0..4).map(|_| format!("{:016x}", runtime.entropy.next_u64())),
+    ))
 }
 
 /// The loopback listeners of a node.
@@ -84,26 +101,44 @@ impl ServiceListeners {
         let broker = node.broker().ok_or("the node is not a broker")?;
         let service: Arc<dyn Service> = Arc::new(BrokerService(broker.clone()));
         let serve = async |name: &str, service, sasl| {
-            let listener = runtime.network.listen(LOOPBACK, 0).await.map_err(|error| error.to_string())?;
-            let limits = Limits { max_frame_bytes: config.socket_request_max_bytes, ..Limits::default() };
+            let listener = runtime
+                .network
+                .listen(LOOPBACK, 0)
+                .await
+                .map_err(|error| error.to_string())?;
+            let limits = Limits {
+                max_frame_bytes: config.socket_request_max_bytes,
+                ..Limits::default()
+            };
             let failure_delay = config.security.failed_authentication_delay;
-            let security =
-                ListenerSecurity { sasl: Some(sasl), failure_delay, ..ListenerSecurity::default() };
-            Ok::<_, String>(milena_rpc::serve_secured(runtime, name, listener, service, limits, security))
+            let security = ListenerSecurity {
+                sasl: Some(sasl),
+                failure_delay,
+                ..ListenerSecurity::default()
+            };
+            Ok::<_, String>(milena_rpc::serve_secured(
+                runtime, name, listener, service, limits, security,
+            ))
         };
+
         let secrets = BTreeMap::from_iter(NAMES.map(|name| (name, new_secret(runtime))));
         let named = for_own_services(service.clone());
+
         // under the name of the inter-broker listener, so that metadata has addresses that this machine can reach
         let services = serve(&config.inter_broker_listener_name, named, logins(&secrets)?).await?;
-        let of_users =
-            user_listener(config).filter(|_| config.http.authentication != HttpAuthentication::None);
+        let of_users = user_listener(config)
+            .filter(|_| config.http.authentication != HttpAuthentication::None);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
         let sasl_of = |name| node.security.of_listener(config, name, &credentials).sasl;
         let users = match of_users.and_then(|(name, _)| Some((name, sasl_of(name)?))) {
             Some((name, sasl)) => Some(serve(name, service, sasl).await?),
             None => None,
         };
-        Ok(ServiceListeners { secrets, services, users })
+        Ok(ServiceListeners {
+            secrets,
+            services,
+            users,
+        })
     }
 
     /// Where the services log in.
@@ -125,13 +160,20 @@ impl ServiceListeners {
 /// PLAIN, with one user for each service.
 fn logins(secrets: &BTreeMap<&str, Secret>) -> Result<SaslListener, String> {
     let users = String::from_iter(
-        secrets.iter().map(|(name, secret)| format!(" user_{name}=\"{}\"", secret.expose())),
+        secrets
+            .iter()
+            .map(|(name, secret)| format!(" user_{name}=\"{}\"", secret.expose())),
     );
     let jaas = format!("org.apache.kafka.common.security.plain.PlainLoginModule required{users};");
+    let properties = [
+        ("security.protocol", "SASL_PLAINTEXT"),
+        ("sasl.mechanism", "PLAIN"),
+        ("sasl.jaas.config", &jaas),
+    ];
     let properties =
-        [("security.protocol", "SASL_PLAINTEXT"), ("sasl.mechanism", "PLAIN"), ("sasl.jaas.config", &jaas)];
-    let properties = BTreeMap::from_iter(properties.map(|(key, value)| (key.to_owned(), value.to_owned())));
-    let settings = ClientSecuritySettings::from_properties(&properties).map_err(|error| error.to_string())?;
+        BTreeMap::from_iter(properties.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    let settings =
+        ClientSecuritySettings::from_properties(&properties).map_err(|error| error.to_string())?;
     let server = SaslServer::new("SERVICES", settings.sasl.as_slice(), ServerParts::default());
     Ok(SaslListener {
         server: server.map_err(|error| error.to_string())?,

@@ -47,8 +47,14 @@ impl TlsStores {
         }
     }
 
-    pub(crate) fn add_acceptor(&mut self, listener: &str, protocol: SecurityProtocol, acceptor: TlsAcceptor) {
-        self.acceptors.push((listener.to_owned(), protocol, acceptor));
+    pub(crate) fn add_acceptor(
+        &mut self,
+        listener: &str,
+        protocol: SecurityProtocol,
+        acceptor: TlsAcceptor,
+    ) {
+        self.acceptors
+            .push((listener.to_owned(), protocol, acceptor));
     }
 
     pub(crate) fn add_connector(
@@ -57,11 +63,15 @@ impl TlsStores {
         protocol: SecurityProtocol,
         connector: TlsConnector,
     ) {
-        self.connectors.push((listener.to_owned(), protocol, connector));
+        self.connectors
+            .push((listener.to_owned(), protocol, connector));
     }
 
     pub(crate) fn acceptor(&self, listener: &str) -> Option<TlsAcceptor> {
-        self.acceptors.iter().find(|(name, ..)| name == listener).map(|(.., acceptor)| acceptor.clone())
+        self.acceptors
+            .iter()
+            .find(|(name, ..)| name == listener)
+            .map(|(.., acceptor)| acceptor.clone())
     }
 
     fn is_empty(&self) -> bool {
@@ -74,11 +84,15 @@ impl TlsStores {
         if self.is_empty() {
             return None;
         }
+
         let mut applied = self.apply(&broker.snapshot_now()).await;
-        let (stores, broker) = (self.clone(), broker.clone());
+        let stores = self.clone();
+        let broker = broker.clone();
         Some(self.runtime.spawn(Lane::Data, "tls-stores", async move {
             loop {
-                broker.until(|snapshot| stores.overrides(snapshot) != applied).await;
+                broker
+                    .until(|snapshot| stores.overrides(snapshot) != applied)
+                    .await;
                 applied = stores.apply(&broker.snapshot_now()).await;
             }
         }))
@@ -86,12 +100,22 @@ impl TlsStores {
 
     /// `controller`, with a check of changed stores in front of it.
     pub(crate) fn guard(&self, controller: Arc<dyn ControllerPort>) -> Arc<dyn ControllerPort> {
-        if self.is_empty() { controller } else { Arc::new(Guard { controller, stores: self.clone() }) }
+        if self.is_empty() {
+            controller
+        } else {
+            Arc::new(Guard {
+                controller,
+                stores: self.clone(),
+            })
+        }
     }
 
     fn overrides(&self, snapshot: &Snapshot) -> Overrides {
         let of = |resource| snapshot.image.overrides(&resource).clone();
-        Overrides { own: of(ConfigResource::broker(self.node)), cluster: of(ConfigResource::cluster()) }
+        Overrides {
+            own: of(ConfigResource::broker(self.node)),
+            cluster: of(ConfigResource::cluster()),
+        }
     }
 
     fn settings_of(
@@ -100,58 +124,90 @@ impl TlsStores {
         listener: &str,
         protocol: SecurityProtocol,
     ) -> Result<TlsSettings, String> {
-        let all = self.settings.under(Dynamic { own: &overrides.own, cluster: &overrides.cluster });
-        all.tls_of(listener, protocol).map(Option::unwrap_or_default).map_err(|error| error.to_string())
+        let all = self.settings.under(Dynamic {
+            own: &overrides.own,
+            cluster: &overrides.cluster,
+        });
+        all.tls_of(listener, protocol)
+            .map(Option::unwrap_or_default)
+            .map_err(|error| error.to_string())
     }
 
     async fn apply(&self, snapshot: &Snapshot) -> Overrides {
         let overrides = self.overrides(snapshot);
-        self.applied.with_now(|applied| applied.clone_from(&overrides));
+        self.applied
+            .with_now(|applied| applied.clone_from(&overrides));
+
         let settings = |listener: &str, protocol| {
             let settings = self.settings_of(&overrides, listener, protocol);
             settings
-                .inspect_err(|error| tracing::error!(listener, "the earlier TLS stores stay in use: {error}"))
+                .inspect_err(|error| {
+                    tracing::error!(listener, "the earlier TLS stores stay in use: {error}")
+                })
                 .ok()
         };
+
         for (listener, protocol, acceptor) in &self.acceptors {
             if let Some(settings) = settings(listener, *protocol) {
                 acceptor.reconfigure(settings).await;
             }
         }
+
         for (listener, protocol, connector) in &self.connectors {
             if let Some(settings) = settings(listener, *protocol) {
                 connector.reconfigure(&self.runtime, settings).await;
             }
         }
+
         overrides
     }
 
     /// The keys that `request` names for this broker, and its configuration afterwards.
     fn changed_by(&self, request: &Request) -> Option<(Vec<String>, Overrides)> {
         let is_own = |kind: i8, name: &Str| kind == BROKER && name.parse() == Ok(self.node.get());
-        let pair = |name: &Str, value: Option<&Str>| (name.to_string(), value.map(ToString::to_string));
+        let pair =
+            |name: &Str, value: Option<&Str>| (name.to_string(), value.map(ToString::to_string));
         let (changes, replaces): (Vec<_>, bool) = match request {
             Request::AlterConfigs(request) => {
-                let own =
-                    request.resources.iter().find(|one| is_own(one.resource_type, &one.resource_name))?;
+                let own = request
+                    .resources
+                    .iter()
+                    .find(|one| is_own(one.resource_type, &one.resource_name))?;
+
                 let configs = own.configs.iter();
                 let changes = configs.map(|one| {
-                    pair(&one.name, one.value.as_ref().filter(|_| one.config_operation != DELETE))
+                    pair(
+                        &one.name,
+                        one.value
+                            .as_ref()
+                            .filter(|_| one.config_operation != DELETE),
+                    )
                 });
                 (changes.collect(), false)
             }
             Request::ReplaceConfigs(request) => {
-                let own =
-                    request.resources.iter().find(|one| is_own(one.resource_type, &one.resource_name))?;
-                (own.configs.iter().map(|one| pair(&one.name, one.value.as_ref())).collect(), true)
+                let own = request
+                    .resources
+                    .iter()
+                    .find(|one| is_own(one.resource_type, &one.resource_name))?;
+
+                (
+                    own.configs
+                        .iter()
+                        .map(|one| pair(&one.name, one.value.as_ref()))
+                        .collect(),
+                    true,
+                )
             }
             _ => return None,
         };
+
         let mut after = self.applied.with_now(|applied| applied.clone());
         let mut named = Vec::new();
         if replaces {
             named.extend(std::mem::take(&mut after.own).into_keys());
         }
+
         for (name, value) in changes {
             match value {
                 Some(value) => after.own.insert(name.clone(), value),
@@ -159,6 +215,7 @@ impl TlsStores {
             };
             named.push(name);
         }
+
         named.retain(|name| name.starts_with("listener.name."));
         (!named.is_empty()).then_some((named, after))
     }
@@ -169,10 +226,16 @@ impl TlsStores {
             let prefix = format!("listener.name.{}.", listener.to_ascii_lowercase());
             if named.iter().any(|name| name.starts_with(&prefix)) {
                 let refuse = |reason: String| format!("listener {listener}: {reason}");
-                let settings = self.settings_of(after, listener, *protocol).map_err(refuse)?;
-                acceptor.check(settings).await.map_err(|error| refuse(error.to_string()))?;
+                let settings = self
+                    .settings_of(after, listener, *protocol)
+                    .map_err(refuse)?;
+                acceptor
+                    .check(settings)
+                    .await
+                    .map_err(|error| refuse(error.to_string()))?;
             }
         }
+
         Ok(())
     }
 }
@@ -195,12 +258,18 @@ impl ControllerPort for Guard {
         let Some((named, after)) = self.stores.changed_by(&request) else {
             return self.controller.send_for(request, requester);
         };
-        let (controller, stores) = (self.controller.clone(), self.stores.clone());
+
+        let controller = self.controller.clone();
+        let stores = self.stores.clone();
         Box::pin(async move {
             // the controller authorizes first, so that only an administrator can make this node open a file
-            let mut trial = controller.send_for(validate_only(request.clone()), requester.clone()).await?;
+            let mut trial = controller
+                .send_for(validate_only(request.clone()), requester.clone())
+                .await?;
             let mut results = results(&mut trial.reply);
-            let is_allowed = results.iter().any(|result| *result.code == 0 && result.is_of(stores.node));
+            let is_allowed = results
+                .iter()
+                .any(|result| *result.code == 0 && result.is_of(stores.node));
             if is_allowed && let Err(reason) = stores.check(&named, &after).await {
                 for result in results.iter_mut().filter(|result| *result.code == 0) {
                     *result.code = ErrorCode::InvalidRequest.code();
@@ -208,6 +277,7 @@ impl ControllerPort for Guard {
                 }
                 return Ok(trial);
             }
+
             controller.send_for(request, requester).await
         })
     }
@@ -258,6 +328,7 @@ fn results(reply: &mut Reply) -> Vec<ResourceResult<'_>> {
             })
         };
     }
+
     match reply {
         Reply::AlterConfigs(response) => of!(response).collect(),
         Reply::ReplaceConfigs(response) => of!(response).collect(),

@@ -31,12 +31,21 @@ pub struct SqlError {
 impl SqlError {
     /// An error without expectation or suggestion.
     pub fn new(at: Position, message: impl Into<String>) -> Self {
-        Self { at, message: message.into(), expected: Vec::new(), suggestion: None }
+        Self {
+            at,
+            message: message.into(),
+            expected: Vec::new(),
+            suggestion: None,
+        }
     }
 
     /// Suggests the candidate that is closest to `written`, if one is close.
     #[must_use]
-    pub fn suggest<'a>(mut self, written: &str, candidates: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn suggest<'a>(
+        mut self,
+        written: &str,
+        candidates: impl IntoIterator<Item = &'a str>,
+    ) -> Self {
         self.suggestion = closest(written, candidates).map(str::to_owned);
         self
     }
@@ -47,12 +56,14 @@ impl fmt::Display for SqlError {
         if self.at.line > 0 {
             write!(f, "line {}:{}: ", self.at.line, self.at.column)?;
         }
+
         f.write_str(&self.message)?;
         match self.expected.as_slice() {
             [] => {}
             [only] => write!(f, " Expected {only}.")?,
             [first @ .., last] => write!(f, " Expected {} or {last}.", first.join(", "))?,
         }
+
         match &self.suggestion {
             Some(suggestion) => write!(f, " Did you mean {suggestion}?"),
             None => Ok(()),
@@ -61,18 +72,28 @@ impl fmt::Display for SqlError {
 }
 
 /// The candidate that differs least from `written`, ignoring case, if a typing mistake can explain the difference.
-pub fn closest<'a>(written: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest<'a>(
+    written: &str,
+    candidates: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     // The distance takes quadratic time.
     const LONGEST: usize = 256;
+
     if written.len() > LONGEST {
         return None;
     }
+
     let written = written.to_uppercase();
     let allowed = (written.len() / 3).clamp(1, 3);
     candidates
         .into_iter()
         .filter(|candidate| candidate.len().abs_diff(written.len()) <= allowed)
-        .map(|candidate| (strsim::osa_distance(&written, &candidate.to_uppercase()), candidate))
+        .map(|candidate| {
+            (
+                strsim::osa_distance(&written, &candidate.to_uppercase()),
+                candidate,
+            )
+        })
         .filter(|(distance, _)| *distance <= allowed && *distance < written.len())
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)

@@ -27,8 +27,8 @@ mod value;
 
 pub use aggregate::Aggregate;
 pub use bind::{
-    Column, ColumnNames, Scope, TableFunction, aggregate_calls, check_function_names, common_type, constant,
-    table_calls,
+    Column, ColumnNames, Scope, TableFunction, aggregate_calls, check_function_names, common_type,
+    constant, table_calls,
 };
 pub use error::{EvalError, Position, SqlError, closest};
 pub use eval::{BoundExpr, Env, Stop, cast};

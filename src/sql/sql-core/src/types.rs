@@ -74,12 +74,23 @@ impl SqlType {
 
     /// `STRUCT<name type, …>`
     pub fn structure<N: Into<String>>(fields: impl IntoIterator<Item = (N, Self)>) -> Self {
-        Self::Struct(fields.into_iter().map(|(name, ty)| Field { name: name.into(), ty }).collect())
+        Self::Struct(
+            fields
+                .into_iter()
+                .map(|(name, ty)| Field {
+                    name: name.into(),
+                    ty,
+                })
+                .collect(),
+        )
     }
 
     /// Whether it is INT, BIGINT, DECIMAL or DOUBLE.
     pub fn is_number(&self) -> bool {
-        matches!(self, Self::Int | Self::BigInt | Self::Double | Self::Decimal { .. })
+        matches!(
+            self,
+            Self::Int | Self::BigInt | Self::Double | Self::Decimal { .. }
+        )
     }
 
     /// Whether it is DATE, TIME or TIMESTAMP.
@@ -135,13 +146,19 @@ impl SqlType {
         fn count(ty: &SqlType, depth: usize, left: &mut usize) -> Option<()> {
             *left = left.checked_sub(1)?;
             let depth = depth.checked_sub(1)?;
+
             match ty {
                 SqlType::Array(element) => count(element, depth, left),
-                SqlType::Map(key, value) => count(key, depth, left).and_then(|()| count(value, depth, left)),
-                SqlType::Struct(fields) => fields.iter().try_for_each(|field| count(&field.ty, depth, left)),
+                SqlType::Map(key, value) => {
+                    count(key, depth, left).and_then(|()| count(value, depth, left))
+                }
+                SqlType::Struct(fields) => fields
+                    .iter()
+                    .try_for_each(|field| count(&field.ty, depth, left)),
                 _ => Some(()),
             }
         }
+
         let mut left = MAX_TYPE_PARTS;
         count(self, crate::MAX_DEPTH, &mut left).map(|()| MAX_TYPE_PARTS - left)
     }
@@ -181,6 +198,7 @@ impl fmt::Display for SqlType {
             }
             _ => return Ok(()),
         }
+
         f.write_str(">")
     }
 }

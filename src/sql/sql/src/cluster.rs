@@ -51,7 +51,11 @@ impl Cluster {
             allow_auto_create_topics: false,
             ..ClientConfig::default()
         };
-        let registry = settings.registry.clone().map(|url| Registry::new(runtime, url));
+        let registry = settings
+            .registry
+            .clone()
+            .map(|url| Registry::new(runtime, url));
+
         let slots = |count| OffLane::with_slots(runtime, count);
         Arc::new(Cluster {
             client: login.client(runtime, config),
@@ -66,19 +70,28 @@ impl Cluster {
 
     /// The same cluster for the statements of `caller`.
     pub fn for_caller(&self, caller: Caller) -> Arc<Cluster> {
-        Arc::new(Cluster { caller, ..self.clone() })
+        Arc::new(Cluster {
+            caller,
+            ..self.clone()
+        })
     }
 
     /// The same cluster for a query that `stop` ends.
     pub fn stopped_by(&self, stop: Stop) -> Arc<Cluster> {
-        Arc::new(Cluster { stop: Some(stop), ..self.clone() })
+        Arc::new(Cluster {
+            stop: Some(stop),
+            ..self.clone()
+        })
     }
 
     /// The topics that the user may describe.
     pub async fn topics(&self) -> Result<BTreeMap<TopicName, TopicInfo>> {
         let mut topics = self.client.list_topics().await?.topics;
         let need = |topic: &TopicName| Need::topic(Operation::Describe, topic);
-        let grants = self.caller.grants(&Vec::from_iter(topics.keys().map(need))).await?;
+        let grants = self
+            .caller
+            .grants(&Vec::from_iter(topics.keys().map(need)))
+            .await?;
         topics.retain(|topic, _| grants.allows(&need(topic)));
         Ok(topics)
     }
@@ -98,19 +111,30 @@ impl Cluster {
         if !self.caller.is_limited() {
             return Ok(());
         }
+
         let subjects = registry.subjects(id).await?;
-        let needs = Vec::from_iter(subjects.iter().map(|subject| Need::subject(SubjectUse::Read, subject)));
-        self.require_any(&needs, format!("Describe on a topic that has the schema {id}")).await
+        let needs = Vec::from_iter(
+            subjects
+                .iter()
+                .map(|subject| Need::subject(SubjectUse::Read, subject)),
+        );
+        self.require_any(
+            &needs,
+            format!("Describe on a topic that has the schema {id}"),
+        )
+        .await
     }
 
     /// For a query whose problems go to its client.
     pub fn surroundings(self: &Arc<Self>) -> Surroundings {
-        Surroundings { services: self.clone(), problems: Problems::new(self.client.runtime(), None) }
+        Surroundings {
+            services: self.clone(),
+            problems: Problems::new(self.client.runtime(), None),
+        }
     }
 
     pub fn registry(&self) -> Result<&Registry> {
-        let missing =
-            "This needs a Schema Registry. Set ksql.schema.registry.url in the settings of the server.";
+        let missing = "This needs a Schema Registry. Set ksql.schema.registry.url in the settings of the server.";
         self.registry.as_ref().ok_or_else(|| Error::new(missing))
     }
 }
@@ -118,7 +142,8 @@ impl Cluster {
 impl Services for Cluster {
     fn env(&self) -> Env {
         let runtime = self.client.runtime();
-        Env::new(runtime.clock.wall().get(), runtime.entropy.next_u64()).stopped_by(self.stop.clone())
+        Env::new(runtime.clock.wall().get(), runtime.entropy.next_u64())
+            .stopped_by(self.stop.clone())
     }
 
     fn require(&self, needs: Vec<Need>) -> BoxFuture<'_, Result<()>> {
@@ -127,17 +152,25 @@ impl Services for Cluster {
 
     fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>> {
         Box::pin(async move {
-            self.require(vec![Need::topic(Operation::Describe, name)]).await?;
-            let partitions = find_topic(&self.client, name).await?.map(|info| info.partitions);
-            Ok(partitions
-                .map(|all| (all.len() as i32, all.values().next().map_or(1, |it| it.replicas.len() as i16))))
+            self.require(vec![Need::topic(Operation::Describe, name)])
+                .await?;
+            let partitions = find_topic(&self.client, name)
+                .await?
+                .map(|info| info.partitions);
+            Ok(partitions.map(|all| {
+                (
+                    all.len() as i32,
+                    all.values().next().map_or(1, |it| it.replicas.len() as i16),
+                )
+            }))
         })
     }
 
     fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let own = Need::topic(Operation::Create, &topic_name(&topic.name)?);
-            self.require_any(&[own.clone(), Need::cluster(Operation::Create)], own).await?;
+            self.require_any(&[own.clone(), Need::cluster(Operation::Create)], own)
+                .await?;
             Ok(ensure_topic(&self.client, topic).await?)
         })
     }
@@ -145,11 +178,17 @@ impl Services for Cluster {
     fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
         Box::pin(async move {
             // a reader waits for a registry that is not configured, since skipping would lose the record
-            let registry = self.registry().map_err(|error| Error::Unavailable(error.to_string()))?;
+            let registry = self
+                .registry()
+                .map_err(|error| Error::Unavailable(error.to_string()))?;
             self.require_schema(registry, id).await?;
+
             match registry.schema(id).await {
                 Err(
-                    error @ (RegistryError::Refused { status: 401 | 403, .. } | RegistryError::Answer(_)),
+                    error @ (RegistryError::Refused {
+                        status: 401 | 403, ..
+                    }
+                    | RegistryError::Answer(_)),
                 ) => Err(Error::Unavailable(format!("Schema Registry: {error}"))),
                 found => Ok(found?),
             }
@@ -158,19 +197,28 @@ impl Services for Cluster {
 
     fn latest<'a>(&'a self, subject: &'a str) -> BoxFuture<'a, Result<Option<(i32, Schema)>>> {
         Box::pin(async move {
-            self.require(vec![Need::subject(SubjectUse::Read, subject)]).await?;
+            self.require(vec![Need::subject(SubjectUse::Read, subject)])
+                .await?;
+
             match self.registry()?.version(subject, Version::Latest).await {
                 Err(RegistryError::Refused { status: 404, .. }) => Ok(None),
                 Err(error) => Err(error.into()),
-                Ok(found) => Ok(Some((found.id, self.registry()?.schema(SchemaId::Id(found.id)).await?))),
+                Ok(found) => Ok(Some((
+                    found.id,
+                    self.registry()?.schema(SchemaId::Id(found.id)).await?,
+                ))),
             }
         })
     }
 
     fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>> {
         Box::pin(async move {
-            self.require(vec![Need::subject(SubjectUse::Register, subject)]).await?;
-            Ok(self.registry()?.register(subject, &SchemaSource::new(schema.format(), schema.text())).await?)
+            self.require(vec![Need::subject(SubjectUse::Register, subject)])
+                .await?;
+            Ok(self
+                .registry()?
+                .register(subject, &SchemaSource::new(schema.format(), schema.text()))
+                .await?)
         })
     }
 }

@@ -82,6 +82,10 @@ impl From<ProduceError> for Error {
 impl From<RegistryError> for Error {
     fn from(error: RegistryError) -> Error {
         let message = format!("Schema Registry: {error}");
-        if error.is_retriable() { Error::Unavailable(message) } else { Error::new(message) }
+        if error.is_retriable() {
+            Error::Unavailable(message)
+        } else {
+            Error::new(message)
+        }
     }
 }

@@ -102,18 +102,31 @@ const FIXED: &[(&str, &str)] = &[
 
 /// A key without the prefix of the client that it is meant for.
 fn without_client(key: &str) -> &str {
-    let prefixes = ["main.consumer.", "restore.consumer.", "global.consumer.", "admin."];
-    prefixes.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key)
+    let prefixes = [
+        "main.consumer.",
+        "restore.consumer.",
+        "global.consumer.",
+        "admin.",
+    ];
+    prefixes
+        .iter()
+        .find_map(|prefix| key.strip_prefix(prefix))
+        .unwrap_or(key)
 }
 
 /// The only value that `key` may have, if it has such a rule.
 pub fn fixed_value(key: &str) -> Option<&'static str> {
-    FIXED.iter().find(|(name, _)| *name == without_client(key)).map(|(_, value)| *value)
+    FIXED
+        .iter()
+        .find(|(name, _)| *name == without_client(key))
+        .map(|(_, value)| *value)
 }
 
 /// Whether `key` is harmless, at least with its [`fixed_value`].
 pub fn is_harmless(key: &str) -> bool {
     TUNING.contains(&without_client(key))
-        || PREFIXES.iter().any(|prefix| without_client(key).starts_with(prefix))
+        || PREFIXES
+            .iter()
+            .any(|prefix| without_client(key).starts_with(prefix))
         || fixed_value(key).is_some()
 }

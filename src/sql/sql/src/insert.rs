@@ -14,46 +14,76 @@ fn slot_type<'a>(source: &'a Source, name: &str) -> Option<(usize, &'a SqlType)>
     if name == "ROWTIME" {
         return Some((0, &SqlType::BigInt));
     }
-    source.slot(name).map(|slot| (slot, &source.columns[slot - source.first_slot()].ty))
+    source
+        .slot(name)
+        .map(|slot| (slot, &source.columns[slot - source.first_slot()].ty))
 }
 
 /// The slots that the statement gives values, with those.
 pub fn listed(source: &Source, row: &ast::Row, env: &Env) -> Result<Vec<(usize, Value)>> {
-    let all = || source.columns.iter().map(|column| ast::Name::exact(&column.name)).collect();
-    let names = if row.columns.is_empty() { all() } else { row.columns.clone() };
+    let all = || {
+        source
+            .columns
+            .iter()
+            .map(|column| ast::Name::exact(&column.name))
+            .collect()
+    };
+
+    let names = if row.columns.is_empty() {
+        all()
+    } else {
+        row.columns.clone()
+    };
     if row.values.len() != names.len() {
         refuse!(row.target.at; "Expected a value for each of the {} columns, but got {}.", names.len(), row.values.len());
     }
+
     let mut values: Vec<(usize, Value)> = Vec::new();
     for (name, expr) in names.iter().zip(&row.values) {
         let bound = [(3, "WINDOWSTART"), (4, "WINDOWEND")]
             .into_iter()
             .find(|it| source.window.is_some() && it.1 == name.text);
-        let Some((slot, ty)) = bound.map(|it| (it.0, &SqlType::BigInt)).or(slot_type(source, &name.text))
+        let Some((slot, ty)) = bound
+            .map(|it| (it.0, &SqlType::BigInt))
+            .or(slot_type(source, &name.text))
         else {
-            let error = SqlError::new(name.at, format!("Column name {} does not exist.", name.text));
-            return Err(error.suggest(&name.text, source.columns.iter().map(|it| it.name.as_str())).into());
+            let error = SqlError::new(
+                name.at,
+                format!("Column name {} does not exist.", name.text),
+            );
+            return Err(error
+                .suggest(&name.text, source.columns.iter().map(|it| it.name.as_str()))
+                .into());
         };
+
         if values.iter().any(|(other, _)| *other == slot) {
             refuse!(name.at; "The column {} is listed twice.", name.text);
         }
+
         values.push((slot, constant(expr, ty, env)?));
     }
+
     Ok(values)
 }
 
 /// The same for a JSON object, whose names may have any case.
 pub fn from_json(source: &Source, json: &[u8]) -> Result<Vec<(usize, Value)>> {
-    let (mut parser, mut values) = (Parser::new(json, false), Vec::new());
+    let mut parser = Parser::new(json, false);
+    let mut values = Vec::new();
     let parsed = parser.object(|parser, name| {
         let name = String::from_utf8_lossy(name);
         let found = slot_type(source, name.trim_matches(['`', '"']))
             .or_else(|| slot_type(source, &name.to_ascii_uppercase()));
         let (slot, ty) = found.ok_or_else(|| format!("the column {name} does not exist"))?;
-        values.push((slot, parser.value(ty).map_err(|why| format!("{name}: {why}"))?));
+        values.push((
+            slot,
+            parser.value(ty).map_err(|why| format!("{name}: {why}"))?,
+        ));
         Ok(())
     });
-    parsed.and_then(|()| parser.end()).map_err(|why| Error::new(format!("Invalid row: {why}.")))?;
+    parsed
+        .and_then(|()| parser.end())
+        .map_err(|why| Error::new(format!("Invalid row: {why}.")))?;
     Ok(values)
 }
 
@@ -64,18 +94,29 @@ pub fn record(
     values: Vec<(usize, Value)>,
 ) -> Result<([Option<Bytes>; 2], Option<i64>)> {
     let mut row = vec![Value::Null; source.width()];
-    values.into_iter().for_each(|(slot, value)| row[slot] = value);
+    values
+        .into_iter()
+        .for_each(|(slot, value)| row[slot] = value);
     let keys = source.slots(ColumnRole::Key);
+
     if source.window.is_some() {
         refuse!("Cannot insert values into the windowed {}.", source.name);
     } else if source.kind == SourceKind::Table && keys.iter().all(|slot| row[*slot].is_null()) {
-        refuse!("A value for the primary key of {} is required.", source.name);
+        refuse!(
+            "A value for the primary key of {} is required.",
+            source.name
+        );
     } else if row[0].as_i64().is_some_and(|time| time < 0) {
         refuse!("ROWTIME cannot be negative.");
     }
-    let columns =
-        Row::from_iter(keys.into_iter().chain(source.slots(ColumnRole::Value)).map(|slot| row[slot].clone()));
-    let parts =
-        writer.write(&columns).map_err(|why| Error::new(format!("Failed to insert values: {why}.")))?;
+
+    let columns = Row::from_iter(
+        keys.into_iter()
+            .chain(source.slots(ColumnRole::Value))
+            .map(|slot| row[slot].clone()),
+    );
+    let parts = writer
+        .write(&columns)
+        .map_err(|why| Error::new(format!("Failed to insert values: {why}.")))?;
     Ok((parts, row[0].as_i64()))
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use milena_client::state_topic::{StateTopic, ensure_topic, replication_factor};
 use milena_client::{
-    Client, Isolation, Offset, OffsetSpec, PartitionIndex, Producer, ProducerRecord, Record, TopicName,
+    Client, Isolation, Offset, OffsetSpec, PartitionIndex, Producer, ProducerRecord, Record,
+    TopicName,
 };
 use milena_runtime::sync::Mutex;
 use milena_runtime::{Shared, Signal};
@@ -48,7 +49,11 @@ impl Log {
     pub fn new(client: &Client, name: TopicName) -> Log {
         let runtime = client.runtime();
         Log {
-            topic: StateTopic { client: client.clone(), name, isolation: Isolation::ReadCommitted },
+            topic: StateTopic {
+                client: client.clone(),
+                name,
+                isolation: Isolation::ReadCommitted,
+            },
             next: Mutex::new(Offset::ZERO),
             catalogue: runtime.shared(Arc::default()),
             outcomes: runtime.shared(BTreeMap::new()),
@@ -70,8 +75,13 @@ impl Log {
         let topic = &self.topic;
         let Some(info) = topic.find().await? else {
             let factor = replication_factor(&topic.client, replicas).await?;
-            let configs = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
-            let configs = BTreeMap::from(configs.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            let configs = [
+                ("cleanup.policy", "delete"),
+                ("retention.ms", "-1"),
+                ("retention.bytes", "-1"),
+            ];
+            let configs =
+                BTreeMap::from(configs.map(|(key, value)| (key.to_owned(), value.to_owned())));
             let created = ensure_topic(&topic.client, topic.definition(1, factor, configs)).await;
             return created.map_err(|error| Error::Unavailable(error.to_string()));
         };
@@ -96,20 +106,29 @@ impl Log {
     /// The catalogue with every entry that was appended before the call.
     pub async fn catch_up(&self) -> Result<Arc<Catalogue>> {
         let end = self.topic.offset(PARTITION, OffsetSpec::Latest).await?;
-        self.authors.with_now(|authors| _ = authors.first_end.get_or_insert(end.get()));
+        self.authors
+            .with_now(|authors| _ = authors.first_end.get_or_insert(end.get()));
+
         let mut next = self.next.lock().await;
         if *next < end {
             // published only at the end, so that queries that were terminated long ago do not start
-            let (mut catalogue, mut at) = (Catalogue::clone(&self.catalogue()), *next);
+            let mut catalogue = Catalogue::clone(&self.catalogue());
+            let mut at = *next;
             while at < end {
                 let fetched = self.topic.read(PARTITION, at, READ_WAIT).await?;
-                fetched.records.iter().for_each(|record| self.apply(&mut catalogue, record));
+                fetched
+                    .records
+                    .iter()
+                    .for_each(|record| self.apply(&mut catalogue, record));
                 at = fetched.next_offset;
             }
+
             *next = at;
-            self.catalogue.with_now(|current| *current = Arc::new(catalogue));
+            self.catalogue
+                .with_now(|current| *current = Arc::new(catalogue));
             self.changed.raise();
         }
+
         Ok(self.catalogue())
     }
 
@@ -122,12 +141,17 @@ impl Log {
     }
 
     fn apply(&self, catalogue: &mut Catalogue, record: &Record) {
-        let id = record.key.as_ref().and_then(|key| serde_json::from_slice(key).ok()).unwrap_or_default();
+        let id = record
+            .key
+            .as_ref()
+            .and_then(|key| serde_json::from_slice(key).ok())
+            .unwrap_or_default();
         let command = record
             .value
             .as_deref()
             .and_then(Command::decode)
             .ok_or_else(|| Error::new("It is not a command."));
+
         let outcome = command.and_then(|command| catalogue.replay(&command, record.offset.get()));
         if let Err(error) = &outcome {
             tracing::warn!(
@@ -136,6 +160,7 @@ impl Log {
                 self.topic.name
             );
         }
+
         self.outcomes.with_now(|outcomes| {
             outcomes.insert(record.offset.get(), (id, outcome));
             if outcomes.len() > OUTCOMES_MAX {
@@ -145,10 +170,20 @@ impl Log {
     }
 
     /// Appends a command and applies the log up to it. Returns its offset.
-    pub async fn append(&self, producer: &Producer, id: &str, command: &Command) -> Result<(i64, Applied)> {
+    pub async fn append(
+        &self,
+        producer: &Producer,
+        id: &str,
+        command: &Command,
+    ) -> Result<(i64, Applied)> {
         let record = ProducerRecord::new(self.topic.name.clone(), command.encode())
             .key(serde_json::json!(id).to_string());
-        let offset = producer.send(record.partition(PARTITION)).await?.await?.offset.map_or(-1, Offset::get);
+        let offset = producer
+            .send(record.partition(PARTITION))
+            .await?
+            .await?
+            .offset
+            .map_or(-1, Offset::get);
         self.authors.with_now(|authors| {
             authors.own.insert(offset);
             if authors.own.len() > OUTCOMES_MAX {
@@ -156,7 +191,11 @@ impl Log {
             }
         });
         self.catch_up().await?;
-        match self.outcomes.with_now(|outcomes| outcomes.get(&offset).cloned()) {
+
+        match self
+            .outcomes
+            .with_now(|outcomes| outcomes.get(&offset).cloned())
+        {
             Some((_, outcome)) => Ok((offset, outcome?)),
             None => Err(Error::Unavailable(
                 "The statement is stored, but its outcome is not known yet.".to_owned(),

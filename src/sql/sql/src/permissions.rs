@@ -16,22 +16,36 @@ use crate::source::topic_name;
 
 /// What running `plan` needs.
 pub fn of_plan(plan: &Plan) -> Vec<Need> {
-    plan.inputs.iter().map(|input| Need::topic(Read, &input.source.topic)).collect()
+    plan.inputs
+        .iter()
+        .map(|input| Need::topic(Read, &input.source.topic))
+        .collect()
 }
 
 /// What starting or resuming `query` needs.
 pub fn of_persistent(query: &Persistent) -> Vec<Need> {
-    [of_plan(&query.plan), vec![Need::topic(Write, &query.sink.topic)]].concat()
+    [
+        of_plan(&query.plan),
+        vec![Need::topic(Write, &query.sink.topic)],
+    ]
+    .concat()
 }
 
 /// Nothing if there is no such source: the statement then fails, or does nothing.
 fn of_source(operation: Operation, name: &Name, catalogue: &Catalogue) -> Vec<Need> {
-    Vec::from_iter(catalogue.sources.get(&name.text).map(|source| Need::topic(operation, &source.topic)))
+    Vec::from_iter(
+        catalogue
+            .sources
+            .get(&name.text)
+            .map(|source| Need::topic(operation, &source.topic)),
+    )
 }
 
 /// Checked before a query is planned, because the errors of planning show columns.
 pub fn of_inputs(query: &Query, catalogue: &Catalogue) -> Vec<Need> {
-    inputs(query).flat_map(|name| of_source(Read, name, catalogue)).collect()
+    inputs(query)
+        .flat_map(|name| of_source(Read, name, catalogue))
+        .collect()
 }
 
 /// What a statement of `/ksql` needs before it is tried. The sink of a new query, and the topics and schemas that a
@@ -42,37 +56,61 @@ pub fn of_statement(
     properties: &Properties,
 ) -> Result<Vec<Need>> {
     let writing = |name| of_source(Write, name, catalogue);
-    let replacing = |name, or_replace: bool| if or_replace { writing(name) } else { Vec::new() };
+    let replacing = |name, or_replace: bool| {
+        if or_replace {
+            writing(name)
+        } else {
+            Vec::new()
+        }
+    };
+
     Ok(match statement {
         Statement::CreateSource(create) => {
             let topic = declared(create, "", properties)?.topic;
-            [vec![Need::topic(Read, &topic)], replacing(&create.name, create.or_replace)].concat()
+            [
+                vec![Need::topic(Read, &topic)],
+                replacing(&create.name, create.or_replace),
+            ]
+            .concat()
         }
-        Statement::CreateAs(create) => {
-            [of_inputs(&create.query, catalogue), replacing(&create.name, create.or_replace)].concat()
-        }
+        Statement::CreateAs(create) => [
+            of_inputs(&create.query, catalogue),
+            replacing(&create.name, create.or_replace),
+        ]
+        .concat(),
         Statement::InsertInto { target, query, .. } => {
             [of_inputs(query, catalogue), writing(target)].concat()
         }
         Statement::InsertValues(row) => writing(&row.target),
-        Statement::DropSource { name, delete_topic: true, .. } => {
-            [writing(name), of_source(Delete, name, catalogue)].concat()
-        }
+        Statement::DropSource {
+            name,
+            delete_topic: true,
+            ..
+        } => [writing(name), of_source(Delete, name, catalogue)].concat(),
         Statement::DropSource { name, .. } | Statement::AlterSource { name, .. } => writing(name),
-        Statement::Terminate(Some(id)) | Statement::Pause(Some(id)) => {
-            Vec::from_iter(catalogue.query(id).ok().map(|query| Need::topic(Write, &query.sink.topic)))
-        }
-        Statement::Resume(Some(id)) => {
-            catalogue.query(id).map(|query| of_persistent(&query)).unwrap_or_default()
-        }
+        Statement::Terminate(Some(id)) | Statement::Pause(Some(id)) => Vec::from_iter(
+            catalogue
+                .query(id)
+                .ok()
+                .map(|query| Need::topic(Write, &query.sink.topic)),
+        ),
+        Statement::Resume(Some(id)) => catalogue
+            .query(id)
+            .map(|query| of_persistent(&query))
+            .unwrap_or_default(),
         Statement::Describe { name, .. } => of_source(Describe, name, catalogue),
         Statement::AssertTopic { topic, .. } => vec![Need::topic(Describe, &topic_name(topic)?)],
-        Statement::AssertSchema { subject: Some(subject), .. } => {
+        Statement::AssertSchema {
+            subject: Some(subject),
+            ..
+        } => {
             vec![Need::subject(SubjectUse::Read, subject)]
         }
         Statement::AssertSchema { subject: None, .. }
         | Statement::DescribeConnector(_)
-        | Statement::Show(Show::Connectors(_) | Show::ConnectorPlugins) => vec![Need::cluster(Describe)],
+        | Statement::Show(Show::Connectors(_) | Show::ConnectorPlugins) => {
+            vec![Need::cluster(Describe)]
+        }
         // these show only what the user may see
         Statement::Show(_)
         | Statement::DescribeAll { .. }
@@ -89,13 +127,28 @@ pub fn of_statement(
 /// The sources whose topics `caller` may describe, and the queries between them whose inputs it may read: the errors of
 /// a query can show records.
 pub async fn visible(caller: &Caller, catalogue: &Catalogue) -> Result<Catalogue> {
-    let of_query =
-        |query: &Persistent| [of_plan(&query.plan), vec![Need::topic(Describe, &query.sink.topic)]].concat();
-    let of_sources = catalogue.sources.values().map(|source| Need::topic(Describe, &source.topic));
-    let needs =
-        Vec::from_iter(of_sources.chain(catalogue.queries.values().flat_map(|query| of_query(query))));
-    let (grants, mut visible) = (caller.grants(&needs).await?, catalogue.clone());
-    visible.sources.retain(|_, source| grants.allows(&Need::topic(Describe, &source.topic)));
-    visible.queries.retain(|_, query| of_query(query).iter().all(|need| grants.allows(need)));
+    let of_query = |query: &Persistent| {
+        [
+            of_plan(&query.plan),
+            vec![Need::topic(Describe, &query.sink.topic)],
+        ]
+        .concat()
+    };
+
+    let of_sources = catalogue
+        .sources
+        .values()
+        .map(|source| Need::topic(Describe, &source.topic));
+    let needs = Vec::from_iter(
+        of_sources.chain(catalogue.queries.values().flat_map(|query| of_query(query))),
+    );
+    let grants = caller.grants(&needs).await?;
+    let mut visible = catalogue.clone();
+    visible
+        .sources
+        .retain(|_, source| grants.allows(&Need::topic(Describe, &source.topic)));
+    visible
+        .queries
+        .retain(|_, query| of_query(query).iter().all(|need| grants.allows(need)));
     Ok(visible)
 }

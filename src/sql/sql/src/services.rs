@@ -28,7 +28,11 @@ pub trait Services: Send + Sync {
 }
 
 /// Adds a schema to `known`, or the reason why there is none. Fails only if the registry does not answer.
-pub async fn learn_schema(services: &dyn Services, id: SchemaId, known: &mut KnownSchemas) -> Result<()> {
+pub async fn learn_schema(
+    services: &dyn Services,
+    id: SchemaId,
+    known: &mut KnownSchemas,
+) -> Result<()> {
     let found = match services.schema(id).await {
         Err(error @ Error::Unavailable(_)) => return Err(error),
         found => found.map_err(|error| format!("schema {id}: {error}").into()),
@@ -36,6 +40,7 @@ pub async fn learn_schema(services: &dyn Services, id: SchemaId, known: &mut Kno
     if known.len() >= KNOWN_SCHEMAS_MAX {
         known.clear();
     }
+
     known.insert(id, found);
     Ok(())
 }

@@ -24,7 +24,11 @@ pub(crate) const OFFSET_RESET: &str = "auto.offset.reset";
 const TIMEOUT: &str = "milena.sql.query.timeout.ms";
 const MAX_MEMORY: &str = "milena.sql.query.max.memory.bytes";
 const MAX_ROWS: &str = "milena.sql.query.max.rows";
-const LIMITS: [(&str, u64); 3] = [(TIMEOUT, 600_000), (MAX_MEMORY, 256 << 20), (MAX_ROWS, 1_000_000)];
+const LIMITS: [(&str, u64); 3] = [
+    (TIMEOUT, 600_000),
+    (MAX_MEMORY, 256 << 20),
+    (MAX_ROWS, 1_000_000),
+];
 /// The keys of Streams that a statement may set. The others concern the machine.
 const STREAMS_KEYS: &str = "auto.offset.reset processing.guarantee commit.interval.ms statestore.cache.max.bytes \
     num.stream.threads num.standby.replicas max.task.idle.ms replication.factor compression.type max.request.size";
@@ -39,13 +43,23 @@ const SWITCHES: [&str; 5] = [
 
 /// Whether the cluster or a companion owns this topic.
 pub(crate) fn is_internal(topic: &str) -> bool {
-    let names = ["_schemas", "connect-configs", "connect-offsets", "connect-status", "connect-statuses"];
+    let names = [
+        "_schemas",
+        "connect-configs",
+        "connect-offsets",
+        "connect-status",
+        "connect-statuses",
+    ];
     topic.starts_with("__") || topic.starts_with("_confluent") || names.contains(&topic)
 }
 
 fn plain_key(key: &str) -> &str {
     let key = key.strip_prefix("ksql.streams.").unwrap_or(key);
-    match key.strip_prefix("consumer.").or(key.strip_prefix("producer.")).unwrap_or(key) {
+    match key
+        .strip_prefix("consumer.")
+        .or(key.strip_prefix("producer."))
+        .unwrap_or(key)
+    {
         "cache.max.bytes.buffering" => "statestore.cache.max.bytes",
         key => key,
     }
@@ -62,10 +76,13 @@ fn session_keys() -> impl Iterator<Item = &'static str> {
 /// The plain name of a property that a statement may set.
 pub(crate) fn check_key(key: &str) -> Result<&str> {
     if !session_keys().any(|known| known == plain_key(key)) {
-        let error =
-            SqlError::new(Default::default(), format!("Not a property that a statement can set: '{key}'."));
+        let error = SqlError::new(
+            Default::default(),
+            format!("Not a property that a statement can set: '{key}'."),
+        );
         return Err(error.suggest(plain_key(key), session_keys()).into());
     }
+
     Ok(plain_key(key))
 }
 
@@ -79,6 +96,7 @@ pub(crate) fn warning_for(key: &str, value: &str) -> Result<Option<String>> {
     if !is_ignored(key) {
         return Ok(None);
     }
+
     if let Some(fixed) = harmless::fixed_value(plain_key(key))
         && !value.trim().eq_ignore_ascii_case(fixed)
     {
@@ -90,7 +108,11 @@ pub(crate) fn warning_for(key: &str, value: &str) -> Result<Option<String>> {
 /// A value as Streams reads it. Older scripts have other names for exactly-once processing.
 fn streams_value(value: &str) -> String {
     let value = value.trim().to_lowercase();
-    if value == "exactly_once" || value == "exactly_once_beta" { "exactly_once_v2".to_owned() } else { value }
+    if value == "exactly_once" || value == "exactly_once_beta" {
+        "exactly_once_v2".to_owned()
+    } else {
+        value
+    }
 }
 
 /// The plain name of a property with an effect, if the value is valid.
@@ -107,14 +129,25 @@ pub(crate) fn check_property(key: &str, value: &str) -> Result<String> {
             .set(key, &streams_value(value))
             .map_err(|error| Error::new(error.to_string()))?;
     }
+
     Ok(key.to_owned())
 }
 
 /// The entries of a JSON object as text.
 pub(crate) fn properties_of(json: &serde_json::Value) -> Properties {
-    let text = |value: &serde_json::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let entries = json.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-    entries.map(|(key, value)| (plain_key(key).to_owned(), text(value))).collect()
+    let text = |value: &serde_json::Value| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned)
+    };
+    let entries = json
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(_, value)| !value.is_null());
+    entries
+        .map(|(key, value)| (plain_key(key).to_owned(), text(value)))
+        .collect()
 }
 
 /// What a query that a client waits for may use.
@@ -131,9 +164,14 @@ impl Limits {
     /// Those of `properties`, but no higher than those of `server`.
     pub fn new(properties: &Properties, server: Option<&Properties>) -> Limits {
         let [time, memory, rows] = LIMITS.map(|(key, default)| {
-            let of = |all: &Properties| all.get(key).and_then(|text| text.parse().ok()).unwrap_or(default);
+            let of = |all: &Properties| {
+                all.get(key)
+                    .and_then(|text| text.parse().ok())
+                    .unwrap_or(default)
+            };
             of(properties).min(server.map_or(u64::MAX, of))
         });
+
         Limits {
             time: Duration::from_millis(time),
             memory: usize::try_from(memory).unwrap_or(usize::MAX),
@@ -152,7 +190,10 @@ impl Limits {
     }
 
     pub fn too_many_rows(&self) -> Error {
-        Error::new(format!("The result has more than {} rows. Add a LIMIT, or raise {MAX_ROWS}.", self.rows))
+        Error::new(format!(
+            "The result has more than {} rows. Add a LIMIT, or raise {MAX_ROWS}.",
+            self.rows
+        ))
     }
 
     pub fn too_slow(&self) -> Error {
@@ -180,8 +221,13 @@ impl Session {
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), Error> {
         match warning_for(key, value)? {
             Some(warning) => self.warnings.push(warning),
-            None => _ = self.properties.insert(check_property(key, value)?, value.to_owned()),
+            None => {
+                _ = self
+                    .properties
+                    .insert(check_property(key, value)?, value.to_owned())
+            }
         }
+
         Ok(())
     }
 
@@ -191,7 +237,8 @@ impl Session {
 
     /// As `DEFINE name = 'value'`.
     pub fn define(&mut self, name: &str, value: &str) {
-        self.variables.retain(|other, _| !other.eq_ignore_ascii_case(name));
+        self.variables
+            .retain(|other, _| !other.eq_ignore_ascii_case(name));
         self.variables.insert(name.to_owned(), value.to_owned());
     }
 
@@ -202,11 +249,12 @@ impl Session {
             Statement::Unset { name } if is_ignored(name) => {}
             Statement::Unset { name } => _ = self.properties.remove(check_key(name)?),
             Statement::Define { name, value } => self.define(name, value),
-            Statement::Undefine { name } => {
-                self.variables.retain(|other, _| !other.eq_ignore_ascii_case(name))
-            }
+            Statement::Undefine { name } => self
+                .variables
+                .retain(|other, _| !other.eq_ignore_ascii_case(name)),
             _ => return Ok(false),
         }
+
         Ok(true)
     }
 }
@@ -262,18 +310,29 @@ impl Settings {
     /// encryption and authentication, which must not be ignored: they belong in the server's login and in the URLs.
     pub fn set(&mut self, key: &str, value: &str) -> Result<bool, Error> {
         let invalid = |why: &dyn std::fmt::Display| Error::new(format!("{key}: {why}"));
-        let is_security = ["ssl.", "sasl.", "authentication.", "basic.auth", "ksql.security."]
-            .iter()
-            .any(|it| key.contains(it));
+        let is_security = [
+            "ssl.",
+            "sasl.",
+            "authentication.",
+            "basic.auth",
+            "ksql.security.",
+        ]
+        .iter()
+        .any(|it| key.contains(it));
+
         match key {
             "ksql.service.id" if value.len() > 64 || TopicName::new(value).is_err() => {
-                return Err(invalid(&"expected up to 64 characters that are valid in a topic name"));
+                return Err(invalid(
+                    &"expected up to 64 characters that are valid in a topic name",
+                ));
             }
             "ksql.service.id" => value.clone_into(&mut self.service_id),
             "ksql.schema.registry.url" => {
                 self.registry = Some(value.parse().map_err(|error| invalid(&error))?)
             }
-            "ksql.connect.url" => self.connect = Some(value.parse().map_err(|error| invalid(&error))?),
+            "ksql.connect.url" => {
+                self.connect = Some(value.parse().map_err(|error| invalid(&error))?)
+            }
             "ksql.internal.topic.replicas" => {
                 self.replicas = Some(value.parse().map_err(|error| invalid(&error))?)
             }
@@ -292,28 +351,42 @@ impl Settings {
                 ));
             }
             _ if check_key(key).is_ok() => {
-                _ = self.properties.insert(check_property(key, value)?, value.to_owned())
+                _ = self
+                    .properties
+                    .insert(check_property(key, value)?, value.to_owned())
             }
-            _ if ["state.dir", "memory.max.bytes", "transaction.timeout.ms"].contains(&plain_key(key)) => {
-                self.streams.set(plain_key(key), value).map_err(|error| invalid(&error))?;
+            _ if ["state.dir", "memory.max.bytes", "transaction.timeout.ms"]
+                .contains(&plain_key(key)) =>
+            {
+                self.streams
+                    .set(plain_key(key), value)
+                    .map_err(|error| invalid(&error))?;
             }
             _ => return Ok(false),
         }
+
         Ok(true)
     }
 
     pub(crate) fn command_topic(&self) -> Result<TopicName> {
-        topic_name(&format!("_confluent-ksql-{}_command_topic", self.service_id))
+        topic_name(&format!(
+            "_confluent-ksql-{}_command_topic",
+            self.service_id
+        ))
     }
 
     /// The settings of a persistent query. It skips bad records itself; its start offsets are committed for it.
     pub(crate) fn streams_config(&self, properties: &Properties) -> Result<StreamsConfig> {
         let mut config = self.streams.clone();
-        for (key, value) in
-            properties.iter().filter(|(key, _)| STREAMS_KEYS.split(' ').skip(1).any(|it| it == *key))
+        for (key, value) in properties
+            .iter()
+            .filter(|(key, _)| STREAMS_KEYS.split(' ').skip(1).any(|it| it == *key))
         {
-            config.set(key, &streams_value(value)).map_err(|error| Error::new(error.to_string()))?;
+            config
+                .set(key, &streams_value(value))
+                .map_err(|error| Error::new(error.to_string()))?;
         }
+
         config.on_production_error = Handler::Continue;
         config.on_deserialization_error = Handler::Continue;
         Ok(config)
@@ -332,7 +405,10 @@ impl QueriesFile {
     /// as ksqlDB does, if there is no persistent query.
     pub fn new(path: &str, script: &str) -> Result<QueriesFile, Error> {
         let statements = checked_statements(script).map_err(|error| error.within(path))?;
-        Ok(QueriesFile { path: path.to_owned(), statements })
+        Ok(QueriesFile {
+            path: path.to_owned(),
+            statements,
+        })
     }
 }
 
@@ -357,7 +433,9 @@ fn checked_statements(script: &str) -> Result<Vec<Parsed>> {
     }
 
     if !has_query {
-        refuse!("It has no persistent query: no CREATE ... AS SELECT, and no INSERT INTO ... SELECT.");
+        refuse!(
+            "It has no persistent query: no CREATE ... AS SELECT, and no INSERT INTO ... SELECT."
+        );
     }
     Ok(statements)
 }

@@ -9,7 +9,13 @@ use crate::format::json_read::Wanted;
 use crate::format::{Encoding, Format, Part, TopicReader};
 
 /// A row starts with these: three always, and all five if the key has a window. The declared columns follow.
-pub const PSEUDO_COLUMNS: [&str; 5] = ["ROWTIME", "ROWPARTITION", "ROWOFFSET", "WINDOWSTART", "WINDOWEND"];
+pub const PSEUDO_COLUMNS: [&str; 5] = [
+    "ROWTIME",
+    "ROWPARTITION",
+    "ROWOFFSET",
+    "WINDOWSTART",
+    "WINDOWEND",
+];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceColumn {
@@ -37,21 +43,38 @@ impl KeyWindow {
     }
 
     pub fn size(self) -> Option<i64> {
-        if let KeyWindow::Tumbling(size) | KeyWindow::Hopping(size) = self { Some(size) } else { None }
+        if let KeyWindow::Tumbling(size) | KeyWindow::Hopping(size) = self {
+            Some(size)
+        } else {
+            None
+        }
     }
 
     /// The key without its window, and the start and end of that.
     pub fn split(self, key: &[u8]) -> Option<(&[u8], [i64; 2])> {
-        let (key, start) = key.split_last_chunk().map(|(key, start)| (key, i64::from_be_bytes(*start)))?;
+        let (key, start) = key
+            .split_last_chunk()
+            .map(|(key, start)| (key, i64::from_be_bytes(*start)))?;
         match self.size() {
             Some(size) => Some((key, [start, start.saturating_add(size)])),
-            None => key.split_last_chunk().map(|(key, end)| (key, [start, i64::from_be_bytes(*end)])),
+            None => key
+                .split_last_chunk()
+                .map(|(key, end)| (key, [start, i64::from_be_bytes(*end)])),
         }
     }
 
     pub fn join(self, key: &[u8], [start, end]: [i64; 2]) -> Vec<u8> {
         let end = end.to_be_bytes();
-        [key, if self == KeyWindow::Session { &end } else { &[] }, &start.to_be_bytes()].concat()
+        [
+            key,
+            if self == KeyWindow::Session {
+                &end
+            } else {
+                &[]
+            },
+            &start.to_be_bytes(),
+        ]
+        .concat()
     }
 }
 
@@ -92,11 +115,16 @@ pub struct Source {
 }
 
 pub fn kind_name(kind: SourceKind) -> &'static str {
-    if kind == SourceKind::Stream { "STREAM" } else { "TABLE" }
+    if kind == SourceKind::Stream {
+        "STREAM"
+    } else {
+        "TABLE"
+    }
 }
 
 pub fn topic_name(text: &str) -> Result<TopicName> {
-    TopicName::new(text).map_err(|error| Error::new(format!("Invalid topic name {text:?}: {error}.")))
+    TopicName::new(text)
+        .map_err(|error| Error::new(format!("Invalid topic name {text:?}: {error}.")))
 }
 
 impl Source {
@@ -110,7 +138,9 @@ impl Source {
 
     /// The columns with this role, and their places in a row.
     pub fn with_role(&self, role: ColumnRole) -> impl Iterator<Item = (usize, &SourceColumn)> {
-        (self.first_slot()..).zip(&self.columns).filter(move |(_, column)| column.role == role)
+        (self.first_slot()..)
+            .zip(&self.columns)
+            .filter(move |(_, column)| column.role == role)
     }
 
     pub fn slots(&self, role: ColumnRole) -> Vec<usize> {
@@ -118,13 +148,23 @@ impl Source {
     }
 
     pub fn slot(&self, name: &str) -> Option<usize> {
-        self.columns.iter().position(|column| column.name == name).map(|at| self.first_slot() + at)
+        self.columns
+            .iter()
+            .position(|column| column.name == name)
+            .map(|at| self.first_slot() + at)
     }
 
     fn part(&self, role: ColumnRole, encoding: &Encoding) -> Part {
         let is_key = role == ColumnRole::Key;
-        let fields = self.with_role(role).map(|(_, it)| Field { name: it.name.clone(), ty: it.ty.clone() });
-        Part { is_key, encoding: encoding.clone(), fields: fields.collect() }
+        let fields = self.with_role(role).map(|(_, it)| Field {
+            name: it.name.clone(),
+            ty: it.ty.clone(),
+        });
+        Part {
+            is_key,
+            encoding: encoding.clone(),
+            fields: fields.collect(),
+        }
     }
 
     pub fn key_part(&self) -> Part {
@@ -140,14 +180,21 @@ impl Source {
         let mut fields = Vec::new();
         for (slot, column) in self.with_role(ColumnRole::Value) {
             if is_wanted(slot) && self.whole_value != Some(slot) {
-                fields.push(Wanted { name: column.name.clone(), ty: column.ty.clone(), slot });
+                fields.push(Wanted {
+                    name: column.name.clone(),
+                    ty: column.ty.clone(),
+                    slot,
+                });
             }
         }
 
         TopicReader {
             name: self.topic.clone(),
             format: self.value.format,
-            key: self.slots(ColumnRole::Key).into_iter().find(|slot| is_wanted(*slot)),
+            key: self
+                .slots(ColumnRole::Key)
+                .into_iter()
+                .find(|slot| is_wanted(*slot)),
             has_number_keys: self.key.format == Format::Kafka,
             whole_value: self.whole_value.filter(|slot| is_wanted(*slot)),
             fields,
@@ -157,16 +204,33 @@ impl Source {
     /// All columns of a row, for a query that calls the source `alias`.
     pub fn scope_columns(&self, alias: &str) -> Vec<Column> {
         let pseudo = PSEUDO_COLUMNS[..self.first_slot()].iter().map(|name| {
-            Column::new(*name, if *name == "ROWPARTITION" { SqlType::Int } else { SqlType::BigInt }).pseudo()
+            Column::new(
+                *name,
+                if *name == "ROWPARTITION" {
+                    SqlType::Int
+                } else {
+                    SqlType::BigInt
+                },
+            )
+            .pseudo()
         });
-        let declared = self.columns.iter().map(|column| Column::new(&column.name, column.ty.clone()));
-        pseudo.chain(declared).map(|column| column.of(alias)).collect()
+
+        let declared = self
+            .columns
+            .iter()
+            .map(|column| Column::new(&column.name, column.ty.clone()));
+        pseudo
+            .chain(declared)
+            .map(|column| column.of(alias))
+            .collect()
     }
 
     /// Fails unless the columns fit the formats and each other.
     pub fn check(&self) -> Result<()> {
-        let (mut names, mut headers) = (std::collections::BTreeSet::new(), Vec::new());
+        let mut names = std::collections::BTreeSet::new();
+        let mut headers = Vec::new();
         let entry = SqlType::structure([("KEY", SqlType::String), ("VALUE", SqlType::Bytes)]);
+
         for SourceColumn { name, ty, role } in &self.columns {
             if PSEUDO_COLUMNS.contains(&name.as_str()) {
                 refuse!(
@@ -175,24 +239,35 @@ impl Source {
             } else if !names.insert(name) {
                 refuse!("Duplicate column name: {name}. Give one of them another name with AS.");
             }
+
             let expected = match role {
                 ColumnRole::Headers => SqlType::array(entry.clone()),
                 ColumnRole::Header(_) => SqlType::Bytes,
                 _ => continue,
             };
             let all = ColumnRole::Headers;
+
             if *ty != expected {
                 refuse!("Invalid type for the header column {name}: expected {expected}.");
-            } else if headers.iter().any(|other| *other == role || *other == &all || *role == all) {
+            } else if headers
+                .iter()
+                .any(|other| *other == role || *other == &all || *role == all)
+            {
                 refuse!("The column {name} repeats headers that another column has.");
             }
+
             headers.push(role);
         }
+
         if self.kind == SourceKind::Table && self.slots(ColumnRole::Key).is_empty() {
-            refuse!("Tables require a PRIMARY KEY. Please define the PRIMARY KEY of {}.", self.name);
+            refuse!(
+                "Tables require a PRIMARY KEY. Please define the PRIMARY KEY of {}.",
+                self.name
+            );
         } else if self.window.is_some() && self.slots(ColumnRole::Key).is_empty() {
             refuse!("Windowed sources require a key column.");
         }
+
         self.key_part().check()?;
         self.value_part().check()?;
         self.timestamp_slot().map(drop)
@@ -200,10 +275,15 @@ impl Source {
 
     /// The place of the timestamp column in a row, and the pattern for its text.
     pub fn timestamp_slot(&self) -> Result<Option<(usize, Option<TimePattern>)>> {
-        let Some(TimestampColumn { name, pattern }) = &self.timestamp else { return Ok(None) };
-        let Some(slot) = self.slot(name) else {
-            refuse!("The TIMESTAMP column set in the WITH clause does not exist in the schema: '{name}'.");
+        let Some(TimestampColumn { name, pattern }) = &self.timestamp else {
+            return Ok(None);
         };
+        let Some(slot) = self.slot(name) else {
+            refuse!(
+                "The TIMESTAMP column set in the WITH clause does not exist in the schema: '{name}'."
+            );
+        };
+
         match (&self.columns[slot - self.first_slot()].ty, pattern) {
             (SqlType::BigInt | SqlType::Timestamp, None) => Ok(Some((slot, None))),
             (SqlType::String, Some(pattern)) => match TimePattern::new(pattern) {

@@ -48,9 +48,15 @@ impl Committer {
     /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are in the
     /// order of submission, and must be short.
     pub fn submit(&self, work: Unsynced, done: Committed) {
-        if let Err(refused) = self.sender.send(Work { unsynced: work, done }) {
+        if let Err(refused) = self.sender.send(Work {
+            unsynced: work,
+            done,
+        }) {
             let cause = "the committer has stopped with its node".to_owned();
-            (refused.0.done)(Err(SyncFailed { directory: self.disk.path().to_owned(), cause }));
+            (refused.0.done)(Err(SyncFailed {
+                directory: self.disk.path().to_owned(),
+                cause,
+            }));
         }
     }
 
@@ -58,9 +64,13 @@ impl Committer {
     pub async fn commit(&self, work: Unsynced) -> Result<LogEndOffset, SyncFailed> {
         let (sender, receiver) = oneshot::channel();
         self.submit(work, Box::new(move |result| drop(sender.send(result))));
+
         receiver.await.unwrap_or_else(|_| {
             let cause = "the committer stopped before the sync ended".to_owned();
-            Err(SyncFailed { directory: self.disk.path().to_owned(), cause })
+            Err(SyncFailed {
+                directory: self.disk.path().to_owned(),
+                cause,
+            })
         })
     }
 }
@@ -71,18 +81,27 @@ async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
     loop {
         // in tests, groups end anywhere, because the guarantees of two partitions must not depend on a common
         // sync
-        let most = if buggify!("committer: a group of one") { 1 } else { GROUP_MAX };
+        let most = if buggify!("committer: a group of one") {
+            1
+        } else {
+            GROUP_MAX
+        };
         if queue.recv_many(&mut group, most).await == 0 {
             return;
         }
+
         let (files, dirs) = targets(&group);
         if failed.is_none()
             && let Err(error) = sync_all(&disk, files, dirs).await
         {
             reachable!("log: a sync failed");
             tracing::error!(directory = disk.path(), %error, "a sync failed: the log directory is fenced");
-            failed = Some(SyncFailed { directory: disk.path().to_owned(), cause: error.to_string() });
+            failed = Some(SyncFailed {
+                directory: disk.path().to_owned(),
+                cause: error.to_string(),
+            });
         }
+
         for Work { unsynced, done } in group.drain(..) {
             match &failed {
                 Some(failed) => {
@@ -101,6 +120,7 @@ async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
 /// Each file of the group once, and each directory once.
 fn targets(group: &[Work]) -> (Vec<Arc<dyn File>>, BTreeSet<String>) {
     always!(!group.is_empty() && group.len() <= GROUP_MAX);
+
     // addresses identify files. The set is only used for membership, so their order affects nothing
     let mut seen = BTreeSet::new();
     let files = group
@@ -109,16 +129,29 @@ fn targets(group: &[Work]) -> (Vec<Arc<dyn File>>, BTreeSet<String>) {
         .filter(|file| seen.insert(Arc::as_ptr(file).cast::<()>() as usize))
         .cloned()
         .collect();
-    (files, group.iter().flat_map(|work| &work.unsynced.dirs).cloned().collect())
+
+    (
+        files,
+        group
+            .iter()
+            .flat_map(|work| &work.unsynced.dirs)
+            .cloned()
+            .collect(),
+    )
 }
 
 /// Syncs all files, then the directories that contain them.
-async fn sync_all(disk: &Arc<dyn Disk>, files: Vec<Arc<dyn File>>, dirs: BTreeSet<String>) -> io::Result<()> {
+async fn sync_all(
+    disk: &Arc<dyn Disk>,
+    files: Vec<Arc<dyn File>>,
+    dirs: BTreeSet<String>,
+) -> io::Result<()> {
     let results = disk.sync_many(&files).await;
     always!(results.len() == files.len(), "one result per file");
     for result in results {
         result?;
     }
+
     for dir in &dirs {
         disk.sync_dir(dir).await?;
     }

@@ -40,7 +40,11 @@ impl LogConfig {
         segment_jitter_ms: 0,
         preallocate: false,
         file_delete_delay_ms: 60_000,
-        retention: Retention { delete: true, ms: 604_800_000, bytes: -1 },
+        retention: Retention {
+            delete: true,
+            ms: 604_800_000,
+            bytes: -1,
+        },
         producer_id_expiration_ms: 86_400_000,
         compacted: false,
     };

@@ -29,7 +29,10 @@ impl Damaged {
             }
             is_apart
         });
-        let at = self.ranges.partition_point(|known| known.start < merged.start);
+
+        let at = self
+            .ranges
+            .partition_point(|known| known.start < merged.start);
         self.ranges.insert(at, merged);
     }
 
@@ -42,7 +45,9 @@ impl Damaged {
     /// The last batch after damage that starts at or before `offset`, in the segment at `base`, and its
     /// position.
     pub(crate) fn resume_before(&self, base: Offset, offset: Offset) -> Option<(Offset, u32)> {
-        let before = (base <= offset).then(|| self.resumes.range(base..=offset).next_back()).flatten();
+        let before = (base <= offset)
+            .then(|| self.resumes.range(base..=offset).next_back())
+            .flatten();
         before.map(|(offset, position)| (*offset, *position))
     }
 
@@ -58,7 +63,9 @@ impl Damaged {
 
     /// Whether all of `range` is already known to be damaged.
     pub fn covers(&self, range: &Range<Offset>) -> bool {
-        self.ranges.iter().any(|known| known.start <= range.start && range.end <= known.end)
+        self.ranges
+            .iter()
+            .any(|known| known.start <= range.start && range.end <= known.end)
     }
 
     /// Whether there is no damage.
@@ -82,7 +89,10 @@ impl Damaged {
         match self.ranges.get(at) {
             Some(range) if range.start <= from && from < below => {
                 let reason = format!("offsets {} to {} are damaged", range.start, range.end);
-                Err(ReadError::Corrupt { offset: from, reason })
+                Err(ReadError::Corrupt {
+                    offset: from,
+                    reason,
+                })
             }
             Some(range) => Ok(below.min(range.start.max(from))),
             None => Ok(below),
@@ -96,13 +106,18 @@ mod tests {
 
     fn damaged(ranges: &[(i64, i64)]) -> Damaged {
         let mut damaged = Damaged::default();
-        ranges.iter().for_each(|(from, upto)| damaged.insert(Offset(*from)..Offset(*upto)));
+        ranges
+            .iter()
+            .for_each(|(from, upto)| damaged.insert(Offset(*from)..Offset(*upto)));
         damaged
     }
 
     #[test]
     fn ranges_are_sorted_and_merged() {
-        assert_eq!(damaged(&[(20, 30), (5, 8), (8, 10)]), damaged(&[(5, 10), (20, 30)]));
+        assert_eq!(
+            damaged(&[(20, 30), (5, 8), (8, 10)]),
+            damaged(&[(5, 10), (20, 30)])
+        );
         assert_eq!(damaged(&[(5, 10), (20, 30), (9, 21)]), damaged(&[(5, 30)]));
     }
 
@@ -118,7 +133,12 @@ mod tests {
     #[test]
     fn a_read_ends_before_damage_and_cannot_start_in_it() {
         let damaged = damaged(&[(5, 10), (20, 30)]);
-        let bound = |from, below| damaged.bound(Offset(from), Offset(below)).map(Offset::get).ok();
+        let bound = |from, below| {
+            damaged
+                .bound(Offset(from), Offset(below))
+                .map(Offset::get)
+                .ok()
+        };
         assert_eq!(bound(0, 100), Some(5));
         assert_eq!(bound(0, 3), Some(3));
         assert_eq!((bound(5, 100), bound(9, 100)), (None, None));

@@ -31,13 +31,24 @@ impl LeaderEpochs {
         if epoch.get() < 0 {
             return false;
         }
+
         always!(start >= Offset::ZERO);
-        if self.starts.last().is_some_and(|last| last.epoch == epoch && start >= last.start) {
+        if self
+            .starts
+            .last()
+            .is_some_and(|last| last.epoch == epoch && start >= last.start)
+        {
             return false;
         }
-        while self.starts.last().is_some_and(|last| last.epoch >= epoch || last.start >= start) {
+
+        while self
+            .starts
+            .last()
+            .is_some_and(|last| last.epoch >= epoch || last.start >= start)
+        {
             self.starts.pop();
         }
+
         self.starts.push(EpochStart { epoch, start });
         true
     }
@@ -60,18 +71,26 @@ impl LeaderEpochs {
 
     /// The largest epoch up to `epoch`, and its end offset: the answer to OffsetsForLeaderEpoch (KIP-101,
     /// KIP-279). `None`: the log does not know the epoch.
-    pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)> {
+    pub fn end_offset_for(
+        &self,
+        epoch: LeaderEpoch,
+        log_end: Offset,
+    ) -> Option<(LeaderEpoch, Offset)> {
         if epoch.get() < 0 {
             return None;
         }
         if self.latest() == Some(epoch) {
             return Some((epoch, log_end));
         }
+
         let newer = self.starts.partition_point(|entry| entry.epoch <= epoch);
         let end = self.starts.get(newer)?.start;
+
         // `epoch` is older than all known ones: its records were deleted, and the log starts with the next
         // epoch
-        let known = newer.checked_sub(1).map_or(epoch, |index| self.starts[index].epoch);
+        let known = newer
+            .checked_sub(1)
+            .map_or(epoch, |index| self.starts[index].epoch);
         Some((known, end))
     }
 
@@ -112,6 +131,7 @@ impl LeaderEpochs {
             }
             epochs.assign(epoch, start);
         }
+
         Ok(epochs)
     }
 }
@@ -133,7 +153,10 @@ mod tests {
         // KAFKA-10432: recovery skipped it
         let epochs = epochs(&[(0, 0)]);
         assert_eq!(epochs.epoch_at(Offset(5)), Some(LeaderEpoch(0)));
-        assert_eq!(epochs.end_offset_for(LeaderEpoch(0), Offset(9)), Some((LeaderEpoch(0), Offset(9))));
+        assert_eq!(
+            epochs.end_offset_for(LeaderEpoch(0), Offset(9)),
+            Some((LeaderEpoch(0), Offset(9)))
+        );
     }
 
     #[test]
@@ -141,7 +164,10 @@ mod tests {
         let mut known = epochs(&[(1, 0), (2, 10)]);
         assert!(!known.assign(LeaderEpoch(2), Offset(15)));
         assert_eq!(known, epochs(&[(1, 0), (2, 10)]));
-        assert!(known.assign(LeaderEpoch(4), Offset(10)), "epoch 2 never had a record");
+        assert!(
+            known.assign(LeaderEpoch(4), Offset(10)),
+            "epoch 2 never had a record"
+        );
         assert_eq!(known, epochs(&[(1, 0), (4, 10)]));
         assert!(!known.assign(LeaderEpoch::UNKNOWN, Offset(20)));
     }
@@ -149,12 +175,19 @@ mod tests {
     #[test]
     fn an_epoch_ends_where_the_next_known_one_starts() {
         let known = epochs(&[(2, 5), (4, 10), (7, 20)]);
-        let end =
-            |epoch| known.end_offset_for(LeaderEpoch(epoch), Offset(30)).map(|(e, o)| (e.get(), o.get()));
+        let end = |epoch| {
+            known
+                .end_offset_for(LeaderEpoch(epoch), Offset(30))
+                .map(|(e, o)| (e.get(), o.get()))
+        };
         assert_eq!(end(-1), None);
         assert_eq!(end(1), Some((1, 5)), "older than the log");
         assert_eq!(end(2), Some((2, 10)));
-        assert_eq!(end(3), Some((2, 10)), "the answer has the largest earlier epoch (KIP-279)");
+        assert_eq!(
+            end(3),
+            Some((2, 10)),
+            "the answer has the largest earlier epoch (KIP-279)"
+        );
         assert_eq!(end(4), Some((4, 20)));
         assert_eq!(end(7), Some((7, 30)));
         assert_eq!(end(8), None);
@@ -186,7 +219,15 @@ mod tests {
         let known = epochs(&[(0, 0), (4, 10)]);
         assert_eq!(known.encode(), "0\n2\n0 0\n4 10\n");
         assert_eq!(LeaderEpochs::decode(&known.encode()), Ok(known));
-        for bad in ["", "1\n0\n", "0\n1\n", "0\n1\n4\n", "0\n1\n-1 5\n", "0\n1\n4 x\n"] {
+
+        for bad in [
+            "",
+            "1\n0\n",
+            "0\n1\n",
+            "0\n1\n4\n",
+            "0\n1\n-1 5\n",
+            "0\n1\n4 x\n",
+        ] {
             assert!(LeaderEpochs::decode(bad).is_err(), "{bad:?}");
         }
     }

@@ -222,7 +222,9 @@ pub enum AppendError {
     Invalid(String),
     /// The disk is full. The append has no effect, not even after a crash. Appends succeed again when there
     /// is space.
-    #[error("no space left for log `{dir}`: free space on its disk, or shorten the retention of its topics")]
+    #[error(
+        "no space left for log `{dir}`: free space on its disk, or shorten the retention of its topics"
+    )]
     NoSpace {
         /// The log's directory.
         dir: String,
@@ -251,7 +253,9 @@ impl AppendError {
             | AppendError::OffsetRange { .. }
             | AppendError::SyncPending { .. } => ErrorCode::UnknownServerError,
             AppendError::Invalid(_) => ErrorCode::CorruptMessage,
-            AppendError::NoSpace { .. } | AppendError::Storage { .. } => ErrorCode::KafkaStorageError,
+            AppendError::NoSpace { .. } | AppendError::Storage { .. } => {
+                ErrorCode::KafkaStorageError
+            }
         }
     }
 }
@@ -293,7 +297,10 @@ impl ReadError {
     }
 
     pub(crate) fn corrupt(offset: Offset, error: BatchError) -> ReadError {
-        ReadError::Corrupt { offset, reason: error.to_string() }
+        ReadError::Corrupt {
+            offset,
+            reason: error.to_string(),
+        }
     }
 }
 
@@ -315,5 +322,8 @@ pub(crate) fn failed(dir: &str, what: &'static str) -> impl FnOnce(io::Error) ->
 
 /// Whether the error means that the disk, or this user's quota, is full.
 pub fn is_no_space(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
 }

@@ -89,7 +89,10 @@ impl Log {
 
     /// Changes the settings for later appends. A log that was compacted once may always have missing offsets.
     pub fn set_config(&mut self, config: LogConfig) {
-        self.config = LogConfig { compacted: config.compacted || self.config.compacted, ..config };
+        self.config = LogConfig {
+            compacted: config.compacted || self.config.compacted,
+            ..config
+        };
     }
 
     /// The newest leader epoch that has records or was assigned.
@@ -143,7 +146,8 @@ impl Log {
     /// Removes producers that have not appended for `producer.id.expiration.ms`. The time counts from when
     /// this node appended their newest batch, or opened the log. Call this from time to time.
     pub fn expire_producers(&mut self, now: Timestamp) {
-        self.producers.expire(now, self.config.producer_id_expiration_ms);
+        self.producers
+            .expire(now, self.config.producer_id_expiration_ms);
     }
 
     /// Removes transactions that ended below `high_watermark`, because their end is replicated.
@@ -153,13 +157,21 @@ impl Log {
 
     /// The size of all batches in bytes.
     pub fn size(&self) -> u64 {
-        let rolled: u64 = self.rolled.iter().map(|segment| u64::from(segment.size)).sum();
+        let rolled: u64 = self
+            .rolled
+            .iter()
+            .map(|segment| u64::from(segment.size))
+            .sum();
         rolled + u64::from(self.active.size)
     }
 
     /// The base offsets of the segments; the last one is active.
     pub fn segment_bases(&self) -> Vec<Offset> {
-        self.rolled.iter().map(|segment| segment.base).chain([self.active.base]).collect()
+        self.rolled
+            .iter()
+            .map(|segment| segment.base)
+            .chain([self.active.base])
+            .collect()
     }
 
     /// An immutable view of the log for readers. It is cheap to create.
@@ -182,13 +194,16 @@ impl Log {
         if self.unsynced.is_empty() {
             return None;
         }
+
         Some(Unsynced {
             dir: self.dir.clone(),
             files: std::mem::take(&mut self.unsynced)
                 .into_values()
                 .chain(std::mem::take(&mut self.unsynced_others))
                 .collect(),
-            dirs: std::mem::take(&mut self.unsynced_dirs).into_iter().collect(),
+            dirs: std::mem::take(&mut self.unsynced_dirs)
+                .into_iter()
+                .collect(),
             end: self.log_end_offset(),
             submission: self.writer.submit(),
         })
@@ -225,7 +240,10 @@ impl Log {
 
     pub(crate) fn check_not_fenced(&self) -> Result<(), LogError> {
         match &self.fenced {
-            Some(cause) => Err(LogError::Fenced { dir: self.dir.clone(), cause: cause.clone() }),
+            Some(cause) => Err(LogError::Fenced {
+                dir: self.dir.clone(),
+                cause: cause.clone(),
+            }),
             None => Ok(()),
         }
     }
@@ -248,22 +266,40 @@ impl Log {
 
     pub(crate) fn storage_error(&self) -> AppendError {
         let cause = self.fenced.clone().expect("the log is fenced");
-        AppendError::Storage { dir: self.dir.clone(), cause }
+        AppendError::Storage {
+            dir: self.dir.clone(),
+            cause,
+        }
     }
 
     pub(crate) fn check_invariants(&self) {
         always!(self.active.base <= self.active.end);
-        always!(self.start <= self.active.end, "the log start offset is not above the log end offset");
         always!(
-            self.rolled.first().map_or(self.active.base, |first| first.base) <= self.start,
+            self.start <= self.active.end,
+            "the log start offset is not above the log end offset"
+        );
+
+        always!(
+            self.rolled
+                .first()
+                .map_or(self.active.base, |first| first.base)
+                <= self.start,
             "the first segment starts at or before the log start offset"
         );
+
         always!(
-            self.rolled.last().is_none_or(|last| last.end == self.active.base),
+            self.rolled
+                .last()
+                .is_none_or(|last| last.end == self.active.base),
             "segments are contiguous"
         );
         always!(self.active.size == 0 || self.active.end > self.active.base);
-        always!(self.epochs.entries().last().is_none_or(|last| last.start <= self.active.end));
+        always!(
+            self.epochs
+                .entries()
+                .last()
+                .is_none_or(|last| last.start <= self.active.end)
+        );
     }
 
     /// The damaged offsets that are known so far.
@@ -287,6 +323,12 @@ impl Log {
 
 impl fmt::Debug for Log {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Log({} {}..{})", self.dir, self.log_start_offset(), self.log_end_offset())
+        write!(
+            f,
+            "Log({} {}..{})",
+            self.dir,
+            self.log_start_offset(),
+            self.log_end_offset()
+        )
     }
 }

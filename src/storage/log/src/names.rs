@@ -100,7 +100,10 @@ pub fn base_of(name: &str, file: SegmentFile) -> Option<Offset> {
 /// The base offset in the name of any segment file, whatever its suffix.
 pub fn segment_of(name: &str) -> Option<Offset> {
     let (digits, _) = name.split_once('.')?;
-    base_of(&format!("{digits}{}", SegmentFile::Log.suffix()), SegmentFile::Log)
+    base_of(
+        &format!("{digits}{}", SegmentFile::Log.suffix()),
+        SegmentFile::Log,
+    )
 }
 
 /// Whether a file of this name has set-aside segment data.
@@ -137,7 +140,10 @@ pub fn is_future_dir(name: &str) -> bool {
 }
 
 fn has_last_name(name: &str, suffix: &str) -> bool {
-    let Some((_, unique)) = name.strip_suffix(suffix).and_then(|name| name.rsplit_once('.')) else {
+    let Some((_, unique)) = name
+        .strip_suffix(suffix)
+        .and_then(|name| name.rsplit_once('.'))
+    else {
         return false;
     };
     unique.len() == 32 && unique.bytes().all(|c| c.is_ascii_hexdigit())
@@ -145,7 +151,11 @@ fn has_last_name(name: &str, suffix: &str) -> bool {
 
 /// `dir/name`, or just `name` at the root.
 pub fn join(dir: &str, name: &str) -> String {
-    if dir.is_empty() { name.to_owned() } else { format!("{dir}/{name}") }
+    if dir.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{dir}/{name}")
+    }
 }
 
 /// The directory that holds `path`.
@@ -159,9 +169,19 @@ mod tests {
 
     #[test]
     fn segment_file_names_match_kafkas() {
-        assert_eq!(segment_file(Offset(42), SegmentFile::Log), "00000000000000000042.log");
-        assert_eq!(segment_file(Offset(i64::MAX), SegmentFile::TimeIndex), "09223372036854775807.timeindex");
-        assert_eq!(base_of("00000000000000000042.log", SegmentFile::Log), Some(Offset(42)));
+        assert_eq!(
+            segment_file(Offset(42), SegmentFile::Log),
+            "00000000000000000042.log"
+        );
+        assert_eq!(
+            segment_file(Offset(i64::MAX), SegmentFile::TimeIndex),
+            "09223372036854775807.timeindex"
+        );
+        assert_eq!(
+            base_of("00000000000000000042.log", SegmentFile::Log),
+            Some(Offset(42))
+        );
+
         for stray in [
             "42.log",
             "00000000000000000042.index",
@@ -178,14 +198,30 @@ mod tests {
         let name = last_name_of("orders-0", Uuid::ONE, DELETED_DIR_SUFFIX);
         assert_eq!(name, "orders-0.00000000000000000000000000000001-delete");
         assert!(is_deleted_dir(&name) && !is_stray_dir(&name));
-        let long = last_name_of(&format!("{}-12", "x".repeat(249)), Uuid::ONE, STRAY_DIR_SUFFIX);
+        let long = last_name_of(
+            &format!("{}-12", "x".repeat(249)),
+            Uuid::ONE,
+            STRAY_DIR_SUFFIX,
+        );
         assert!(long.len() == NAME_LEN_MAX && is_stray_dir(&long));
-        for other in ["orders-delete", "orders.5-delete", "a-0", "a.00000000000000000000000000000001-future"]
-        {
+
+        for other in [
+            "orders-delete",
+            "orders.5-delete",
+            "a-0",
+            "a.00000000000000000000000000000001-future",
+        ] {
             assert!(!is_deleted_dir(other) && !is_stray_dir(other), "{other}");
         }
-        assert_eq!(segment_of("00000000000000000042.timeindex.deleted"), Some(Offset(42)));
-        assert_eq!(segment_of("00000000000000000042.snapshot"), Some(Offset(42)));
+
+        assert_eq!(
+            segment_of("00000000000000000042.timeindex.deleted"),
+            Some(Offset(42))
+        );
+        assert_eq!(
+            segment_of("00000000000000000042.snapshot"),
+            Some(Offset(42))
+        );
         assert_eq!(segment_of("leader-epoch-checkpoint"), None);
     }
 

@@ -57,6 +57,7 @@ pub fn plan(
 ) -> Plan {
     always!(!segments.is_empty(), "a log has an active segment");
     always!(segments.windows(2).all(|pair| pair[0].end <= pair[1].end));
+
     let last = segments.len() - 1;
     let mut plan = Plan::default();
     while plan.delete < last
@@ -65,27 +66,40 @@ pub fn plan(
     {
         plan.delete += 1;
     }
+
     plan.below_start = plan.delete;
     if retention.delete {
-        let (by_size, by_time) = (retention.bytes >= 0, retention.ms >= 0);
-        let rest: u64 = segments[plan.delete..].iter().map(|segment| segment.size).sum();
+        let by_size = retention.bytes >= 0;
+        let by_time = retention.ms >= 0;
+        let rest: u64 = segments[plan.delete..]
+            .iter()
+            .map(|segment| segment.size)
+            .sum();
+
         let mut excess = rest.saturating_sub(retention.bytes.max(0).unsigned_abs());
-        let goes =
-            |at: usize| at <= last && may_go(&segments[at], bound) && (at < last || segments[at].size > 0);
+        let goes = |at: usize| {
+            at <= last && may_go(&segments[at], bound) && (at < last || segments[at].size > 0)
+        };
         while by_size && goes(plan.delete) && excess > 0 && segments[plan.delete].size <= excess {
             excess -= segments[plan.delete].size;
             plan.delete += 1;
         }
+
         plan.by_size = plan.delete - plan.below_start;
-        let is_old = |segment: &SegmentAge| now.get().saturating_sub(segment.newest.get()) > retention.ms;
+        let is_old =
+            |segment: &SegmentAge| now.get().saturating_sub(segment.newest.get()) > retention.ms;
         while by_time && goes(plan.delete) && is_old(&segments[plan.delete]) {
             plan.delete += 1;
         }
+
         plan.by_time = plan.delete - plan.below_start - plan.by_size;
     }
+
     plan.roll_active = plan.delete == segments.len();
     always!(
-        segments[..plan.delete].iter().all(|segment| segment.end <= bound),
+        segments[..plan.delete]
+            .iter()
+            .all(|segment| segment.end <= bound),
         "retention deletes nothing above its bound"
     );
     plan
@@ -100,7 +114,11 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const FOR_EVER: Retention = Retention { delete: true, ms: -1, bytes: -1 };
+    const FOR_EVER: Retention = Retention {
+        delete: true,
+        ms: -1,
+        bytes: -1,
+    };
 
     fn segments(shapes: &[(i64, u64, i64)]) -> Vec<SegmentAge> {
         let segment = |(end, size, newest): &(i64, u64, i64)| SegmentAge {
@@ -112,7 +130,14 @@ mod tests {
     }
 
     fn deleted(shapes: &[(i64, u64, i64)], start: i64, bound: i64, retention: Retention) -> usize {
-        plan(&segments(shapes), Offset(start), Offset(bound), retention, Timestamp(1000)).delete
+        plan(
+            &segments(shapes),
+            Offset(start),
+            Offset(bound),
+            retention,
+            Timestamp(1000),
+        )
+        .delete
     }
 
     const THREE: &[(i64, u64, i64)] = &[(10, 100, 500), (20, 100, 700), (30, 50, 900)];
@@ -120,12 +145,25 @@ mod tests {
     #[test]
     fn old_segments_are_deleted_until_the_first_young_one() {
         let days = |ms| Retention { ms, ..FOR_EVER };
-        assert_eq!(deleted(THREE, 0, 30, days(500)), 0, "a segment exactly as old as the limit stays");
+        assert_eq!(
+            deleted(THREE, 0, 30, days(500)),
+            0,
+            "a segment exactly as old as the limit stays"
+        );
         assert_eq!(deleted(THREE, 0, 30, days(499)), 1);
-        assert_eq!(deleted(THREE, 0, 30, days(99)), 3, "the active segment is deleted too");
+        assert_eq!(
+            deleted(THREE, 0, 30, days(99)),
+            3,
+            "the active segment is deleted too"
+        );
         assert_eq!(deleted(THREE, 0, 19, days(0)), 1, "never above the bound");
+
         let young_first = [(10, 100, 2000), (20, 100, 1), (30, 1, 1)];
-        assert_eq!(deleted(&young_first, 0, 30, days(10)), 0, "a young segment protects the later ones");
+        assert_eq!(
+            deleted(&young_first, 0, 30, days(10)),
+            0,
+            "a young segment protects the later ones"
+        );
         assert_eq!(deleted(THREE, 0, 30, days(-1)), 0);
     }
 
@@ -146,7 +184,11 @@ mod tests {
 
     #[test]
     fn segments_below_the_log_start_are_deleted_under_any_policy() {
-        let kept = Retention { delete: false, ms: 0, bytes: 0 };
+        let kept = Retention {
+            delete: false,
+            ms: 0,
+            bytes: 0,
+        };
         assert_eq!(deleted(THREE, 20, 30, kept), 2);
         assert_eq!(deleted(THREE, 19, 30, kept), 1);
         assert_eq!(deleted(THREE, 30, 30, kept), 2, "the active segment stays");
@@ -155,7 +197,11 @@ mod tests {
 
     #[test]
     fn an_empty_active_segment_is_not_rolled() {
-        let all = Retention { delete: true, ms: 0, bytes: 0 };
+        let all = Retention {
+            delete: true,
+            ms: 0,
+            bytes: 0,
+        };
         assert_eq!(deleted(&[(10, 100, 1), (10, 0, 1)], 0, 10, all), 1);
         assert_eq!(deleted(&[(0, 0, 1)], 0, 0, all), 0);
     }

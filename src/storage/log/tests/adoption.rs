@@ -35,15 +35,25 @@ fn closed(batches: u32, size: usize) -> CrashDisk {
     let disk = CrashDisk::new(3);
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();
-    let config = LogConfig { segment_bytes: 1 << 20, ..SMALL };
+    let config = LogConfig {
+        segment_bytes: 1 << 20,
+        ..SMALL
+    };
+
     block_on(async {
-        let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config).await.unwrap();
+        let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config)
+            .await
+            .unwrap();
         for n in 0..batches {
-            log.append(vec![batch(n, 2, size, 1000)], LeaderEpoch(0), Timestamp(0)).await.unwrap();
+            log.append(vec![batch(n, 2, size, 1000)], LeaderEpoch(0), Timestamp(0))
+                .await
+                .unwrap();
         }
+
         log.close().await.unwrap();
         points.flush().await.unwrap();
     });
+
     disk.power_loss_losing_all();
     disk
 }
@@ -55,9 +65,19 @@ fn after_a_clean_shutdown_no_batches_are_read() {
         let before = disk.bytes_read();
         let (log, report) = open(&disk, true).unwrap();
         let read = disk.bytes_read() - before;
-        assert_eq!((report.bytes_scanned, report.segments_adopted), (0, report.segments));
-        assert_eq!(log.log_end_offset().offset(), Offset(i64::from(batches) * 2));
-        assert!(read < CONSTANT + PER_SEGMENT * report.segments as u64, "{read} bytes of {}", log.size());
+        assert_eq!(
+            (report.bytes_scanned, report.segments_adopted),
+            (0, report.segments)
+        );
+        assert_eq!(
+            log.log_end_offset().offset(),
+            Offset(i64::from(batches) * 2)
+        );
+        assert!(
+            read < CONSTANT + PER_SEGMENT * report.segments as u64,
+            "{read} bytes of {}",
+            log.size()
+        );
     }
 }
 
@@ -71,82 +91,138 @@ fn after_a_crash_only_segments_from_the_recovery_point_on_are_read() {
     assert!(report.bytes_scanned <= 1 << 20 && log.size() > 15 << 20);
     let bound = CONSTANT + PER_SEGMENT * report.segments as u64 + 2 * report.bytes_scanned;
     assert!(read < bound, "{read} bytes of {}", log.size());
+
     // only for the first opening of a log, because a crash may have followed
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();
     points.trust_clean_shutdown();
-    let again = || block_on(Log::open_with(&mounted, &points, DIR, SMALL, Timestamp(0))).unwrap().1;
+    let again = || {
+        block_on(Log::open_with(&mounted, &points, DIR, SMALL, Timestamp(0)))
+            .unwrap()
+            .1
+    };
     assert_eq!(again().bytes_scanned, 0);
     assert!(again().bytes_scanned > 0);
 }
 
 #[test]
 fn an_index_with_few_entries_is_valid_with_a_large_interval() {
-    let config = LogConfig { segment_bytes: 1 << 20, index_interval_bytes: 400_000, ..SMALL };
+    let config = LogConfig {
+        segment_bytes: 1 << 20,
+        index_interval_bytes: 400_000,
+        ..SMALL
+    };
+
     let disk = CrashDisk::new(3);
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();
     block_on(async {
-        let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config).await.unwrap();
+        let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, config)
+            .await
+            .unwrap();
         for n in 0..300 {
-            log.append(vec![batch(n, 2, 5_000, 1000)], LeaderEpoch(0), Timestamp(0)).await.unwrap();
+            log.append(vec![batch(n, 2, 5_000, 1000)], LeaderEpoch(0), Timestamp(0))
+                .await
+                .unwrap();
         }
+
         log.close().await.unwrap();
         points.flush().await.unwrap();
     });
+
     disk.power_loss_losing_all();
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();
     points.trust_clean_shutdown();
-    let (_, report) = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).unwrap();
+
+    let (_, report) =
+        block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).unwrap();
     assert!(report.segments > 2);
-    assert_eq!((report.segments_adopted, report.bytes_scanned), (report.segments, 0));
+    assert_eq!(
+        (report.segments_adopted, report.bytes_scanned),
+        (report.segments, 0)
+    );
 }
 
 #[test]
 fn indexes_dropped_to_save_memory_are_rebuilt_correctly() {
     const BATCHES: i64 = 60_000;
-    let config = LogConfig { index_interval_bytes: 0, ..SMALL };
+
+    let config = LogConfig {
+        index_interval_bytes: 0,
+        ..SMALL
+    };
     let disk = CrashDisk::new(3);
     drop(crate::support::create(&disk.mount(), DIR).unwrap());
+
     let mut len = 0;
     let mut expected = Vec::new();
     for base in (0..5).map(|number| Offset(number * BATCHES)) {
-        let (mut bytes, mut index) = (Vec::new(), IndexBuilder::new(base, 0));
+        let mut bytes = Vec::new();
+        let mut index = IndexBuilder::new(base, 0);
         for offset in (0..BATCHES).map(|n| base.plus(n)) {
             let mut builder = BatchBuilder::new(Compression::None);
             builder.append(Timestamp(offset.get()), None, Some(b"v"), &[]);
             let batch = builder.leader_epoch(LeaderEpoch(1)).build(offset);
-            let (position, len) = (bytes.len() as u32, batch.len() as u32);
+            let position = bytes.len() as u32;
+            let len = batch.len() as u32;
             let max_timestamp = Timestamp(offset.get());
-            index.batch(BatchShape { position, len, last_offset: offset, max_timestamp });
+            index.batch(BatchShape {
+                position,
+                len,
+                last_offset: offset,
+                max_timestamp,
+            });
             bytes.extend_from_slice(&batch);
         }
+
         index.finish();
-        disk.plant(&format!("{DIR}/{}", segment_file(base, SegmentFile::Log)), &bytes);
+        disk.plant(
+            &format!("{DIR}/{}", segment_file(base, SegmentFile::Log)),
+            &bytes,
+        );
         len = bytes.len() as u64;
         expected.push((base, index));
     }
+
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();
     let before = disk.bytes_read();
     let opened = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0)));
     let (log, report) = opened.unwrap();
+
     // the segments are read once, then again to rewrite them, and the headers of some a third time
     let read = disk.bytes_read() - before;
-    assert!(read > 10 * len + len / 2 && read < 11 * len + len / 10, "{read} bytes of 5 times {len}");
-    assert_eq!((report.bytes_cut, log.log_end_offset().offset()), (0, Offset(5 * BATCHES)));
+    assert!(
+        read > 10 * len + len / 2 && read < 11 * len + len / 10,
+        "{read} bytes of 5 times {len}"
+    );
+    assert_eq!(
+        (report.bytes_cut, log.log_end_offset().offset()),
+        (0, Offset(5 * BATCHES))
+    );
     expected.pop();
+
     for (base, index) in expected {
-        let held = |kind| disk.contents(&format!("{DIR}/{}", segment_file(base, kind))).unwrap();
-        assert!(held(SegmentFile::Index) == encode_offsets(index.offsets()), "{base}");
-        assert!(held(SegmentFile::TimeIndex) == encode_times(index.times()), "{base}");
+        let held = |kind| {
+            disk.contents(&format!("{DIR}/{}", segment_file(base, kind)))
+                .unwrap()
+        };
+        assert!(
+            held(SegmentFile::Index) == encode_offsets(index.offsets()),
+            "{base}"
+        );
+        assert!(
+            held(SegmentFile::TimeIndex) == encode_times(index.times()),
+            "{base}"
+        );
     }
 }
 
 #[test]
 fn a_transaction_index_left_by_an_earlier_segment_is_ignored() {
     let mut test = Test::new(3);
+
     // the second segment of the other log will start at the same offset
     (0..24).for_each(|_| test.data(0, 2));
     let base = test.log.as_ref().unwrap().segment_bases()[1];
@@ -157,9 +233,13 @@ fn a_transaction_index_left_by_an_earlier_segment_is_ignored() {
         last_stable_offset: base.next(),
     };
     test = Test::new(3);
-    test.disk.plant(&format!("{DIR}/{}", segment_file(base, SegmentFile::TxnIndex)), &left.encode());
+    test.disk.plant(
+        &format!("{DIR}/{}", segment_file(base, SegmentFile::TxnIndex)),
+        &left.encode(),
+    );
     (0..24).for_each(|_| test.data(0, 2));
     test.append(marker(0, true), Some(0), Some(true));
+
     let bases = test.log.as_ref().unwrap().segment_bases();
     assert!(bases.len() > 2 && bases[1] == base);
     test.commit();
@@ -201,7 +281,8 @@ struct Entry {
 
 /// Open transactions, and aborted ones in the order of their markers.
 fn derived(entries: &[Entry]) -> (Vec<(i64, i64)>, Vec<AbortedTxn>) {
-    let (mut open, mut aborted) = (Vec::<(i64, i64)>::new(), Vec::new());
+    let mut open = Vec::<(i64, i64)>::new();
+    let mut aborted = Vec::new();
     for entry in entries {
         let Some(id) = entry.id else { continue };
         let at = open.iter().position(|(_, known)| *known == id);
@@ -210,6 +291,7 @@ fn derived(entries: &[Entry]) -> (Vec<(i64, i64)>, Vec<AbortedTxn>) {
             (Some(commits), Some(at)) => {
                 let (first, _) = open.remove(at);
                 let stable = open.first().map_or(entry.next, |(first, _)| *first);
+
                 if !commits {
                     aborted.push(AbortedTxn {
                         producer_id: ProducerId(id),
@@ -222,13 +304,15 @@ fn derived(entries: &[Entry]) -> (Vec<(i64, i64)>, Vec<AbortedTxn>) {
             _ => {}
         }
     }
+
     (open, aborted)
 }
 
 fn transactional(id: i64, sequence: i32, count: usize) -> Batch {
     let producer = (ProducerId(id), ProducerEpoch(0), Sequence(sequence));
-    let mut builder =
-        BatchBuilder::new(Compression::None).producer(producer.0, producer.1, producer.2).transactional(true);
+    let mut builder = BatchBuilder::new(Compression::None)
+        .producer(producer.0, producer.1, producer.2)
+        .transactional(true);
     for _ in 0..count {
         builder.append(Timestamp(1000), None, Some(&[7; 120]), &[]);
     }
@@ -236,7 +320,10 @@ fn transactional(id: i64, sequence: i32, count: usize) -> Batch {
 }
 
 fn marker(id: i64, committed: bool) -> Batch {
-    let marker = EndMarker { committed, coordinator_epoch: 3 };
+    let marker = EndMarker {
+        committed,
+        coordinator_epoch: 3,
+    };
     let mut builder = BatchBuilder::new(Compression::None)
         .producer(ProducerId(id), ProducerEpoch(0), Sequence::NONE)
         .transactional(true);
@@ -258,20 +345,36 @@ impl Test {
         let mounted = disk.mount();
         let points = crate::support::points(&mounted).unwrap();
         let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
-        Test { disk, points, log: Some(log), entries: Vec::new(), synced: 0 }
+        Test {
+            disk,
+            points,
+            log: Some(log),
+            entries: Vec::new(),
+            synced: 0,
+        }
     }
 
     fn append(&mut self, batch: Batch, id: Option<i64>, end: Option<bool>) {
         let log = self.log.as_mut().unwrap();
         let appended = block_on(log.append(vec![batch], LeaderEpoch(0), Timestamp(0))).unwrap();
-        let (first, next) = (appended.base_offset.get(), appended.last_offset.get() + 1);
-        self.entries.push(Entry { id, first, next, end });
+        let first = appended.base_offset.get();
+        let next = appended.last_offset.get() + 1;
+        self.entries.push(Entry {
+            id,
+            first,
+            next,
+            end,
+        });
     }
 
     fn data(&mut self, id: i64, count: usize) {
         let known = self.log.as_ref().unwrap().producers().get(ProducerId(id));
         let last = known.map_or(Sequence::NONE, |known| known.last_sequence());
-        let next = if last == Sequence::NONE { 0 } else { last.plus(1).get() };
+        let next = if last == Sequence::NONE {
+            0
+        } else {
+            last.plus(1).get()
+        };
         self.append(transactional(id, next, count), Some(id), None);
     }
 
@@ -289,9 +392,17 @@ impl Test {
         if is_clean {
             self.points.trust_clean_shutdown();
         }
-        let opened = block_on(Log::open_with(&mounted, &self.points, DIR, SMALL, Timestamp(0)));
+
+        let opened = block_on(Log::open_with(
+            &mounted,
+            &self.points,
+            DIR,
+            SMALL,
+            Timestamp(0),
+        ));
         let (log, report) = opened.unwrap();
         assert!(!is_clean || report.bytes_scanned == 0, "{report:?}");
+
         let end = log.log_end_offset().offset().get();
         let kept = self.entries.partition_point(|entry| entry.next <= end);
         assert!(kept >= self.synced);
@@ -329,15 +440,27 @@ impl Test {
         let log = self.log.as_ref().unwrap();
         let (open, aborted) = derived(&self.entries);
         let view = log.view();
-        let known: Vec<(i64, i64)> =
-            log.producers().transactions().open().iter().map(|(first, id)| (first.get(), id.get())).collect();
+
+        let known: Vec<(i64, i64)> = log
+            .producers()
+            .transactions()
+            .open()
+            .iter()
+            .map(|(first, id)| (first.get(), id.get()))
+            .collect();
         assert_eq!(known, open);
+
         let end = view.log_end_offset.offset();
         let stable = view.last_stable_offset(HighWatermark(end)).offset();
-        assert_eq!(stable, open.first().map_or(end, |(first, _)| Offset(*first)));
+        assert_eq!(
+            stable,
+            open.first().map_or(end, |(first, _)| Offset(*first))
+        );
+
         let at = |part: u8| Offset(end.get() * i64::from(part) / 255);
         let (from, upto) = (at(from.min(upto)), at(from.max(upto)));
         let found = block_on(view.aborted_transactions(from, upto)).unwrap();
+
         // as in Kafka, the result is complete up to the first entry that ends the search
         let needed: Vec<AbortedTxn> = aborted
             .iter()
@@ -351,15 +474,25 @@ impl Test {
     fn check_files(&self, log: &Log, aborted: &[AbortedTxn]) {
         let bases = log.segment_bases();
         for (number, base) in bases.iter().enumerate() {
-            let next = bases.get(number + 1).copied().unwrap_or(log.log_end_offset().offset());
-            let within = aborted.iter().filter(|txn| (*base..next).contains(&txn.last_offset));
+            let next = bases
+                .get(number + 1)
+                .copied()
+                .unwrap_or(log.log_end_offset().offset());
+            let within = aborted
+                .iter()
+                .filter(|txn| (*base..next).contains(&txn.last_offset));
             let expected: Vec<u8> = within.flat_map(AbortedTxn::encode).collect();
             if expected.is_empty() && number + 1 == bases.len() {
                 // a file that a power loss left under this name is removed when the segment is rolled
                 continue;
             }
+
             let path = format!("{DIR}/{}", segment_file(*base, SegmentFile::TxnIndex));
-            assert_eq!(self.disk.contents(&path).unwrap_or_default(), expected, "{path}");
+            assert_eq!(
+                self.disk.contents(&path).unwrap_or_default(),
+                expected,
+                "{path}"
+            );
         }
     }
 }

@@ -43,13 +43,23 @@ fn a_read_ends_before_a_corrupted_base_offset() {
         let view = log.view();
         assert_eq!(read(&view, from).unwrap().len, 3 * LEN);
         disk.tamper(file, |bytes| bytes[LEN + 5] ^= 0x10);
+
         let slice = read(&view, from).unwrap();
-        assert_eq!((slice.len, slice.more), (LEN, true), "{file}: up to the damage");
+        assert_eq!(
+            (slice.len, slice.more),
+            (LEN, true),
+            "{file}: up to the damage"
+        );
         for within in from + 4..from + 8 {
             assert!(is_rejected(&view, within), "{file}: {within}");
         }
+
         if batches > 6 {
-            assert_eq!(read(&view, 12).unwrap().len, 3 * LEN, "the next segment is served");
+            assert_eq!(
+                read(&view, 12).unwrap().len,
+                3 * LEN,
+                "the next segment is served"
+            );
         }
     }
 }
@@ -74,6 +84,7 @@ fn the_checksum_shows_which_of_two_batches_is_corrupted() {
     let view = log(&disk, 7).view();
     disk.tamper(FIRST, |bytes| bytes[LEN + 26] ^= 2);
     assert_eq!(read(&view, 0).unwrap().len, LEN);
+
     // at the end of a segment, only the name of the next segment follows
     let disk = CrashDisk::new(1);
     let view = log(&disk, 7).view();
@@ -107,8 +118,12 @@ fn reads_can_start_after_marked_damage() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk, 3);
     disk.tamper(FIRST, |bytes| bytes[5] ^= 0x10);
-    assert!(is_rejected(&log.view(), 4), "the position of the next batch is unknown");
+    assert!(
+        is_rejected(&log.view(), 4),
+        "the position of the next batch is unknown"
+    );
     log.mark_damaged(Offset(0)..Offset(4), Some(LEN as u32));
+
     let view = log.view();
     assert!(is_rejected(&view, 0) && is_rejected(&view, 3));
     assert_eq!(read(&view, 4).unwrap().len, 2 * LEN);
@@ -120,18 +135,28 @@ fn taken(view: &LogView, end: i64) -> BTreeSet<(i64, i64, i32, u32)> {
     let mut taken = BTreeSet::new();
     for from in 0..end {
         for max in [1, 700, usize::MAX] {
-            let Ok(slice) = block_on(view.read(Offset(from), max, Offset(end), true)) else { continue };
+            let Ok(slice) = block_on(view.read(Offset(from), max, Offset(end), true)) else {
+                continue;
+            };
+
             let mut bytes = block_on(slice.bytes()).unwrap();
             while let Ok(Some(batch)) = Batch::split_first(&mut bytes) {
-                let BatchHeader { base_offset, partition_leader_epoch, crc, .. } = batch.header;
+                let BatchHeader {
+                    base_offset,
+                    partition_leader_epoch,
+                    crc,
+                    ..
+                } = batch.header;
                 if batch.check_crc().is_err() {
                     break;
                 }
+
                 let last = batch.header.last_offset().get();
                 taken.insert((base_offset.get(), last, partition_leader_epoch.get(), crc));
             }
         }
     }
+
     taken
 }
 

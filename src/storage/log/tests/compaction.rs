@@ -17,9 +17,17 @@ use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Tim
 use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
-const CONFIG: LogConfig = LogConfig { compacted: true, segment_bytes: 700, ..SMALL };
-const RULES: CleanRules =
-    CleanRules { min_dirty_ratio: 0.0, min_lag_ms: 0, max_lag_ms: i64::MAX, delete_retention_ms: 100 };
+const CONFIG: LogConfig = LogConfig {
+    compacted: true,
+    segment_bytes: 700,
+    ..SMALL
+};
+const RULES: CleanRules = CleanRules {
+    min_dirty_ratio: 0.0,
+    min_lag_ms: 0,
+    max_lag_ms: i64::MAX,
+    delete_retention_ms: 100,
+};
 /// Enough memory for all keys of a test.
 const ROOMY: usize = 1 << 16;
 
@@ -102,43 +110,81 @@ impl Test {
     }
 
     fn append(&mut self, records: &[(u8, bool)], producer: Option<u8>, codec: u8) {
-        let mut builder = BatchBuilder::new(Compression::ALL[codec as usize % Compression::ALL.len()]);
+        let mut builder =
+            BatchBuilder::new(Compression::ALL[codec as usize % Compression::ALL.len()]);
         if let Some(id) = producer {
             let sequence = self.sequences.entry(id).or_default();
             builder = builder
-                .producer(ProducerId(i64::from(id)), ProducerEpoch(0), Sequence(*sequence))
+                .producer(
+                    ProducerId(i64::from(id)),
+                    ProducerEpoch(0),
+                    Sequence(*sequence),
+                )
                 .transactional(id > 0);
+
             *sequence += records.len() as i32;
         }
+
         for (key, has_value) in records {
             self.tag += 1;
             let value = [self.tag.to_be_bytes().as_slice(), &[7; 30]].concat();
-            builder.append(Timestamp(self.now), Some(&[*key]), has_value.then_some(&value[..]), &[]);
+            builder.append(
+                Timestamp(self.now),
+                Some(&[*key]),
+                has_value.then_some(&value[..]),
+                &[],
+            );
         }
+
         let batch = Batch::parse(builder.build(Offset::ZERO)).unwrap();
-        let placed = block_on(self.log.append(vec![batch.clone()], LeaderEpoch(1), Timestamp(0))).unwrap();
+        let placed = block_on(
+            self.log
+                .append(vec![batch.clone()], LeaderEpoch(1), Timestamp(0)),
+        )
+        .unwrap();
         let is_open = producer.is_some_and(|id| id > 0);
         if let Some(id) = producer.filter(|_| is_open) {
             self.open.entry(id).or_insert(placed.base_offset);
         }
+
         for record in batch.records(&Limits::default()).unwrap() {
             let record = record.unwrap();
             let offset = placed.base_offset.plus(record.offset.get());
             let record = Record { offset, ..record };
-            self.known.push(Known { record, producer, committed: (!is_open).then_some(true) });
+            self.known.push(Known {
+                record,
+                producer,
+                committed: (!is_open).then_some(true),
+            });
         }
     }
 
     fn end(&mut self, producer: u8, commit: bool) {
-        let Some(first) = self.open.remove(&producer) else { return };
-        let marker = EndMarker { committed: commit, coordinator_epoch: 1 };
+        let Some(first) = self.open.remove(&producer) else {
+            return;
+        };
+
+        let marker = EndMarker {
+            committed: commit,
+            coordinator_epoch: 1,
+        };
+
         let mut builder = BatchBuilder::new(Compression::None)
-            .producer(ProducerId(i64::from(producer)), ProducerEpoch(0), Sequence::NONE)
+            .producer(
+                ProducerId(i64::from(producer)),
+                ProducerEpoch(0),
+                Sequence::NONE,
+            )
             .transactional(true);
         builder.append_control(Timestamp(self.now), marker.kind(), &marker.value());
         let batch = Batch::parse(builder.build(Offset::ZERO)).unwrap();
         block_on(self.log.append(vec![batch], LeaderEpoch(1), Timestamp(0))).unwrap();
-        for known in self.known.iter_mut().filter(|known| known.record.offset >= first) {
+
+        for known in self
+            .known
+            .iter_mut()
+            .filter(|known| known.record.offset >= first)
+        {
             if known.producer == Some(producer) {
                 known.committed = Some(commit);
             }
@@ -147,7 +193,11 @@ impl Test {
 
     /// The last stable offset.
     fn stable(&self) -> Offset {
-        self.open.values().min().copied().unwrap_or(self.log.log_end_offset().offset())
+        self.open
+            .values()
+            .min()
+            .copied()
+            .unwrap_or(self.log.log_end_offset().offset())
     }
 
     fn clean(&mut self, memory: usize) -> Result<(), CleanError> {
@@ -163,7 +213,8 @@ impl Test {
         self.points = crate::support::points(&self.mounted).unwrap();
         let opened = Log::open_with(&self.mounted, &self.points, DIR, CONFIG, Timestamp(0));
         let (log, report) = block_on(opened).unwrap();
-        (self.log, self.adopted) = (log, report.segments_adopted);
+        self.log = log;
+        self.adopted = report.segments_adopted;
     }
 
     /// All batches of the log, read in the way that a consumer does.
@@ -177,14 +228,19 @@ impl Test {
             if slice.is_empty() {
                 break;
             }
+
             let mut bytes = block_on(slice.bytes()).unwrap();
             while let Some(batch) = Batch::split_first(&mut bytes).unwrap() {
                 batch.check_crc().unwrap();
-                assert!(batch.header.next_offset() > from, "a consumer makes progress");
+                assert!(
+                    batch.header.next_offset() > from,
+                    "a consumer makes progress"
+                );
                 from = batch.header.next_offset();
                 batches.push(batch);
             }
         }
+
         batches
     }
 
@@ -195,12 +251,21 @@ impl Test {
         let mut seen = Vec::new();
         for batch in self.batches() {
             let header = batch.header;
-            let records: Vec<Record> =
-                batch.records(&Limits::default()).unwrap().map(Result::unwrap).collect();
+            let records: Vec<Record> = batch
+                .records(&Limits::default())
+                .unwrap()
+                .map(Result::unwrap)
+                .collect();
+
             if header.attributes.is_control() {
                 let held = open.remove(&header.producer_id).unwrap_or_default();
-                let marker = records.first().map(|record| milena_batch::read_end_marker(record).unwrap());
-                assert!(marker.is_some() || held.is_empty(), "a marker is removed after its records");
+                let marker = records
+                    .first()
+                    .map(|record| milena_batch::read_end_marker(record).unwrap());
+                assert!(
+                    marker.is_some() || held.is_empty(),
+                    "a marker is removed after its records"
+                );
                 if marker.flatten().is_some_and(|marker| marker.committed) {
                     seen.extend(held);
                 }
@@ -210,10 +275,15 @@ impl Test {
                 seen.extend(records);
             }
         }
+
         assert!(
-            !only_committed || open.keys().all(|id| self.open.contains_key(&(id.get() as u8))),
+            !only_committed
+                || open
+                    .keys()
+                    .all(|id| self.open.contains_key(&(id.get() as u8))),
             "{open:?}"
         );
+
         seen.sort_by_key(|record| record.offset);
         seen
     }
@@ -221,7 +291,8 @@ impl Test {
     /// The records that a read_committed consumer gets from fetches of at most `bytes`, up to the last stable
     /// offset, with the aborted transactions from the transaction indexes.
     fn served(&self, bytes: usize) -> Vec<Record> {
-        let (view, stable) = (self.log.view(), self.stable());
+        let view = self.log.view();
+        let stable = self.stable();
         let mut from = Offset::ZERO;
         let mut seen = Vec::new();
         while from < stable {
@@ -229,22 +300,31 @@ impl Test {
             if slice.is_empty() {
                 break;
             }
+
             let mut batches = Vec::new();
             let mut content = block_on(slice.bytes()).unwrap();
             while let Some(batch) = Batch::split_first(&mut content).unwrap() {
                 batches.push(batch);
             }
+
             let upto = batches.last().unwrap().header.next_offset();
-            seen.extend(consumed(&batches, block_on(view.aborted_transactions(from, upto)).unwrap()));
+            seen.extend(consumed(
+                &batches,
+                block_on(view.aborted_transactions(from, upto)).unwrap(),
+            ));
             from = upto;
         }
+
         seen
     }
 
     /// Checks that the transaction indexes agree with the markers, wherever a fetch begins and ends.
     fn check_served(&self) {
         let stable = self.stable();
-        let seen = self.visible(true).into_iter().filter(|record| record.offset < stable);
+        let seen = self
+            .visible(true)
+            .into_iter()
+            .filter(|record| record.offset < stable);
         let seen: Vec<Record> = seen.collect();
         for bytes in [1, 400, 100_000] {
             assert_eq!(self.served(bytes), seen, "fetches of {bytes} bytes");
@@ -253,38 +333,68 @@ impl Test {
 
     fn check(&self) {
         self.check_served();
-        let committed: Vec<&Known> =
-            self.known.iter().filter(|known| known.committed == Some(true)).collect();
+        let committed: Vec<&Known> = self
+            .known
+            .iter()
+            .filter(|known| known.committed == Some(true))
+            .collect();
         let seen = self.visible(true);
-        let by_offset: BTreeMap<Offset, &Record> =
-            self.known.iter().map(|known| (known.record.offset, &known.record)).collect();
+        let by_offset: BTreeMap<Offset, &Record> = self
+            .known
+            .iter()
+            .map(|known| (known.record.offset, &known.record))
+            .collect();
+
         let newest = |records: &[Record]| -> BTreeMap<Vec<u8>, Option<Vec<u8>>> {
             let pairs = records.iter().map(|record| {
-                (record.key.clone().unwrap().to_vec(), record.value.clone().map(|value| value.to_vec()))
+                (
+                    record.key.clone().unwrap().to_vec(),
+                    record.value.clone().map(|value| value.to_vec()),
+                )
             });
+
             // a removed tombstone and a remaining one mean the same
-            pairs.collect::<BTreeMap<_, _>>().into_iter().filter(|(_, value)| value.is_some()).collect()
+            pairs
+                .collect::<BTreeMap<_, _>>()
+                .into_iter()
+                .filter(|(_, value)| value.is_some())
+                .collect()
         };
+
         let all: Vec<Record> = committed.iter().map(|known| known.record.clone()).collect();
         assert_eq!(
             newest(&seen),
             newest(&all),
             "the newest value of each key survives, and no old value comes back"
         );
-        let committed: BTreeSet<Offset> = committed.iter().map(|known| known.record.offset).collect();
+        let committed: BTreeSet<Offset> =
+            committed.iter().map(|known| known.record.offset).collect();
+
         for record in &seen {
-            assert_eq!(Some(&record), by_offset.get(&record.offset), "a remaining record is unchanged");
-            assert!(committed.contains(&record.offset), "no aborted record is returned");
+            assert_eq!(
+                Some(&record),
+                by_offset.get(&record.offset),
+                "a remaining record is unchanged"
+            );
+            assert!(
+                committed.contains(&record.offset),
+                "no aborted record is returned"
+            );
         }
+
         let dirty = self.cleaned_to.unwrap_or(Offset::ZERO);
         let head = |record: &&Record| record.offset >= dirty;
         assert!(
             seen.iter().filter(head).eq(all.iter().filter(head)),
             "all committed records above the cleaned section exist"
         );
+
         let uncommitted = self.visible(false);
         let known = self.known.iter().map(|known| &known.record).filter(head);
-        assert!(uncommitted.iter().filter(head).eq(known), "all uncommitted records exist too");
+        assert!(
+            uncommitted.iter().filter(head).eq(known),
+            "all uncommitted records exist too"
+        );
     }
 }
 
@@ -299,9 +409,16 @@ fn consumed(batches: &[Batch], mut aborted: Vec<AbortedTxn>) -> Vec<Record> {
         while let Some(txn) = aborted.pop_if(|txn| txn.first_offset <= header.last_offset()) {
             skipped.insert(txn.producer_id);
         }
-        let mut records = batch.records(&Limits::default()).unwrap().map(Result::unwrap);
+
+        let mut records = batch
+            .records(&Limits::default())
+            .unwrap()
+            .map(Result::unwrap);
+
         if header.attributes.is_control() {
-            let marker = records.next().and_then(|record| milena_batch::read_end_marker(&record).unwrap());
+            let marker = records
+                .next()
+                .and_then(|record| milena_batch::read_end_marker(&record).unwrap());
             if marker.is_some_and(|marker| !marker.committed) {
                 skipped.remove(&header.producer_id);
             }
@@ -309,6 +426,7 @@ fn consumed(batches: &[Batch], mut aborted: Vec<AbortedTxn>) -> Vec<Record> {
             seen.extend(records);
         }
     }
+
     seen
 }
 
@@ -321,17 +439,39 @@ fn clean(
 ) -> Result<(Offset, Offset), CleanError> {
     let runtime = runtime();
     let throttle = Throttle::new(&runtime, f64::MAX);
-    let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
-    let memory = KeyMemory { bytes: memory, load_factor: 0.9, secret: KeySecret([1, 2]) };
+    let context = TaskContext {
+        runtime: &runtime,
+        throttle: &throttle,
+        is_stopped: &|| false,
+    };
+    let memory = KeyMemory {
+        bytes: memory,
+        load_factor: 0.9,
+        secret: KeySecret([1, 2]),
+    };
+
     let dirt = log.dirty_section(cleaned_to, stable, &RULES, Timestamp(now));
     block_on(async {
         let mut cleaning = log.begin_cleaning(dirt, stable, RULES, Timestamp(now));
         let end = cleaning.prepare(&context, memory).await?;
-        let before = (log.log_start_offset(), log.log_end_offset(), log.producers().clone());
+        let before = (
+            log.log_start_offset(),
+            log.log_end_offset(),
+            log.producers().clone(),
+        );
         while let Some(new) = cleaning.next_group(&context).await? {
             log.swap_in(new).await?;
         }
-        assert_eq!(before, (log.log_start_offset(), log.log_end_offset(), log.producers().clone()));
+
+        assert_eq!(
+            before,
+            (
+                log.log_start_offset(),
+                log.log_end_offset(),
+                log.producers().clone()
+            )
+        );
+
         Ok((dirt.first_dirty, end))
     })
 }
@@ -346,9 +486,13 @@ fn a_tombstone_counts_after_an_earlier_transaction_of_its_producer_was_aborted()
     test.append(&[(2, true)], None, 0);
     fill(&mut test);
     test.clean(ROOMY).unwrap();
-    assert!(test.cleaned_to.unwrap() > Offset(3), "the value is in the clean section");
+    assert!(
+        test.cleaned_to.unwrap() > Offset(3),
+        "the value is in the clean section"
+    );
     test.append(&[(2, false)], Some(1), 0);
     test.end(1, true);
+
     for _ in 0..2 {
         fill(&mut test);
         test.clean(ROOMY).unwrap();
@@ -364,6 +508,7 @@ fn a_log_with_holes_opens_after_its_topic_is_no_longer_compacted() {
         for key in 0..30 {
             test.append(&[(key % 3, true)], None, 0);
         }
+
         sync(&mut test);
         test.disk.fail_in(at);
         let is_whole = test.clean(ROOMY).is_ok();
@@ -371,9 +516,16 @@ fn a_log_with_holes_opens_after_its_topic_is_no_longer_compacted() {
         test.disk.kill();
         test.mounted = test.disk.mount();
         test.points = crate::support::points(&test.mounted).unwrap();
-        let config = LogConfig { compacted: false, ..CONFIG };
+
+        let config = LogConfig {
+            compacted: false,
+            ..CONFIG
+        };
         let opened = Log::open_with(&test.mounted, &test.points, DIR, config, Timestamp(0));
-        test.log = block_on(opened).unwrap_or_else(|error| panic!("interrupted at {at}: {error}")).0;
+        test.log = block_on(opened)
+            .unwrap_or_else(|error| panic!("interrupted at {at}: {error}"))
+            .0;
+
         // the cleaning may have been partly done
         test.cleaned_to = Some(test.log.log_end_offset().offset());
         test.check();
@@ -382,6 +534,7 @@ fn a_log_with_holes_opens_after_its_topic_is_no_longer_compacted() {
             return;
         }
     }
+
     panic!("the cleaning did not end");
 }
 
@@ -505,10 +658,12 @@ fn readers_of_the_old_segments_can_continue() {
     for _ in 0..60 {
         test.append(&[(1, true)], None, 0);
     }
+
     let view = test.log.view();
     let before = test.batches();
     test.clean(ROOMY).unwrap();
     assert!(test.batches().len() < before.len());
+
     let mut read = 0;
     while read < 30 {
         let slice = block_on(view.read(Offset(read), 1, Offset(60), true)).unwrap();
@@ -527,21 +682,45 @@ fn a_header_that_is_corrupted_during_a_cleaning_is_not_copied() {
         for n in 0..60 {
             test.append(&[(n % 7, true)], None, 0);
         }
+
         let runtime = runtime();
         let throttle = Throttle::new(&runtime, f64::MAX);
-        let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
-        let memory = KeyMemory { bytes: ROOMY, load_factor: 0.9, secret: KeySecret([1, 2]) };
-        let dirt = test.log.dirty_section(None, test.stable(), &RULES, Timestamp(0));
-        let mut cleaning = test.log.begin_cleaning(dirt, test.stable(), RULES, Timestamp(0));
+        let context = TaskContext {
+            runtime: &runtime,
+            throttle: &throttle,
+            is_stopped: &|| false,
+        };
+        let memory = KeyMemory {
+            bytes: ROOMY,
+            load_factor: 0.9,
+            secret: KeySecret([1, 2]),
+        };
+        let dirt = test
+            .log
+            .dirty_section(None, test.stable(), &RULES, Timestamp(0));
+        let mut cleaning = test
+            .log
+            .begin_cleaning(dirt, test.stable(), RULES, Timestamp(0));
         block_on(cleaning.prepare(&context, memory)).unwrap();
+
         let second = test.batches()[0].bytes.len();
         let file = format!("{DIR}/00000000000000000000.log");
-        test.disk.tamper(&file, |bytes| bytes[second + bit / 8] ^= 1 << (bit % 8));
+        test.disk
+            .tamper(&file, |bytes| bytes[second + bit / 8] ^= 1 << (bit % 8));
+
         match block_on(cleaning.next_group(&context)) {
             Err(CleanError::Damaged { offset, .. }) => assert_eq!(offset, Offset(1), "bit {bit}"),
             other => panic!("bit {bit}: {:?}", other.map(|new| new.is_some())),
         }
-        assert!(!test.disk.paths().iter().any(|path| path.ends_with(".cleaned")), "bit {bit}");
+
+        assert!(
+            !test
+                .disk
+                .paths()
+                .iter()
+                .any(|path| path.ends_with(".cleaned")),
+            "bit {bit}"
+        );
     }
 }
 
@@ -558,11 +737,20 @@ fn truncate_during_cleaning(cut: Offset) {
     for _ in 0..60 {
         test.append(&[(1, true)], None, 0);
     }
+
     sync(&mut test);
     let runtime = runtime();
     let throttle = Throttle::new(&runtime, f64::MAX);
-    let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
-    let memory = KeyMemory { bytes: ROOMY, load_factor: 0.9, secret: KeySecret([1, 2]) };
+    let context = TaskContext {
+        runtime: &runtime,
+        throttle: &throttle,
+        is_stopped: &|| false,
+    };
+    let memory = KeyMemory {
+        bytes: ROOMY,
+        load_factor: 0.9,
+        secret: KeySecret([1, 2]),
+    };
     let stable = test.stable();
     let dirt = test.log.dirty_section(None, stable, &RULES, Timestamp(0));
     let mut cleaning = test.log.begin_cleaning(dirt, stable, RULES, Timestamp(0));
@@ -572,11 +760,27 @@ fn truncate_during_cleaning(cut: Offset) {
     });
     assert!(cut < dirt.end);
     block_on(test.log.truncate_to(cut)).unwrap();
+
     let refused = block_on(test.log.swap_in(new));
-    assert!(matches!(refused, Err(CleanError::Stopped(_))), "{refused:?}");
+    assert!(
+        matches!(refused, Err(CleanError::Stopped(_))),
+        "{refused:?}"
+    );
     assert!(test.log.fenced().is_none() && test.log.log_end_offset().offset() == cut);
-    assert!(!test.disk.paths().iter().any(|path| path.ends_with(".cleaned")));
-    assert!(!test.log.note_cleaned(dirt.end), "records that are appended there were never cleaned");
+
+    assert!(
+        !test
+            .disk
+            .paths()
+            .iter()
+            .any(|path| path.ends_with(".cleaned"))
+    );
+
+    assert!(
+        !test.log.note_cleaned(dirt.end),
+        "records that are appended there were never cleaned"
+    );
+
     let cleaned = || test.points.cleaned().get(DIR);
     assert_eq!(cleaned(), None);
     assert!(test.log.note_cleaned(Offset::ZERO));
@@ -587,12 +791,14 @@ fn truncate_during_cleaning(cut: Offset) {
 /// failed read.
 #[test]
 fn write_errors_of_a_cleaning_differ_from_read_errors() {
-    let (mut reads, mut writes) = (0, 0);
+    let mut reads = 0;
+    let mut writes = 0;
     for step in 0.. {
         let mut test = Test::new(3);
         for n in 0..40 {
             test.append(&[(n % 3, true)], None, 0);
         }
+
         sync(&mut test);
         test.disk.fail_in(step);
         let outcome = test.clean(ROOMY);
@@ -600,9 +806,14 @@ fn write_errors_of_a_cleaning_differ_from_read_errors() {
             outcome.unwrap();
             break;
         }
+
         match outcome {
             Err(CleanError::Read(_)) => {
-                let is_left = test.disk.paths().iter().any(|path| path.ends_with(".cleaned"));
+                let is_left = test
+                    .disk
+                    .paths()
+                    .iter()
+                    .any(|path| path.ends_with(".cleaned"));
                 assert!(!is_left, "step {step}: no file is left");
                 assert!(test.log.fenced().is_none());
                 reads += 1;
@@ -613,6 +824,7 @@ fn write_errors_of_a_cleaning_differ_from_read_errors() {
             other => panic!("step {step}: {other:?}"),
         }
     }
+
     assert!(reads > 3 && writes > 8, "{reads} {writes}");
 }
 
@@ -628,7 +840,11 @@ fn restart(test: &mut Test) {
 /// Segments with transactions of three producers that commit and abort in turn, completely synced.
 fn transactions(test: &mut Test, rounds: u8) {
     for round in 0..rounds {
-        test.append(&[(round % 6, true), (5, round % 3 > 0)], Some(1 + round % 2), round);
+        test.append(
+            &[(round % 6, true), (5, round % 3 > 0)],
+            Some(1 + round % 2),
+            round,
+        );
         test.append(&[(round % 4, true)], Some(2 - round % 2), 0);
         test.append(&[(round % 5, round % 4 > 0)], Some(0), 1);
         test.end(1 + round % 2, round % 3 == 0);
@@ -636,6 +852,7 @@ fn transactions(test: &mut Test, rounds: u8) {
             test.end(2 - round % 2, round % 8 == 3);
         }
     }
+
     sync(test);
 }
 
@@ -657,32 +874,40 @@ fn cut_short(memory: usize, cleaning: usize, at: u64, ending: Ending) -> bool {
         test.clean(memory).unwrap();
         test.now += RULES.delete_retention_ms;
     }
+
     transactions(&mut test, 7);
-    let (cleaned_to, active) = (test.cleaned_to, *test.log.segment_bases().last().unwrap());
+    let cleaned_to = test.cleaned_to;
+    let active = *test.log.segment_bases().last().unwrap();
     test.disk.fail_in(at);
+
     let outcome = test.clean(memory);
     if test.disk.heal() == 0 {
         outcome.unwrap();
         return false;
     }
+
     match ending {
         Ending::Survives if test.log.fenced().is_none() => {}
         Ending::Survives | Ending::Killed => test.disk.kill(),
         Ending::PowerLoss => test.disk.power_loss(),
         Ending::LosesAll => test.disk.power_loss_losing_all(),
     }
+
     if test.log.fenced().is_some() || !matches!(ending, Ending::Survives) {
         test.reopen();
     }
+
     // the swapped segments are clean, although no checkpoint says so
     test.cleaned_to = Some(active);
     test.check();
     test.cleaned_to = cleaned_to;
+
     for _ in 0..2 {
         test.now += RULES.delete_retention_ms;
         test.clean(ROOMY).unwrap();
         test.check();
     }
+
     // the index files match the open log
     restart(&mut test);
     true
@@ -692,13 +917,21 @@ fn cut_short(memory: usize, cleaning: usize, at: u64, ending: Ending) -> bool {
 fn aborted_records_stay_hidden_after_a_cleaning_is_interrupted_anywhere() {
     let mut operations = 0;
     for (memory, cleaning) in [(100, 0), (160, 2)] {
-        for ending in [Ending::Survives, Ending::Killed, Ending::PowerLoss, Ending::LosesAll] {
+        for ending in [
+            Ending::Survives,
+            Ending::Killed,
+            Ending::PowerLoss,
+            Ending::LosesAll,
+        ] {
             // until an operation does not exist
-            let ends = (0..).find(|at| !cut_short(memory, cleaning, *at, ending)).unwrap();
+            let ends = (0..)
+                .find(|at| !cut_short(memory, cleaning, *at, ending))
+                .unwrap();
             assert!(ends > 50, "a cleaning has more than {ends} operations");
             operations += ends;
         }
     }
+
     assert!(operations > 500, "{operations}");
 }
 
@@ -712,6 +945,7 @@ fn aborted_then_committed(seed: u64) -> Test {
     test.append(&[(2, true)], Some(1), 0);
     test.end(1, true);
     clean_later(&mut test, None);
+
     let told = block_on(test.log.view().aborted_transactions(Offset(0), Offset(4))).unwrap();
     assert_eq!(told.len(), 1);
     assert!(has_abort_marker(&test));
@@ -719,7 +953,9 @@ fn aborted_then_committed(seed: u64) -> Test {
 }
 
 fn has_abort_marker(test: &Test) -> bool {
-    test.batches().iter().any(|batch| batch.header.base_offset == Offset(1) && batch.header.records_count > 0)
+    test.batches()
+        .iter()
+        .any(|batch| batch.header.base_offset == Offset(1) && batch.header.records_count > 0)
 }
 
 /// Cleans after all delete horizons have passed. Operation `cut_at` is the last one of the process. Returns
@@ -733,6 +969,7 @@ fn clean_later(test: &mut Test, cut_at: Option<u64>) -> bool {
         test.check();
         return true;
     };
+
     let active = *test.log.segment_bases().last().unwrap();
     test.disk.fail_in(at);
     let outcome = test.clean(ROOMY);
@@ -740,6 +977,7 @@ fn clean_later(test: &mut Test, cut_at: Option<u64>) -> bool {
     assert!(is_cut || outcome.is_ok());
     test.disk.kill();
     test.reopen();
+
     // the swapped segments are clean, although no checkpoint says so
     test.cleaned_to = Some(active);
     test.check();
@@ -755,7 +993,11 @@ fn committed_records_are_visible_after_an_earlier_abort_marker_is_removed() {
         cleanings += 1;
         assert!(cleanings < 5, "the marker is removed");
     }
-    assert!(cleanings > 2, "its delete horizon is set when its transaction has no other records");
+
+    assert!(
+        cleanings > 2,
+        "its delete horizon is set when its transaction has no other records"
+    );
     restart(&mut test);
     test.append(&[(3, true)], Some(1), 0);
     test.end(1, true);
@@ -764,7 +1006,8 @@ fn committed_records_are_visible_after_an_earlier_abort_marker_is_removed() {
 
 #[test]
 fn a_marker_and_its_index_entry_are_removed_together_despite_interruptions() {
-    let (mut gone, mut second) = (0, 1);
+    let mut gone = 0;
+    let mut second = 1;
     for first in 0.. {
         let mut is_first_cut = true;
         for at in 0.. {
@@ -778,10 +1021,15 @@ fn a_marker_and_its_index_entry_are_removed_together_despite_interruptions() {
             }
             second += 1;
         }
+
         if !is_first_cut {
-            assert!(first > 20 && second > 400, "a cleaning has more operations than {first} and {second}");
+            assert!(
+                first > 20 && second > 400,
+                "a cleaning has more operations than {first} and {second}"
+            );
             break;
         }
     }
+
     assert!(gone > 20, "the marker was removed in {gone} runs");
 }

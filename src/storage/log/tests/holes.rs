@@ -7,7 +7,10 @@ use milena_log::{FileSlice, Log, LogConfig, LogError, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
 use milena_world::{CrashDisk, block_on};
 
-const COMPACTED: LogConfig = LogConfig { compacted: true, ..SMALL };
+const COMPACTED: LogConfig = LogConfig {
+    compacted: true,
+    ..SMALL
+};
 
 /// Two rolled segments as Kafka's cleaner leaves them, and an active one, synced up to 40. The batches have
 /// one record each: 3, 4, 9 | none up to 30 | 33 | the next is 40.
@@ -17,13 +20,20 @@ fn cleaned(recovery_point: i64) -> CrashDisk {
     let points = crate::support::points(&mounted).unwrap();
     let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
     drop(log);
+
     let bytes = |offsets: &[i64]| -> Vec<u8> {
-        offsets.iter().flat_map(|offset| raw(*offset as u32, 1, *offset, 2).to_vec()).collect()
+        offsets
+            .iter()
+            .flat_map(|offset| raw(*offset as u32, 1, *offset, 2).to_vec())
+            .collect()
     };
     disk.plant(&join(DIR, "00000000000000000000.log"), &bytes(&[3, 4, 9]));
     disk.plant(&join(DIR, "00000000000000000020.log"), &bytes(&[]));
     disk.plant(&join(DIR, "00000000000000000030.log"), &bytes(&[33, 39]));
-    disk.plant("recovery-point-offset-checkpoint", format!("0\n1\norders 0 {recovery_point}\n").as_bytes());
+    disk.plant(
+        "recovery-point-offset-checkpoint",
+        format!("0\n1\norders 0 {recovery_point}\n").as_bytes(),
+    );
     disk
 }
 
@@ -41,24 +51,60 @@ fn read(log: &Log, from: i64, below: i64) -> FileSlice {
 fn a_log_cleaned_by_kafka_opens_and_reads_skip_its_holes() {
     let disk = cleaned(40);
     let (mut log, report) = open(&disk, COMPACTED).unwrap();
-    assert_eq!((report.bytes_cut, report.log_end_offset.offset()), (0, Offset(40)));
+    assert_eq!(
+        (report.bytes_cut, report.log_end_offset.offset()),
+        (0, Offset(40))
+    );
     assert_eq!(log.segment_bases(), [Offset(0), Offset(20), Offset(30)]);
-    for (from, first) in
-        [(0, 3), (3, 3), (4, 4), (5, 9), (9, 9), (10, 33), (19, 33), (25, 33), (33, 33), (34, 39)]
-    {
-        assert_eq!(read(&log, from, 40).base_offset, Offset(first), "from {from}");
+
+    for (from, first) in [
+        (0, 3),
+        (3, 3),
+        (4, 4),
+        (5, 9),
+        (9, 9),
+        (10, 33),
+        (19, 33),
+        (25, 33),
+        (33, 33),
+        (34, 39),
+    ] {
+        assert_eq!(
+            read(&log, from, 40).base_offset,
+            Offset(first),
+            "from {from}"
+        );
     }
-    assert!(read(&log, 10, 33).is_empty(), "there is no record below the bound");
+
+    assert!(
+        read(&log, 10, 33).is_empty(),
+        "there is no record below the bound"
+    );
     assert!(read(&log, 40, 40).is_empty());
-    let appended = block_on(log.append(vec![batch(1, 2, 9, 1000)], LeaderEpoch(2), Timestamp(0))).unwrap();
+
+    let appended =
+        block_on(log.append(vec![batch(1, 2, 9, 1000)], LeaderEpoch(2), Timestamp(0))).unwrap();
     assert_eq!(appended.base_offset, Offset(40));
 }
 
 #[test]
 fn the_same_holes_are_damage_in_a_log_that_was_never_compacted() {
     let error = open(&cleaned(40), SMALL).unwrap_err();
-    assert!(matches!(error, LogError::Damaged { offset: Offset(0), .. }), "{error}");
-    assert!(error.to_string().contains("cleanup.policy=compact"), "{error}");
+    assert!(
+        matches!(
+            error,
+            LogError::Damaged {
+                offset: Offset(0),
+                ..
+            }
+        ),
+        "{error}"
+    );
+
+    assert!(
+        error.to_string().contains("cleanup.policy=compact"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -66,7 +112,10 @@ fn a_possibly_lost_segment_is_not_a_hole() {
     // the log is synced only up to 25, so there may have been a segment between 10 and 30
     let (log, report) = open(&cleaned(20), COMPACTED).unwrap();
     assert_eq!(log.log_end_offset().offset(), Offset(20));
-    assert_eq!(report.intact_beyond_cut, 2, "truncated batches are reported");
+    assert_eq!(
+        report.intact_beyond_cut, 2,
+        "truncated batches are reported"
+    );
 }
 
 #[test]
@@ -75,7 +124,10 @@ fn a_hole_below_the_cleaner_checkpoint_is_accepted_above_the_recovery_point() {
     let disk = cleaned(20);
     disk.plant("cleaner-offset-checkpoint", b"0\n1\norders 0 30\n");
     let (log, report) = open(&disk, COMPACTED).unwrap();
-    assert_eq!((report.bytes_cut, log.log_end_offset().offset()), (0, Offset(40)));
+    assert_eq!(
+        (report.bytes_cut, log.log_end_offset().offset()),
+        (0, Offset(40))
+    );
 }
 
 #[test]
@@ -89,11 +141,22 @@ fn a_compacted_log_that_was_copied_by_hand_loses_nothing() {
         if is_clean {
             points.trust_clean_shutdown();
         }
-        let opened = block_on(Log::open_with(&mounted, &points, DIR, COMPACTED, Timestamp(0)));
+
+        let opened = block_on(Log::open_with(
+            &mounted,
+            &points,
+            DIR,
+            COMPACTED,
+            Timestamp(0),
+        ));
+
         // after a crash, a segment may be missing between them, so the later data is set aside
         let (end, aside) = if is_clean { (40, None) } else { (10, last) };
         assert_eq!(opened.unwrap().0.log_end_offset().offset(), Offset(end));
-        assert_eq!(disk.contents(&join(DIR, "00000000000000000030.log.aside")), aside);
+        assert_eq!(
+            disk.contents(&join(DIR, "00000000000000000030.log.aside")),
+            aside
+        );
     }
 }
 
@@ -104,6 +167,7 @@ fn an_incomplete_end_after_a_hole_is_truncated() {
         let last = bytes.len() - 1;
         bytes[last] ^= 1;
     });
+
     let (log, report) = open(&disk, COMPACTED).unwrap();
     assert_eq!(log.log_end_offset().offset(), Offset(34));
     assert!(report.cut_reason.is_some());

@@ -13,13 +13,21 @@ const TIME_MAX: i64 = 50;
 
 /// Consecutive batches with these sizes in bytes, numbers of offsets, and largest timestamps.
 fn segment(sizes: &[(u32, i64, i64)]) -> Vec<BatchShape> {
-    let (mut position, mut next, mut batches) = (0, BASE, Vec::new());
+    let mut position = 0;
+    let mut next = BASE;
+    let mut batches = Vec::new();
     for (len, count, time) in sizes {
         let last_offset = next.plus(count - 1);
-        batches.push(BatchShape { position, len: *len, last_offset, max_timestamp: Timestamp(*time) });
+        batches.push(BatchShape {
+            position,
+            len: *len,
+            last_offset,
+            max_timestamp: Timestamp(*time),
+        });
         position += len;
         next = last_offset.next();
     }
+
     batches
 }
 

@@ -18,18 +18,40 @@ use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
 enum Op {
-    Append { count: usize, size: usize, time: i64, new_epoch: bool },
-    Produce { id: i64, count: usize, retry: bool },
+    Append {
+        count: usize,
+        size: usize,
+        time: i64,
+        new_epoch: bool,
+    },
+    Produce {
+        id: i64,
+        count: usize,
+        retry: bool,
+    },
     Commit,
     Take,
     FlushPoints,
-    Truncate { part: u8 },
-    Read { from: u8, max: usize, below: u8, at_least_one: bool },
-    FailIn { count: u64 },
-    FullIn { count: u64 },
+    Truncate {
+        part: u8,
+    },
+    Read {
+        from: u8,
+        max: usize,
+        below: u8,
+        at_least_one: bool,
+    },
+    FailIn {
+        count: u64,
+    },
+    FullIn {
+        count: u64,
+    },
     Kill,
     PowerLoss,
-    Close { early: bool },
+    Close {
+        early: bool,
+    },
 }
 
 fn op() -> impl Strategy<Value = Op> {
@@ -89,6 +111,7 @@ impl Test {
         let committer = Committer::start(&disk.runtime(), Lane::Data, mounted.clone());
         let log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
         disk.short_reads();
+
         Test {
             disk,
             mounted,
@@ -108,27 +131,44 @@ impl Test {
     }
 
     fn end(&self) -> Offset {
-        self.entries.last().map_or(Offset::ZERO, |entry| entry.header.next_offset())
+        self.entries
+            .last()
+            .map_or(Offset::ZERO, |entry| entry.header.next_offset())
     }
 
     fn append(&mut self, batch: Batch) {
         let log = self.log.as_mut().unwrap();
         let epoch = LeaderEpoch(self.epoch);
-        let base = self.entries.last().map_or(Offset::ZERO, |entry| entry.header.next_offset());
+        let base = self
+            .entries
+            .last()
+            .map_or(Offset::ZERO, |entry| entry.header.next_offset());
+
         let entry = Entry {
-            header: BatchHeader { base_offset: base, partition_leader_epoch: epoch, ..batch.header },
+            header: BatchHeader {
+                base_offset: base,
+                partition_leader_epoch: epoch,
+                ..batch.header
+            },
             bytes: batch.placed_at(base, epoch).concat(),
             heard: Timestamp(0),
         };
+
         let fenced = log.fenced().is_some();
         match block_on(log.append(vec![batch], epoch, Timestamp(0))) {
             Ok(appended) => {
                 assert!(!fenced && !appended.duplicate);
-                assert_eq!((appended.base_offset, appended.last_offset), (base, entry.header.last_offset()));
+                assert_eq!(
+                    (appended.base_offset, appended.last_offset),
+                    (base, entry.header.last_offset())
+                );
                 self.entries.push(entry);
             }
             Err(AppendError::NoSpace { .. }) => {
-                assert!(!fenced && log.fenced().is_none(), "a full disk does not fence the log");
+                assert!(
+                    !fenced && log.fenced().is_none(),
+                    "a full disk does not fence the log"
+                );
                 assert_eq!(log.log_end_offset().offset(), base);
                 self.refused = true;
             }
@@ -146,18 +186,35 @@ impl Test {
     fn produce(&mut self, id: i64, count: usize, retry: bool) {
         self.tag += 1;
         let log = self.log.as_mut().unwrap();
-        let known = self.entries.iter().rev().find(|entry| entry.header.producer_id.get() == id).cloned();
+        let known = self
+            .entries
+            .iter()
+            .rev()
+            .find(|entry| entry.header.producer_id.get() == id)
+            .cloned();
+
         if let (true, Some(known), None) = (retry, known, log.fenced()) {
             let again = Batch::parse(known.bytes.clone().into()).unwrap();
-            let appended = block_on(log.append(vec![again], LeaderEpoch(self.epoch), Timestamp(0))).unwrap();
+            let appended =
+                block_on(log.append(vec![again], LeaderEpoch(self.epoch), Timestamp(0))).unwrap();
             assert!(appended.duplicate);
             assert_eq!(appended.base_offset, known.header.base_offset);
             assert_eq!(appended.last_offset, known.header.last_offset());
             return;
         }
+
         let sequence = self.sequences[id as usize];
         let before = self.entries.len();
-        self.append(produced(self.tag, count, 1000 + i64::from(self.tag), id, 0, sequence));
+
+        self.append(produced(
+            self.tag,
+            count,
+            1000 + i64::from(self.tag),
+            id,
+            0,
+            sequence,
+        ));
+
         if self.entries.len() > before {
             self.sequences[id as usize] += count as i32;
         }
@@ -170,6 +227,7 @@ impl Test {
         if log.fenced().is_some() {
             return false;
         }
+
         for unsynced in self.taken.drain(..) {
             let end = unsynced.end;
             match block_on(self.committer.commit(unsynced)) {
@@ -177,6 +235,7 @@ impl Test {
                 Err(_) => return false,
             }
         }
+
         assert_eq!(log.pending_syncs(), 0);
         self.synced = self.entries.len();
         true
@@ -191,21 +250,31 @@ impl Test {
     /// Closes the log, either after pending syncs have ended or `early`, without reporting their results to
     /// it.
     fn close(&mut self, early: bool) {
-        let is_settled = if early { self.taken.is_empty() } else { self.commit() };
+        let is_settled = if early {
+            self.taken.is_empty()
+        } else {
+            self.commit()
+        };
         let log = self.log.take().unwrap();
         let is_sound = is_settled && log.fenced().is_none() && self.points.fenced().is_none();
         let closed = block_on(log.close());
         assert!(is_sound || closed.is_err(), "{closed:?}");
+
         if early && !self.taken.is_empty() {
             assert!(
-                matches!(closed, Err(LogError::SyncPending { .. } | LogError::Fenced { .. })),
+                matches!(
+                    closed,
+                    Err(LogError::SyncPending { .. } | LogError::Fenced { .. })
+                ),
                 "{closed:?}"
             );
         }
+
         let is_closed = block_on(self.points.flush()).is_ok() && closed.is_ok();
         if is_closed {
             self.synced = self.entries.len();
         }
+
         self.disk.power_loss();
         self.open_again(is_closed);
     }
@@ -217,7 +286,11 @@ impl Test {
         if log.fenced().is_some() {
             return;
         }
-        let kept = self.entries.partition_point(|entry| entry.header.next_offset() <= offset);
+
+        let kept = self
+            .entries
+            .partition_point(|entry| entry.header.next_offset() <= offset);
+
         match block_on(log.truncate_to(offset)) {
             Ok(_) => {
                 self.entries.truncate(kept);
@@ -239,8 +312,13 @@ impl Test {
     /// Sets the next sequences of the producers from the log's content.
     fn resequence(&mut self) {
         self.sequences = [0; 3];
-        for entry in self.entries.iter().filter(|entry| entry.header.producer_id.get() >= 0) {
-            self.sequences[entry.header.producer_id.get() as usize] = entry.header.last_sequence().get() + 1;
+        for entry in self
+            .entries
+            .iter()
+            .filter(|entry| entry.header.producer_id.get() >= 0)
+        {
+            self.sequences[entry.header.producer_id.get() as usize] =
+                entry.header.last_sequence().get() + 1;
         }
     }
 
@@ -252,9 +330,12 @@ impl Test {
     fn open_again(&mut self, is_clean: bool) {
         self.log = None;
         self.taken.clear();
+
         for attempt in 0.. {
             self.mounted = self.disk.mount();
-            self.committer = Committer::start(&self.disk.runtime(), Lane::Data, self.mounted.clone());
+            self.committer =
+                Committer::start(&self.disk.runtime(), Lane::Data, self.mounted.clone());
+
             let opened = block_on(async {
                 self.points = RecoveryPoints::load(&self.disk.runtime(), &self.mounted).await?;
                 if is_clean && attempt == 0 {
@@ -262,10 +343,14 @@ impl Test {
                 }
                 Log::open_with(&self.mounted, &self.points, DIR, SMALL, Timestamp(2000)).await
             });
+
             match opened {
                 Ok((log, report)) => {
                     assert_eq!(report.log_end_offset, log.log_end_offset());
-                    assert!(!is_clean || attempt > 0 || report.bytes_scanned == 0, "{report:?}");
+                    assert!(
+                        !is_clean || attempt > 0 || report.bytes_scanned == 0,
+                        "{report:?}"
+                    );
                     self.adopt(log);
                     return;
                 }
@@ -285,10 +370,19 @@ impl Test {
         {
             self.entries.push(doubtful);
         }
-        let kept = self.entries.partition_point(|entry| entry.header.next_offset() <= end);
-        assert!(kept >= self.synced, "only {kept} of {} synced batches were kept", self.synced);
+
+        let kept = self
+            .entries
+            .partition_point(|entry| entry.header.next_offset() <= end);
+        assert!(
+            kept >= self.synced,
+            "only {kept} of {} synced batches were kept",
+            self.synced
+        );
         self.entries.truncate(kept);
-        self.entries.iter_mut().for_each(|entry| entry.heard = Timestamp(2000));
+        self.entries
+            .iter_mut()
+            .for_each(|entry| entry.heard = Timestamp(2000));
         assert_eq!(self.end(), end, "the log ends at the end of a batch");
         self.synced = kept;
         self.resequence();
@@ -302,18 +396,29 @@ impl Test {
         let view = log.view();
         let end = self.end();
         assert_eq!(view.log_end_offset.offset(), end);
+
         let mut epochs = LeaderEpochs::default();
         let mut producers = Producers::default();
         for entry in &self.entries {
-            epochs.assign(entry.header.partition_leader_epoch, entry.header.base_offset);
+            epochs.assign(
+                entry.header.partition_leader_epoch,
+                entry.header.base_offset,
+            );
+
             let batch = Batch::parse(entry.bytes.clone().into()).unwrap();
-            producers.learn(&ProducerBatch::of(&batch), entry.header.base_offset, entry.heard);
+            producers.learn(
+                &ProducerBatch::of(&batch),
+                entry.header.base_offset,
+                entry.heard,
+            );
         }
+
         assert_eq!(log.epochs(), &epochs);
         assert_eq!(log.producers(), &producers);
         if log.fenced().is_some() {
             return;
         }
+
         let mut from = Offset::ZERO;
         let mut bytes = Vec::new();
         while from < end {
@@ -321,12 +426,18 @@ impl Test {
             assert_eq!(slice.base_offset, from);
             let read = block_on(slice.bytes()).unwrap();
             bytes.extend_from_slice(&read);
+
             let mut read = read;
             while let Some(batch) = Batch::split_first(&mut read).unwrap() {
                 from = batch.header.next_offset();
             }
         }
-        let expected: Vec<u8> = self.entries.iter().flat_map(|entry| entry.bytes.clone()).collect();
+
+        let expected: Vec<u8> = self
+            .entries
+            .iter()
+            .flat_map(|entry| entry.bytes.clone())
+            .collect();
         assert_eq!(bytes, expected);
         self.check_index_files(log);
     }
@@ -337,8 +448,9 @@ impl Test {
         for pair in bases.windows(2) {
             let mut index = IndexBuilder::new(pair[0], SMALL.index_interval_bytes);
             let mut position = 0;
-            let within =
-                |entry: &&Entry| entry.header.base_offset >= pair[0] && entry.header.base_offset < pair[1];
+            let within = |entry: &&Entry| {
+                entry.header.base_offset >= pair[0] && entry.header.base_offset < pair[1]
+            };
             for entry in self.entries.iter().filter(within) {
                 let len = entry.bytes.len() as u32;
                 index.batch(BatchShape {
@@ -349,10 +461,17 @@ impl Test {
                 });
                 position += len;
             }
+
             index.finish();
             let file = |kind| self.disk.contents(&join(DIR, &segment_file(pair[0], kind)));
-            assert_eq!(file(SegmentFile::Index), Some(encode_offsets(index.offsets())));
-            assert_eq!(file(SegmentFile::TimeIndex), Some(encode_times(index.times())));
+            assert_eq!(
+                file(SegmentFile::Index),
+                Some(encode_offsets(index.offsets()))
+            );
+            assert_eq!(
+                file(SegmentFile::TimeIndex),
+                Some(encode_times(index.times()))
+            );
         }
     }
 
@@ -361,6 +480,7 @@ impl Test {
         if log.fenced().is_some() {
             return;
         }
+
         self.disk.heal();
         let end = self.end().get();
         let from = Offset(end * i64::from(from) / 250);
@@ -371,9 +491,14 @@ impl Test {
             assert!(slice.is_err());
             return;
         }
+
         let slice = slice.unwrap();
         let expected = self.expected_read(log, from, max, below, at_least_one);
-        assert_eq!(block_on(slice.bytes()).unwrap(), expected, "{from} {max} {below} {at_least_one}");
+        assert_eq!(
+            block_on(slice.bytes()).unwrap(),
+            expected,
+            "{from} {max} {below} {at_least_one}"
+        );
     }
 
     fn expected_read(
@@ -388,12 +513,17 @@ impl Test {
         if from >= below {
             return expected;
         }
+
         let segment_end = log.segment_bases().into_iter().find(|base| *base > from);
-        let start = self.entries.partition_point(|entry| entry.header.last_offset() < from);
+        let start = self
+            .entries
+            .partition_point(|entry| entry.header.last_offset() < from);
         for entry in &self.entries[start..] {
             let header = &entry.header;
             let first = expected.is_empty();
-            if segment_end.is_some_and(|end| header.base_offset >= end) || header.last_offset() >= below {
+            if segment_end.is_some_and(|end| header.base_offset >= end)
+                || header.last_offset() >= below
+            {
                 break;
             }
             if expected.len() + entry.bytes.len() > max && !(first && at_least_one) {
@@ -401,27 +531,42 @@ impl Test {
             }
             expected.extend_from_slice(&entry.bytes);
         }
+
         expected
     }
 
     fn run(&mut self, op: Op) {
-        (self.reopened, self.refused) = (false, false);
+        self.reopened = false;
+        self.refused = false;
+
         match op {
-            Op::Append { count, size, time, new_epoch } => {
+            Op::Append {
+                count,
+                size,
+                time,
+                new_epoch,
+            } => {
                 self.tag += 1;
                 self.epoch += i32::from(new_epoch);
                 self.append(batch(self.tag, count, size, time));
             }
             Op::Produce { id, count, retry } => self.produce(id, count, retry),
             Op::Commit => self.commit_or_fence(),
-            Op::Take => self.taken.extend(self.log.as_mut().unwrap().take_unsynced()),
+            Op::Take => self
+                .taken
+                .extend(self.log.as_mut().unwrap().take_unsynced()),
             Op::FlushPoints => match block_on(self.points.flush()) {
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => self.refused = true,
                 Err(_) => self.log.as_mut().unwrap().fence("flushing points".into()),
                 Ok(()) => {}
             },
             Op::Truncate { part } => self.truncate(part),
-            Op::Read { from, max, below, at_least_one } => self.read(from, max, below, at_least_one),
+            Op::Read {
+                from,
+                max,
+                below,
+                at_least_one,
+            } => self.read(from, max, below, at_least_one),
             Op::FailIn { count } => self.disk.fail_in(count),
             Op::FullIn { count } => self.disk.full_in(count),
             Op::Kill => {
@@ -434,6 +579,7 @@ impl Test {
             }
             Op::Close { early } => self.close(early),
         }
+
         if self.log.as_ref().unwrap().fenced().is_some() {
             self.log.as_mut().unwrap().take_unsynced();
         }

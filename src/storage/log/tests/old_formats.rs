@@ -2,7 +2,10 @@
 //! and v1, written by Kafka's own classes, before segments of format v2. Such a log opens, and reads return
 //! the old messages unchanged: Kafka has not converted them since 4.0 (KIP-724), and all its clients can read
 //! them.
-#![allow(clippy::disallowed_methods, reason = "reads files that Java has written")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "reads files that Java has written"
+)]
 
 use crate::support::{DIR, SMALL, batch, off_lane, raw, runtime};
 use milena_log::clean::{CleanError, CleanRules, KeyMemory, KeySecret, TaskContext, Throttle};
@@ -11,14 +14,20 @@ use milena_log::{Log, LogConfig, RecoveryReport};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 use milena_world::{CrashDisk, block_on};
 
-const ROOMY: LogConfig = LogConfig { segment_bytes: 1 << 20, ..SMALL };
+const ROOMY: LogConfig = LogConfig {
+    segment_bytes: 1 << 20,
+    ..SMALL
+};
 /// The timestamp and the offsets of the sample data.
 const TIME: i64 = 1_700_000_000_000;
 const FIRST: i64 = 100;
 const COUNT: i64 = 50;
 
 fn golden(name: &str) -> Vec<u8> {
-    let path = format!("{}/../../protocol/batch/tests/golden/java-{name}.bin", env!("CARGO_MANIFEST_DIR"));
+    let path = format!(
+        "{}/../../protocol/batch/tests/golden/java-{name}.bin",
+        env!("CARGO_MANIFEST_DIR")
+    );
     std::fs::read(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
@@ -41,14 +50,34 @@ fn open(disk: &CrashDisk) -> (Log, RecoveryReport) {
 
 #[test]
 fn segments_of_every_old_format_are_opened_and_read_unchanged() {
-    for name in ["v0-none", "v0-gzip", "v0-snappy", "v0-lz4", "v1-none", "v1-gzip", "v1-snappy", "v1-lz4"] {
+    for name in [
+        "v0-none",
+        "v0-gzip",
+        "v0-snappy",
+        "v0-lz4",
+        "v1-none",
+        "v1-gzip",
+        "v1-snappy",
+        "v1-lz4",
+    ] {
         let (mut log, report) = open(&upgraded(name));
         let view = log.view();
-        assert_eq!(view.log_end_offset.offset(), Offset(153), "{name}: {report:?}");
-        let read =
-            |from: i64| block_on(view.read(Offset(from), 1 << 20, Offset(153), true)).expect("a slice");
+        assert_eq!(
+            view.log_end_offset.offset(),
+            Offset(153),
+            "{name}: {report:?}"
+        );
+
+        let read = |from: i64| {
+            block_on(view.read(Offset(from), 1 << 20, Offset(153), true)).expect("a slice")
+        };
         let bytes = golden(name);
-        assert_eq!(block_on(read(FIRST).bytes()).expect("bytes"), bytes, "{name}: from its first offset");
+        assert_eq!(
+            block_on(read(FIRST).bytes()).expect("bytes"),
+            bytes,
+            "{name}: from its first offset"
+        );
+
         let middle = block_on(read(FIRST + COUNT / 2).bytes()).expect("bytes");
         assert!(
             bytes.ends_with(&middle) && !middle.is_empty(),
@@ -59,6 +88,7 @@ fn segments_of_every_old_format_are_opened_and_read_unchanged() {
             !name.ends_with("none"),
             "{name}: a wrapper is always returned completely"
         );
+
         let next = vec![batch(3, 2, 20, TIME)];
         block_on(log.append(next, LeaderEpoch(3), Timestamp(TIME))).expect("an append");
         assert_eq!(log.view().log_end_offset.offset(), Offset(155), "{name}");
@@ -69,15 +99,24 @@ fn segments_of_every_old_format_are_opened_and_read_unchanged() {
 fn timestamp_lookups_work_for_v1_and_skip_v0() {
     let of = |name: &str, at: i64| {
         let (log, _) = open(&upgraded(name));
-        let found = block_on(log.view().offset_for_timestamp(&off_lane(), Timestamp(at), Offset(153)))
-            .expect("a search");
+        let found = block_on(log.view().offset_for_timestamp(
+            &off_lane(),
+            Timestamp(at),
+            Offset(153),
+        ))
+        .expect("a search");
         found.map(|(at, offset, _)| (at.get(), offset.get()))
     };
+
     for name in ["v1-none", "v1-gzip"] {
         // timestamps in the sample are TIME + (37 * index) % 11 - 5, which is TIME + 5 at index 8
         assert_eq!(of(name, TIME + 5), Some((TIME + 5, FIRST + 8)), "{name}");
     }
-    assert_eq!(of("v1-gzip-append-time", TIME + 500), Some((TIME + 500, FIRST)));
+
+    assert_eq!(
+        of("v1-gzip-append-time", TIME + 500),
+        Some((TIME + 500, FIRST))
+    );
     assert_eq!(of("v0-gzip", TIME), None, "format v0 has no timestamps");
 }
 
@@ -87,12 +126,16 @@ fn closed(name: &str) -> CrashDisk {
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).expect("no recovery points");
     block_on(async {
-        let (mut log, _) =
-            Log::open_with(&mounted, &points, DIR, ROOMY, Timestamp(0)).await.expect("it opens");
-        log.append(vec![batch(3, 2, 20, TIME)], LeaderEpoch(3), Timestamp(TIME)).await.expect("an append");
+        let (mut log, _) = Log::open_with(&mounted, &points, DIR, ROOMY, Timestamp(0))
+            .await
+            .expect("it opens");
+        log.append(vec![batch(3, 2, 20, TIME)], LeaderEpoch(3), Timestamp(TIME))
+            .await
+            .expect("an append");
         log.close().await.expect("it closes");
         points.flush().await.expect("recovery points");
     });
+
     disk.power_loss();
     disk
 }
@@ -104,35 +147,76 @@ fn a_cleanly_closed_log_is_opened_without_reading_it() {
         let (log, report) = open(&disk);
         assert_eq!(report.log_end_offset.offset(), Offset(155), "{name}");
         assert_eq!(report.segments_adopted, 3, "{name}: {report:?}");
-        assert!(report.bytes_scanned < 200, "{name}: only the active segment was read: {report:?}");
-        let slice = block_on(log.view().read(Offset(FIRST), 1 << 20, Offset(155), true)).expect("a slice");
-        assert_eq!(block_on(slice.bytes()).expect("bytes"), golden(name), "{name}");
+        assert!(
+            report.bytes_scanned < 200,
+            "{name}: only the active segment was read: {report:?}"
+        );
+
+        let slice =
+            block_on(log.view().read(Offset(FIRST), 1 << 20, Offset(155), true)).expect("a slice");
+        assert_eq!(
+            block_on(slice.bytes()).expect("bytes"),
+            golden(name),
+            "{name}"
+        );
+
         // also without the index, from the messages
         disk.vanish(&join(DIR, "00000000000000000100.index"));
         let (_, report) = open(&disk);
         assert_eq!(report.log_end_offset.offset(), Offset(155), "{name}");
-        assert_eq!((report.segments_adopted, report.indexes_rebuilt), (1, 1), "{name}: {report:?}");
+        assert_eq!(
+            (report.segments_adopted, report.indexes_rebuilt),
+            (1, 1),
+            "{name}: {report:?}"
+        );
     }
 }
 
 #[test]
 fn an_incomplete_old_message_is_truncated_and_new_records_have_the_new_format() {
-    for (name, whole) in [("v0-none", COUNT - 1), ("v1-none", COUNT - 1), ("v0-gzip", 0), ("v1-gzip", 0)] {
+    for (name, whole) in [
+        ("v0-none", COUNT - 1),
+        ("v1-none", COUNT - 1),
+        ("v0-gzip", 0),
+        ("v1-gzip", 0),
+    ] {
         let disk = upgraded(name);
         disk.vanish(&join(DIR, "00000000000000000150.log"));
         let bytes = golden(name);
-        disk.plant(&join(DIR, "00000000000000000100.log"), &bytes[..bytes.len() - 3]);
+        disk.plant(
+            &join(DIR, "00000000000000000100.log"),
+            &bytes[..bytes.len() - 3],
+        );
+
         let (mut log, report) = open(&disk);
         let end = FIRST + whole;
-        assert_eq!(report.log_end_offset.offset(), Offset(end), "{name}: {report:?}");
-        assert!(report.cut_reason.is_some() && report.bytes_cut > 0, "{name}: {report:?}");
+        assert_eq!(
+            report.log_end_offset.offset(),
+            Offset(end),
+            "{name}: {report:?}"
+        );
+        assert!(
+            report.cut_reason.is_some() && report.bytes_cut > 0,
+            "{name}: {report:?}"
+        );
+
         let next = vec![batch(3, 2, 20, TIME)];
         block_on(log.append(next, LeaderEpoch(3), Timestamp(TIME))).expect("an append");
         drop(log);
         let (log, report) = open(&disk);
-        assert_eq!((report.log_end_offset.offset(), report.bytes_cut), (Offset(end + 2), 0), "{name}");
-        let slice = block_on(log.view().read(Offset(end), 1 << 20, Offset(end + 2), true)).expect("a slice");
-        assert_eq!(block_on(slice.bytes()).expect("bytes")[16], 2, "{name}: new records have format v2");
+        assert_eq!(
+            (report.log_end_offset.offset(), report.bytes_cut),
+            (Offset(end + 2), 0),
+            "{name}"
+        );
+
+        let slice = block_on(log.view().read(Offset(end), 1 << 20, Offset(end + 2), true))
+            .expect("a slice");
+        assert_eq!(
+            block_on(slice.bytes()).expect("bytes")[16],
+            2,
+            "{name}: new records have format v2"
+        );
     }
 }
 
@@ -141,10 +225,16 @@ fn a_corrupted_old_message_above_the_recovery_point_is_truncated() {
     for name in ["v0-none", "v0-gzip", "v1-none", "v1-snappy"] {
         let disk = upgraded(name);
         disk.vanish(&join(DIR, "00000000000000000150.log"));
-        disk.tamper(&join(DIR, "00000000000000000100.log"), |bytes| *bytes.last_mut().expect("bytes") ^= 1);
+        disk.tamper(&join(DIR, "00000000000000000100.log"), |bytes| {
+            *bytes.last_mut().expect("bytes") ^= 1
+        });
+
         let (_, report) = open(&disk);
         let reason = report.cut_reason.expect("the log was truncated");
-        assert!(reason.to_lowercase().contains("crc") || reason.contains("checksum"), "{name}: {reason}");
+        assert!(
+            reason.to_lowercase().contains("crc") || reason.contains("checksum"),
+            "{name}: {reason}"
+        );
     }
 }
 
@@ -154,20 +244,39 @@ fn a_log_with_old_messages_is_not_compacted_and_stays_unchanged() {
         let disk = upgraded(name);
         let mounted = disk.mount();
         let points = crate::support::points(&mounted).expect("no recovery points");
-        let config = LogConfig { compacted: true, ..ROOMY };
-        let (log, _) =
-            block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0))).expect("it opens");
-        let rules =
-            CleanRules { min_dirty_ratio: 0.0, min_lag_ms: 0, max_lag_ms: i64::MAX, delete_retention_ms: 0 };
+        let config = LogConfig {
+            compacted: true,
+            ..ROOMY
+        };
+        let (log, _) = block_on(Log::open_with(&mounted, &points, DIR, config, Timestamp(0)))
+            .expect("it opens");
+        let rules = CleanRules {
+            min_dirty_ratio: 0.0,
+            min_lag_ms: 0,
+            max_lag_ms: i64::MAX,
+            delete_retention_ms: 0,
+        };
         let runtime = runtime();
         let throttle = Throttle::new(&runtime, f64::MAX);
-        let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
-        let memory = KeyMemory { bytes: 1 << 16, load_factor: 0.9, secret: KeySecret([1, 2]) };
+        let context = TaskContext {
+            runtime: &runtime,
+            throttle: &throttle,
+            is_stopped: &|| false,
+        };
+        let memory = KeyMemory {
+            bytes: 1 << 16,
+            load_factor: 0.9,
+            secret: KeySecret([1, 2]),
+        };
         let end = Offset(153);
         let dirt = log.dirty_section(None, end, &rules, Timestamp(TIME));
         let mut cleaning = log.begin_cleaning(dirt, end, rules, Timestamp(TIME));
-        let refused = block_on(cleaning.prepare(&context, memory)).expect_err("only format v2 is rewritten");
-        assert!(matches!(refused, CleanError::OldFormat(_)), "{name}: {refused}");
+        let refused =
+            block_on(cleaning.prepare(&context, memory)).expect_err("only format v2 is rewritten");
+        assert!(
+            matches!(refused, CleanError::OldFormat(_)),
+            "{name}: {refused}"
+        );
         let path = join(DIR, "00000000000000000100.log");
         assert_eq!(disk.contents(&path), Some(golden(name)), "{name}");
     }

@@ -16,7 +16,9 @@ fn path(offset: i64, file: SegmentFile) -> String {
 /// Appends the producer's batch with this sequence, which has one record. Returns whether it was a duplicate.
 fn produce(log: &mut Log, sequence: i32) -> bool {
     let batch = produced(sequence as u32, 1, 1000, PRODUCER, 0, sequence);
-    block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0))).unwrap().duplicate
+    block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0)))
+        .unwrap()
+        .duplicate
 }
 
 fn close(log: Log, points: &RecoveryPoints) {
@@ -32,7 +34,13 @@ fn open(disk: &CrashDisk, is_clean: bool) -> (Log, RecoveryPoints) {
     if is_clean {
         points.trust_clean_shutdown();
     }
-    (block_on(Log::open_with(&mounted, &points, DIR, SMALL, Timestamp(0))).unwrap().0, points)
+
+    (
+        block_on(Log::open_with(&mounted, &points, DIR, SMALL, Timestamp(0)))
+            .unwrap()
+            .0,
+        points,
+    )
 }
 
 /// A log that was closed cleanly with two batches of the producer, and again with a third one.
@@ -43,6 +51,7 @@ fn closed_twice(seed: u64) -> CrashDisk {
     let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
     assert!(!produce(&mut log, 0) && !produce(&mut log, 1));
     close(log, &points);
+
     let (mut log, points) = open(&disk, true);
     assert!(!produce(&mut log, 2));
     close(log, &points);
@@ -63,10 +72,12 @@ fn assert_retries_are_recognised_after_a_cut(disk: &CrashDisk) {
 fn a_power_loss_never_leaves_a_snapshot_without_its_batches() {
     for survivors in 0.. {
         let disk = closed_twice(survivors);
+
         // the snapshot of the first shutdown is no longer needed
         drop(open(&disk, true));
         let is_last = survivors + 1 == 1 << disk.unsynced_names();
         disk.power_loss_keeping(survivors);
+
         for offset in [2, 3] {
             let is_there = |file| disk.contents(&path(offset, file)).is_some();
             assert!(
@@ -74,6 +85,7 @@ fn a_power_loss_never_leaves_a_snapshot_without_its_batches() {
                 "{survivors:b}: {offset}"
             );
         }
+
         assert_retries_are_recognised_after_a_cut(&disk);
         if is_last {
             return;
@@ -95,6 +107,10 @@ fn batches_without_a_snapshot_are_removed_at_a_later_start() {
         let (log, points) = open(&disk, true);
         close(log, &points);
     }
-    let left = disk.paths().into_iter().filter(|path| path.ends_with(SegmentFile::Batches.suffix()));
+
+    let left = disk
+        .paths()
+        .into_iter()
+        .filter(|path| path.ends_with(SegmentFile::Batches.suffix()));
     assert_eq!(left.collect::<Vec<_>>(), [path(3, SegmentFile::Batches)]);
 }

@@ -16,15 +16,21 @@ fn closed(batches: u32, flush: bool) -> CrashDisk {
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();
     block_on(async {
-        let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL).await.unwrap();
+        let mut log = Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)
+            .await
+            .unwrap();
         for n in 0..batches {
-            log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0)).await.unwrap();
+            log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))
+                .await
+                .unwrap();
         }
+
         log.close().await.unwrap();
         if flush {
             points.flush().await.unwrap();
         }
     });
+
     disk.power_loss();
     disk
 }
@@ -34,7 +40,11 @@ fn open(disk: &CrashDisk) -> Result<(Log, RecoveryReport), LogError> {
 }
 
 fn second_segment(disk: &CrashDisk) -> String {
-    disk.paths().into_iter().filter(|path| path.ends_with(".log")).nth(1).unwrap()
+    disk.paths()
+        .into_iter()
+        .filter(|path| path.ends_with(".log"))
+        .nth(1)
+        .unwrap()
 }
 
 #[test]
@@ -42,8 +52,20 @@ fn a_clean_log_opens_without_writes_to_its_segments() {
     let disk = closed(7, true);
     let (log, report) = open(&disk).unwrap();
     assert_eq!(report.log_end_offset, LogEndOffset(Offset(28)));
-    assert_eq!((report.bytes_cut, report.bytes_rewritten, report.indexes_rebuilt), (0, 0, 0));
-    assert_eq!((log.topic_id(), log.latest_epoch()), (Uuid::ONE, Some(LeaderEpoch(3))));
+
+    assert_eq!(
+        (
+            report.bytes_cut,
+            report.bytes_rewritten,
+            report.indexes_rebuilt
+        ),
+        (0, 0, 0)
+    );
+
+    assert_eq!(
+        (log.topic_id(), log.latest_epoch()),
+        (Uuid::ONE, Some(LeaderEpoch(3)))
+    );
     assert!(report.segments > 1);
 }
 
@@ -51,19 +73,29 @@ fn a_clean_log_opens_without_writes_to_its_segments() {
 fn a_corrupted_batch_below_the_recovery_point_is_unreadable_and_others_are_served() {
     let disk = closed(7, true);
     disk.tamper(FIRST, |bytes| bytes[700] ^= 1);
+
     // without its index, the segment is read
     disk.vanish(&FIRST.replace(".log", ".index"));
     let log_bytes = disk.contents(FIRST);
     let (log, report) = open(&disk).unwrap();
-    assert_eq!((report.log_end_offset, report.bytes_cut), (LogEndOffset(Offset(28)), 0));
+    assert_eq!(
+        (report.log_end_offset, report.bytes_cut),
+        (LogEndOffset(Offset(28)), 0)
+    );
     assert_eq!(log.damaged().ranges(), [Offset(4)..Offset(8)]);
+
     let view = log.view();
     let read = |from| block_on(view.read(Offset(from), usize::MAX, Offset(28), true));
     assert_eq!(read(0).unwrap().len, 553, "up to the damage");
     assert!(read(0).unwrap().more);
+
     for from in [4, 7] {
-        assert!(matches!(read(from), Err(ReadError::Corrupt { .. })), "{from}");
+        assert!(
+            matches!(read(from), Err(ReadError::Corrupt { .. })),
+            "{from}"
+        );
     }
+
     assert_eq!(read(8).unwrap().base_offset, Offset(8));
     assert_eq!(read(12).unwrap().len, 3 * 553);
     assert_eq!(disk.contents(FIRST), log_bytes, "synced data is unchanged");
@@ -75,13 +107,32 @@ fn a_corrupted_batch_of_unknown_length_prevents_opening_without_changes() {
         let disk = closed(7, true);
         disk.tamper(FIRST, |bytes| bytes[at] ^= 0x41);
         disk.vanish(&FIRST.replace(".log", ".index"));
-        let before: Vec<_> = disk.paths().iter().map(|path| disk.contents(path)).collect();
+        let before: Vec<_> = disk
+            .paths()
+            .iter()
+            .map(|path| disk.contents(path))
+            .collect();
+
         let error = open(&disk).unwrap_err();
         assert!(
-            matches!(error, LogError::Damaged { offset: Offset(4), recovery_point: Offset(28), .. }),
+            matches!(
+                error,
+                LogError::Damaged {
+                    offset: Offset(4),
+                    recovery_point: Offset(28),
+                    ..
+                }
+            ),
             "{at}: {error}"
         );
-        assert_eq!(before, disk.paths().iter().map(|path| disk.contents(path)).collect::<Vec<_>>());
+
+        assert_eq!(
+            before,
+            disk.paths()
+                .iter()
+                .map(|path| disk.contents(path))
+                .collect::<Vec<_>>()
+        );
     }
 }
 
@@ -89,15 +140,33 @@ fn a_corrupted_batch_of_unknown_length_prevents_opening_without_changes() {
 fn a_log_without_its_synced_data_is_rejected() {
     let disk = closed(7, true);
     disk.tamper(FIRST, |bytes| bytes.truncate(553));
-    assert!(matches!(open(&disk).unwrap_err(), LogError::Damaged { offset: Offset(4), .. }));
+    assert!(matches!(
+        open(&disk).unwrap_err(),
+        LogError::Damaged {
+            offset: Offset(4),
+            ..
+        }
+    ));
 
     let disk = closed(7, true);
     disk.vanish(&second_segment(&disk));
-    assert!(matches!(open(&disk).unwrap_err(), LogError::Damaged { offset: Offset(12), .. }));
+    assert!(matches!(
+        open(&disk).unwrap_err(),
+        LogError::Damaged {
+            offset: Offset(12),
+            ..
+        }
+    ));
 
     let disk = closed(2, true);
     disk.vanish(FIRST);
-    assert!(matches!(open(&disk).unwrap_err(), LogError::Damaged { offset: Offset(0), .. }));
+    assert!(matches!(
+        open(&disk).unwrap_err(),
+        LogError::Damaged {
+            offset: Offset(0),
+            ..
+        }
+    ));
 }
 
 #[test]
@@ -106,11 +175,25 @@ fn a_gap_above_the_recovery_point_is_truncated_and_later_batches_are_counted() {
     disk.tamper(FIRST, |bytes| bytes[700] ^= 1);
     let (_, report) = open(&disk).unwrap();
     assert_eq!(report.log_end_offset, LogEndOffset(Offset(4)));
-    assert_eq!(report.intact_beyond_cut, 5, "one in the first segment, the rest in the others");
+    assert_eq!(
+        report.intact_beyond_cut, 5,
+        "one in the first segment, the rest in the others"
+    );
     assert!(report.cut_reason.unwrap().contains("CRC"));
+
     let (_, again) = open(&disk).unwrap();
-    assert_eq!((again.bytes_cut, again.log_end_offset), (0, LogEndOffset(Offset(4))));
-    assert_eq!(disk.paths().iter().filter(|path| path.ends_with(".log")).count(), 1);
+    assert_eq!(
+        (again.bytes_cut, again.log_end_offset),
+        (0, LogEndOffset(Offset(4)))
+    );
+
+    assert_eq!(
+        disk.paths()
+            .iter()
+            .filter(|path| path.ends_with(".log"))
+            .count(),
+        1
+    );
 }
 
 #[test]
@@ -120,16 +203,33 @@ fn a_batch_of_an_unknown_version_prevents_opening_without_changes() {
         for (magic, flush) in [(3, false), (3, true), (0xff, false)] {
             let disk = closed(7, flush);
             let second = second_segment(&disk);
-            disk.tamper(&second, |bytes| places.iter().for_each(|at| bytes[at + 16] = magic));
+            disk.tamper(&second, |bytes| {
+                places.iter().for_each(|at| bytes[at + 16] = magic)
+            });
+
             // opening does not check data that it does not read
             disk.vanish(&second.replace(".log", ".index"));
-            let before: Vec<_> = disk.paths().iter().map(|path| disk.contents(path)).collect();
+            let before: Vec<_> = disk
+                .paths()
+                .iter()
+                .map(|path| disk.contents(path))
+                .collect();
             let error = open(&disk).unwrap_err();
             let at = Offset(12 + places[0] as i64 / 553 * 4);
-            assert!(matches!(&error, LogError::Damaged { offset, .. } if *offset == at), "{error}");
+            assert!(
+                matches!(&error, LogError::Damaged { offset, .. } if *offset == at),
+                "{error}"
+            );
             let said = error.to_string();
             assert!(said.contains(&format!("version {}", magic as i8)), "{said}");
-            assert_eq!(before, disk.paths().iter().map(|path| disk.contents(path)).collect::<Vec<_>>());
+
+            assert_eq!(
+                before,
+                disk.paths()
+                    .iter()
+                    .map(|path| disk.contents(path))
+                    .collect::<Vec<_>>()
+            );
         }
     }
 }
@@ -138,40 +238,70 @@ fn a_batch_of_an_unknown_version_prevents_opening_without_changes() {
 fn zeroes_instead_of_a_batch_are_truncated() {
     let disk = closed(2, false);
     disk.tamper(FIRST, |bytes| bytes[553 + 8..].fill(0));
-    assert_eq!(open(&disk).unwrap().1.log_end_offset, LogEndOffset(Offset(4)));
+    assert_eq!(
+        open(&disk).unwrap().1.log_end_offset,
+        LogEndOffset(Offset(4))
+    );
 }
 
 #[test]
 fn a_log_that_ends_below_its_cleaner_checkpoint_is_cleaned_from_its_start() {
-    for (is_torn, cleaned, expected) in
-        [(false, 28, 28), (false, 29, 0), (false, 900, 0), (true, 24, 24), (true, 25, 0)]
-    {
+    for (is_torn, cleaned, expected) in [
+        (false, 28, 28),
+        (false, 29, 0),
+        (false, 900, 0),
+        (true, 24, 24),
+        (true, 25, 0),
+    ] {
         let disk = closed(7, false);
-        let last = disk.paths().into_iter().rfind(|path| path.ends_with(".log")).unwrap();
+        let last = disk
+            .paths()
+            .into_iter()
+            .rfind(|path| path.ends_with(".log"))
+            .unwrap();
         if is_torn {
             disk.tamper(&last, |bytes| bytes.fill(0));
         }
-        disk.plant("cleaner-offset-checkpoint", format!("0\n1\norders 0 {cleaned}\n").as_bytes());
+
+        disk.plant(
+            "cleaner-offset-checkpoint",
+            format!("0\n1\norders 0 {cleaned}\n").as_bytes(),
+        );
         open(&disk).unwrap();
         disk.power_loss_losing_all();
-        let known = crate::support::points(&disk.mount()).unwrap().cleaned().get(DIR);
+
+        let known = crate::support::points(&disk.mount())
+            .unwrap()
+            .cleaned()
+            .get(DIR);
         assert_eq!(known, Some(Offset(expected)), "{is_torn} {cleaned}");
     }
 }
 
 #[test]
 fn a_torn_write_after_synced_data_is_truncated() {
-    for (tail, flush) in [(vec![0; 4096], true), (vec![0; 30], true), (vec![0; 61], false)] {
+    for (tail, flush) in [
+        (vec![0; 4096], true),
+        (vec![0; 30], true),
+        (vec![0; 61], false),
+    ] {
         let disk = closed(2, flush);
         disk.tamper(FIRST, |bytes| bytes.extend_from_slice(&tail));
         let (_, report) = open(&disk).unwrap();
-        assert_eq!((report.log_end_offset, report.bytes_cut), (LogEndOffset(Offset(8)), tail.len() as u64));
+        assert_eq!(
+            (report.log_end_offset, report.bytes_cut),
+            (LogEndOffset(Offset(8)), tail.len() as u64)
+        );
         assert_eq!(disk.contents(FIRST).unwrap().len(), 2 * 553);
     }
+
     for cut in [1, 61, 100, 548] {
         let disk = closed(2, false);
         disk.tamper(FIRST, |bytes| bytes.truncate(2 * 553 - cut));
-        assert_eq!(open(&disk).unwrap().1.log_end_offset, LogEndOffset(Offset(4)));
+        assert_eq!(
+            open(&disk).unwrap().1.log_end_offset,
+            LogEndOffset(Offset(4))
+        );
     }
 }
 
@@ -180,14 +310,22 @@ fn a_batch_with_a_repeated_offset_is_truncated() {
     let disk = closed(2, true);
     disk.tamper(FIRST, |bytes| bytes.extend_from_within(..553));
     let (_, report) = open(&disk).unwrap();
-    assert_eq!((report.log_end_offset, report.bytes_cut), (LogEndOffset(Offset(8)), 553));
+    assert_eq!(
+        (report.log_end_offset, report.bytes_cut),
+        (LogEndOffset(Offset(8)), 553)
+    );
 }
 
 /// The checkpoint has no checksum, so only the batches show that a digit has changed.
 #[test]
 fn leader_epochs_that_contradict_the_batches_are_rebuilt() {
     let path = join(DIR, "leader-epoch-checkpoint");
-    for wrong in ["0\n1\n1 0\n", "0\n1\n99 0\n", "0\n2\n3 0\n9 12\n", "0\n2\n3 0\n9 24\n"] {
+    for wrong in [
+        "0\n1\n1 0\n",
+        "0\n1\n99 0\n",
+        "0\n2\n3 0\n9 12\n",
+        "0\n2\n3 0\n9 24\n",
+    ] {
         for is_clean in [false, true] {
             let disk = closed(7, true);
             disk.tamper(&path, |bytes| *bytes = wrong.into());
@@ -196,8 +334,14 @@ fn leader_epochs_that_contradict_the_batches_are_rebuilt() {
             if is_clean {
                 points.trust_clean_shutdown();
             }
-            let opened =
-                block_on(Log::open_with(&mounted, &points, DIR, crate::support::SMALL, Timestamp(0)));
+
+            let opened = block_on(Log::open_with(
+                &mounted,
+                &points,
+                DIR,
+                crate::support::SMALL,
+                Timestamp(0),
+            ));
             let (log, _) = opened.unwrap_or_else(|error| panic!("{wrong:?}: {error}"));
             assert_eq!(log.log_end_offset().offset(), Offset(28), "{wrong:?}");
             assert_eq!(log.latest_epoch(), Some(LeaderEpoch(3)), "{wrong:?}");
@@ -213,16 +357,39 @@ fn damaged_derived_files_are_rebuilt_and_unknown_files_are_ignored() {
     let good = disk.contents(&index).unwrap();
     disk.tamper(&index, |bytes| bytes.extend_from_slice(&[9; 8]));
     disk.vanish(&FIRST.replace(".log", ".timeindex"));
-    disk.tamper(&join(DIR, "leader-epoch-checkpoint"), |bytes| *bytes = vec![255; 9]);
-    for stray in ["notes.txt", "99.log.deleted", "12.log", "00000000000000000099.index"] {
+    disk.tamper(&join(DIR, "leader-epoch-checkpoint"), |bytes| {
+        *bytes = vec![255; 9]
+    });
+
+    for stray in [
+        "notes.txt",
+        "99.log.deleted",
+        "12.log",
+        "00000000000000000099.index",
+    ] {
         disk.plant(&join(DIR, stray), b"mine");
     }
+
     let (_, report) = open(&disk).unwrap();
     assert_eq!(report.indexes_rebuilt, 1);
     assert_eq!(disk.contents(&index).unwrap(), good);
-    assert_eq!(disk.contents(&join(DIR, "leader-epoch-checkpoint")).unwrap(), b"0\n1\n3 0\n");
-    for stray in ["notes.txt", "99.log.deleted", "12.log", "00000000000000000099.index"] {
-        assert_eq!(disk.contents(&join(DIR, stray)).unwrap(), b"mine", "{stray}");
+    assert_eq!(
+        disk.contents(&join(DIR, "leader-epoch-checkpoint"))
+            .unwrap(),
+        b"0\n1\n3 0\n"
+    );
+
+    for stray in [
+        "notes.txt",
+        "99.log.deleted",
+        "12.log",
+        "00000000000000000099.index",
+    ] {
+        assert_eq!(
+            disk.contents(&join(DIR, stray)).unwrap(),
+            b"mine",
+            "{stray}"
+        );
     }
 }
 
@@ -232,13 +399,21 @@ fn a_disk_error_while_opening_truncates_nothing() {
         let disk = closed(7, false);
         let before = disk.contents(FIRST).unwrap();
         disk.fail_in(count);
+
         let opened = open(&disk);
         if disk.heal() > 0 {
-            assert!(matches!(opened.unwrap_err(), LogError::Io { .. }), "operation {count}");
+            assert!(
+                matches!(opened.unwrap_err(), LogError::Io { .. }),
+                "operation {count}"
+            );
         }
+
         disk.power_loss();
         assert_eq!(disk.contents(FIRST).unwrap(), before);
-        assert_eq!(open(&disk).unwrap().1.log_end_offset, LogEndOffset(Offset(28)));
+        assert_eq!(
+            open(&disk).unwrap().1.log_end_offset,
+            LogEndOffset(Offset(28))
+        );
     }
 }
 
@@ -251,15 +426,20 @@ fn an_interrupted_creation_can_be_completed() {
         let done = disk.heal() == 0;
         assert_eq!(created.is_ok(), done);
         disk.power_loss();
+
         match open(&disk) {
             Ok(_) => {}
             Err(error) => {
                 assert!(!done, "{error}");
                 let mounted = disk.mount();
-                let exists = block_on(mounted.list("")).unwrap().iter().any(|entry| entry.name == DIR);
+                let exists = block_on(mounted.list(""))
+                    .unwrap()
+                    .iter()
+                    .any(|entry| entry.name == DIR);
                 if exists {
                     assert!(matches!(error, LogError::Incomplete { .. }), "{error}");
                 }
+
                 crate::support::create(&mounted, DIR).unwrap();
                 disk.power_loss_losing_all();
                 open(&disk).unwrap();
@@ -275,10 +455,16 @@ fn an_existing_log_is_not_created_again_and_a_new_one_has_no_recovery_point() {
     assert!(matches!(error, LogError::Exists { .. }));
 
     let disk = CrashDisk::new(1);
-    disk.plant("recovery-point-offset-checkpoint", b"0\n2\norders 0 500\nother 7 9\n");
+    disk.plant(
+        "recovery-point-offset-checkpoint",
+        b"0\n2\norders 0 500\nother 7 9\n",
+    );
     crate::support::create(&disk.mount(), DIR).unwrap();
     disk.power_loss_losing_all();
-    assert_eq!(disk.contents("recovery-point-offset-checkpoint").unwrap(), b"0\n1\nother 7 9\n");
+    assert_eq!(
+        disk.contents("recovery-point-offset-checkpoint").unwrap(),
+        b"0\n1\nother 7 9\n"
+    );
     open(&disk).unwrap();
 }
 
@@ -289,8 +475,15 @@ fn unreadable_recovery_points_are_set_aside_and_logs_are_recovered_from_their_st
     disk.plant("recovery-point-offset-checkpoint", bad);
     let (_, report) = open(&disk).unwrap();
     assert_eq!(report.recovery_point, Offset::ZERO);
-    assert_eq!(disk.contents("recovery-point-offset-checkpoint.unreadable").unwrap(), bad);
-    assert!(disk.contents("recovery-point-offset-checkpoint").is_none(), "all recovery points are 0");
+    assert_eq!(
+        disk.contents("recovery-point-offset-checkpoint.unreadable")
+            .unwrap(),
+        bad
+    );
+    assert!(
+        disk.contents("recovery-point-offset-checkpoint").is_none(),
+        "all recovery points are 0"
+    );
 }
 
 #[test]
@@ -310,9 +503,16 @@ fn the_files_of_a_log_have_kafkas_names_and_formats() {
             "recovery-point-offset-checkpoint",
         ]
     );
+
     let text = |path| String::from_utf8(disk.contents(path).unwrap()).unwrap();
-    assert_eq!(text("orders-0/partition.metadata"), "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ\n");
-    assert_eq!(text("recovery-point-offset-checkpoint"), "0\n1\norders 0 8\n");
+    assert_eq!(
+        text("orders-0/partition.metadata"),
+        "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ\n"
+    );
+    assert_eq!(
+        text("recovery-point-offset-checkpoint"),
+        "0\n1\norders 0 8\n"
+    );
     assert_eq!(
         disk.contents(&names[1]).unwrap(),
         [0, 0, 0, 7, 0, 0, 2, 41],
@@ -328,13 +528,22 @@ fn the_files_of_a_log_have_kafkas_names_and_formats() {
 #[test]
 fn a_transaction_index_without_matching_batches_is_removed() {
     let disk = closed(7, true);
+
     // without its index, the first segment is read, and so are all later ones
     disk.vanish(&FIRST.replace(".log", ".index"));
     let stray = second_segment(&disk).replace(".log", ".txnindex");
-    let (first_offset, last_offset) = (Offset(13), Offset(14));
-    let (producer_id, last_stable_offset) = (ProducerId(1), Offset(15));
-    let entry = AbortedTxn { producer_id, first_offset, last_offset, last_stable_offset };
+    let first_offset = Offset(13);
+    let last_offset = Offset(14);
+    let producer_id = ProducerId(1);
+    let last_stable_offset = Offset(15);
+    let entry = AbortedTxn {
+        producer_id,
+        first_offset,
+        last_offset,
+        last_stable_offset,
+    };
     disk.plant(&stray, &entry.encode());
+
     for _ in 0..2 {
         let (log, _) = open(&disk).unwrap();
         let told = block_on(log.view().aborted_transactions(Offset(0), Offset(28))).unwrap();
@@ -349,7 +558,11 @@ fn sync(disk: &CrashDisk, log: &mut Log) -> bool {
     let work = log.take_unsynced().expect("something was appended");
     let mounted = disk.mount();
     block_on(async {
-        let files = mounted.sync_many(&work.files).await.iter().all(Result::is_ok);
+        let files = mounted
+            .sync_many(&work.files)
+            .await
+            .iter()
+            .all(Result::is_ok);
         for dir in &work.dirs {
             mounted.sync_dir(dir).await.unwrap();
         }
@@ -359,39 +572,49 @@ fn sync(disk: &CrashDisk, log: &mut Log) -> bool {
 
 #[test]
 fn cached_data_of_a_failed_sync_may_disappear_during_recovery_without_a_gap() {
-    let (mut was_kept, mut was_lost, mut at) = (0, 0, 0);
+    let mut was_kept = 0;
+    let mut was_lost = 0;
+    let mut at = 0;
     loop {
         let disk = CrashDisk::new(at);
         let mounted = disk.mount();
         let points = crate::support::points(&mounted).unwrap();
         let mut log = block_on(Log::create_with(&mounted, &points, DIR, Uuid::ONE, SMALL)).unwrap();
         let append = |log: &mut Log, n| {
-            block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();
+            block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0)))
+                .unwrap();
         };
         (0..4).for_each(|n| append(&mut log, n));
         assert!(sync(&disk, &mut log));
         append(&mut log, 4);
         disk.fail_in(0);
-        assert!(!sync(&disk, &mut log), "the fifth batch is only in the cache");
+        assert!(
+            !sync(&disk, &mut log),
+            "the fifth batch is only in the cache"
+        );
         disk.heal();
         drop(log);
         disk.kill();
         disk.evict_in(at);
+
         let (mut log, report) = open(&disk).unwrap();
         if disk.heal_evict() {
             // recovery has no such step
             break;
         }
+
         let end = log.log_end_offset();
         match end.offset().get() {
             20 => was_kept += 1,
             16 => was_lost += 1,
             other => panic!("step {at}: {other}, {report:?}"),
         }
+
         append(&mut log, 5);
         assert!(sync(&disk, &mut log));
         drop(log);
         disk.power_loss_losing_all();
+
         let (log, _) = open(&disk).unwrap();
         assert_eq!(
             log.log_end_offset().offset(),
@@ -400,5 +623,6 @@ fn cached_data_of_a_failed_sync_may_disappear_during_recovery_without_a_gap() {
         );
         at += 1;
     }
+
     assert!(was_kept > 3 && was_lost > 3, "{was_kept} {was_lost}");
 }

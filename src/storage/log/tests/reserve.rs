@@ -7,22 +7,38 @@ use milena_world::{CrashDisk, block_on};
 #[test]
 fn the_reserve_has_real_data_is_released_once_and_created_again() {
     let disk = CrashDisk::new(1);
-    let reserve = crate::support::points(&disk.mount()).unwrap().reserve().clone();
-    assert!(!reserve.is_released() && !block_on(reserve.release()), "there is nothing to release");
+    let reserve = crate::support::points(&disk.mount())
+        .unwrap()
+        .reserve()
+        .clone();
+    assert!(
+        !reserve.is_released() && !block_on(reserve.release()),
+        "there is nothing to release"
+    );
     assert!(block_on(reserve.fill()).unwrap());
-    assert_eq!(disk.contents(RESERVE).map(|bytes| bytes.len() as u64), Some(RESERVE_BYTES));
+    assert_eq!(
+        disk.contents(RESERVE).map(|bytes| bytes.len() as u64),
+        Some(RESERVE_BYTES)
+    );
     assert!(block_on(reserve.release()) && !block_on(reserve.release()));
     assert!(reserve.is_released() && disk.contents(RESERVE).is_none());
     assert!(block_on(reserve.fill()).unwrap() && !reserve.is_released());
     disk.kill();
-    let again = crate::support::points(&disk.mount()).unwrap().reserve().clone();
+
+    let again = crate::support::points(&disk.mount())
+        .unwrap()
+        .reserve()
+        .clone();
     assert!(block_on(again.fill()).unwrap(), "an existing file is used");
 }
 
 #[test]
 fn a_disk_that_is_full_before_the_reserve_is_complete_is_read_only() {
     let disk = CrashDisk::new(1);
-    let reserve = crate::support::points(&disk.mount()).unwrap().reserve().clone();
+    let reserve = crate::support::points(&disk.mount())
+        .unwrap()
+        .reserve()
+        .clone();
     disk.full_in(5);
     assert!(!block_on(reserve.fill()).unwrap());
     assert!(reserve.is_released() && disk.contents(RESERVE).is_none());
@@ -34,7 +50,13 @@ fn a_disk_that_is_full_before_the_reserve_is_complete_is_read_only() {
 fn an_incomplete_reserve_is_created_again() {
     let disk = CrashDisk::new(1);
     disk.plant(RESERVE, b"half");
-    let reserve = crate::support::points(&disk.mount()).unwrap().reserve().clone();
+    let reserve = crate::support::points(&disk.mount())
+        .unwrap()
+        .reserve()
+        .clone();
     assert!(block_on(reserve.fill()).unwrap());
-    assert_eq!(disk.contents(RESERVE).map(|bytes| bytes.len() as u64), Some(RESERVE_BYTES));
+    assert_eq!(
+        disk.contents(RESERVE).map(|bytes| bytes.len() as u64),
+        Some(RESERVE_BYTES)
+    );
 }

@@ -18,17 +18,32 @@ fn log(disk: &CrashDisk) -> Log {
     let mut log = crate::support::create(&disk.mount(), DIR).unwrap();
     for n in 0..8 {
         let epoch = LeaderEpoch(if n < 5 { 3 } else { 5 });
-        block_on(log.append(vec![batch(n, 4, 114, 1000 + i64::from(n))], epoch, Timestamp(0))).unwrap();
+        block_on(log.append(
+            vec![batch(n, 4, 114, 1000 + i64::from(n))],
+            epoch,
+            Timestamp(0),
+        ))
+        .unwrap();
     }
-    assert_eq!(log.segments_to_scrub().collect::<Vec<_>>(), [Offset(0), Offset(12), Offset(24)]);
+
+    assert_eq!(
+        log.segments_to_scrub().collect::<Vec<_>>(),
+        [Offset(0), Offset(12), Offset(24)]
+    );
     log
 }
 
 fn scrub(log: &Log, base: i64) -> Scrubbed {
     let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
-    let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
-    block_on(log.begin_scrub(Offset(base)).unwrap().run(&context)).unwrap().unwrap()
+    let context = TaskContext {
+        runtime: &runtime,
+        throttle: &throttle,
+        is_stopped: &|| false,
+    };
+    block_on(log.begin_scrub(Offset(base)).unwrap().run(&context))
+        .unwrap()
+        .unwrap()
 }
 
 fn read(log: &Log, from: i64) -> Result<FileSlice, ReadError> {
@@ -58,10 +73,12 @@ fn a_scrub_of_the_active_segment_covers_the_data_from_when_it_began() {
     assert_eq!(log.apply_scrub(scrubbed), 1);
     assert!(read(&log, 28).is_err());
     assert_eq!(read(&log, 24).unwrap().base_offset, Offset(24));
+
     let rolled = scrub(&log, 24);
     for n in 30..33 {
         block_on(log.append(vec![batch(n, 4, 114, 2000)], LeaderEpoch(7), Timestamp(0))).unwrap();
     }
+
     assert_eq!(
         log.apply_scrub(rolled),
         0,
@@ -74,7 +91,9 @@ fn damage_is_reported_once_and_results_for_deleted_segments_are_ignored() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk);
     disk.tamper(FIRST, |bytes| bytes[700] ^= 1);
-    let (once, twice, late) = (scrub(&log, 0), scrub(&log, 0), scrub(&log, 0));
+    let once = scrub(&log, 0);
+    let twice = scrub(&log, 0);
+    let late = scrub(&log, 0);
     assert_eq!(log.apply_scrub(once), 1);
     assert_eq!(log.apply_scrub(twice), 0);
     block_on(log.truncate_to(Offset(0))).unwrap();
@@ -88,15 +107,23 @@ fn scrub_results_are_ignored_after_a_truncation() {
     let mut log = log(&disk);
     let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
-    let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| false };
+    let context = TaskContext {
+        runtime: &runtime,
+        throttle: &throttle,
+        is_stopped: &|| false,
+    };
     let begun = log.begin_scrub(Offset(12)).unwrap();
     block_on(log.truncate_to(Offset(16))).unwrap();
     for n in 20..25 {
         block_on(log.append(vec![batch(n, 2, 114, 2000)], LeaderEpoch(7), Timestamp(0))).unwrap();
     }
+
     assert!(log.segments_to_scrub().any(|base| base == Offset(12)));
     let scrubbed = block_on(begun.run(&context)).unwrap().unwrap();
-    assert!(!scrubbed.damage.is_empty(), "the segment has changed since the scrub began");
+    assert!(
+        !scrubbed.damage.is_empty(),
+        "the segment has changed since the scrub began"
+    );
     assert_eq!(log.apply_scrub(scrubbed), 0);
     assert!(log.damaged().is_empty());
 }
@@ -107,14 +134,23 @@ fn a_scrub_can_be_stopped() {
     let log = log(&disk);
     let runtime = runtime();
     let throttle = Throttle::new(&runtime, 0.0);
-    let context = TaskContext { runtime: &runtime, throttle: &throttle, is_stopped: &|| true };
-    assert!(block_on(log.begin_scrub(Offset(0)).unwrap().run(&context)).unwrap().is_none());
+    let context = TaskContext {
+        runtime: &runtime,
+        throttle: &throttle,
+        is_stopped: &|| true,
+    };
+    assert!(
+        block_on(log.begin_scrub(Offset(0)).unwrap().run(&context))
+            .unwrap()
+            .is_none()
+    );
 }
 
 #[test]
 fn a_batch_of_unknown_length_is_damaged_up_to_the_next_identifiable_one() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk);
+
     // corrupt two batches with their headers; the index has the position of the third one
     disk.tamper(FIRST, |bytes| bytes[..2 * LEN].fill(0));
     let scrubbed = scrub(&log, 0);
@@ -127,27 +163,54 @@ fn a_batch_of_unknown_length_is_damaged_up_to_the_next_identifiable_one() {
 
 #[test]
 fn the_missing_part_of_a_short_file_is_damaged() {
-    for (len, whole) in [(0, 0), (30, 0), (LEN, 1), (LEN + 30, 1), (2 * LEN + 100, 2), (3 * LEN - 1, 2)] {
+    for (len, whole) in [
+        (0, 0),
+        (30, 0),
+        (LEN, 1),
+        (LEN + 30, 1),
+        (2 * LEN + 100, 2),
+        (3 * LEN - 1, 2),
+    ] {
         let disk = CrashDisk::new(1);
         let mut log = log(&disk);
         disk.tamper(FIRST, |bytes| bytes.truncate(len));
+
         for batch in 0..whole {
-            assert_eq!(read(&log, 4 * batch).unwrap().base_offset, Offset(4 * batch), "{len} bytes are left");
+            assert_eq!(
+                read(&log, 4 * batch).unwrap().base_offset,
+                Offset(4 * batch),
+                "{len} bytes are left"
+            );
         }
+
         if len as i64 <= whole * LEN as i64 + 60 {
             let error = read(&log, 4 * whole).unwrap_err();
-            assert!(matches!(error, ReadError::Corrupt { .. }), "{len} bytes are left: {error}");
+            assert!(
+                matches!(error, ReadError::Corrupt { .. }),
+                "{len} bytes are left: {error}"
+            );
         }
+
         let scrubbed = scrub(&log, 0);
-        let damage: Vec<_> = scrubbed.damage.iter().map(|damage| damage.offsets.clone()).collect();
-        assert_eq!(damage, [Offset(4 * whole)..Offset(12)], "{len} bytes are left");
+        let damage: Vec<_> = scrubbed
+            .damage
+            .iter()
+            .map(|damage| damage.offsets.clone())
+            .collect();
+        assert_eq!(
+            damage,
+            [Offset(4 * whole)..Offset(12)],
+            "{len} bytes are left"
+        );
         log.apply_scrub(scrubbed);
+
         for offset in 4 * whole..12 {
             assert!(
                 matches!(read(&log, offset), Err(ReadError::Corrupt { .. })),
                 "offset {offset}, {len} bytes"
             );
         }
+
         assert_eq!(read(&log, 12).unwrap().base_offset, Offset(12));
     }
 }
@@ -158,20 +221,29 @@ fn a_scrub_corrects_a_corrupted_index() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk);
     let find = |log: &Log| {
-        block_on(log.view().offset_for_timestamp(&off_lane(), Timestamp(1004), Offset(32)))
-            .unwrap()
-            .unwrap()
-            .1
+        block_on(
+            log.view()
+                .offset_for_timestamp(&off_lane(), Timestamp(1004), Offset(32)),
+        )
+        .unwrap()
+        .unwrap()
+        .1
     };
     let right = find(&log);
     disk.tamper(&time_index, |bytes| bytes[7] ^= 0x40);
+
     let scrubbed = scrub(&log, 0);
     assert!(scrubbed.has_wrong_index() && scrubbed.damage.is_empty());
     log.apply_scrub(scrubbed);
     assert_eq!(find(&log), right);
     assert!(!scrub(&log, 0).has_wrong_index());
+
     let contents = disk.contents(&time_index).unwrap();
-    assert_eq!(contents[7] & 0x40, 0x40 & contents[7], "no file was written");
+    assert_eq!(
+        contents[7] & 0x40,
+        0x40 & contents[7],
+        "no file was written"
+    );
 }
 
 proptest! {

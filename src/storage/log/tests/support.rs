@@ -35,7 +35,9 @@ pub fn off_lane() -> OffLane {
 
 /// Syncs everything that `log` has written.
 pub fn commit(log: &mut Log, disk: &Arc<dyn Disk>) {
-    let Some(unsynced) = log.take_unsynced() else { return };
+    let Some(unsynced) = log.take_unsynced() else {
+        return;
+    };
     let committer = Committer::start(&runtime(), Lane::Data, disk.clone());
     block_on(committer.commit(unsynced)).unwrap();
 }
@@ -68,12 +70,24 @@ pub fn points(disk: &Arc<dyn Disk>) -> Result<RecoveryPoints, LogError> {
 
 /// Creates a log with its own recovery points.
 pub fn create(disk: &Arc<dyn Disk>, dir: &str) -> Result<Log, LogError> {
-    block_on(Log::create_with(disk, &points(disk)?, dir, Uuid::ONE, SMALL))
+    block_on(Log::create_with(
+        disk,
+        &points(disk)?,
+        dir,
+        Uuid::ONE,
+        SMALL,
+    ))
 }
 
 /// Opens a log with its own recovery points.
 pub fn open(disk: &Arc<dyn Disk>, dir: &str) -> Result<(Log, RecoveryReport), LogError> {
-    block_on(Log::open_with(disk, &points(disk)?, dir, SMALL, Timestamp(0)))
+    block_on(Log::open_with(
+        disk,
+        &points(disk)?,
+        dir,
+        SMALL,
+        Timestamp(0),
+    ))
 }
 
 /// A batch of `count` records of about `size` bytes. `tag` makes it unique, and the timestamps start at `at`.
@@ -89,7 +103,9 @@ pub fn produced(tag: u32, count: usize, at: i64, id: i64, epoch: i16, sequence: 
 
 /// A complete batch as another leader has appended it.
 pub fn raw(tag: u32, count: usize, base: i64, epoch: i32) -> Bytes {
-    builder(tag, count, 20, 1000, None).leader_epoch(LeaderEpoch(epoch)).build(Offset(base))
+    builder(tag, count, 20, 1000, None)
+        .leader_epoch(LeaderEpoch(epoch))
+        .build(Offset(base))
 }
 
 fn builder(
@@ -103,6 +119,7 @@ fn builder(
     if let Some((id, epoch, sequence)) = producer {
         builder = builder.producer(id, epoch, sequence);
     }
+
     for n in 0..count {
         let mut value = tag.to_be_bytes().to_vec();
         value.resize(size.max(4), n as u8);

@@ -18,9 +18,14 @@ fn log(disk: &CrashDisk) -> Log {
     let mounted = disk.mount();
     let mut log = crate::support::create(&mounted, DIR).unwrap();
     for n in 0..8 {
-        block_on(log.append(vec![batch(n, 4, 114, 1000 + i64::from(n))], LeaderEpoch(3), Timestamp(0)))
-            .unwrap();
+        block_on(log.append(
+            vec![batch(n, 4, 114, 1000 + i64::from(n))],
+            LeaderEpoch(3),
+            Timestamp(0),
+        ))
+        .unwrap();
     }
+
     commit(&mut log, &disk.mount());
     log
 }
@@ -29,7 +34,9 @@ fn log(disk: &CrashDisk) -> Log {
 fn read(log: &Log, from: i64) -> Result<i64, ErrorCode> {
     let view = log.view();
     let slice = block_on(view.read(Offset(from), 1, view.log_end_offset.offset(), true));
-    slice.map(|slice| slice.base_offset.get()).map_err(|error| error.code())
+    slice
+        .map(|slice| slice.base_offset.get())
+        .map_err(|error| error.code())
 }
 
 fn cut(log: &mut Log, to: i64) -> i64 {
@@ -43,11 +50,22 @@ fn corrupted_records_stay_unreadable_after_a_truncation() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk);
     disk.tamper(SECOND, |bytes| bytes[LEN + 200] ^= 1);
-    assert_eq!(cut(&mut log, 22), 20, "the batch that contains the offset was removed");
+    assert_eq!(
+        cut(&mut log, 22),
+        20,
+        "the batch that contains the offset was removed"
+    );
+
     assert_eq!(
         [12, 15, 16, 19].map(|from| read(&log, from)),
-        [Ok(12), Ok(12), Err(ErrorCode::CorruptMessage), Err(ErrorCode::CorruptMessage)]
+        [
+            Ok(12),
+            Ok(12),
+            Err(ErrorCode::CorruptMessage),
+            Err(ErrorCode::CorruptMessage)
+        ]
     );
+
     block_on(log.append_as_follower(raw(9, 4, 20, 4), Timestamp(0))).unwrap();
     assert_eq!(read(&log, 20), Ok(20), "the next records are readable");
 }
@@ -58,9 +76,15 @@ fn a_truncation_continues_at_an_index_entry_after_a_batch_of_unknown_length() {
     let mut log = log(&disk);
     disk.tamper(SECOND, |bytes| bytes[..LEN].fill(0));
     assert_eq!(cut(&mut log, 22), 20);
+
     assert_eq!(
         [12, 15, 16, 19].map(|from| read(&log, from)),
-        [Err(ErrorCode::CorruptMessage), Err(ErrorCode::CorruptMessage), Ok(16), Ok(16)]
+        [
+            Err(ErrorCode::CorruptMessage),
+            Err(ErrorCode::CorruptMessage),
+            Ok(16),
+            Ok(16)
+        ]
     );
 }
 
@@ -69,9 +93,23 @@ fn a_truncation_hidden_by_damage_fails_and_names_a_possible_offset() {
     let disk = CrashDisk::new(1);
     let mut log = log(&disk);
     disk.tamper(SECOND, |bytes| bytes[LEN..].fill(0));
+
     let refused = block_on(log.truncate_to(Offset(22))).unwrap_err();
-    assert!(matches!(refused, LogError::TruncateInDamage { offset: Offset(16), .. }), "{refused}");
-    assert_eq!((log.log_end_offset(), log.fenced()), (LogEndOffset(Offset(32)), None));
+    assert!(
+        matches!(
+            refused,
+            LogError::TruncateInDamage {
+                offset: Offset(16),
+                ..
+            }
+        ),
+        "{refused}"
+    );
+
+    assert_eq!(
+        (log.log_end_offset(), log.fenced()),
+        (LogEndOffset(Offset(32)), None)
+    );
     assert_eq!(read(&log, 28), Ok(28));
     assert_eq!(cut(&mut log, 16), 16);
     assert_eq!((read(&log, 12), log.damaged().is_empty()), (Ok(12), true));
@@ -83,8 +121,19 @@ fn a_log_can_be_truncated_at_its_start_despite_damage_below() {
     let mut log = log(&disk);
     block_on(log.raise_start(Offset(22), Offset(32))).unwrap();
     disk.tamper(SECOND, |bytes| bytes.fill(0));
+
     let refused = block_on(log.truncate_to(Offset(23))).unwrap_err();
-    assert!(matches!(refused, LogError::TruncateInDamage { offset: Offset(22), .. }), "{refused}");
+    assert!(
+        matches!(
+            refused,
+            LogError::TruncateInDamage {
+                offset: Offset(22),
+                ..
+            }
+        ),
+        "{refused}"
+    );
+
     assert_eq!(cut(&mut log, 22), 22);
     assert_eq!(log.log_start_offset().offset(), Offset(22));
     block_on(log.append_as_follower(raw(9, 4, 22, 4), Timestamp(0))).unwrap();
@@ -99,7 +148,10 @@ fn a_failed_read_during_a_truncation_does_not_fence_the_log() {
     let failed = block_on(log.truncate_to(Offset(22))).unwrap_err();
     assert_eq!(disk.heal(), 1);
     assert!(matches!(failed, LogError::ReadFailed { .. }), "{failed}");
-    assert_eq!((log.log_end_offset(), log.fenced()), (LogEndOffset(Offset(32)), None));
+    assert_eq!(
+        (log.log_end_offset(), log.fenced()),
+        (LogEndOffset(Offset(32)), None)
+    );
     assert_eq!(cut(&mut log, 22), 20);
 }
 
@@ -115,6 +167,7 @@ fn a_shortened_segment_can_be_truncated_to_its_end() {
             "{refused}"
         );
     }
+
     assert_eq!(cut(&mut log, 0), 0);
 }
 
@@ -125,7 +178,10 @@ fn marked_damage_does_not_hide_records_appended_after_a_truncation() {
     log.mark_damaged(Offset(24)..Offset(32), None);
     assert_eq!(cut(&mut log, 28), 28);
     block_on(log.append_as_follower(raw(9, 4, 28, 4), Timestamp(0))).unwrap();
-    assert_eq!((read(&log, 24), read(&log, 28)), (Err(ErrorCode::CorruptMessage), Ok(28)));
+    assert_eq!(
+        (read(&log, 24), read(&log, 28)),
+        (Err(ErrorCode::CorruptMessage), Ok(28))
+    );
 }
 
 proptest! {
@@ -173,18 +229,24 @@ fn truncated_epochs_are_removed_from_the_checkpoint() {
     let mut log = log(&disk);
     let later = batch(9, 4, 114, 1009);
     block_on(log.append(vec![later.clone()], LeaderEpoch(4), Timestamp(0))).unwrap();
+
     // the start of the next segment writes the checkpoint
     block_on(log.append(vec![later], LeaderEpoch(4), Timestamp(0))).unwrap();
     commit(&mut log, &disk.mount());
     let known = || String::from_utf8(disk.contents(EPOCHS).unwrap()).unwrap();
     assert_eq!(known(), "0\n2\n3 0\n4 32\n");
     assert_eq!(cut(&mut log, 32), 32);
-    assert_eq!(known(), "0\n1\n3 0\n", "records of epoch 3 may follow, from another leader");
+    assert_eq!(
+        known(),
+        "0\n1\n3 0\n",
+        "records of epoch 3 may follow, from another leader"
+    );
 }
 
 #[test]
 fn a_truncation_on_a_full_disk_fails_without_changes() {
-    let (mut refused, mut done) = (0, 0);
+    let mut refused = 0;
+    let mut done = 0;
     for (count, begins_anew) in (0..8).flat_map(|count| [(count, false), (count, true)]) {
         let disk = CrashDisk::new(count);
         let mounted = disk.mount();
@@ -197,28 +259,44 @@ fn a_truncation_on_a_full_disk_fails_without_changes() {
             crate::support::SMALL,
         ))
         .unwrap();
+
         for n in 0..8 {
-            block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0))).unwrap();
+            block_on(log.append(vec![batch(n, 4, 114, 1000)], LeaderEpoch(3), Timestamp(0)))
+                .unwrap();
         }
+
         commit(&mut log, &disk.mount());
         block_on(points.flush()).unwrap();
         disk.full_in(count);
-        let cut = async |log: &mut Log| match begins_anew {
-            true => log.restart_at(Offset(50)).await,
-            false => log.truncate_to(Offset(13)).await.map(drop),
+
+        let cut = async |log: &mut Log| {
+            if begins_anew {
+                log.restart_at(Offset(50)).await
+            } else {
+                log.truncate_to(Offset(13)).await.map(drop)
+            }
         };
+
         match block_on(cut(&mut log)) {
             Ok(()) => done += 1,
             Err(LogError::NoSpace { .. }) => {
                 refused += 1;
-                assert_eq!((log.log_end_offset().offset(), read(&log, 30)), (Offset(32), Ok(28)));
+                assert_eq!(
+                    (log.log_end_offset().offset(), read(&log, 30)),
+                    (Offset(32), Ok(28))
+                );
+
                 let ahead = |path: &String| path.contains("00000000000000000050");
-                assert!(!disk.paths().iter().any(ahead), "the log may later create a segment with this name");
+                assert!(
+                    !disk.paths().iter().any(ahead),
+                    "the log may later create a segment with this name"
+                );
                 disk.heal();
                 block_on(cut(&mut log)).unwrap();
             }
             Err(error) => panic!("{count} {begins_anew}: {error}"),
         }
+
         let end = if begins_anew { 50 } else { 12 };
         assert_eq!(log.log_end_offset().offset(), Offset(end), "{count}");
         disk.heal();
@@ -226,5 +304,6 @@ fn a_truncation_on_a_full_disk_fails_without_changes() {
         let (log, _) = crate::support::open(&disk.mount(), DIR).unwrap();
         assert_eq!(log.log_end_offset().offset(), Offset(end), "{count}");
     }
+
     assert!(refused >= 4 && done >= 4, "{refused} {done}");
 }

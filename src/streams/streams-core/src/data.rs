@@ -90,7 +90,14 @@ pub(crate) struct Message {
 impl Message {
     /// Another message with the same headers.
     pub fn derive(&self, key: Datum, value: Datum, timestamp: i64) -> Message {
-        Message { key, value, old: Datum::Null, timestamp, headers: self.headers.clone(), partition: None }
+        Message {
+            key,
+            value,
+            old: Datum::Null,
+            timestamp,
+            headers: self.headers.clone(),
+            partition: None,
+        }
     }
 }
 
@@ -110,18 +117,42 @@ pub struct StreamRecord<K, V> {
 impl<K, V> StreamRecord<K, V> {
     /// A record without headers.
     pub fn new(key: K, value: V, timestamp: i64) -> Self {
-        StreamRecord { key: Some(key), value: Some(value), timestamp, headers: Vec::new() }
+        StreamRecord {
+            key: Some(key),
+            value: Some(value),
+            timestamp,
+            headers: Vec::new(),
+        }
     }
 }
 
 impl<K: Data, V: Data> StreamRecord<K, V> {
     pub(crate) fn from_message(message: Message) -> Self {
-        let Message { key, value, timestamp, headers, .. } = message;
-        StreamRecord { key: key.typed(), value: value.typed(), timestamp, headers }
+        let Message {
+            key,
+            value,
+            timestamp,
+            headers,
+            ..
+        } = message;
+
+        StreamRecord {
+            key: key.typed(),
+            value: value.typed(),
+            timestamp,
+            headers,
+        }
     }
 
     pub(crate) fn into_message(self) -> Message {
-        let (key, value) = (Datum::nullable(self.key), Datum::nullable(self.value));
-        Message { key, value, timestamp: self.timestamp, headers: self.headers, ..Message::default() }
+        let key = Datum::nullable(self.key);
+        let value = Datum::nullable(self.value);
+        Message {
+            key,
+            value,
+            timestamp: self.timestamp,
+            headers: self.headers,
+            ..Message::default()
+        }
     }
 }

@@ -59,7 +59,11 @@ pub struct Origin {
 
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "topic {}, partition {}, offset {}", self.topic, self.partition, self.offset)
+        write!(
+            f,
+            "topic {}, partition {}, offset {}",
+            self.topic, self.partition, self.offset
+        )
     }
 }
 
@@ -100,13 +104,20 @@ pub(crate) struct Fault {
 impl Fault {
     #[cold]
     pub fn new(kind: ErrorKind, message: impl fmt::Display) -> Fault {
-        Fault { kind, message: message.to_string().into(), is_refusal: false }
+        Fault {
+            kind,
+            message: message.to_string().into(),
+            is_refusal: false,
+        }
     }
 
     #[cold]
     pub fn refusal(topic: &str, reason: &str) -> Fault {
         let message = format!("the topic {topic} does not accept the result: {reason}");
-        Fault { is_refusal: true, ..Fault::new(ErrorKind::Serialization, message) }
+        Fault {
+            is_refusal: true,
+            ..Fault::new(ErrorKind::Serialization, message)
+        }
     }
 }
 

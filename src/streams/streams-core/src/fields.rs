@@ -48,7 +48,10 @@ impl<'a> Fields<'a> {
         let count = self.int()?;
         let header = |_| {
             let key = Bytes::copy_from_slice(self.sized()?);
-            Some(Header { key, value: self.nullable()?.map(Bytes::copy_from_slice) })
+            Some(Header {
+                key,
+                value: self.nullable()?.map(Bytes::copy_from_slice),
+            })
         };
         (0..count).map(header).collect()
     }

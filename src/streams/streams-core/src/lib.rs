@@ -24,23 +24,25 @@ pub use context::{Clock, Counters, ErrorPolicy, OnError, Output, Timer};
 pub use data::{Data, StreamRecord};
 pub use driver::{DriverError, TestDriver};
 pub use dsl::{
-    Branches, Buffer, Builder, Cogroup, ForeignKeyJoin, Function, GroupedStream, GroupedTable, Materialized,
-    Repartitioned, Stream, Table, Unmerged, Unwindowed, Windowing,
+    Branches, Buffer, Builder, Cogroup, ForeignKeyJoin, Function, GroupedStream, GroupedTable,
+    Materialized, Repartitioned, Stream, Table, Unmerged, Unwindowed, Windowing,
 };
 pub use error::{BoxError, ErrorKind, Origin, QueryError, StoreError, TaskError, TopologyError};
 pub use limits::{LimitsByTopic, TopicLimits};
 pub use milena_batch::Header;
 pub use plan::{Repartition, Source, Subtopology};
 pub use processor::{
-    GlobalTable, KeyValueStore, Processor, ProcessorContext, Schedule, SessionStore, StoreHandle, WindowStore,
+    GlobalTable, KeyValueStore, Processor, ProcessorContext, Schedule, SessionStore, StoreHandle,
+    WindowStore,
 };
 pub use serdes::{Format, Serde};
 pub use store::{
-    Changelog, ChangelogRecord, Entry, KeyValueView, MemoryStore, Read, SessionView, Store, StoreSpec,
-    WindowView,
+    Changelog, ChangelogRecord, Entry, KeyValueView, MemoryStore, Read, SessionView, Store,
+    StoreSpec, WindowView,
 };
 pub use task::{Input, Progress, Task, TaskOptions};
 pub use topology::Topology;
 pub use window::{
-    JoinWindows, SessionWindows, SlidingWindows, TimeWindows, WINDOWS_PER_RECORD_MAX, Window, Windowed,
+    JoinWindows, SessionWindows, SlidingWindows, TimeWindows, WINDOWS_PER_RECORD_MAX, Window,
+    Windowed,
 };

@@ -87,12 +87,14 @@ impl TopicLimits {
                 self.timestamp_after_max_ms
             ));
         }
+
         if timestamp < nearest {
             return Err(format!(
                 "its timestamp {timestamp} is more than {} ms in the past (message.timestamp.before.max.ms)",
                 self.timestamp_before_max_ms
             ));
         }
+
         Ok(())
     }
 
@@ -108,7 +110,10 @@ impl TopicLimits {
             size += HEADER_OVERHEAD + header.key.len() + length(header.value.as_deref());
         }
         if size > self.max_request_bytes {
-            return Err(format!("it has {size} bytes, but max.request.size is {}", self.max_request_bytes));
+            return Err(format!(
+                "it has {size} bytes, but max.request.size is {}",
+                self.max_request_bytes
+            ));
         }
 
         // Compression can make a record larger, but by far less than half. Only a record near the limit is encoded.
@@ -119,7 +124,10 @@ impl TopicLimits {
         batch.append(Timestamp(0), key, value, headers);
         let size = batch.build(Offset::ZERO).len();
         if size > self.max_message_bytes {
-            return Err(format!("it has {size} bytes, but max.message.bytes is {}", self.max_message_bytes));
+            return Err(format!(
+                "it has {size} bytes, but max.message.bytes is {}",
+                self.max_message_bytes
+            ));
         }
         Ok(())
     }

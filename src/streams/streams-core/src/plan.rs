@@ -70,8 +70,13 @@ pub struct Subtopology {
 impl Subtopology {
     /// The changelogs and repartition topics that it writes.
     pub fn internal_outputs(&self) -> impl Iterator<Item = &TopicName> {
-        let changelogs = self.stores.iter().filter_map(|store| store.changelog.as_ref());
-        changelogs.map(|changelog| &changelog.topic).chain(&self.repartition_sinks)
+        let changelogs = self
+            .stores
+            .iter()
+            .filter_map(|store| store.changelog.as_ref());
+        changelogs
+            .map(|changelog| &changelog.topic)
+            .chain(&self.repartition_sinks)
     }
 }
 

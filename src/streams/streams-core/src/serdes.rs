@@ -31,7 +31,10 @@ pub struct Serde<T> {
 
 impl<T> Clone for Serde<T> {
     fn clone(&self) -> Self {
-        Serde { codec: self.codec.clone(), of: PhantomData }
+        Serde {
+            codec: self.codec.clone(),
+            of: PhantomData,
+        }
     }
 }
 
@@ -44,7 +47,10 @@ impl<T> fmt::Debug for Serde<T> {
 impl<T: Data> Serde<T> {
     /// A serde with a format of the application's own.
     pub fn new(format: impl Format<T>) -> Serde<T> {
-        Serde { codec: Codec::of::<T>(Some(Arc::new(Typed(format, PhantomData)))), of: PhantomData }
+        Serde {
+            codec: Codec::of::<T>(Some(Arc::new(Typed(format, PhantomData)))),
+            of: PhantomData,
+        }
     }
 
     /// The bytes of `value` in `topic`.
@@ -56,7 +62,10 @@ impl<T: Data> Serde<T> {
 
     /// Parses a key or value of `topic`.
     pub fn deserialize(&self, topic: &str, bytes: &[u8]) -> Result<T, BoxError> {
-        self.codec.decode(topic, bytes)?.typed().ok_or_else(|| WRONG_TYPE.into())
+        self.codec
+            .decode(topic, bytes)?
+            .typed()
+            .ok_or_else(|| WRONG_TYPE.into())
     }
 }
 
@@ -105,12 +114,18 @@ impl Serde<Bytes> {
 impl<K: Data> Serde<Windowed<K>> {
     /// The key and the start of its window, as Kafka's `TimeWindowedSerde`.
     pub fn time_windowed(key: Serde<K>, size: Duration) -> Self {
-        Serde { codec: Codec::windowed::<K>(&key.codec, Some(millis(size))), of: PhantomData }
+        Serde {
+            codec: Codec::windowed::<K>(&key.codec, Some(millis(size))),
+            of: PhantomData,
+        }
     }
 
     /// The key, the end and the start of its session, as Kafka's `SessionWindowedSerde`.
     pub fn session_windowed(key: Serde<K>) -> Self {
-        Serde { codec: Codec::windowed::<K>(&key.codec, None), of: PhantomData }
+        Serde {
+            codec: Codec::windowed::<K>(&key.codec, None),
+            of: PhantomData,
+        }
     }
 }
 
@@ -125,7 +140,8 @@ struct Typed<F, T>(F, PhantomData<fn(T) -> T>);
 
 impl<T: Data, F: Format<T>> Erased for Typed<F, T> {
     fn encode(&self, topic: &str, value: &dyn Any, out: &mut Vec<u8>) -> Result<(), BoxError> {
-        self.0.serialize(topic, value.downcast_ref().ok_or(WRONG_TYPE)?, out)
+        self.0
+            .serialize(topic, value.downcast_ref().ok_or(WRONG_TYPE)?, out)
     }
 
     fn decode(&self, topic: &str, bytes: &[u8]) -> Result<Datum, BoxError> {
@@ -145,7 +161,12 @@ pub(crate) struct Codec {
 
 impl Codec {
     fn of<T: Data>(format: Option<Arc<dyn Erased>>) -> Codec {
-        Codec { format, type_id: TypeId::of::<T>(), type_name: type_name::<T>(), window_bytes: 0 }
+        Codec {
+            format,
+            type_id: TypeId::of::<T>(),
+            type_name: type_name::<T>(),
+            window_bytes: 0,
+        }
     }
 
     pub fn missing<T: Data>() -> Codec {
@@ -155,10 +176,17 @@ impl Codec {
     /// `size` is `None` for sessions.
     pub fn windowed<K: Data>(key: &Codec, size: Option<i64>) -> Codec {
         let Some(format) = key.format.clone() else {
-            return Codec { type_name: key.type_name, ..Codec::missing::<Windowed<K>>() };
+            return Codec {
+                type_name: key.type_name,
+                ..Codec::missing::<Windowed<K>>()
+            };
         };
+
         let window_bytes = key.window_bytes + if size.is_some() { 8 } else { 16 };
-        Codec { window_bytes, ..Serde::<Windowed<K>>::new(WindowedFormat { key: format, size }).codec }
+        Codec {
+            window_bytes,
+            ..Serde::<Windowed<K>>::new(WindowedFormat { key: format, size }).codec
+        }
     }
 
     pub fn is_missing(&self) -> bool {
@@ -166,19 +194,28 @@ impl Codec {
     }
 
     fn format(&self) -> Result<&dyn Erased, BoxError> {
-        self.format.as_deref().ok_or_else(|| format!("there is no serde for {}", self.type_name).into())
+        self.format
+            .as_deref()
+            .ok_or_else(|| format!("there is no serde for {}", self.type_name).into())
     }
 
     pub fn encode(&self, topic: &str, value: &dyn Any, out: &mut Vec<u8>) -> Result<(), Fault> {
-        self.format().and_then(|format| format.encode(topic, value, out)).map_err(|error| {
-            let name = self.type_name;
-            Fault::new(ErrorKind::Serialization, format_args!("cannot serialise {name} for {topic}: {error}"))
-        })
+        self.format()
+            .and_then(|format| format.encode(topic, value, out))
+            .map_err(|error| {
+                let name = self.type_name;
+                Fault::new(
+                    ErrorKind::Serialization,
+                    format_args!("cannot serialise {name} for {topic}: {error}"),
+                )
+            })
     }
 
     /// `None` for null.
     pub fn to_vec(&self, topic: &str, value: &Datum) -> Result<Option<Vec<u8>>, Fault> {
-        let Some(value) = value.any() else { return Ok(None) };
+        let Some(value) = value.any() else {
+            return Ok(None);
+        };
         let mut out = Vec::new();
         self.encode(topic, value, &mut out)?;
         Ok(Some(out))
@@ -190,9 +227,15 @@ impl Codec {
 
     /// Parses the key or the value of a record, as `part` says.
     pub fn parse(&self, topic: &str, part: &str, bytes: Option<&[u8]>) -> Result<Datum, Fault> {
-        let Some(bytes) = bytes else { return Ok(Datum::Null) };
+        let Some(bytes) = bytes else {
+            return Ok(Datum::Null);
+        };
+
         self.decode(topic, bytes).map_err(|error| {
-            Fault::new(ErrorKind::Deserialization, format_args!("the {part} does not parse: {error}"))
+            Fault::new(
+                ErrorKind::Deserialization,
+                format_args!("the {part} does not parse: {error}"),
+            )
         })
     }
 
@@ -225,7 +268,10 @@ impl Format<String> for Kafka {
 
     fn deserialize(&self, _: &str, bytes: &[u8]) -> Result<String, BoxError> {
         // the strict check is faster than the lossy one
-        Ok(str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes).into_owned(), str::to_owned))
+        Ok(str::from_utf8(bytes).map_or_else(
+            |_| String::from_utf8_lossy(bytes).into_owned(),
+            str::to_owned,
+        ))
     }
 }
 
@@ -243,13 +289,25 @@ impl Format<Bytes> for Kafka {
 macro_rules! number_format {
     ($number:ty, $name:literal) => {
         impl Format<$number> for Kafka {
-            fn serialize(&self, _: &str, value: &$number, out: &mut Vec<u8>) -> Result<(), BoxError> {
+            fn serialize(
+                &self,
+                _: &str,
+                value: &$number,
+                out: &mut Vec<u8>,
+            ) -> Result<(), BoxError> {
                 out.extend_from_slice(&value.to_be_bytes());
                 Ok(())
             }
 
             fn deserialize(&self, _: &str, bytes: &[u8]) -> Result<$number, BoxError> {
-                let wrong = |_| format!("{} has {} bytes, not {}", $name, size_of::<$number>(), bytes.len());
+                let wrong = |_| {
+                    format!(
+                        "{} has {} bytes, not {}",
+                        $name,
+                        size_of::<$number>(),
+                        bytes.len()
+                    )
+                };
                 Ok(<$number>::from_be_bytes(bytes.try_into().map_err(wrong)?))
             }
         }
@@ -269,18 +327,34 @@ struct WindowedFormat {
 impl WindowedFormat {
     fn split<'a>(&self, bytes: &'a [u8]) -> Option<(&'a [u8], Window)> {
         let (key, window) =
-            bytes.split_at(bytes.len().checked_sub(if self.size.is_some() { 8 } else { 16 })?);
+            bytes.split_at(
+                bytes
+                    .len()
+                    .checked_sub(if self.size.is_some() { 8 } else { 16 })?,
+            );
+
         let mut window = Fields(window);
         let first = window.long()?;
         Some(match self.size {
             Some(size) => (key, Window::sized(first, size)),
-            None => (key, Window { start: window.long()?, end: first }),
+            None => (
+                key,
+                Window {
+                    start: window.long()?,
+                    end: first,
+                },
+            ),
         })
     }
 }
 
 impl<K: Data> Format<Windowed<K>> for WindowedFormat {
-    fn serialize(&self, topic: &str, value: &Windowed<K>, out: &mut Vec<u8>) -> Result<(), BoxError> {
+    fn serialize(
+        &self,
+        topic: &str,
+        value: &Windowed<K>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), BoxError> {
         self.key.encode(topic, &value.key, out)?;
         if self.size.is_none() {
             out.put_i64(value.window.end);
@@ -290,7 +364,12 @@ impl<K: Data> Format<Windowed<K>> for WindowedFormat {
     }
 
     fn deserialize(&self, topic: &str, bytes: &[u8]) -> Result<Windowed<K>, BoxError> {
-        let (key, window) = self.split(bytes).ok_or("the key is too short to hold a window")?;
-        Ok(Windowed { key: self.key.decode(topic, key)?.typed().ok_or(WRONG_TYPE)?, window })
+        let (key, window) = self
+            .split(bytes)
+            .ok_or("the key is too short to hold a window")?;
+        Ok(Windowed {
+            key: self.key.decode(topic, key)?.typed().ok_or(WRONG_TYPE)?,
+            window,
+        })
     }
 }

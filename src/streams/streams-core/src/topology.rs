@@ -52,29 +52,45 @@ impl Topology {
     /// The operators, topics and stores as text for people.
     pub fn describe(&self) -> String {
         let mut text = String::new();
-        let names =
-            |nodes: &[usize]| Vec::from_iter(nodes.iter().map(|at| &*self.plan.nodes[*at].name)).join(", ");
+        let names = |nodes: &[usize]| {
+            Vec::from_iter(nodes.iter().map(|at| &*self.plan.nodes[*at].name)).join(", ")
+        };
+
         for (id, part) in self.subtopologies().iter().enumerate() {
             _ = writeln!(text, "Sub-topology: {id}");
             for &at in &part.nodes {
                 let node = &self.plan.nodes[at];
-                let stores = node.stores.iter().map(|at| &self.plan.stores[*at]).filter(|store| store.used);
+                let stores = node
+                    .stores
+                    .iter()
+                    .map(|at| &self.plan.stores[*at])
+                    .filter(|store| store.used);
+
                 let stores = Vec::from_iter(stores.map(|store| &*store.name)).join(", ");
                 _ = match &self.operators[at] {
                     Operator::Source(source) => {
                         writeln!(text, "  Source: {} (topic: {})", node.name, source.topic)
                     }
-                    Operator::Sink(sink) => writeln!(text, "  Sink: {} (topic: {})", node.name, sink.topic),
+                    Operator::Sink(sink) => {
+                        writeln!(text, "  Sink: {} (topic: {})", node.name, sink.topic)
+                    }
                     _ => writeln!(text, "  Processor: {} (stores: [{stores}])", node.name),
                 };
+
                 if !node.children.is_empty() {
                     _ = writeln!(text, "    --> {}", names(&node.children));
                 }
             }
         }
+
         for store in self.global_stores() {
-            _ = writeln!(text, "Global store: {} (topic: {})", store.name, store.topic);
+            _ = writeln!(
+                text,
+                "Global store: {} (topic: {})",
+                store.name, store.topic
+            );
         }
+
         text
     }
 
@@ -82,22 +98,33 @@ impl Topology {
         let stores = || self.plan.stores.iter().filter(|store| store.used);
         stores().find(|store| store.name == name).ok_or_else(|| {
             let names = Vec::from_iter(stores().map(|store| &*store.name)).join(", ");
-            QueryError(format!("the topology has no store {name}; its stores are [{names}]"))
+            QueryError(format!(
+                "the topology has no store {name}; its stores are [{names}]"
+            ))
         })
     }
 
     /// A view of a table, a global table or a key-value store. Fails if it has other types.
-    pub fn key_value_view<K: Data, V: Data>(&self, store: &str) -> Result<KeyValueView<K, V>, QueryError> {
+    pub fn key_value_view<K: Data, V: Data>(
+        &self,
+        store: &str,
+    ) -> Result<KeyValueView<K, V>, QueryError> {
         KeyValueView::new(self.store(store)?)
     }
 
     /// A view of a window store. `K` is the key without its window.
-    pub fn window_view<K: Data, V: Data>(&self, store: &str) -> Result<WindowView<K, V>, QueryError> {
+    pub fn window_view<K: Data, V: Data>(
+        &self,
+        store: &str,
+    ) -> Result<WindowView<K, V>, QueryError> {
         WindowView::new(self.store(store)?)
     }
 
     /// A view of a session store. `K` is the key without its window.
-    pub fn session_view<K: Data, V: Data>(&self, store: &str) -> Result<SessionView<K, V>, QueryError> {
+    pub fn session_view<K: Data, V: Data>(
+        &self,
+        store: &str,
+    ) -> Result<SessionView<K, V>, QueryError> {
         SessionView::new(self.store(store)?)
     }
 }

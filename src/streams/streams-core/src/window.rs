@@ -22,7 +22,10 @@ pub struct Window {
 
 impl Window {
     pub(crate) fn sized(start: i64, size: i64) -> Window {
-        Window { start, end: start.saturating_add(size) }
+        Window {
+            start,
+            end: start.saturating_add(size),
+        }
     }
 }
 
@@ -45,8 +48,13 @@ pub(crate) struct WindowedKeys {
 impl WindowedKeys {
     pub fn of<K: Data>() -> WindowedKeys {
         WindowedKeys {
-            wrap: |key, window| Datum::nullable(key.typed::<K>().map(|key| Windowed { key, window })),
-            unwrap: |key| key.get::<Windowed<K>>().map(|key| (&key.key as _, key.window)),
+            wrap: |key, window| {
+                Datum::nullable(key.typed::<K>().map(|key| Windowed { key, window }))
+            },
+            unwrap: |key| {
+                key.get::<Windowed<K>>()
+                    .map(|key| (&key.key as _, key.window))
+            },
         }
     }
 }
@@ -67,13 +75,20 @@ impl TimeWindows {
 
     /// A window starts after each `advance`, which is at most `size`. There is no grace period.
     pub fn hopping(size: Duration, advance: Duration) -> Self {
-        TimeWindows { size: millis(size), advance: millis(advance), grace: 0 }
+        TimeWindows {
+            size: millis(size),
+            advance: millis(advance),
+            grace: 0,
+        }
     }
 
     /// A window accepts records until stream time has passed its end by `grace`.
     #[must_use]
     pub fn grace(self, grace: Duration) -> Self {
-        TimeWindows { grace: millis(grace), ..self }
+        TimeWindows {
+            grace: millis(grace),
+            ..self
+        }
     }
 
     /// The windows that contain `timestamp`, oldest first.
@@ -95,13 +110,19 @@ pub struct SlidingWindows {
 impl SlidingWindows {
     /// Windows of the size `difference`, without a grace period.
     pub fn of(difference: Duration) -> Self {
-        SlidingWindows { difference: millis(difference), grace: 0 }
+        SlidingWindows {
+            difference: millis(difference),
+            grace: 0,
+        }
     }
 
     /// A window accepts records until stream time has passed its end by `grace`.
     #[must_use]
     pub fn grace(self, grace: Duration) -> Self {
-        SlidingWindows { grace: millis(grace), ..self }
+        SlidingWindows {
+            grace: millis(grace),
+            ..self
+        }
     }
 }
 
@@ -115,13 +136,19 @@ pub struct SessionWindows {
 impl SessionWindows {
     /// Records that are at most `gap` apart belong to one session. There is no grace period.
     pub fn with_gap(gap: Duration) -> Self {
-        SessionWindows { gap: millis(gap), grace: 0 }
+        SessionWindows {
+            gap: millis(gap),
+            grace: 0,
+        }
     }
 
     /// A session accepts records until stream time has passed its end by the gap and `grace`.
     #[must_use]
     pub fn grace(self, grace: Duration) -> Self {
-        SessionWindows { grace: millis(grace), ..self }
+        SessionWindows {
+            grace: millis(grace),
+            ..self
+        }
     }
 }
 
@@ -150,32 +177,47 @@ impl JoinWindows {
     /// A record of the right stream may be at most this much earlier than that of the left stream.
     #[must_use]
     pub fn before(self, before: Duration) -> Self {
-        JoinWindows { before: millis(before), ..self }
+        JoinWindows {
+            before: millis(before),
+            ..self
+        }
     }
 
     /// A record of the right stream may be at most this much later than that of the left stream.
     #[must_use]
     pub fn after(self, after: Duration) -> Self {
-        JoinWindows { after: millis(after), ..self }
+        JoinWindows {
+            after: millis(after),
+            ..self
+        }
     }
 
     /// Records are kept this much longer, for partners that arrive out of order.
     #[must_use]
     pub fn grace(self, grace: Duration) -> Self {
-        JoinWindows { grace: millis(grace), ..self }
+        JoinWindows {
+            grace: millis(grace),
+            ..self
+        }
     }
 
     /// In left and outer joins, a record that has no partner yet has its result at once, even if one arrives later. Kafka
     /// Streams' deprecated `JoinWindows.of` does this, with a grace period that fills the retention up to 24 hours.
     #[must_use]
     pub fn eager(self) -> Self {
-        JoinWindows { eager: true, ..self }
+        JoinWindows {
+            eager: true,
+            ..self
+        }
     }
 
     /// Names the stores and repartition topics of the join, as `withName` and `withStoreName` of `StreamJoined`.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
-        JoinWindows { name: Some(name.to_owned()), ..self }
+        JoinWindows {
+            name: Some(name.to_owned()),
+            ..self
+        }
     }
 }
 
@@ -227,7 +269,9 @@ impl WindowRule {
                 if size == 0 {
                     Some("the size of windows must be at least 1 ms".to_owned())
                 } else if advance == 0 || advance > size {
-                    Some(format!("windows of {size} ms must advance by 1 to {size} ms, not by {advance} ms"))
+                    Some(format!(
+                        "windows of {size} ms must advance by 1 to {size} ms, not by {advance} ms"
+                    ))
                 } else if size / advance > WINDOWS_PER_RECORD_MAX {
                     let count = size / advance;
                     Some(format!(

@@ -30,21 +30,33 @@ struct Alert {
 fn main() -> std::process::ExitCode {
     let builder = Builder::new("login-alerts");
     builder.default_serde(Serde::<Alert>::json());
+
     builder
         .stream("logins", Serde::string(), Serde::<Login>::json())
         .timestamps(|_, login, sent| login.map_or(sent, |login| login.at))
         .group_by_key()
         .windowed_by(TimeWindows::tumbling(Duration::from_secs(60)).grace(Duration::from_secs(10)))
         .emit_on_close()
-        .aggregate(|| 0, |_, login, failures: i64| failures + i64::from(!login.ok), "failures")
+        .aggregate(
+            || 0,
+            |_, login, failures: i64| failures + i64::from(!login.ok),
+            "failures",
+        )
         .to_stream()
         .filter_values(|failures| *failures >= 3)
         .flat_map(|user, failures| {
             let alert = |(user, failures): (milena_streams::Windowed<String>, i64)| {
-                (Some(user.key), Some(Alert { from: user.window.start, failures }))
+                (
+                    Some(user.key),
+                    Some(Alert {
+                        from: user.window.start,
+                        failures,
+                    }),
+                )
             };
             user.zip(failures).map(alert)
         })
         .to("alerts");
+
     common::main(&builder)
 }

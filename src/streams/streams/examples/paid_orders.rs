@@ -30,12 +30,16 @@ fn main() -> std::process::ExitCode {
         let amounts = builder.stream(topic, Serde::string(), Serde::<Amount>::json());
         amounts.timestamps(|_, amount, sent| amount.map_or(sent, |amount| amount.at))
     };
-    let within = JoinWindows::of(Duration::from_secs(3600)).grace(Duration::from_secs(60)).named("paid");
+    let within = JoinWindows::of(Duration::from_secs(3600))
+        .grace(Duration::from_secs(60))
+        .named("paid");
     let status = |order: &Amount, payment: Option<&Amount>| match payment {
         Some(payment) if payment.cents >= order.cents => "paid".to_owned(),
         Some(payment) => format!("{} cents short", order.cents - payment.cents),
         None => "unpaid".to_owned(),
     };
-    read("orders").left_join(&read("payments"), within, status).to("order-status");
+    read("orders")
+        .left_join(&read("payments"), within, status)
+        .to("order-status");
     common::main(&builder)
 }

@@ -21,5 +21,6 @@ fn main() -> std::process::ExitCode {
         .to_stream()
         .map_values(|count| count.to_string())
         .to("word-counts");
+
     common::main(&builder)
 }

@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, Isolation, Offset, OffsetSpec, TopicName, TopicPartition};
+use milena_client::{
+    Client, ClientError, Isolation, Offset, OffsetSpec, TopicName, TopicPartition,
+};
 use milena_machine::exponential_backoff;
 use milena_streams_core::{Source, Topology};
 use milena_types::ErrorCode;
@@ -18,17 +20,31 @@ const POLL_MAX: Duration = Duration::from_millis(100);
 ///
 /// It waits for as long as no instance runs. The wait can be cancelled.
 pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(), ClientError> {
-    let mut walk = Walk { topology, visited: BTreeSet::new(), order: Vec::new() };
-    for source in topology.subtopologies().iter().flat_map(|part| &part.sources) {
+    let mut walk = Walk {
+        topology,
+        visited: BTreeSet::new(),
+        order: Vec::new(),
+    };
+
+    for source in topology
+        .subtopologies()
+        .iter()
+        .flat_map(|part| &part.sources)
+    {
         walk.visit(source);
     }
+
     until_processed(client, topology.application_id(), &walk.order).await
 }
 
 /// The sources whose records lead to the repartition topic `topic`, upstream first. In a foreign-key join, records go
 /// round in a circle, so the topic itself can be among them.
 pub(crate) fn upstream_of<'a>(topology: &'a Topology, topic: &TopicName) -> Vec<&'a Source> {
-    let mut walk = Walk { topology, visited: BTreeSet::new(), order: Vec::new() };
+    let mut walk = Walk {
+        topology,
+        visited: BTreeSet::new(),
+        order: Vec::new(),
+    };
     walk.visit_writers_of(topic);
     walk.order
 }
@@ -67,10 +83,14 @@ pub(crate) async fn until_processed(
         let ends = ends_of(client, source).await?;
         let mut polls = 0;
         while !has_committed(client, group, &ends).await? {
-            client.runtime().sleep(exponential_backoff(POLL_MIN, POLL_MAX, polls)).await;
+            client
+                .runtime()
+                .sleep(exponential_backoff(POLL_MIN, POLL_MAX, polls))
+                .await;
             polls = polls.saturating_add(1);
         }
     }
+
     Ok(())
 }
 
@@ -79,12 +99,19 @@ async fn has_committed(
     group: &str,
     ends: &BTreeMap<TopicPartition, Offset>,
 ) -> Result<bool, ClientError> {
-    let committed = match client.committed_offsets(&[group]).await?.remove(group).transpose() {
+    let committed = match client
+        .committed_offsets(&[group])
+        .await?
+        .remove(group)
+        .transpose()
+    {
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
         answer => answer?,
     };
     let committed = committed.unwrap_or_default();
-    Ok(ends.iter().all(|(at, end)| committed.get(at).map_or(Offset::ZERO, |found| found.offset) >= *end))
+    Ok(ends
+        .iter()
+        .all(|(at, end)| committed.get(at).map_or(Offset::ZERO, |found| found.offset) >= *end))
 }
 
 /// The end of each partition.
@@ -93,23 +120,43 @@ pub(crate) async fn ends_of(
     source: &Source,
 ) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
     let is_repartition = source.repartition.is_some();
-    let cluster = match client.describe_topics(std::slice::from_ref(&source.topic)).await {
+    let cluster = match client
+        .describe_topics(std::slice::from_ref(&source.topic))
+        .await
+    {
         // the group has not created it yet
-        Err(error) if is_repartition && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+        Err(error)
+            if is_repartition && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
+        {
             return Ok(BTreeMap::new());
         }
         described => described?,
     };
     let mut partitions = BTreeSet::new();
-    for partition in cluster.topics.get(&source.topic).into_iter().flat_map(|info| info.partitions.keys()) {
-        partitions.insert(TopicPartition { topic: source.topic.clone(), partition: *partition });
+    for partition in cluster
+        .topics
+        .get(&source.topic)
+        .into_iter()
+        .flat_map(|info| info.partitions.keys())
+    {
+        partitions.insert(TopicPartition {
+            topic: source.topic.clone(),
+            partition: *partition,
+        });
     }
 
     // In a repartition topic, committed output can lie behind the open transaction of another thread, or still wait
     // for its marker. Those transactions end soon, unlike one that a foreign producer has open in a source topic.
-    let isolation = if is_repartition { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
+    let isolation = if is_repartition {
+        Isolation::ReadUncommitted
+    } else {
+        Isolation::ReadCommitted
+    };
     let mut ends = BTreeMap::new();
-    for (at, end) in client.partition_offsets(&partitions, OffsetSpec::Latest, isolation).await? {
+    for (at, end) in client
+        .partition_offsets(&partitions, OffsetSpec::Latest, isolation)
+        .await?
+    {
         ends.insert(at, end?.offset);
     }
     Ok(ends)

@@ -3,7 +3,9 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use milena_client::{Compression, HostPort, OffsetReset, ProducerConfig, SecuritySettings, TopicName};
+use milena_client::{
+    Compression, HostPort, OffsetReset, ProducerConfig, SecuritySettings, TopicName,
+};
 use milena_streams_core::{ErrorPolicy, OnError};
 
 use crate::StreamsError;
@@ -117,8 +119,12 @@ impl Default for StreamsConfig {
 impl StreamsConfig {
     /// Changes the setting with this name of Kafka Streams. Fails for other names, so that none is ignored.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), StreamsError> {
-        let text = Text { key, value: value.trim() };
+        let text = Text {
+            key,
+            value: value.trim(),
+        };
         let handler = || text.one_of(&[("fail", Handler::Fail), ("continue", Handler::Continue)]);
+
         match key {
             "processing.guarantee" => {
                 self.guarantee = text.one_of(&[
@@ -153,8 +159,9 @@ impl StreamsConfig {
             "processing.exception.handler" => self.on_processing_error = handler()?,
             "production.exception.handler" => self.on_production_error = handler()?,
             "errors.dead.letter.queue.topic.name" => {
-                self.dead_letter_topic =
-                    Some(TopicName::new(text.value).map_err(|_| text.invalid("the name of a topic"))?);
+                self.dead_letter_topic = Some(
+                    TopicName::new(text.value).map_err(|_| text.invalid("the name of a topic"))?,
+                );
             }
             "transaction.timeout.ms" => self.transaction_timeout = text.millis()?,
             "max.poll.interval.ms" => self.max_poll_interval = text.millis()?,
@@ -163,6 +170,7 @@ impl StreamsConfig {
             "state.save.interval.ms" => self.save_interval = text.millis()?,
             "compression.type" => {
                 use Compression::{Gzip, Lz4, Snappy, Zstd};
+
                 self.compression = text.one_of(&[
                     ("none", Compression::None),
                     ("gzip", Gzip),
@@ -173,20 +181,31 @@ impl StreamsConfig {
             }
             "max.request.size" => self.max_request_bytes = text.number()?,
             _ if self.security.set(key, value) => {}
-            _ => return Err(StreamsError::Config(format!("{key:?} is not a setting of a Streams instance"))),
+            _ => {
+                return Err(StreamsError::Config(format!(
+                    "{key:?} is not a setting of a Streams instance"
+                )));
+            }
         }
+
         Ok(())
     }
 
     pub(crate) fn check(&self) -> Result<(), StreamsError> {
         let is_exact = self.guarantee == Guarantee::ExactlyOnce;
         let rules = [
-            ((1..=THREADS_MAX).contains(&self.threads), "num.stream.threads must be between 1 and 1024"),
+            (
+                (1..=THREADS_MAX).contains(&self.threads),
+                "num.stream.threads must be between 1 and 1024",
+            ),
             (
                 self.memory_bytes / self.threads.max(1) >= MEMORY_PER_THREAD_MIN,
                 "memory.max.bytes must be at least 16384 for each thread",
             ),
-            (!self.state_dir.is_empty(), "state.dir must name a directory"),
+            (
+                !self.state_dir.is_empty(),
+                "state.dir must name a directory",
+            ),
             (
                 self.replication_factor.is_none_or(|count| count > 0),
                 "replication.factor must be positive, or -1",
@@ -195,18 +214,30 @@ impl StreamsConfig {
                 !is_exact || self.commit_after() < self.transaction_timeout,
                 "commit.interval.ms must be below transaction.timeout.ms",
             ),
-            (!self.max_poll_interval.is_zero(), "max.poll.interval.ms must be positive"),
-            (!self.purge_interval.is_zero(), "repartition.purge.interval.ms must be positive"),
-            (!self.save_interval.is_zero(), "state.save.interval.ms must be positive"),
+            (
+                !self.max_poll_interval.is_zero(),
+                "max.poll.interval.ms must be positive",
+            ),
+            (
+                !self.purge_interval.is_zero(),
+                "repartition.purge.interval.ms must be positive",
+            ),
+            (
+                !self.save_interval.is_zero(),
+                "state.save.interval.ms must be positive",
+            ),
             (
                 (1 << 10..=256 << 20).contains(&self.max_request_bytes),
                 "max.request.size must be between 1 KiB and 256 MiB",
             ),
         ];
+
         rules
             .iter()
             .find(|(holds, _)| !holds)
-            .map_or(Ok(()), |(_, rule)| Err(StreamsError::Config((*rule).to_owned())))
+            .map_or(Ok(()), |(_, rule)| {
+                Err(StreamsError::Config((*rule).to_owned()))
+            })
     }
 
     pub(crate) fn commit_after(&self) -> Duration {
@@ -247,7 +278,9 @@ impl StreamsConfig {
         let buffer_bytes = self.budget().outputs / 4;
         ProducerConfig {
             buffer_bytes,
-            batch_bytes: (buffer_bytes / 4).min(256 << 10).min(self.max_request_bytes),
+            batch_bytes: (buffer_bytes / 4)
+                .min(256 << 10)
+                .min(self.max_request_bytes),
             max_request_bytes: self.max_request_bytes,
             compression: self.compression,
             ..ProducerConfig::default()
@@ -277,11 +310,16 @@ struct Text<'a> {
 
 impl Text<'_> {
     fn invalid(&self, expected: &str) -> StreamsError {
-        StreamsError::Config(format!("{} must be {expected}, not {:?}", self.key, self.value))
+        StreamsError::Config(format!(
+            "{} must be {expected}, not {:?}",
+            self.key, self.value
+        ))
     }
 
     fn number<T: FromStr>(&self) -> Result<T, StreamsError> {
-        self.value.parse().map_err(|_| self.invalid("a whole number that is neither negative nor too large"))
+        self.value
+            .parse()
+            .map_err(|_| self.invalid("a whole number that is neither negative nor too large"))
     }
 
     fn millis(&self) -> Result<Duration, StreamsError> {
@@ -289,8 +327,13 @@ impl Text<'_> {
     }
 
     fn one_of<T: Clone>(&self, choices: &[(&str, T)]) -> Result<T, StreamsError> {
-        let found = choices.iter().find(|(name, _)| *name == self.value).map(|(_, choice)| choice.clone());
-        found.ok_or_else(|| self.invalid(&Vec::from_iter(choices.iter().map(|(name, _)| *name)).join(" or ")))
+        let found = choices
+            .iter()
+            .find(|(name, _)| *name == self.value)
+            .map(|(_, choice)| choice.clone());
+        found.ok_or_else(|| {
+            self.invalid(&Vec::from_iter(choices.iter().map(|(name, _)| *name)).join(" or "))
+        })
     }
 }
 
@@ -301,14 +344,22 @@ mod tests {
     #[test]
     fn bad_settings_are_refused_by_name() {
         let error = |key, value| {
-            let mut config = StreamsConfig { guarantee: Guarantee::ExactlyOnce, ..StreamsConfig::default() };
-            config.set(key, value).and_then(|()| config.check()).err().map(|error| error.to_string())
+            let mut config = StreamsConfig {
+                guarantee: Guarantee::ExactlyOnce,
+                ..StreamsConfig::default()
+            };
+            config
+                .set(key, value)
+                .and_then(|()| config.check())
+                .err()
+                .map(|error| error.to_string())
         };
         assert_eq!(error("max.task.idle.ms", "-1"), None);
         assert_eq!(
             error("processing.guarantee", "exactly_once").unwrap(),
             "processing.guarantee must be at_least_once or exactly_once_v2, not \"exactly_once\""
         );
+
         for (key, value) in [
             ("rocksdb.config.setter", "x"),
             ("num.stream.threads", "0"),
@@ -317,14 +368,34 @@ mod tests {
             ("replication.factor", "0"),
             ("commit.interval.ms", "10000"),
         ] {
-            assert!(error(key, value).is_some_and(|error| error.contains(key)), "{key}");
+            assert!(
+                error(key, value).is_some_and(|error| error.contains(key)),
+                "{key}"
+            );
         }
     }
 
     #[test]
     fn the_shares_add_up_to_the_limit() {
-        let config = StreamsConfig { threads: 4, memory_bytes: 1_000_000, ..StreamsConfig::default() };
-        let Budget { tables, indexes, changelogs, inputs, caches, uncommitted, outputs } = config.budget();
-        assert_eq!(tables + indexes + changelogs + 4 * (inputs + caches + uncommitted + outputs), 1_000_000);
+        let config = StreamsConfig {
+            threads: 4,
+            memory_bytes: 1_000_000,
+            ..StreamsConfig::default()
+        };
+
+        let Budget {
+            tables,
+            indexes,
+            changelogs,
+            inputs,
+            caches,
+            uncommitted,
+            outputs,
+        } = config.budget();
+
+        assert_eq!(
+            tables + indexes + changelogs + 4 * (inputs + caches + uncommitted + outputs),
+            1_000_000
+        );
     }
 }

@@ -23,7 +23,10 @@ pub(crate) struct Control {
 
 impl Control {
     pub(crate) fn new(runtime: &Runtime) -> Control {
-        Control { status: runtime.shared(Default::default()), changed: Signal::new() }
+        Control {
+            status: runtime.shared(Default::default()),
+            changed: Signal::new(),
+        }
     }
 
     pub(crate) fn orders(&self) -> Orders {
@@ -44,11 +47,14 @@ impl Control {
                 *failure = Some(error);
             }
         });
+
         self.changed.raise();
     }
 
     pub(crate) fn outcome(&self) -> Result<(), StreamsError> {
-        self.status.with_now(|(_, failure)| failure.clone()).map_or(Ok(()), Err)
+        self.status
+            .with_now(|(_, failure)| failure.clone())
+            .map_or(Ok(()), Err)
     }
 
     pub(crate) async fn until_stopping(&self) {

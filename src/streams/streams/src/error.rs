@@ -42,7 +42,11 @@ pub enum StreamsError {
 
 impl StreamsError {
     /// No handler can skip this, because the number of records is unknown.
-    pub(crate) fn unreadable(at: &TopicPartition, offset: Offset, error: impl Display) -> StreamsError {
+    pub(crate) fn unreadable(
+        at: &TopicPartition,
+        offset: Offset,
+        error: impl Display,
+    ) -> StreamsError {
         let TopicPartition { topic, partition } = at;
         StreamsError::Record(format!(
             "topic {topic}, partition {partition} cannot be read from offset {offset}: {error}"
@@ -72,10 +76,12 @@ impl From<StreamsError> for Setback {
 impl From<ClientError> for Setback {
     fn from(error: ClientError) -> Setback {
         use ErrorCode::{GroupIdNotFound, IllegalGeneration, StaleMemberEpoch, UnknownMemberId};
+
         let has_moved = matches!(
             error.code(),
             Some(GroupIdNotFound | IllegalGeneration | StaleMemberEpoch | UnknownMemberId)
         );
+
         if has_moved || is_temporary(&error) {
             Setback::Retry(error.to_string())
         } else {

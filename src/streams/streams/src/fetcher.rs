@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
-    Client, ClientError, FetchOptions, FetchedBatches, Isolation, Offset, OffsetSpec, TopicPartition,
+    Client, ClientError, FetchOptions, FetchedBatches, Isolation, Offset, OffsetSpec,
+    TopicPartition,
 };
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Shared};
@@ -71,27 +72,45 @@ impl Slots {
         // a reader has one result, the next one waits, and a third is being copied from a response
         let max_bytes =
             (budget / 3 / self.by_id.len().max(1)).clamp(PARTITION_BYTES_MIN, PARTITION_BYTES_MAX);
+
         // only the first partition with records gets a batch that is larger than that
         led.sort_by_key(|id| self.by_id.get(id).map(|slot| slot.served));
-        let (mut ids, mut wanted, mut max_wait, mut asked) =
-            (Vec::new(), Vec::new(), WAIT_MAX, BTreeSet::new());
+        let mut ids = Vec::new();
+        let mut wanted = Vec::new();
+        let mut max_wait = WAIT_MAX;
+        let mut asked = BTreeSet::new();
         for id in led {
-            let Some(slot) = self.by_id.get_mut(&id) else { continue };
+            let Some(slot) = self.by_id.get_mut(&id) else {
+                continue;
+            };
             if slot.ready.is_some() || slot.is_in_flight || !asked.insert(slot.at.clone()) {
                 // it has to wait for this request, and will probably be wanted soon if it was served just now
                 max_wait = max_wait.min(now.since(slot.served).max(WAIT_MIN));
                 continue;
             }
+
             if slot.end.is_none() {
                 max_wait = Duration::ZERO;
             }
+
             slot.is_in_flight = true;
             ids.push(id);
             wanted.push((slot.at.clone(), slot.offset));
         }
-        let (max_bytes, isolation) = (max_bytes as i32, Isolation::ReadCommitted);
-        let options = FetchOptions { max_wait, min_bytes: 1, max_bytes, isolation };
-        (!ids.is_empty()).then_some(Fetch { ids, wanted, options })
+
+        let max_bytes = max_bytes as i32;
+        let isolation = Isolation::ReadCommitted;
+        let options = FetchOptions {
+            max_wait,
+            min_bytes: 1,
+            max_bytes,
+            isolation,
+        };
+        (!ids.is_empty()).then_some(Fetch {
+            ids,
+            wanted,
+            options,
+        })
     }
 }
 
@@ -99,15 +118,25 @@ impl Slot {
     /// The partition seems to end before the offset. Returns whether to ask again before the reader is told.
     fn may_wait(&mut self, now: Instant) -> bool {
         if self.short_since.is_none() {
-            tracing::warn!("{} ends before offset {}; its leader may have changed", self.at, self.offset);
+            tracing::warn!(
+                "{} ends before offset {}; its leader may have changed",
+                self.at,
+                self.offset
+            );
         }
+
         now.since(*self.short_since.get_or_insert(now)) < SHORT_LOG_MAX
     }
 
     /// Takes the result of a fetch. Returns false if it has to be repeated.
-    fn answered(&mut self, result: Option<Result<FetchedBatches, ClientError>>, now: Instant) -> bool {
+    fn answered(
+        &mut self,
+        result: Option<Result<FetchedBatches, ClientError>>,
+        now: Instant,
+    ) -> bool {
         self.is_in_flight = false;
         let before = self.end;
+
         match result {
             None => return false,
             Some(Err(error)) if error.is_retriable() => {
@@ -116,16 +145,21 @@ impl Slot {
             }
             Some(Err(error)) => self.ready = Some(Err(error)),
             Some(Ok(fetched)) => {
-                (self.end, self.short_since) = (Some(fetched.end_offset), None);
+                self.end = Some(fetched.end_offset);
+                self.short_since = None;
+
                 if fetched.next_offset > self.offset {
-                    (self.offset, self.served) = (fetched.next_offset, now);
+                    self.offset = fetched.next_offset;
+                    self.served = now;
                     self.ready = Some(Ok(fetched));
                 }
             }
         }
+
         if self.ready.is_some() || self.end != before {
             self.reader.notify_one();
         }
+
         true
     }
 }
@@ -146,7 +180,8 @@ impl Fetcher {
 
     /// Starts to read `at` from `offset`. `reader` is notified of news.
     pub(crate) fn open(&self, at: TopicPartition, offset: Offset, reader: &Arc<Notify>) -> Feed {
-        let (reader, served) = (reader.clone(), self.0.client.runtime().clock.now());
+        let reader = reader.clone();
+        let served = self.0.client.runtime().clock.now();
         let slot = Slot {
             at,
             offset,
@@ -157,12 +192,16 @@ impl Fetcher {
             served,
             reader,
         };
+
         let id = self.0.change(|slots| {
             slots.next_id += 1;
             slots.by_id.insert(slots.next_id, slot);
             slots.next_id
         });
-        Feed { inner: self.0.clone(), id }
+        Feed {
+            inner: self.0.clone(),
+            id,
+        }
     }
 }
 
@@ -182,43 +221,72 @@ impl Inner {
     async fn run(self: Arc<Inner>) {
         let runtime = self.client.runtime();
         while !self.slots.with_now(|slots| slots.is_closed) {
-            let (ids, partitions): (Vec<u64>, Vec<TopicPartition>) = self
-                .slots
-                .with_now(|slots| slots.by_id.iter().map(|(id, slot)| (*id, slot.at.clone())).unzip());
+            let (ids, partitions): (Vec<u64>, Vec<TopicPartition>) = self.slots.with_now(|slots| {
+                slots
+                    .by_id
+                    .iter()
+                    .map(|(id, slot)| (*id, slot.at.clone()))
+                    .unzip()
+            });
+
             let (leaders, is_stale) = self.client.leaders(&partitions).await;
             let mut by_leader: BTreeMap<NodeId, Vec<u64>> = BTreeMap::new();
-            for (id, leader) in
-                ids.into_iter().zip(&partitions).filter_map(|(id, at)| Some((id, leaders.get(at)?)))
+            for (id, leader) in ids
+                .into_iter()
+                .zip(&partitions)
+                .filter_map(|(id, at)| Some((id, leaders.get(at)?)))
             {
                 by_leader.entry(*leader).or_default().push(id);
             }
+
             for (node, led) in by_leader {
                 let planned = self.slots.with_now(|slots| {
                     let is_free = !slots.busy.contains(&Some(node));
-                    let fetch =
-                        is_free.then(|| slots.plan(led, self.budget, runtime.clock.now())).flatten()?;
+                    let fetch = is_free
+                        .then(|| slots.plan(led, self.budget, runtime.clock.now()))
+                        .flatten()?;
                     slots.busy.insert(Some(node));
                     Some(fetch)
                 });
+
                 if let Some(fetch) = planned {
-                    runtime.spawn(Lane::Data, "streams-fetch-request", self.clone().fetch(node, fetch));
+                    runtime.spawn(
+                        Lane::Data,
+                        "streams-fetch-request",
+                        self.clone().fetch(node, fetch),
+                    );
                 }
             }
+
             if is_stale && self.slots.with_now(|slots| slots.busy.insert(None)) {
-                runtime.spawn(Lane::Data, "streams-fetch-metadata", self.clone().refresh(partitions));
+                runtime.spawn(
+                    Lane::Data,
+                    "streams-fetch-metadata",
+                    self.clone().refresh(partitions),
+                );
             }
+
             self.changed.notified().await;
         }
     }
 
-    async fn fetch(self: Arc<Inner>, node: NodeId, Fetch { ids, wanted, options }: Fetch) {
+    async fn fetch(
+        self: Arc<Inner>,
+        node: NodeId,
+        Fetch {
+            ids,
+            wanted,
+            options,
+        }: Fetch,
+    ) {
         let mut response = self.client.fetch_batches(node, &wanted, &options).await;
-        let (mut has_failed, mut has_records) = (false, false);
+        let mut has_failed = false;
+        let mut has_records = false;
         for (id, (at, offset)) in ids.iter().zip(&wanted) {
-            let result =
-                response.as_mut().map_or_else(|error| Some(Err(error.clone())), |all| all.remove(at));
-            let is_out_of_range =
-                matches!(&result, Some(Err(error)) if error.code() == Some(ErrorCode::OffsetOutOfRange));
+            let result = response
+                .as_mut()
+                .map_or_else(|error| Some(Err(error.clone())), |all| all.remove(at));
+            let is_out_of_range = matches!(&result, Some(Err(error)) if error.code() == Some(ErrorCode::OffsetOutOfRange));
             let is_short = is_out_of_range && !self.was_deleted(at, *offset).await;
             let now = self.client.runtime().clock.now();
             self.slots.with_now(|slots| {
@@ -229,18 +297,28 @@ impl Inner {
                 }
             });
         }
+
         if has_failed && !has_records {
             self.client.runtime().sleep(BACKOFF).await;
         }
+
         self.change(|slots| slots.busy.remove(&Some(node)));
     }
 
     /// Whether `offset` is known to be below the start of the partition. Also looks for a new leader.
     async fn was_deleted(&self, at: &TopicPartition, offset: Offset) -> bool {
         let start = async {
-            self.client.refresh_metadata(std::slice::from_ref(at)).await?;
             self.client
-                .list_offsets(&at.topic, at.partition, OffsetSpec::Earliest, Isolation::ReadUncommitted)
+                .refresh_metadata(std::slice::from_ref(at))
+                .await?;
+
+            self.client
+                .list_offsets(
+                    &at.topic,
+                    at.partition,
+                    OffsetSpec::Earliest,
+                    Isolation::ReadUncommitted,
+                )
                 .await
         };
         matches!(self.client.runtime().timeout(LOOKUP_TIMEOUT, start).await, Ok(Ok(start)) if offset < start.offset)
@@ -265,14 +343,19 @@ pub(crate) struct Feed {
 impl Feed {
     /// The next result, if there is one. An error is not temporary.
     pub(crate) fn take(&self) -> Option<Result<FetchedBatches, ClientError>> {
-        let ready = self.inner.slots.with_now(|slots| slots.by_id.get_mut(&self.id)?.ready.take())?;
+        let ready = self
+            .inner
+            .slots
+            .with_now(|slots| slots.by_id.get_mut(&self.id)?.ready.take())?;
         self.inner.changed.notify_one();
         Some(ready)
     }
 
     /// The offset up to which the partition could be read at the last fetch.
     pub(crate) fn end(&self) -> Option<Offset> {
-        self.inner.slots.with_now(|slots| slots.by_id.get(&self.id)?.end)
+        self.inner
+            .slots
+            .with_now(|slots| slots.by_id.get(&self.id)?.end)
     }
 }
 

@@ -65,7 +65,11 @@ pub(crate) fn store_name(task: Option<&TaskId>, spec: &StoreSpec) -> String {
 }
 
 impl Instance {
-    pub(crate) fn job(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) -> Job {
+    pub(crate) fn job(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) -> Job {
         Job(self.runtime.spawn(Lane::Data, name, work))
     }
 
@@ -81,7 +85,9 @@ impl Instance {
             .ok()
             .and_then(|at: usize| Some((at, self.topology.subtopologies().get(at)?)));
         found.ok_or_else(|| {
-            StreamsError::Group(format!("the group has assigned task {task}, which is not in the topology"))
+            StreamsError::Group(format!(
+                "the group has assigned task {task}, which is not in the topology"
+            ))
         })
     }
 
@@ -104,10 +110,16 @@ impl Instance {
     pub(crate) async fn describe(&self, topics: &[TopicName]) -> Result<Cluster, ClientError> {
         let cluster = self.client.describe_topics(topics).await?;
         let has_changed = self.partitions.with_now(|known| {
-            let counts = cluster.topics.iter().map(|(topic, info)| (topic, info.partitions.len() as i32));
+            let counts = cluster
+                .topics
+                .iter()
+                .map(|(topic, info)| (topic, info.partitions.len() as i32));
+
             counts
                 .filter(|(topic, count)| {
-                    known.insert((*topic).clone(), *count).is_some_and(|old| old != *count)
+                    known
+                        .insert((*topic).clone(), *count)
+                        .is_some_and(|old| old != *count)
                 })
                 .count()
                 > 0
@@ -115,18 +127,23 @@ impl Instance {
         if has_changed {
             self.control.order(|orders| orders.topics_version += 1);
         }
+
         Ok(cluster)
     }
 
     pub(crate) fn partition_count(&self, topic: &TopicName) -> Option<i32> {
-        self.partitions.with_now(|known| known.get(topic).copied()).filter(|count| *count > 0)
+        self.partitions
+            .with_now(|known| known.get(topic).copied())
+            .filter(|count| *count > 0)
     }
 
     /// Notices topics that have got more partitions.
     pub(crate) async fn watch_topics(self: Arc<Instance>) {
         loop {
             self.runtime.sleep(METADATA_MAX_AGE).await;
-            let topics = self.partitions.with_now(|known| Vec::from_iter(known.keys().cloned()));
+            let topics = self
+                .partitions
+                .with_now(|known| Vec::from_iter(known.keys().cloned()));
             if let Err(error) = self.describe(&topics).await {
                 tracing::warn!("{error}");
             }
@@ -139,7 +156,9 @@ impl Instance {
             self.runtime.sleep(self.config.purge_interval).await;
             for (at, offset) in self.purgeable.with_now(take) {
                 if let Err(error) = self.client.delete_records(&[(at, offset)].into()).await {
-                    tracing::warn!("processed records stay until the next commit and purge: {error}");
+                    tracing::warn!(
+                        "processed records stay until the next commit and purge: {error}"
+                    );
                 }
             }
         }

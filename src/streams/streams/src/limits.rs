@@ -4,7 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{ClientError, ConfigSetting, Configured, ProduceError, TopicName, TransactionError};
+use milena_client::{
+    ClientError, ConfigSetting, Configured, ProduceError, TopicName, TransactionError,
+};
 use milena_streams_core::{LimitsByTopic, Subtopology, TopicLimits};
 use milena_types::ErrorCode;
 
@@ -17,9 +19,23 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 const RELOAD_INTERVAL_AFTER_SKIP: Duration = Duration::from_secs(2);
 
 fn limits_of(settings: &[ConfigSetting]) -> TopicLimits {
-    let text = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
-    let bytes = |name: &str| text(name).and_then(|text| text.parse().ok()).unwrap_or(usize::MAX);
-    let millis = |name: &str| text(name).and_then(|text| text.parse().ok()).unwrap_or(i64::MAX);
+    let text = |name: &str| {
+        settings
+            .iter()
+            .find(|setting| setting.name == name)?
+            .value
+            .as_deref()
+    };
+    let bytes = |name: &str| {
+        text(name)
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(usize::MAX)
+    };
+    let millis = |name: &str| {
+        text(name)
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(i64::MAX)
+    };
 
     let mut limits = TopicLimits::default();
     limits.max_message_bytes = bytes("max.message.bytes").min(bytes("segment.bytes"));
@@ -41,6 +57,7 @@ impl Instance {
         if self.config.on_production_error == Handler::Fail {
             return Ok(());
         }
+
         let topics = Vec::from_iter(part.internal_outputs().chain(&part.sinks));
         for topic in topics {
             if !self.limits().contains_key(topic) {
@@ -51,16 +68,25 @@ impl Instance {
     }
 
     async fn read_limits(&self, topic: &TopicName) -> Result<(), ClientError> {
-        let mut limits = match self.client.settings(Configured::Topic(topic.as_str())).await {
+        let mut limits = match self
+            .client
+            .settings(Configured::Topic(topic.as_str()))
+            .await
+        {
             Ok(settings) => limits_of(&settings),
             Err(error) if error.is_denied() => {
                 if !self.limits().contains_key(topic) {
                     tracing::warn!("a record that {topic} refuses may stop the instance: {error}");
                 }
+
                 let mut assumed = self.limits.with_now(|known| known.assumed);
+
                 // repartition topics are never compacted, and changelogs always have keys
-                assumed.is_compacted &=
-                    self.topology.subtopologies().iter().any(|part| part.sinks.contains(topic));
+                assumed.is_compacted &= self
+                    .topology
+                    .subtopologies()
+                    .iter()
+                    .any(|part| part.sinks.contains(topic));
                 assumed
             }
             Err(error) => return Err(error),
@@ -89,8 +115,9 @@ impl Instance {
         let mut loaded_at = self.runtime.clock.now();
         loop {
             self.runtime.sleep(RELOAD_INTERVAL_AFTER_SKIP).await;
-            let has_skipped =
-                self.reports.with_now(|reports| reports.totals().records.serialization_errors > 0);
+            let has_skipped = self
+                .reports
+                .with_now(|reports| reports.totals().records.serialization_errors > 0);
             if has_skipped || self.runtime.clock.now().since(loaded_at) >= RELOAD_INTERVAL {
                 self.reload_limits().await;
                 loaded_at = self.runtime.clock.now();
@@ -100,20 +127,30 @@ impl Instance {
 
     /// If `error` says that a broker has refused a record, the limits were wrong. Returns whether they have changed
     /// since `used`, so that the next attempt may skip the record.
-    pub(crate) async fn learn_from_refusal(&self, error: &StreamsError, used: &LimitsByTopic) -> bool {
-        let StreamsError::Write(TransactionError::Produce(ProduceError::Refused { code, message, .. })) =
-            error
+    pub(crate) async fn learn_from_refusal(
+        &self,
+        error: &StreamsError,
+        used: &LimitsByTopic,
+    ) -> bool {
+        let StreamsError::Write(TransactionError::Produce(ProduceError::Refused {
+            code,
+            message,
+            ..
+        })) = error
         else {
             return false;
         };
         // A topic that validates schemas answers with INVALID_RECORD too, and it does accept null keys.
-        let blames_compaction =
-            message.as_ref().is_some_and(|text| text.to_lowercase().contains("compacted"));
+        let blames_compaction = message
+            .as_ref()
+            .is_some_and(|text| text.to_lowercase().contains("compacted"));
 
         let default = TopicLimits::of_default_topic();
         let mut assumed = self.limits.with_now(|known| known.assumed);
         match code {
-            ErrorCode::InvalidTimestamp => assumed.timestamp_after_max_ms = default.timestamp_after_max_ms,
+            ErrorCode::InvalidTimestamp => {
+                assumed.timestamp_after_max_ms = default.timestamp_after_max_ms
+            }
             ErrorCode::InvalidRecord => assumed.is_compacted |= blames_compaction,
             ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => {
                 assumed.max_message_bytes = default.max_message_bytes;

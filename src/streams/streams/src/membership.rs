@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{
-    Client, ClientError, GroupMetadata, StreamsAssignment, StreamsMember, StreamsMemberConfig, StreamsStatus,
-    Tasks,
+    Client, ClientError, GroupMetadata, StreamsAssignment, StreamsMember, StreamsMemberConfig,
+    StreamsStatus, Tasks,
 };
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Shared, Task};
@@ -61,7 +61,8 @@ impl Membership {
         config: StreamsMemberConfig,
         thread: &Arc<Notify>,
     ) -> Membership {
-        let (standing, changed) = (instance.runtime.shared(Standing::default()), Arc::new(Notify::new()));
+        let standing = instance.runtime.shared(Standing::default());
+        let changed = Arc::new(Notify::new());
         let heartbeats = Heartbeats {
             instance: instance.clone(),
             client: client.clone(),
@@ -74,12 +75,19 @@ impl Membership {
             last_change: instance.runtime.clock.now(),
             missing_since: None,
         };
-        let task = instance.runtime.spawn(Lane::Control, "streams-heartbeat", heartbeats.run());
-        Membership { standing, changed, task }
+        let task = instance
+            .runtime
+            .spawn(Lane::Control, "streams-heartbeat", heartbeats.run());
+        Membership {
+            standing,
+            changed,
+            task,
+        }
     }
 
     pub(crate) fn has_news(&self) -> bool {
-        self.standing.with_now(|standing| standing.is_new || standing.is_lost)
+        self.standing
+            .with_now(|standing| standing.is_new || standing.is_lost)
     }
 
     /// The membership with which to commit.
@@ -88,7 +96,8 @@ impl Membership {
     }
 
     pub(crate) fn set_busy(&self, since: Option<Instant>) {
-        self.standing.with_now(|standing| standing.busy_since = since);
+        self.standing
+            .with_now(|standing| standing.busy_since = since);
     }
 
     /// The tasks to run from now on; `None` means none, until the group has settled. The thread has committed its
@@ -97,17 +106,21 @@ impl Membership {
         let (assigned, has_changed) = self.standing.with_now(|standing| {
             let running = standing.assigned.clone().unwrap_or_default();
             let has_changed = standing.is_lost || running != standing.running;
-            (standing.running, standing.is_new, standing.is_lost) = (running, false, false);
+            standing.running = running;
+            standing.is_new = false;
+            standing.is_lost = false;
             (standing.assigned.clone(), has_changed)
         });
         if has_changed {
             self.changed.notify_one();
         }
+
         assigned
     }
 
     pub(crate) async fn leave(self) {
-        self.standing.with_now(|standing| standing.is_leaving = true);
+        self.standing
+            .with_now(|standing| standing.is_leaving = true);
         self.changed.notify_one();
         self.task.join().await;
     }
@@ -135,9 +148,11 @@ impl Heartbeats {
             // a change is reported before the pause is over
             _ = runtime.timeout(pause, self.changed.notified()).await;
         }
+
         if self.instance.control.orders().stays_in_group {
             return;
         }
+
         // if the request is lost, the session ends later
         if let Ok(Err(error)) = runtime.timeout(LEAVE_TIMEOUT, self.member.leave()).await {
             tracing::warn!("the group was not told that this member leaves: {error}");
@@ -146,20 +161,26 @@ impl Heartbeats {
 
     /// Sends a heartbeat if the thread is well. Returns the time until the next.
     async fn beat(&mut self) -> Duration {
-        let (now, limit) = (self.instance.runtime.clock.now(), self.instance.config.max_poll_interval);
+        let now = self.instance.runtime.clock.now();
+        let limit = self.instance.config.max_poll_interval;
         let (running, is_silent) = self.standing.with_now(|standing| {
-            let is_stuck = standing.busy_since.is_some_and(|since| now.since(since) > limit);
+            let is_stuck = standing
+                .busy_since
+                .is_some_and(|since| now.since(since) > limit);
             (standing.running.clone(), standing.is_lost || is_stuck)
         });
         if is_silent {
             return EAGER_INTERVAL;
         }
+
         let answer = self.member.heartbeat(&running).await;
         self.may_have_missed |=
             answer.is_err() || self.instance.runtime.clock.now().since(now) > REPEATED_AFTER;
+
         match answer {
             Ok(answer) => {
-                let (tasks, pause) = (answer.tasks.clone(), self.answered(answer));
+                let tasks = answer.tasks.clone();
+                let pause = self.answered(answer);
                 if self.may_have_missed {
                     self.check_assignment(&tasks).await;
                 }
@@ -175,12 +196,25 @@ impl Heartbeats {
     /// Joins again if the coordinator has assigned other tasks than `known`.
     async fn check_assignment(&mut self, known: &Tasks) {
         let groups = [self.config.group.clone()];
-        let described =
-            self.instance.runtime.timeout(CHECK_TIMEOUT, self.client.describe_streams_groups(&groups)).await;
-        let (Ok(Ok(mut described)), Some(member)) = (described, self.member.group_metadata()) else { return };
-        let Some(Ok(group)) = described.remove(&member.group) else { return };
+        let described = self
+            .instance
+            .runtime
+            .timeout(CHECK_TIMEOUT, self.client.describe_streams_groups(&groups))
+            .await;
+        let (Ok(Ok(mut described)), Some(member)) = (described, self.member.group_metadata())
+        else {
+            return;
+        };
+        let Some(Ok(group)) = described.remove(&member.group) else {
+            return;
+        };
+
         self.may_have_missed = false;
-        if group.members.get(&member.member_id).is_some_and(|described| described.tasks != *known) {
+        if group
+            .members
+            .get(&member.member_id)
+            .is_some_and(|described| described.tasks != *known)
+        {
             tracing::warn!("an assignment was lost on its way, so the member joins again");
             self.member = StreamsMember::new(&self.client, self.config.clone());
             self.lose_tasks();
@@ -188,8 +222,9 @@ impl Heartbeats {
     }
 
     fn lose_tasks(&self) {
-        self.standing
-            .with_now(|standing| (standing.assigned, standing.member, standing.is_lost) = (None, None, true));
+        self.standing.with_now(|standing| {
+            (standing.assigned, standing.member, standing.is_lost) = (None, None, true)
+        });
         self.thread.notify_one();
     }
 
@@ -198,25 +233,36 @@ impl Heartbeats {
         if let Err(error) = self.check_statuses(&answer, now) {
             self.instance.control.fail(error);
         }
+
         let is_settled = answer.statuses.is_empty() || answer.tasks != Tasks::default();
-        let (assigned, member) = (is_settled.then_some(answer.tasks), self.member.group_metadata());
+        let assigned = is_settled.then_some(answer.tasks);
+        let member = self.member.group_metadata();
         self.standing.with_now(|standing| {
             if standing.member != member || !is_settled {
                 self.last_change = now;
             }
+
             standing.member = member;
             if standing.assigned != assigned {
-                (standing.assigned, standing.is_new, self.last_change) = (assigned, true, now);
+                standing.assigned = assigned;
+                standing.is_new = true;
+                self.last_change = now;
                 self.thread.notify_one();
             }
         });
-        match now.since(self.last_change) < EAGER_SPAN {
-            true => answer.heartbeat_interval.min(EAGER_INTERVAL),
-            false => answer.heartbeat_interval,
+
+        if now.since(self.last_change) < EAGER_SPAN {
+            answer.heartbeat_interval.min(EAGER_INTERVAL)
+        } else {
+            answer.heartbeat_interval
         }
     }
 
-    fn check_statuses(&mut self, answer: &StreamsAssignment, now: Instant) -> Result<(), StreamsError> {
+    fn check_statuses(
+        &mut self,
+        answer: &StreamsAssignment,
+        now: Instant,
+    ) -> Result<(), StreamsError> {
         let missing_since = self.missing_since.take();
         for (status, detail) in &answer.statuses {
             match status {
@@ -230,6 +276,7 @@ impl Heartbeats {
                     if missing_since.is_none() {
                         tracing::info!("the group waits for topics: {detail}");
                     }
+
                     if now.since(*self.missing_since.insert(missing_since.unwrap_or(now)))
                         > MISSING_TOPICS_MAX
                     {
@@ -239,6 +286,7 @@ impl Heartbeats {
                 _ => {}
             }
         }
+
         Ok(())
     }
 
@@ -248,21 +296,27 @@ impl Heartbeats {
         if is_removed {
             self.lose_tasks();
         }
+
         if (is_removed && error.code() != Some(ErrorCode::FencedInstanceId))
             || crate::error::is_temporary(&error)
         {
             return tracing::warn!("{error}");
         }
+
         let advice = match error.code() {
             Some(ErrorCode::UnsupportedVersion) | None => {
                 "; streams groups need Milena, or Apache Kafka 4.2 or newer"
             }
-            Some(ErrorCode::GroupIdNotFound) => "; a group of another type has this id and still has members",
+            Some(ErrorCode::GroupIdNotFound) => {
+                "; a group of another type has this id and still has members"
+            }
             Some(ErrorCode::InvalidRequest) => {
                 "; after a change of the topology, reset the application or give it a new id"
             }
             _ => "",
         };
-        self.instance.control.fail(StreamsError::Group(format!("{error}{advice}")));
+        self.instance
+            .control
+            .fail(StreamsError::Group(format!("{error}{advice}")));
     }
 }

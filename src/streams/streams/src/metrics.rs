@@ -111,15 +111,23 @@ impl Reports {
 
     /// The sums of all threads.
     pub(crate) fn totals(&self) -> Metrics {
-        let mut metrics = Metrics { restored: self.restored, ..Metrics::default() };
+        let mut metrics = Metrics {
+            restored: self.restored,
+            ..Metrics::default()
+        };
         metrics.records.deserialization_errors = self.unparsed;
+
         for thread in &self.threads {
             metrics.tasks.extend(thread.tasks.clone());
             metrics.records += thread.retired;
-            thread.tasks.values().for_each(|task| metrics.records += task.records);
+            thread
+                .tasks
+                .values()
+                .for_each(|task| metrics.records += task.records);
             metrics.commits += thread.commits;
             metrics.aborts += thread.aborts;
         }
+
         metrics
     }
 }

@@ -59,7 +59,10 @@ impl Streams {
         let name = &view.spec().name;
         let partition = self.partition_of(name, &view.partition_key(key)?).await?;
         match self.store(name, partition)? {
-            Some(local) => Ok(Lookup::Local { value: view.get(local.store(), key).await?, role: local.role }),
+            Some(local) => Ok(Lookup::Local {
+                value: view.get(local.store(), key).await?,
+                role: local.role,
+            }),
             None => self.holders(name, partition).await.map(Lookup::Elsewhere),
         }
     }
@@ -67,13 +70,25 @@ impl Streams {
     /// The partition of `store` for a key, given as the `partition_key` of a view. The input of the store must be
     /// partitioned by Kafka's default hash.
     pub async fn partition_of(&self, store: &str, partition_key: &[u8]) -> Result<i32, QueryError> {
-        let (Some(subtopology), _) = self.find_store(store)? else { return Ok(0) };
+        let (Some(subtopology), _) = self.find_store(store)? else {
+            return Ok(0);
+        };
+
         let sources = &self.topology().subtopologies()[subtopology].sources;
-        let counts = || sources.iter().map(|source| self.instance.partition_count(&source.topic));
+        let counts = || {
+            sources
+                .iter()
+                .map(|source| self.instance.partition_count(&source.topic))
+        };
+
         if counts().any(|count| count.is_none()) {
             let topics = Vec::from_iter(sources.iter().map(|source| source.topic.clone()));
-            self.instance.describe(&topics).await.map_err(|error| QueryError(error.to_string()))?;
+            self.instance
+                .describe(&topics)
+                .await
+                .map_err(|error| QueryError(error.to_string()))?;
         }
+
         let count = counts()
             .flatten()
             .max()
@@ -87,13 +102,21 @@ impl Streams {
         let task = subtopology.map(|subtopology| task_id(subtopology, partition));
         let local = self.instance.state.find(&store_name(task.as_ref(), spec));
         Ok(local.and_then(|local| {
-            Some(StorePartition { partition, role: local.role()?, view: View::committed(local) })
+            Some(StorePartition {
+                partition,
+                role: local.role()?,
+                view: View::committed(local),
+            })
         }))
     }
 
     /// All partitions of `store` that this instance has.
     pub fn stores(&self, store: &str) -> Result<Vec<StorePartition>, QueryError> {
-        let partitions = match self.find_store(store)?.0.map(|subtopology| subtopology.to_string()) {
+        let partitions = match self
+            .find_store(store)?
+            .0
+            .map(|subtopology| subtopology.to_string())
+        {
             Some(id) => self
                 .metrics()
                 .tasks
@@ -103,18 +126,29 @@ impl Streams {
                 .collect(),
             None => vec![0],
         };
-        partitions.into_iter().filter_map(|partition| self.store(store, partition).transpose()).collect()
+
+        partitions
+            .into_iter()
+            .filter_map(|partition| self.store(store, partition).transpose())
+            .collect()
     }
 
     /// Asks the group's coordinator which instances have a partition of `store`. Each instance has a global table.
     pub async fn holders(&self, store: &str, partition: i32) -> Result<Holders, QueryError> {
-        let mut holders = Holders { partition, active: None, standbys: Vec::new() };
-        let (Some(subtopology), _) = self.find_store(store)? else {
-            return Ok(Holders { active: self.instance.config.endpoint.clone(), ..holders });
+        let mut holders = Holders {
+            partition,
+            active: None,
+            standbys: Vec::new(),
         };
-        let (task, failed) = (task_id(subtopology, partition), |error: milena_client::ClientError| {
-            QueryError(error.to_string())
-        });
+        let (Some(subtopology), _) = self.find_store(store)? else {
+            return Ok(Holders {
+                active: self.instance.config.endpoint.clone(),
+                ..holders
+            });
+        };
+
+        let task = task_id(subtopology, partition);
+        let failed = |error: milena_client::ClientError| QueryError(error.to_string());
         for group in self
             .instance
             .client
@@ -131,19 +165,29 @@ impl Streams {
                 }
             }
         }
+
         Ok(holders)
     }
 
     /// The store with this name, and its subtopology unless it is global.
     fn find_store(&self, name: &str) -> Result<(Option<usize>, &StoreSpec), QueryError> {
         let parts = self.topology().subtopologies().iter().enumerate();
-        let own = parts.flat_map(|(index, part)| part.stores.iter().map(move |spec| (Some(index), spec)));
-        let mut all = own.chain(self.topology().global_stores().iter().map(|spec| (None, spec)));
+        let own =
+            parts.flat_map(|(index, part)| part.stores.iter().map(move |spec| (Some(index), spec)));
+        let mut all = own.chain(
+            self.topology()
+                .global_stores()
+                .iter()
+                .map(|spec| (None, spec)),
+        );
         all.find(|(_, spec)| spec.name == name)
             .ok_or_else(|| QueryError(format!("the topology has no store {name}")))
     }
 }
 
 fn task_id(subtopology: usize, partition: i32) -> TaskId {
-    TaskId { subtopology: subtopology.to_string(), partition: PartitionIndex(partition) }
+    TaskId {
+        subtopology: subtopology.to_string(),
+        partition: PartitionIndex(partition),
+    }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use milena_client::{
-    Client, ClientError, CommittedOffset, CommittedOffsets, Isolation, OffsetSpec, TopicName, TopicPartition,
+    Client, ClientError, CommittedOffset, CommittedOffsets, Isolation, OffsetSpec, TopicName,
+    TopicPartition,
 };
 use milena_runtime::BoxFuture;
 use milena_types::ErrorCode;
@@ -38,44 +39,70 @@ impl Reset {
     }
 
     async fn find_changes(client: &Client, application: &str) -> Result<Reset, StreamsError> {
-        let described = client.describe_streams_groups(&[application]).await?.remove(application);
-        let group =
-            match described.ok_or_else(|| ClientError::Incomplete("describing the group".to_owned()))? {
-                Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
-                    return Err(StreamsError::Group(format!("there is no streams group {application:?}")));
-                }
-                group => group?,
-            };
+        let described = client
+            .describe_streams_groups(&[application])
+            .await?
+            .remove(application);
+
+        let group = match described
+            .ok_or_else(|| ClientError::Incomplete("describing the group".to_owned()))?
+        {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
+                return Err(StreamsError::Group(format!(
+                    "there is no streams group {application:?}"
+                )));
+            }
+            group => group?,
+        };
+
         if !group.members.is_empty() {
             return Err(StreamsError::Group(format!(
                 "application {application:?} still has members: stop all instances, and wait for the session timeout of those that crashed"
             )));
         }
+
         let parts = || group.topology.values();
-        let sources: BTreeSet<&str> = parts().flat_map(|part| &part.sources).map(String::as_str).collect();
-        let internal = parts().flat_map(|part| part.changelogs.keys().chain(part.repartition_sources.keys()));
+        let sources: BTreeSet<&str> = parts()
+            .flat_map(|part| &part.sources)
+            .map(String::as_str)
+            .collect();
+        let internal = parts().flat_map(|part| {
+            part.changelogs
+                .keys()
+                .chain(part.repartition_sources.keys())
+        });
+
         // a source topic may serve as a changelog
-        let is_own = |name: &&str| !sources.contains(name) && name.starts_with(&format!("{application}-"));
+        let is_own =
+            |name: &&str| !sources.contains(name) && name.starts_with(&format!("{application}-"));
         let internal: BTreeSet<&str> = internal.map(String::as_str).filter(is_own).collect();
-        let (mut internal_topics, mut inputs) = (Vec::new(), BTreeSet::new());
+
+        let mut internal_topics = Vec::new();
+        let mut inputs = BTreeSet::new();
         for (topic, info) in client.list_topics().await?.topics {
             if internal.contains(topic.as_str()) {
                 internal_topics.push(topic);
             } else if sources.contains(topic.as_str()) {
-                inputs.extend(
-                    info.partitions
-                        .into_keys()
-                        .map(|partition| TopicPartition { topic: topic.clone(), partition }),
-                );
+                inputs.extend(info.partitions.into_keys().map(|partition| TopicPartition {
+                    topic: topic.clone(),
+                    partition,
+                }));
             }
         }
+
         let mut offsets = CommittedOffsets::new();
-        for (at, start) in
-            client.partition_offsets(&inputs, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?
+        for (at, start) in client
+            .partition_offsets(&inputs, OffsetSpec::Earliest, Isolation::ReadUncommitted)
+            .await?
         {
             offsets.insert(at, CommittedOffset::new(start?.offset));
         }
-        Ok(Reset { application: application.to_owned(), internal_topics, offsets })
+
+        Ok(Reset {
+            application: application.to_owned(),
+            internal_topics,
+            offsets,
+        })
     }
 
     /// Deletes the internal topics and the group with its topology, and commits the offsets. After an error, call it
@@ -93,16 +120,28 @@ impl Reset {
             Err(error) if error.code() != Some(gone) => Err(error),
             _ => Ok(()),
         };
+
         // the group is the only list of these topics, so it goes last
         if !self.internal_topics.is_empty() {
             for deleted in client.delete_topics(&self.internal_topics).await? {
                 unless_gone(deleted.result, ErrorCode::UnknownTopicOrPartition)?;
             }
         }
-        for deleted in client.delete_groups(&[&self.application]).await?.into_values() {
+
+        for deleted in client
+            .delete_groups(&[&self.application])
+            .await?
+            .into_values()
+        {
             unless_gone(deleted, ErrorCode::GroupIdNotFound)?;
         }
-        let refused = client.alter_offsets(&self.application, &self.offsets).await?;
-        refused.into_iter().next().map_or(Ok(()), |(_, error)| Err(error.into()))
+
+        let refused = client
+            .alter_offsets(&self.application, &self.offsets)
+            .await?;
+        refused
+            .into_iter()
+            .next()
+            .map_or(Ok(()), |(_, error)| Err(error.into()))
     }
 }

@@ -62,33 +62,50 @@ impl Streams {
         off_lane: Option<OffLane>,
     ) -> Result<Streams, StreamsError> {
         config.check()?;
-        let (runtime, budget) = (client.runtime(), config.budget());
+        let runtime = client.runtime();
+        let budget = config.budget();
+
         let client = if config.security.is_empty() {
             client.with_own_connections()
         } else {
             let security = config.security.load(runtime).await;
-            client.with_other_security(security.map_err(|error| StreamsError::Config(error.to_string()))?)
+            client.with_other_security(
+                security.map_err(|error| StreamsError::Config(error.to_string()))?,
+            )
         };
         topics::check(&client, &topology, &config).await?;
         if let Some(count) = config.standby_replicas {
             topics::set_standby_replicas(&client, topology.application_id(), count).await?;
         }
+
         let options = StateOptions {
-            path: format!("{}/{}", config.state_dir.trim_end_matches('/'), topology.application_id()),
+            path: format!(
+                "{}/{}",
+                config.state_dir.trim_end_matches('/'),
+                topology.application_id()
+            ),
             table_bytes: budget.tables,
             index_bytes: budget.indexes,
             save_interval: config.save_interval,
             cleanup_delay: config.cleanup_delay,
         };
+
         // a topology with only global tables has no tasks
-        let threads = if topology.subtopologies().is_empty() { 0 } else { config.threads };
+        let threads = if topology.subtopologies().is_empty() {
+            0
+        } else {
+            config.threads
+        };
+
         let control = Arc::new(Control::new(runtime));
         let instance = Arc::new(Instance {
             runtime: runtime.clone(),
             state: State::open(runtime, &control, options).await?,
             changelogs: Fetcher::start(&client, budget.changelogs),
-            reports: runtime
-                .shared(Reports { threads: vec![ThreadReport::default(); threads], ..Reports::default() }),
+            reports: runtime.shared(Reports {
+                threads: vec![ThreadReport::default(); threads],
+                ..Reports::default()
+            }),
             partitions: runtime.shared(BTreeMap::new()),
             limits: runtime.shared(KnownLimits::default()),
             purgeable: runtime.shared(BTreeMap::new()),
@@ -98,9 +115,17 @@ impl Streams {
             budget,
             control,
         });
+
         let has_ended = runtime.shared(false);
-        runtime.spawn(Lane::Data, "streams", run(instance.clone(), threads, off_lane, has_ended.clone()));
-        Ok(Streams { instance, has_ended })
+        runtime.spawn(
+            Lane::Data,
+            "streams",
+            run(instance.clone(), threads, off_lane, has_ended.clone()),
+        );
+        Ok(Streams {
+            instance,
+            has_ended,
+        })
     }
 
     /// The topology that it runs.
@@ -110,11 +135,13 @@ impl Streams {
 
     /// What it is doing.
     pub fn status(&self) -> Status {
-        let (orders, globals) = (self.instance.control.orders(), self.topology().global_stores().len());
+        let orders = self.instance.control.orders();
+        let globals = self.topology().global_stores().len();
         let is_running = self
             .instance
             .reports
             .with_now(|reports| reports.is_running() && reports.loaded_globals == globals);
+
         match orders {
             _ if orders.is_stopping => Status::Stopped,
             _ if !is_running => Status::Rebalancing,
@@ -125,8 +152,8 @@ impl Streams {
 
     /// Its tasks, stores and counters.
     pub fn metrics(&self) -> Metrics {
-        let (totals, state) =
-            (self.instance.reports.with_now(|reports| reports.totals()), &self.instance.state);
+        let totals = self.instance.reports.with_now(|reports| reports.totals());
+        let state = &self.instance.state;
         Metrics {
             status: self.status(),
             stores: state.metrics(),
@@ -137,49 +164,72 @@ impl Streams {
 
     /// Waits until the tasks that it has for now are restored, or until it fails.
     pub async fn until_running(&self) -> Result<(), StreamsError> {
-        self.instance.control.changed.until(|| self.status() != Status::Rebalancing).await;
+        self.instance
+            .control
+            .changed
+            .until(|| self.status() != Status::Rebalancing)
+            .await;
         self.instance.control.outcome()
     }
 
     /// Waits until the instance has stopped, and returns its failure if it had one. The wait can be cancelled.
     pub async fn until_stopped(&self) -> Result<(), StreamsError> {
-        self.instance.control.changed.until(|| self.has_ended.with_now(|has_ended| *has_ended)).await;
+        self.instance
+            .control
+            .changed
+            .until(|| self.has_ended.with_now(|has_ended| *has_ended))
+            .await;
         self.instance.control.outcome()
     }
 
     /// Stops processing and punctuation, within a few milliseconds of work. What was processed is committed. The
     /// instance keeps its tasks, restores stores and answers queries.
     pub fn pause(&self) {
-        self.instance.control.order(|orders| orders.is_paused = true);
+        self.instance
+            .control
+            .order(|orders| orders.is_paused = true);
     }
 
     /// Ends a pause.
     pub fn resume(&self) {
-        self.instance.control.order(|orders| orders.is_paused = false);
+        self.instance
+            .control
+            .order(|orders| orders.is_paused = false);
     }
 
     /// Commits, leaves the group, saves the stores and releases the state directory. Fails if the instance has failed,
     /// or its last commit does. Without a reachable broker, this takes a few times the client's `api_timeout`.
     pub async fn close(&self) -> Result<(), StreamsError> {
-        self.instance.control.order(|orders| orders.is_stopping = true);
+        self.instance
+            .control
+            .order(|orders| orders.is_stopping = true);
         self.until_stopped().await
     }
 
     /// Like [`Streams::close`], but its tasks wait for an instance with the same state directory until the group's
     /// session timeout. So a restart moves no task and restores nothing.
     pub async fn close_for_restart(&self) -> Result<(), StreamsError> {
-        self.instance.control.order(|orders| orders.stays_in_group |= !orders.is_stopping);
+        self.instance
+            .control
+            .order(|orders| orders.stays_in_group |= !orders.is_stopping);
         self.close().await
     }
 }
 
 impl Drop for Streams {
     fn drop(&mut self) {
-        self.instance.control.order(|orders| orders.is_stopping = true);
+        self.instance
+            .control
+            .order(|orders| orders.is_stopping = true);
     }
 }
 
-async fn run(instance: Arc<Instance>, threads: usize, off_lane: Option<OffLane>, has_ended: Shared<bool>) {
+async fn run(
+    instance: Arc<Instance>,
+    threads: usize,
+    off_lane: Option<OffLane>,
+    has_ended: Shared<bool>,
+) {
     let mut jobs = vec![
         instance.job("streams-purge", instance.clone().purge()),
         instance.job("streams-topics", instance.clone().watch_topics()),
@@ -187,24 +237,32 @@ async fn run(instance: Arc<Instance>, threads: usize, off_lane: Option<OffLane>,
     if instance.config.on_production_error == Handler::Continue {
         jobs.push(instance.job("streams-limits", instance.clone().watch_limits()));
     }
+
     for spec in instance.topology.global_stores() {
-        jobs.push(instance.job("streams-global", restore::follow_global(instance.clone(), spec.clone())));
+        jobs.push(instance.job(
+            "streams-global",
+            restore::follow_global(instance.clone(), spec.clone()),
+        ));
     }
+
     let start = |number| {
         let thread = thread::run(instance.clone(), number);
         let off_lane = off_lane.clone();
-        instance.runtime.spawn(Lane::Data, "streams-thread", async move {
-            match off_lane {
-                Some(off_lane) => off_lane.drive(thread).await,
-                None => thread.await,
-            }
-        })
+        instance
+            .runtime
+            .spawn(Lane::Data, "streams-thread", async move {
+                match off_lane {
+                    Some(off_lane) => off_lane.drive(thread).await,
+                    None => thread.await,
+                }
+            })
     };
     let threads: Vec<_> = (1..=threads).map(start).collect();
     instance.control.until_stopping().await;
     for thread in threads {
         thread.join().await;
     }
+
     drop(jobs);
     instance.state.close().await;
     has_ended.with_now(|has_ended| *has_ended = true);

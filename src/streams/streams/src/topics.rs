@@ -28,35 +28,61 @@ pub(crate) fn for_group(topology: &Topology, config: &StreamsConfig) -> StreamsT
         replication_factor: config.replication_factor,
         configs: configs.clone(),
     };
+
     let names = |topics: &BTreeSet<TopicName>| topics.iter().map(TopicName::to_string).collect();
     let describe = |part: &Subtopology| {
         let mut told = milena_client::Subtopology::default();
         for source in &part.sources {
             match &source.repartition {
-                Some(how) => drop(
-                    told.repartition_sources
-                        .insert(source.topic.to_string(), internal(how.partitions, &how.configs)),
-                ),
+                Some(how) => drop(told.repartition_sources.insert(
+                    source.topic.to_string(),
+                    internal(how.partitions, &how.configs),
+                )),
                 None => drop(told.sources.insert(source.topic.to_string())),
             }
         }
-        let changelogs = part.stores.iter().filter_map(|store| store.changelog.as_ref());
-        told.changelogs =
-            changelogs.map(|log| (log.topic.to_string(), internal(None, &log.configs))).collect();
+
+        let changelogs = part
+            .stores
+            .iter()
+            .filter_map(|store| store.changelog.as_ref());
+        told.changelogs = changelogs
+            .map(|log| (log.topic.to_string(), internal(None, &log.configs)))
+            .collect();
         told.repartition_sinks = names(&part.repartition_sinks);
         told.copartitioned = part.copartitioned.iter().map(names).collect();
         told
     };
-    topology.subtopologies().iter().enumerate().map(|(id, part)| (id.to_string(), describe(part))).collect()
+
+    topology
+        .subtopologies()
+        .iter()
+        .enumerate()
+        .map(|(id, part)| (id.to_string(), describe(part)))
+        .collect()
 }
 
 /// The topics that the user creates.
 fn user_topics(topology: &Topology, config: &StreamsConfig) -> BTreeSet<TopicName> {
     let parts = topology.subtopologies();
-    let sources = parts.iter().flat_map(|part| &part.sources).filter(|source| source.repartition.is_none());
-    let globals = topology.global_stores().iter().filter_map(|store| Some(&store.changelog.as_ref()?.topic));
-    let sinks = parts.iter().flat_map(|part| &part.sinks).chain(&config.dead_letter_topic);
-    sources.map(|source| &source.topic).chain(globals).chain(sinks).cloned().collect()
+    let sources = parts
+        .iter()
+        .flat_map(|part| &part.sources)
+        .filter(|source| source.repartition.is_none());
+    let globals = topology
+        .global_stores()
+        .iter()
+        .filter_map(|store| Some(&store.changelog.as_ref()?.topic));
+    let sinks = parts
+        .iter()
+        .flat_map(|part| &part.sinks)
+        .chain(&config.dead_letter_topic);
+    sources
+        .map(|source| &source.topic)
+        .chain(globals)
+        .chain(sinks)
+        .cloned()
+        .collect()
 }
 
 /// Fails if a topic that the user has to create is missing, or if joined topics differ in their partitions.
@@ -65,37 +91,59 @@ pub(crate) async fn check(
     topology: &Topology,
     config: &StreamsConfig,
 ) -> Result<(), StreamsError> {
-    let (mut missing, mut counts) = (user_topics(topology, config), BTreeMap::new());
+    let mut missing = user_topics(topology, config);
+    let mut counts = BTreeMap::new();
     for attempt in 0..LOOKUPS {
         if attempt > 0 && !missing.is_empty() {
             client.runtime().sleep(BACKOFF).await;
         }
+
         for topic in missing.clone() {
             match client.describe_topics(std::slice::from_ref(&topic)).await {
-                Ok(cluster) => counts
-                    .extend(cluster.topics.into_iter().map(|(name, info)| (name, info.partitions.len()))),
+                Ok(cluster) => counts.extend(
+                    cluster
+                        .topics
+                        .into_iter()
+                        .map(|(name, info)| (name, info.partitions.len())),
+                ),
                 Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
                 Err(error) => return Err(error.into()),
             }
         }
+
         missing.retain(|topic| !counts.contains_key(topic));
     }
+
     if !missing.is_empty() {
         let names = Vec::from_iter(missing.iter().map(TopicName::as_str)).join(", ");
         return Err(StreamsError::Topics(format!(
             "the application needs topics that do not exist; create them first: {names}"
         )));
     }
-    for joined in topology.subtopologies().iter().flat_map(|part| &part.copartitioned) {
-        let known: Vec<_> = joined.iter().filter_map(|topic| Some((topic, counts.get(topic)?))).collect();
+
+    for joined in topology
+        .subtopologies()
+        .iter()
+        .flat_map(|part| &part.copartitioned)
+    {
+        let known: Vec<_> = joined
+            .iter()
+            .filter_map(|topic| Some((topic, counts.get(topic)?)))
+            .collect();
+
         if known.windows(2).any(|pair| pair[0].1 != pair[1].1) {
-            let counts =
-                Vec::from_iter(known.iter().map(|(topic, count)| format!("{topic} has {count}"))).join(", ");
+            let counts = Vec::from_iter(
+                known
+                    .iter()
+                    .map(|(topic, count)| format!("{topic} has {count}")),
+            )
+            .join(", ");
             return Err(StreamsError::Topics(format!(
                 "joined topics need the same number of partitions, but {counts}; repartition one side before the join"
             )));
         }
     }
+
     Ok(())
 }
 
@@ -109,14 +157,27 @@ pub(crate) async fn set_standby_replicas(
     let resource = AlterConfigsResource {
         resource_type: GROUP_RESOURCE,
         resource_name: Str::copy_from(group),
-        configs: vec![AlterableConfig { name: Str::from_static(STANDBY_KEY), value, ..Default::default() }],
+        configs: vec![AlterableConfig {
+            name: Str::from_static(STANDBY_KEY),
+            value,
+            ..Default::default()
+        }],
         ..Default::default()
     };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
+
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        ..Default::default()
+    };
+
     let what = || format!("setting {STANDBY_KEY} of group {group:?} to num.standby.replicas");
     let attempt = || async {
         let reply = client.any_connection().await?.call(&request).await?;
-        let answer = reply.responses.first().ok_or_else(|| ClientError::Incomplete(what()))?;
+        let answer = reply
+            .responses
+            .first()
+            .ok_or_else(|| ClientError::Incomplete(what()))?;
+
         match ErrorCode::from_wire(answer.error_code).unwrap_or(ErrorCode::UnknownServerError) {
             ErrorCode::None => Ok(()),
             code => Err(ClientError::Api {
@@ -126,6 +187,7 @@ pub(crate) async fn set_standby_replicas(
             }),
         }
     };
+
     let until = client.runtime().clock.now().after(STANDBY_PATIENCE);
     loop {
         match attempt().await {

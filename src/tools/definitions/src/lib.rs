@@ -1,6 +1,9 @@
 //! Parses Kafka's message definitions, which are JSON files. Missing parts get the same defaults as in
 //! Kafka's own parser.
-#![allow(missing_docs, reason = "fields and types have the names that they have in the definitions")]
+#![allow(
+    missing_docs,
+    reason = "fields and types have the names that they have in the definitions"
+)]
 
 use serde_json::Value;
 
@@ -20,17 +23,30 @@ impl Versions {
 
     /// Parses `none`, `3`, `3+` or `3-5`.
     pub fn parse(text: &str) -> Result<Versions, String> {
-        let number =
-            |part: &str| part.parse::<i16>().map_err(|_| format!("`{text}` is not a range of versions"));
+        let number = |part: &str| {
+            part.parse::<i16>()
+                .map_err(|_| format!("`{text}` is not a range of versions"))
+        };
         if text == "none" {
             return Ok(Versions::NONE);
         }
+
         if let Some(low) = text.strip_suffix('+') {
-            return Ok(Versions { low: number(low)?, high: i16::MAX });
+            return Ok(Versions {
+                low: number(low)?,
+                high: i16::MAX,
+            });
         }
+
         match text.split_once('-') {
-            Some((low, high)) => Ok(Versions { low: number(low)?, high: number(high)? }),
-            None => Ok(Versions { low: number(text)?, high: number(text)? }),
+            Some((low, high)) => Ok(Versions {
+                low: number(low)?,
+                high: number(high)?,
+            }),
+            None => Ok(Versions {
+                low: number(text)?,
+                high: number(text)?,
+            }),
         }
     }
 
@@ -40,8 +56,16 @@ impl Versions {
 
     /// The versions that are in both ranges.
     pub fn and(self, other: Versions) -> Versions {
-        let both = Versions { low: self.low.max(other.low), high: self.high.min(other.high) };
-        if both.is_empty() { Versions::NONE } else { both }
+        let both = Versions {
+            low: self.low.max(other.low),
+            high: self.high.min(other.high),
+        };
+
+        if both.is_empty() {
+            Versions::NONE
+        } else {
+            both
+        }
     }
 
     /// Whether all versions of `other` are in this range.
@@ -74,6 +98,7 @@ impl Type {
         if let Some(element) = text.strip_prefix("[]") {
             return Type::Array(Box::new(Type::parse(element)));
         }
+
         match text {
             "bool" => Type::Bool,
             "int8" => Type::Int8,
@@ -144,12 +169,14 @@ pub struct Message {
 impl Message {
     /// Parses a definition. `None` if Kafka has removed the message: it has no valid versions.
     pub fn parse(text: &str) -> Result<Option<Message>, String> {
-        let json: Value = serde_json::from_str(&without_comments(text)).map_err(|error| error.to_string())?;
+        let json: Value =
+            serde_json::from_str(&without_comments(text)).map_err(|error| error.to_string())?;
         let name = string(&json, "name").ok_or("no name")?;
         let versions = Versions::parse(&string(&json, "validVersions").ok_or("no validVersions")?)?;
         if versions.is_empty() {
             return Ok(None);
         }
+
         let flexible = string(&json, "flexibleVersions").ok_or("no flexibleVersions")?;
         let mut message = Message {
             role: string(&json, "type").ok_or("no type")?,
@@ -164,16 +191,19 @@ impl Message {
             structs: Vec::new(),
             name,
         };
+
         let top = Struct {
             name: message.name.clone(),
             about: String::new(),
             versions,
             fields: parse_fields(&json)?,
         };
+
         let mut common = Vec::new();
         for item in items(&json, "commonStructs") {
-            let stated =
-                Versions::parse(&string(item, "versions").ok_or("a common struct without versions")?)?;
+            let stated = Versions::parse(
+                &string(item, "versions").ok_or("a common struct without versions")?,
+            )?;
             common.push(Struct {
                 name: string(item, "name").ok_or("a common struct without name")?,
                 about: String::new(),
@@ -181,10 +211,12 @@ impl Message {
                 fields: parse_fields(item)?,
             });
         }
+
         message.add(top);
         for one in common {
             message.add(one);
         }
+
         message.depth()?;
         Ok(Some(message))
     }
@@ -202,9 +234,15 @@ impl Message {
                 from.name
             ));
         }
-        let names = from.fields.iter().filter_map(|field| field.kind.struct_name());
+
+        let names = from
+            .fields
+            .iter()
+            .filter_map(|field| field.kind.struct_name());
         let inner = names.filter_map(|name| self.structs.iter().find(|one| one.name == name));
-        inner.map(|one| self.depth_from(one, depth + 1)).try_fold(depth, |deepest, it| Ok(deepest.max(it?)))
+        inner
+            .map(|one| self.depth_from(one, depth + 1))
+            .try_fold(depth, |deepest, it| Ok(deepest.max(it?)))
     }
 
     /// Adds a struct and the structs that are declared in its fields.
@@ -222,6 +260,7 @@ impl Message {
                 })
             })
             .collect();
+
         self.structs.push(new);
         for one in inner {
             self.add(one);
@@ -235,8 +274,13 @@ fn parse_fields(json: &Value) -> Result<Vec<Field>, String> {
 
 fn parse_field(json: &Value) -> Result<Field, String> {
     let name = string(json, "name").ok_or("a field without name")?;
-    let range = |key: &str| string(json, key).map(|text| Versions::parse(&text)).transpose();
+    let range = |key: &str| {
+        string(json, key)
+            .map(|text| Versions::parse(&text))
+            .transpose()
+    };
     let tagged = range("taggedVersions")?.unwrap_or(Versions::NONE);
+
     // a field without `versions` exists in the versions in which it is tagged
     let versions = match range("versions")? {
         Some(versions) => versions,
@@ -245,8 +289,11 @@ fn parse_field(json: &Value) -> Result<Field, String> {
     };
     let tag = json["tag"].as_u64();
     if tag.is_none() != tagged.is_empty() || !versions.covers(tagged) {
-        return Err(format!("{name}: tag and taggedVersions contradict each other"));
+        return Err(format!(
+            "{name}: tag and taggedVersions contradict each other"
+        ));
     }
+
     // the JSON value `null` means no default; the text "null" means that the default is null
     let default = match &json["default"] {
         Value::Null => String::new(),
@@ -257,6 +304,7 @@ fn parse_field(json: &Value) -> Result<Field, String> {
     if kind == Type::Records && !tagged.is_empty() {
         return Err(format!("{name}: records cannot be tagged"));
     }
+
     Ok(Field {
         kind,
         versions,
@@ -284,7 +332,9 @@ fn items<'a>(json: &'a Value, key: &str) -> &'a [Value] {
 fn without_comments(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for line in text.lines() {
-        let (mut in_string, mut escaped, mut end) = (false, false, line.len());
+        let mut in_string = false;
+        let mut escaped = false;
+        let mut end = line.len();
         for (i, c) in line.char_indices() {
             match c {
                 _ if escaped => escaped = false,
@@ -297,9 +347,11 @@ fn without_comments(text: &str) -> String {
                 _ => {}
             }
         }
+
         plain.push_str(&line[..end]);
         plain.push('\n');
     }
+
     plain
 }
 
@@ -318,8 +370,11 @@ mod tests {
     #[test]
     fn a_struct_that_contains_itself_is_refused() {
         let leaf = r#", "fields": [{ "name": "Leaf", "type": "int8", "versions": "0+" }]"#;
-        let plain = message("Two", leaf).expect("a valid definition").expect("it has a version");
+        let plain = message("Two", leaf)
+            .expect("a valid definition")
+            .expect("it has a version");
         assert_eq!(plain.depth(), Ok(3));
+
         for itself in ["One", "M"] {
             let refused = message(itself, "").expect_err("the depth has no limit");
             assert!(refused.contains("contains itself"), "{refused}");

@@ -60,8 +60,13 @@ pub struct Cost {
 pub fn cost<T>(work: impl FnOnce() -> T) -> (T, Cost) {
     let probe = CALLS.with(Cell::get);
     drop(std::hint::black_box(Box::new(0u8)));
-    assert!(CALLS.with(Cell::get) > probe, "`Meter` is not this program's global allocator");
-    let (before, calls) = (HELD.with(Cell::get), CALLS.with(Cell::get));
+    assert!(
+        CALLS.with(Cell::get) > probe,
+        "`Meter` is not this program's global allocator"
+    );
+
+    let before = HELD.with(Cell::get);
+    let calls = CALLS.with(Cell::get);
     PEAK.with(|peak| peak.set(before));
     let result = work();
     let beyond = |now: isize| usize::try_from(now - before).unwrap_or(0);
@@ -86,7 +91,16 @@ mod tests {
             drop(std::hint::black_box(vec![0u8; 1000]));
             std::hint::black_box(vec![0u8; 300])
         });
-        assert_eq!(cost, Cost { peak: 1000, kept: 300, calls: 2 });
+
+        assert_eq!(
+            cost,
+            Cost {
+                peak: 1000,
+                kept: 300,
+                calls: 2
+            }
+        );
+
         drop(left);
     }
 

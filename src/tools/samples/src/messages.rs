@@ -1,7 +1,10 @@
 //! Writes random messages directly from Kafka's JSON definitions, for any message at any version. It shares
 //! only the parser of the definitions with the code generator.
 
-#![allow(clippy::disallowed_methods, reason = "a test reads the definitions from files")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a test reads the definitions from files"
+)]
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,6 +24,7 @@ pub fn definitions() -> BTreeMap<String, Message> {
             }
         }
     }
+
     found
 }
 
@@ -55,6 +59,7 @@ pub fn mutate(random: &mut Random, bytes: &mut Vec<u8>) {
         if bytes.is_empty() {
             return bytes.extend([0xff; 5]);
         }
+
         let at = random.below(bytes.len());
         match random.below(6) {
             0 => bytes[at] ^= 1 << random.below(8),
@@ -82,7 +87,14 @@ fn has(versions: Versions, version: i16) -> bool {
 /// Writes a random valid message at `version`, as Kafka would encode it.
 pub fn random_bytes(random: &mut Random, message: &Message, version: i16) -> Vec<u8> {
     let mut out = Vec::new();
-    Writer { message, version, random, is_expensive: false }.structure(&mut out, &message.structs[0]);
+    Writer {
+        message,
+        version,
+        random,
+        is_expensive: false,
+    }
+    .structure(&mut out, &message.structs[0]);
+
     out
 }
 
@@ -90,7 +102,14 @@ pub fn random_bytes(random: &mut Random, message: &Message, version: i16) -> Vec
 /// lengths just above a power of two, empty unknown tags everywhere, invalid UTF-8, and no null values.
 pub fn expensive_bytes(random: &mut Random, message: &Message, version: i16) -> Vec<u8> {
     let mut out = Vec::new();
-    Writer { message, version, random, is_expensive: true }.structure(&mut out, &message.structs[0]);
+    Writer {
+        message,
+        version,
+        random,
+        is_expensive: true,
+    }
+    .structure(&mut out, &message.structs[0]);
+
     out
 }
 
@@ -106,7 +125,11 @@ struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     fn named(&self, name: &str) -> &'a Struct {
-        self.message.structs.iter().find(|one| one.name == name).expect("a struct of the message")
+        self.message
+            .structs
+            .iter()
+            .find(|one| one.name == name)
+            .expect("a struct of the message")
     }
 
     fn flexible(&self) -> bool {
@@ -114,7 +137,10 @@ impl<'a> Writer<'a> {
     }
 
     fn compact(&self, field: &Field) -> bool {
-        has(field.flexible.unwrap_or(self.message.flexible), self.version)
+        has(
+            field.flexible.unwrap_or(self.message.flexible),
+            self.version,
+        )
     }
 
     fn structure(&mut self, out: &mut Vec<u8>, one: &Struct) {
@@ -123,9 +149,11 @@ impl<'a> Writer<'a> {
                 self.value(out, field);
             }
         }
+
         if !self.flexible() {
             return;
         }
+
         let mut tags = BTreeMap::new();
         let mut taken = Vec::new();
         for field in one.fields.iter().filter(|field| !field.tagged.is_empty()) {
@@ -133,28 +161,41 @@ impl<'a> Writer<'a> {
             if !has(field.tagged, self.version) || !self.is_expensive && self.random.one_in(2) {
                 continue;
             }
-            let (mut bytes, mut default) = (Vec::new(), Vec::new());
+
+            let mut bytes = Vec::new();
+            let mut default = Vec::new();
             self.value(&mut bytes, field);
             self.default(&mut default, field);
             if bytes != default {
                 tags.insert(field.tag, bytes);
             }
         }
+
         if self.is_expensive {
             let free = (0..).filter(|tag| !taken.contains(tag));
-            tags.extend(free.take([0, 1, 5][self.random.below(3)]).map(|tag| (tag, Vec::new())));
+            tags.extend(
+                free.take([0, 1, 5][self.random.below(3)])
+                    .map(|tag| (tag, Vec::new())),
+            );
         }
+
         while !self.is_expensive && self.random.one_in(6) {
             let tag = if self.random.one_in(3) {
                 self.random.next() as u32 >> 1
             } else {
                 self.random.below(12) as u32
             };
+
             if !taken.contains(&tag) {
-                let length = if self.random.one_in(9) { 200 } else { self.random.below(6) };
+                let length = if self.random.one_in(9) {
+                    200
+                } else {
+                    self.random.below(6)
+                };
                 tags.insert(tag, (0..length).map(|_| self.random.next() as u8).collect());
             }
         }
+
         varint(out, tags.len() as u32);
         for (tag, bytes) in tags {
             varint(out, tag);
@@ -167,6 +208,7 @@ impl<'a> Writer<'a> {
         let nullable = has(field.nullable, self.version);
         let null = nullable && !self.is_expensive && self.random.one_in(4);
         let compact = self.compact(field);
+
         match &field.kind {
             Type::Struct(name) => {
                 if nullable {
@@ -177,10 +219,23 @@ impl<'a> Writer<'a> {
                 }
             }
             Type::Array(element) => {
-                let count = if self.random.one_in(20) { 150 } else { self.random.below(4) };
+                let count = if self.random.one_in(20) {
+                    150
+                } else {
+                    self.random.below(4)
+                };
+
                 // long arrays of structs would be too slow
-                let count = if element.struct_name().is_some() { count.min(4) } else { count };
-                let count = if self.is_expensive { self.expensive_count(out.len()) } else { count };
+                let count = if element.struct_name().is_some() {
+                    count.min(4)
+                } else {
+                    count
+                };
+                let count = if self.is_expensive {
+                    self.expensive_count(out.len())
+                } else {
+                    count
+                };
                 length(out, compact, false, (!null).then_some(count));
                 for _ in 0..if null { 0 } else { count } {
                     self.element(out, element, compact);
@@ -211,6 +266,7 @@ impl<'a> Writer<'a> {
             1 => u64::MAX,
             _ => self.random.next(),
         };
+
         match kind {
             Type::Bool => out.push((bits & 1) as u8),
             Type::Int8 => out.push(bits as u8),
@@ -224,19 +280,29 @@ impl<'a> Writer<'a> {
             }
             Type::String if self.is_expensive => {
                 // the length in memory always differs: 7 of these bytes become 15
-                let text: &[u8] = [&b"\xff\xff\xff\xffaaa"[..], b"\xf0\x90\x80", b""][self.random.below(3)];
+                let text: &[u8] =
+                    [&b"\xff\xff\xff\xffaaa"[..], b"\xf0\x90\x80", b""][self.random.below(3)];
                 length(out, compact, true, Some(text.len()));
                 out.extend(text);
             }
             Type::String => {
-                let count = if self.random.one_in(20) { 140 } else { self.random.below(9) };
-                let text: String =
-                    (0..count).map(|_| ['a', 'z', '-', 'ü', '水', '🦀'][self.random.below(6)]).collect();
+                let count = if self.random.one_in(20) {
+                    140
+                } else {
+                    self.random.below(9)
+                };
+                let text: String = (0..count)
+                    .map(|_| ['a', 'z', '-', 'ü', '水', '🦀'][self.random.below(6)])
+                    .collect();
                 length(out, compact, true, Some(text.len()));
                 out.extend(text.as_bytes());
             }
             Type::Bytes | Type::Records => {
-                let count = if self.random.one_in(8) { 600 } else { self.random.below(9) };
+                let count = if self.random.one_in(8) {
+                    600
+                } else {
+                    self.random.below(9)
+                };
                 length(out, compact, false, Some(count));
                 out.extend((0..count).map(|_| self.random.next() as u8));
             }
@@ -249,6 +315,7 @@ impl<'a> Writer<'a> {
     fn default(&mut self, out: &mut Vec<u8>, field: &Field) {
         let compact = self.compact(field);
         let null = field.default == "null";
+
         let number = || -> i64 {
             match field.default.strip_prefix("0x") {
                 _ if field.default.is_empty() => 0,
@@ -256,6 +323,7 @@ impl<'a> Writer<'a> {
                 None => field.default.parse().expect("a number"),
             }
         };
+
         match &field.kind {
             Type::Bool => out.push(u8::from(field.default == "true")),
             Type::Int8 => out.push(number() as u8),
@@ -268,14 +336,17 @@ impl<'a> Writer<'a> {
                 if has(field.nullable, self.version) {
                     out.push(self.null_marker(field, null));
                 }
+
                 if null {
                     return;
                 }
+
                 for inner in &self.named(name).fields {
                     if has(inner.versions, self.version) && !has(inner.tagged, self.version) {
                         self.default(out, inner);
                     }
                 }
+
                 if self.flexible() {
                     out.push(0);
                 }

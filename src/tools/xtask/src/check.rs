@@ -18,7 +18,11 @@ pub fn run(root: &Path, tests: bool) -> ExitCode {
     let started = Instant::now();
     let first: [(&str, Step); 4] = [
         ("format", |root| {
-            finish(Command::new(env!("CARGO")).args(["fmt", "--all", "--check"]).current_dir(root))
+            finish(
+                Command::new(env!("CARGO"))
+                    .args(["fmt", "--all", "--check"])
+                    .current_dir(root),
+            )
         }),
         ("tidy", tidy_step),
         ("codegen", |root| codegen::run(root, true)),
@@ -31,7 +35,11 @@ pub fn run(root: &Path, tests: bool) -> ExitCode {
     let passed = passes(root, &first)
         && std::thread::scope(|scope| {
             let others = scope.spawn(|| passes(root, &beside_tests));
-            let tested = !tests || passes(root, &[("tests", |root| test::run(cargo_with_clippy(root)))]);
+            let tested = !tests
+                || passes(
+                    root,
+                    &[("tests", |root| test::run(cargo_with_clippy(root)))],
+                );
             others.join().is_ok_and(|passed| passed && tested)
         });
     if !passed {
@@ -45,11 +53,16 @@ fn passes(root: &Path, steps: &[(&str, Step)]) -> bool {
     steps.iter().all(|(name, step)| {
         let began = Instant::now();
         println!("== {name}");
+
         let result = step(root);
         match &result {
-            Ok(()) => println!("== {name}: passed in {:.1} s", began.elapsed().as_secs_f64()),
+            Ok(()) => println!(
+                "== {name}: passed in {:.1} s",
+                began.elapsed().as_secs_f64()
+            ),
             Err(problem) => eprintln!("== {name}: FAILED: {problem}"),
         }
+
         result.is_ok()
     })
 }
@@ -66,7 +79,10 @@ fn build_step(root: &Path) -> Result<(), String> {
 /// and lints. A separate `cargo clippy` would check all code and all dependencies a second time.
 fn cargo_with_clippy(root: &Path) -> Command {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.current_dir(root).env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings");
+    cargo
+        .current_dir(root)
+        .env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")
+        .env("CLIPPY_ARGS", "-Dwarnings");
     cargo
 }
 
@@ -76,7 +92,12 @@ pub fn tidy_step(root: &Path) -> Result<(), String> {
     for problem in &problems {
         eprintln!("{problem}");
     }
-    if problems.is_empty() { Ok(()) } else { Err(format!("{} problems", problems.len())) }
+
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("{} problems", problems.len()))
+    }
 }
 
 /// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which the other
@@ -108,23 +129,47 @@ fn seeds_step(root: &Path) -> Result<(), String> {
         .current_dir(root)
         .output()
         .map_err(|error| format!("git: {error}"))?;
-    let commits: u64 = String::from_utf8_lossy(&commits.stdout).trim().parse().unwrap_or(0);
+    let commits: u64 = String::from_utf8_lossy(&commits.stdout)
+        .trim()
+        .parse()
+        .unwrap_or(0);
     let from = commits * SEEDS;
     println!("seeds {from} to {}", from + SEEDS - 1);
+
     // built with the tests. `cargo run` would build it again, with other features of its dependencies
-    let program = std::env::current_exe().map_err(|error| error.to_string())?.with_file_name("sim");
+    let program = std::env::current_exe()
+        .map_err(|error| error.to_string())?
+        .with_file_name("sim");
     let sim = |arguments: &[&str]| beside_tests(root, &program, arguments);
-    sim(&["run", "--from", &from.to_string(), "--seeds", &SEEDS.to_string()])?;
+    sim(&[
+        "run",
+        "--from",
+        &from.to_string(),
+        "--seeds",
+        &SEEDS.to_string(),
+    ])?;
+
     sim(&["oracles", "--check"])?;
     sim(&["museum", "--check", "--at-most", "0"])
 }
 
 /// Runs a program at a low priority, so that no test misses a timeout because of it.
 fn beside_tests(root: &Path, program: impl AsRef<OsStr>, arguments: &[&str]) -> Result<(), String> {
-    finish(Command::new("nice").arg(program).args(arguments).current_dir(root))
+    finish(
+        Command::new("nice")
+            .arg(program)
+            .args(arguments)
+            .current_dir(root),
+    )
 }
 
 fn finish(command: &mut Command) -> Result<(), String> {
-    let status = command.status().map_err(|error| format!("{command:?}: {error}"))?;
-    if status.success() { Ok(()) } else { Err(format!("{command:?} ended with {status}")) }
+    let status = command
+        .status()
+        .map_err(|error| format!("{command:?}: {error}"))?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(format!("{command:?} ended with {status}"))
+    }
 }

@@ -15,11 +15,17 @@ pub(crate) fn medians(printed: &str) -> Vec<(String, f64)> {
             }
             continue;
         };
-        let own = if before.trim().is_empty() { name } else { before };
+
+        let own = if before.trim().is_empty() {
+            name
+        } else {
+            before
+        };
         if let Some(median) = median(times) {
             found.push((own.trim().to_owned(), median));
         }
     }
+
     found
 }
 
@@ -27,7 +33,9 @@ pub(crate) fn medians(printed: &str) -> Vec<(String, f64)> {
 fn median(times: &str) -> Option<f64> {
     let inside = times.trim().strip_prefix('[')?.strip_suffix(']')?;
     let mut words = inside.split_whitespace().skip(2);
-    let (number, unit): (f64, &str) = (words.next()?.parse().ok()?, words.next()?);
+    let number: f64 = words.next()?.parse().ok()?;
+
+    let unit: &str = words.next()?;
     let factor = match unit {
         "ps" => 1e-3,
         "ns" => 1.0,
@@ -52,7 +60,13 @@ pub(crate) fn table(runs: &[String]) -> String {
             of_name.push(median);
         }
     }
-    let width = order.iter().map(|name| name.chars().count()).max().unwrap_or(0);
+
+    let width = order
+        .iter()
+        .map(|name| name.chars().count())
+        .max()
+        .unwrap_or(0);
+
     let mut text = format!(
         "{:width$}  {:>10}  {:>10}  {:>10}   medians of {} runs",
         "",
@@ -61,12 +75,18 @@ pub(crate) fn table(runs: &[String]) -> String {
         "highest",
         runs.len()
     );
+
     for name in order {
         let mut times = all.remove(&name).expect("the benchmark has a time");
         times.sort_by(f64::total_cmp);
-        let [lowest, middle, highest] = [0, times.len() / 2, times.len() - 1].map(|at| shown(times[at]));
-        let _ = write!(text, "\n{name:width$}  {lowest:>10}  {middle:>10}  {highest:>10}");
+        let [lowest, middle, highest] =
+            [0, times.len() / 2, times.len() - 1].map(|at| shown(times[at]));
+        let _ = write!(
+            text,
+            "\n{name:width$}  {lowest:>10}  {middle:>10}  {highest:>10}"
+        );
     }
+
     text
 }
 
@@ -98,7 +118,10 @@ copy 16 KiB             time:   [1.0 µs 1.5 µs 2.0 µs]
 
     #[test]
     fn medians_are_found_with_the_name_on_the_same_or_another_line() {
-        let expected = [("decode Produce v11".to_owned(), 387.08), ("copy 16 KiB".to_owned(), 1500.0)];
+        let expected = [
+            ("decode Produce v11".to_owned(), 387.08),
+            ("copy 16 KiB".to_owned(), 1500.0),
+        ];
         assert_eq!(medians(RUN), expected);
         assert!(medians("time: [1 parsec 2 parsecs 3 parsecs]").is_empty());
     }
@@ -109,7 +132,12 @@ copy 16 KiB             time:   [1.0 µs 1.5 µs 2.0 µs]
         let runs = [slower.clone(), RUN.to_owned(), slower];
         let table = table(&runs);
         let row: Vec<&str> = table.lines().nth(1).unwrap().split_whitespace().collect();
-        assert_eq!(row, ["decode", "Produce", "v11", "387.1", "ns", "1.50", "µs", "1.50", "µs"]);
+        assert_eq!(
+            row,
+            [
+                "decode", "Produce", "v11", "387.1", "ns", "1.50", "µs", "1.50", "µs"
+            ]
+        );
         assert_eq!(table.lines().count(), 3);
     }
 }

@@ -55,7 +55,8 @@ pub fn crates(root: &Path) -> Vec<Crate> {
 pub fn problems(crates: &[Crate]) -> Vec<String> {
     let mut found = Vec::new();
     for member in crates {
-        let mut report = |problem: &str| found.push(format!("{}/Cargo.toml: {problem}", member.folder));
+        let mut report =
+            |problem: &str| found.push(format!("{}/Cargo.toml: {problem}", member.folder));
 
         if member.text_of("description").is_none() {
             report("a crate needs a description");
@@ -68,16 +69,21 @@ pub fn problems(crates: &[Crate]) -> Vec<String> {
         for name in member.dependencies() {
             let used = crates.iter().find(|other| other.package() == name);
             if used.is_some_and(|used| used.row() > Some(row)) {
-                report(&format!("`{name}` is in a higher layer; only tests may use it"));
+                report(&format!(
+                    "`{name}` is in a higher layer; only tests may use it"
+                ));
             }
+
             if name == WORLD && member.folder != "sim" {
                 report("only the simulator and tests may use the simulated world");
             }
+
             if name == "tokio" && !TOKIO_USERS.contains(&member.package()) {
                 report("only the seam and its implementations may use tokio");
             }
         }
     }
+
     found
 }
 
@@ -98,7 +104,9 @@ impl Crate {
     /// The first text in the manifest with this key.
     fn text_of(&self, key: &str) -> Option<&str> {
         let start = format!("{key} = \"");
-        self.manifest.lines().find_map(|line| line.strip_prefix(&start)?.strip_suffix('"'))
+        self.manifest
+            .lines()
+            .find_map(|line| line.strip_prefix(&start)?.strip_suffix('"'))
     }
 
     /// The packages that the crate itself needs, without those of its tests.
@@ -107,19 +115,26 @@ impl Crate {
         let mut in_dependencies = false;
         for line in self.manifest.lines() {
             if line.starts_with('[') {
-                in_dependencies = line.ends_with("dependencies]") && !line.ends_with("dev-dependencies]");
+                in_dependencies =
+                    line.ends_with("dependencies]") && !line.ends_with("dev-dependencies]");
             } else if in_dependencies && line.starts_with(char::is_alphanumeric) {
                 names.extend(line.split(['.', ' ', '=']).next());
             }
         }
+
         names
     }
 }
 
 /// The paths of the entries of `folder`, from the root.
 fn entries(root: &Path, folder: &str) -> Vec<String> {
-    let listed = fs::read_dir(root.join(folder)).into_iter().flatten().flatten();
-    listed.map(|entry| format!("{folder}/{}", entry.file_name().to_string_lossy())).collect()
+    let listed = fs::read_dir(root.join(folder))
+        .into_iter()
+        .flatten()
+        .flatten();
+    listed
+        .map(|entry| format!("{folder}/{}", entry.file_name().to_string_lossy()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -128,21 +143,32 @@ mod tests {
 
     fn member(folder: &str, sections: &str) -> Crate {
         let name = folder.rsplit('/').next().unwrap();
-        let manifest = format!("[package]\nname = \"milena-{name}\"\ndescription = \"A job\"\n{sections}");
-        Crate { folder: folder.to_owned(), manifest }
+        let manifest =
+            format!("[package]\nname = \"milena-{name}\"\ndescription = \"A job\"\n{sections}");
+        Crate {
+            folder: folder.to_owned(),
+            manifest,
+        }
     }
 
     fn problems_of_log(sections: &str) -> Vec<String> {
         let mut crates = vec![member("src/storage/log", sections)];
-        for folder in ["src/base/types", "src/storage/tier", "src/net/rpc", "sim/world"] {
+        for folder in [
+            "src/base/types",
+            "src/storage/tier",
+            "src/net/rpc",
+            "sim/world",
+        ] {
             crates.push(member(folder, ""));
         }
+
         problems(&crates)
     }
 
     #[test]
     fn a_crate_may_use_its_own_layer_and_lower_ones() {
-        let manifest = "[dependencies]\nmilena-types.workspace = true\nmilena-tier = { workspace = true }\n";
+        let manifest =
+            "[dependencies]\nmilena-types.workspace = true\nmilena-tier = { workspace = true }\n";
         assert_eq!(problems_of_log(manifest), [""; 0]);
     }
 
@@ -150,14 +176,25 @@ mod tests {
     fn only_tests_may_use_a_higher_layer_the_world_or_tokio() {
         for name in ["milena-rpc", "milena-world", "tokio"] {
             let line = format!("{name}.workspace = true\n");
-            assert_eq!(problems_of_log(&format!("[dependencies]\n{line}")).len(), 1, "{name}");
-            assert_eq!(problems_of_log(&format!("[dev-dependencies]\n{line}")), [""; 0], "{name}");
+            assert_eq!(
+                problems_of_log(&format!("[dependencies]\n{line}")).len(),
+                1,
+                "{name}"
+            );
+            assert_eq!(
+                problems_of_log(&format!("[dev-dependencies]\n{line}")),
+                [""; 0],
+                "{name}"
+            );
         }
     }
 
     #[test]
     fn the_world_depends_on_the_base_alone() {
-        let world = member("sim/world", "[dependencies]\nmilena-wire.workspace = true\n");
+        let world = member(
+            "sim/world",
+            "[dependencies]\nmilena-wire.workspace = true\n",
+        );
         let found = problems(&[world, member("src/protocol/wire", "")]);
         assert_eq!(
             found,
@@ -167,7 +204,10 @@ mod tests {
 
     #[test]
     fn a_crate_needs_a_layer_and_a_description() {
-        let stray = Crate { folder: "src/stray".to_owned(), manifest: String::new() };
+        let stray = Crate {
+            folder: "src/stray".to_owned(),
+            manifest: String::new(),
+        };
         let found = problems(&[stray]);
         assert!(found[0].contains("needs a description"));
         assert!(found[1].contains("not in the folder of a layer"));

@@ -24,7 +24,11 @@ usage: cargo xtask <tool>
 
 fn main() -> ExitCode {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let root = manifest.ancestors().nth(3).expect("this crate is three directories below the root");
+    let root = manifest
+        .ancestors()
+        .nth(3)
+        .expect("this crate is three directories below the root");
+
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match words.as_slice() {

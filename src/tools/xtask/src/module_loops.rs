@@ -29,14 +29,23 @@ pub fn problems(root: &Path, folder: &str) -> Vec<String> {
 fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let path = entry.path();
-        let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+        let name = path
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned();
+
         if path.is_dir() {
             module.push(name);
             read(&path, module, files);
             module.pop();
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let is_crate_root = module.is_empty() && (name == "lib" || name == "main");
-            let own = if name == "mod" || is_crate_root { None } else { Some(name) };
+            let own = if name == "mod" || is_crate_root {
+                None
+            } else {
+                Some(name)
+            };
             let text = fs::read_to_string(&path).unwrap_or_default();
             files.insert(module.iter().cloned().chain(own).collect(), text);
         }
@@ -44,17 +53,27 @@ fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>
 }
 
 fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
-    let tests: BTreeSet<Module> =
-        files.iter().flat_map(|(module, text)| test_modules(module, text)).collect();
+    let tests: BTreeSet<Module> = files
+        .iter()
+        .flat_map(|(module, text)| test_modules(module, text))
+        .collect();
     let mut folders: BTreeMap<Module, Uses> = BTreeMap::new();
     let mut found = Vec::new();
     for (module, text) in files {
         if tests.iter().any(|test| module.starts_with(test)) {
             continue;
         }
+
         for used in used_paths(module, &without_tests(text)) {
-            let common = module.iter().zip(&used).take_while(|(own, other)| own == other).count();
-            let (Some(from), Some(to)) = (module.get(common), used.get(common)) else { continue };
+            let common = module
+                .iter()
+                .zip(&used)
+                .take_while(|(own, other)| own == other)
+                .count();
+            let (Some(from), Some(to)) = (module.get(common), used.get(common)) else {
+                continue;
+            };
+
             let is_module = files.keys().any(|file| file.starts_with(&used[..=common]));
             if is_module {
                 let uses = folders.entry(module[..common].to_vec()).or_default();
@@ -74,10 +93,15 @@ fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
     }
 
     for (folder, uses) in &folders {
-        let place = [&[sources.to_owned()], folder.as_slice()].concat().join("/");
+        let place = [&[sources.to_owned()], folder.as_slice()]
+            .concat()
+            .join("/");
         found.extend(loops(uses).iter().map(|names| {
             let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-            format!("{place}: modules import each other in a loop: {}", names.join(" → "))
+            format!(
+                "{place}: modules import each other in a loop: {}",
+                names.join(" → ")
+            )
         }));
     }
     found
@@ -91,14 +115,17 @@ fn loops(uses: &Uses) -> Vec<Vec<String>> {
         if done.contains(start) {
             continue;
         }
+
         if let Some(path) = shortest_path(uses, start, start) {
             let group = uses.keys().filter(|other| {
-                shortest_path(uses, start, other).is_some() && shortest_path(uses, other, start).is_some()
+                shortest_path(uses, start, other).is_some()
+                    && shortest_path(uses, other, start).is_some()
             });
             done.extend(group);
             loops.push(path);
         }
     }
+
     loops
 }
 
@@ -107,33 +134,48 @@ fn shortest_path(uses: &Uses, from: &str, to: &str) -> Option<Vec<String>> {
     let mut queue = VecDeque::from([vec![from.to_owned()]]);
     let mut seen = BTreeSet::new();
     while let Some(path) = queue.pop_front() {
-        for next in uses.get(path.last().expect("a path has a start")).into_iter().flatten() {
+        for next in uses
+            .get(path.last().expect("a path has a start"))
+            .into_iter()
+            .flatten()
+        {
             let path = [path.as_slice(), std::slice::from_ref(next)].concat();
             if next == to {
                 return Some(path);
             }
+
             if seen.insert(next) {
                 queue.push_back(path);
             }
         }
     }
+
     None
 }
 
 /// The files that `module` declares for tests only.
 fn test_modules(module: &[String], text: &str) -> Vec<Module> {
     let lines: Vec<&str> = text.lines().collect();
-    let declared = lines.windows(2).filter(|pair| pair[0] == "#[cfg(test)]").filter_map(|pair| {
-        let name = pair[1].strip_suffix(';')?.rsplit_once("mod ")?.1;
-        Some(module.iter().cloned().chain([name.to_owned()]).collect())
-    });
+    let declared = lines
+        .windows(2)
+        .filter(|pair| pair[0] == "#[cfg(test)]")
+        .filter_map(|pair| {
+            let name = pair[1].strip_suffix(';')?.rsplit_once("mod ")?.1;
+            Some(module.iter().cloned().chain([name.to_owned()]).collect())
+        });
     declared.collect()
 }
 
 /// The text up to the unit tests, without comments.
 fn without_tests(text: &str) -> String {
-    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    code.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
+    let code = text
+        .split("#[cfg(test)]\nmod tests {")
+        .next()
+        .unwrap_or_default();
+    code.lines()
+        .map(|line| line.split("//").next().unwrap_or_default())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// The paths from the crate's root behind each `crate::` and `super::` in the file of `module`.
@@ -145,14 +187,21 @@ fn used_paths(module: &[String], text: &str) -> Vec<Module> {
             read_path(&text[at + "crate::".len()..], &Module::new(), &mut paths);
         }
     }
+
     for (at, _) in text.match_indices("super::") {
         let before = &text[..at];
         let rest = &text[at + "super::".len()..];
         let depth = 1 + (before.len() - before.trim_end_matches("super::").len()) / "super::".len();
+
         if !rest.starts_with("super::") {
-            read_path(rest, &module[..module.len().saturating_sub(depth)], &mut paths);
+            read_path(
+                rest,
+                &module[..module.len().saturating_sub(depth)],
+                &mut paths,
+            );
         }
     }
+
     paths
 }
 
@@ -167,13 +216,18 @@ fn read_path<'a>(text: &'a str, parent: &[String], paths: &mut Vec<Module>) -> &
                 None if rest.is_empty() => return rest,
                 // what is left of an entry is a new name behind `as`
                 None => {
-                    rest = read_path(rest, parent, paths).trim_start_matches(|letter| !",}".contains(letter))
+                    rest = read_path(rest, parent, paths)
+                        .trim_start_matches(|letter| !",}".contains(letter))
                 }
             }
         }
     }
-    let end = text.find(|letter: char| !letter.is_alphanumeric() && letter != '_').unwrap_or(text.len());
+
+    let end = text
+        .find(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .unwrap_or(text.len());
     let path = [parent, &[text[..end].to_owned()]].concat();
+
     match text[end..].strip_prefix("::") {
         Some(rest) => read_path(rest, &path, paths),
         None => {
@@ -189,7 +243,13 @@ mod tests {
 
     fn found(files: &[(&str, &str)]) -> Vec<String> {
         let module = |path: &str| path.split('/').map(str::to_owned).collect();
-        check(BROKER_SOURCES, &files.iter().map(|(path, text)| (module(path), (*text).to_owned())).collect())
+        check(
+            BROKER_SOURCES,
+            &files
+                .iter()
+                .map(|(path, text)| (module(path), (*text).to_owned()))
+                .collect(),
+        )
     }
 
     #[test]
@@ -200,16 +260,18 @@ mod tests {
             ("c", ""),
             ("d", "fn f(a: &crate::a::A) {}\n"),
         ];
-        let expected =
-            "src/server/broker/src: modules import each other in a loop: `a` → `folder` → `d` → `a`";
+        let expected = "src/server/broker/src: modules import each other in a loop: `a` → `folder` → `d` → `a`";
         assert_eq!(found(&files), [expected]);
         assert_eq!(found(&files[..3]), [""; 0]);
     }
 
     #[test]
     fn a_loop_within_a_folder_is_named() {
-        let files =
-            [("f", "use crate::f::a::A;\n"), ("f/a", "use super::b::B;\n"), ("f/b", "use super::{F, a};\n")];
+        let files = [
+            ("f", "use crate::f::a::A;\n"),
+            ("f/a", "use super::b::B;\n"),
+            ("f/b", "use super::{F, a};\n"),
+        ];
         assert_eq!(
             found(&files),
             ["src/server/broker/src/f: modules import each other in a loop: `a` → `b` → `a`"]
@@ -219,7 +281,10 @@ mod tests {
     #[test]
     fn tests_and_comments_do_not_count() {
         let files = [
-            ("a", "// crate::b\n#[cfg(test)]\nmod cases;\n#[cfg(test)]\nmod tests {\n    use crate::b;\n}\n"),
+            (
+                "a",
+                "// crate::b\n#[cfg(test)]\nmod cases;\n#[cfg(test)]\nmod tests {\n    use crate::b;\n}\n",
+            ),
             ("a/cases", "use crate::b::B;\n"),
             ("b", "use crate::a::A;\n"),
         ];
@@ -229,10 +294,17 @@ mod tests {
     #[test]
     fn only_the_service_and_the_handlers_use_the_broker() {
         let import = "use crate::broker::Broker;\n";
-        let files = [("broker", ""), ("handler/fetch", import), ("service", import), ("cleaner", import)];
+        let files = [
+            ("broker", ""),
+            ("handler/fetch", import),
+            ("service", import),
+            ("cleaner", import),
+        ];
         assert_eq!(
             found(&files),
-            ["src/server/broker/src: `cleaner` uses `Broker`: pass it only the parts that it needs"]
+            [
+                "src/server/broker/src: `cleaner` uses `Broker`: pass it only the parts that it needs"
+            ]
         );
     }
 
@@ -240,7 +312,10 @@ mod tests {
     fn nested_paths_are_read() {
         let module = ["f".to_owned(), "a".to_owned(), "x".to_owned()];
         let text = "use crate::{b, c::{D, e::F},};\nuse super::super::g::H;\nsuper::i();";
-        let paths: Vec<String> = used_paths(&module, text).iter().map(|path| path.join("/")).collect();
+        let paths: Vec<String> = used_paths(&module, text)
+            .iter()
+            .map(|path| path.join("/"))
+            .collect();
         assert_eq!(paths, ["b", "c/D", "c/e/F", "f/g/H", "f/a/i"]);
     }
 }

@@ -29,7 +29,16 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "kcat",
         shows: "kcat writes and reads a book with every codec, and while the node is killed, with and without idempotence",
-        command: &["cargo", "test", "--profile=campaign", "-p", "milena", "--test", "binary", "kcat::"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena",
+            "--test",
+            "binary",
+            "kcat::",
+        ],
     },
     Section {
         name: "compose",
@@ -210,7 +219,13 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "pauses",
         shows: "seconds without records while a partition's leader is paused for several times, compared with Apache Kafka",
-        command: &["tests/bench/failover", "--rounds", "3", "--pauses", "1,2,3,4,6,9,12"],
+        command: &[
+            "tests/bench/failover",
+            "--rounds",
+            "3",
+            "--pauses",
+            "1,2,3,4,6,9,12",
+        ],
     },
     Section {
         name: "partitions",
@@ -230,7 +245,13 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "replication-rate",
         shows: "records a second on three nodes with three replicas, with processor time and memory, compared with Apache Kafka, both with their defaults",
-        command: &["tests/bench/replication-rate", "--warm", "20", "--rounds", "1"],
+        command: &[
+            "tests/bench/replication-rate",
+            "--warm",
+            "20",
+            "--rounds",
+            "1",
+        ],
     },
     Section {
         name: "groups",
@@ -260,7 +281,14 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "consumer-protocol",
         shows: "with KIP-848, groups of Java's, librdkafka's, Confluent's Rust and Milena's consumers miss no record while members and coordinators are killed",
-        command: &["tests/with-milena", "tests/groups/journeys.py", "--protocol", "consumer", "--nodes", "3"],
+        command: &[
+            "tests/with-milena",
+            "tests/groups/journeys.py",
+            "--protocol",
+            "consumer",
+            "--nodes",
+            "3",
+        ],
     },
     Section {
         name: "rebalance-pause",
@@ -315,7 +343,16 @@ const SECTIONS: &[Section] = &[
     Section {
         name: "golden",
         shows: "every message of Kafka 4.4 at every version: Java's bytes decode to Java's values, and encode to the same",
-        command: &["cargo", "test", "--profile=campaign", "-p", "milena-wire", "--test", "wire", "golden::"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "-p",
+            "milena-wire",
+            "--test",
+            "wire",
+            "golden::",
+        ],
     },
     Section {
         name: "differential",
@@ -487,19 +524,26 @@ pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
         }
         return ExitCode::SUCCESS;
     }
+
     for name in wanted {
         if !SECTIONS.iter().any(|section| section.name == name) {
             let known: Vec<&str> = SECTIONS.iter().map(|section| section.name).collect();
-            eprintln!("unknown section `{name}`; the sections are: {}", known.join(", "));
+            eprintln!(
+                "unknown section `{name}`; the sections are: {}",
+                known.join(", ")
+            );
             return ExitCode::from(2);
         }
     }
+
     let commit = output(root, &["git", "rev-parse", "--short=12", "HEAD"]);
     let dirty = !output(root, &["git", "status", "--porcelain"]).is_empty();
     println!("{}", machine(root));
+
     let mut failed = false;
-    for section in
-        SECTIONS.iter().filter(|section| wanted.is_empty() || wanted.iter().any(|name| name == section.name))
+    for section in SECTIONS
+        .iter()
+        .filter(|section| wanted.is_empty() || wanted.iter().any(|name| name == section.name))
     {
         let done = root.join("target/qualify").join(&commit).join(section.name);
         if !dirty && done.exists() {
@@ -508,21 +552,36 @@ pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
         }
         failed |= !qualify(root, section, dirty, &done);
     }
-    if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+
+    if failed {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
+    }
 }
 
 fn qualify(root: &Path, section: &Section, dirty: bool, done: &Path) -> bool {
     println!("== {}: {}", section.name, section.shows);
     let began = Instant::now();
-    let (passed, printed) = if section.times() { time(root, section) } else { once(root, section) };
+    let (passed, printed) = if section.times() {
+        time(root, section)
+    } else {
+        once(root, section)
+    };
     let seconds = began.elapsed().as_secs();
-    println!("== {}: {} in {seconds} s", section.name, if passed { "passed" } else { "FAILED" });
+    println!(
+        "== {}: {} in {seconds} s",
+        section.name,
+        if passed { "passed" } else { "FAILED" }
+    );
+
     if let Some(folder) = done.parent().filter(|_| passed && !dirty) {
         let written = fs::create_dir_all(folder).and_then(|()| fs::write(done, &printed));
         if let Err(error) = written {
             eprintln!("{}: {error}", done.display());
         }
     }
+
     passed
 }
 
@@ -533,8 +592,12 @@ fn once(root: &Path, section: &Section) -> (bool, String) {
         .current_dir(root)
         .stderr(Stdio::inherit())
         .output();
+
     let (passed, printed) = match result {
-        Ok(result) => (result.status.success(), String::from_utf8_lossy(&result.stdout).into_owned()),
+        Ok(result) => (
+            result.status.success(),
+            String::from_utf8_lossy(&result.stdout).into_owned(),
+        ),
         Err(error) => (false, error.to_string()),
     };
     print!("{printed}");
@@ -551,6 +614,7 @@ fn time(root: &Path, section: &Section) -> (bool, String) {
         }
         runs.push(printed);
     }
+
     let table = criterion::table(&runs);
     println!("{table}");
     (true, table)
@@ -561,8 +625,11 @@ fn machine(root: &Path) -> String {
     let model = cpu
         .lines()
         .find_map(|line| line.strip_prefix("model name"))
-        .map_or("unknown processor", |rest| rest.trim_start_matches([' ', '\t', ':']))
+        .map_or("unknown processor", |rest| {
+            rest.trim_start_matches([' ', '\t', ':'])
+        })
         .to_owned();
+
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     format!(
         "{cores} cores of {model}, {}, {}",
@@ -572,6 +639,12 @@ fn machine(root: &Path) -> String {
 }
 
 fn output(root: &Path, command: &[&str]) -> String {
-    let result = Command::new(command[0]).args(&command[1..]).current_dir(root).output();
-    result.map_or_else(|_| String::new(), |result| String::from_utf8_lossy(&result.stdout).trim().to_owned())
+    let result = Command::new(command[0])
+        .args(&command[1..])
+        .current_dir(root)
+        .output();
+    result.map_or_else(
+        |_| String::new(),
+        |result| String::from_utf8_lossy(&result.stdout).trim().to_owned(),
+    )
 }

@@ -28,13 +28,23 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/rules/security/src/acl/audit.rs",
 ];
 /// The crates that implement the real or the simulated environment, and tools. They may use plain locks.
-const ENVIRONMENTS: &[&str] = &["src/base/host/", "src/tools/meter/", "src/tools/xtask/", "sim/", "tests/"];
+const ENVIRONMENTS: &[&str] = &[
+    "src/base/host/",
+    "src/tools/meter/",
+    "src/tools/xtask/",
+    "sim/",
+    "tests/",
+];
 
 /// A message for every problem, in the order of the files.
 pub fn problems(root: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for path in rust_files(root) {
-        let name = path.strip_prefix(root).expect("the path is under the root").display().to_string();
+        let name = path
+            .strip_prefix(root)
+            .expect("the path is under the root")
+            .display()
+            .to_string();
         let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{name}: {error}"));
         check_file(&name, &text, &mut found);
     }
@@ -52,25 +62,39 @@ pub fn problems(root: &Path) -> Vec<String> {
 fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
     let generated = name.contains("/generated/");
     if !text.starts_with("//!") {
-        found.push(format!("{name}:1: a file must begin with `//!` documentation"));
+        found.push(format!(
+            "{name}:1: a file must begin with `//!` documentation"
+        ));
     }
+
     if generated {
         return;
     }
+
     let test = name.contains("/tests/") || name.contains("/benches/");
     let world = test || ENVIRONMENTS.iter().any(|world| name.starts_with(world));
+
     for (number, line) in text.lines().enumerate() {
         let number = number + 1;
         let code = line.split("//").next().unwrap_or_default();
         if !world && !PLAIN_LOCKS.contains(&name) && is_plain_lock(code) {
-            found.push(format!("{name}:{number}: a plain lock or atomic; use `runtime::Shared`"));
+            found.push(format!(
+                "{name}:{number}: a plain lock or atomic; use `runtime::Shared`"
+            ));
         }
+
         if !world && code.contains("tokio::") && !name.starts_with("src/base/runtime/") {
-            found.push(format!("{name}:{number}: tokio outside `runtime`, `host` and `sim`"));
+            found.push(format!(
+                "{name}:{number}: tokio outside `runtime`, `host` and `sim`"
+            ));
         }
+
         if includes_another_crate(name, code) {
-            found.push(format!("{name}:{number}: `#[path]` leads into another crate; depend on it instead"));
+            found.push(format!(
+                "{name}:{number}: `#[path]` leads into another crate; depend on it instead"
+            ));
         }
+
         if name != "src/tools/xtask/src/tidy.rs" {
             for leftover in ["todo!(", "unimplemented!(", "FIXME", "XXX", "#[ignore"] {
                 if line.contains(leftover) {
@@ -101,9 +125,16 @@ fn includes_another_crate(name: &str, code: &str) -> bool {
 }
 
 fn is_plain_lock(code: &str) -> bool {
-    ["std::sync::Mutex", "std::sync::RwLock", "sync::atomic", "OnceLock", "LazyLock", "thread_local!"]
-        .iter()
-        .any(|lock| code.contains(lock))
+    [
+        "std::sync::Mutex",
+        "std::sync::RwLock",
+        "sync::atomic",
+        "OnceLock",
+        "LazyLock",
+        "thread_local!",
+    ]
+    .iter()
+    .any(|lock| code.contains(lock))
         && !code.contains("milena_runtime")
         && !code.contains("disallowed")
 }
@@ -120,13 +151,19 @@ fn rust_files(root: &Path) -> Vec<PathBuf> {
             }
         }
     }
+
     files.sort();
     files
 }
 
 fn list(folder: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
-    let mut paths: Vec<PathBuf> = entries.filter_map(|entry| entry.ok().map(|entry| entry.path())).collect();
+    let Ok(entries) = fs::read_dir(folder) else {
+        return Vec::new();
+    };
+
+    let mut paths: Vec<PathBuf> = entries
+        .filter_map(|entry| entry.ok().map(|entry| entry.path()))
+        .collect();
     paths.sort();
     paths
 }
@@ -144,7 +181,10 @@ mod tests {
     #[test]
     fn a_correct_file_has_no_problems() {
         assert_eq!(
-            found_in("src/storage/log/src/a.rs", "//! A file.\nfn short() {\n    work();\n}\n"),
+            found_in(
+                "src/storage/log/src/a.rs",
+                "//! A file.\nfn short() {\n    work();\n}\n"
+            ),
             [""; 0]
         );
     }
@@ -152,8 +192,13 @@ mod tests {
     #[test]
     fn a_path_attribute_must_stay_in_its_crate() {
         let file = "src/storage/log/tests/a.rs";
-        assert_eq!(found_in(file, "//! x\n#[path = \"../src/b.rs\"]\n"), [""; 0]);
-        assert!(found_in(file, "//! x\n#[path = \"../../tier/b.rs\"]\n")[0].contains("another crate"));
+        assert_eq!(
+            found_in(file, "//! x\n#[path = \"../src/b.rs\"]\n"),
+            [""; 0]
+        );
+        assert!(
+            found_in(file, "//! x\n#[path = \"../../tier/b.rs\"]\n")[0].contains("another crate")
+        );
     }
 
     #[test]

@@ -31,16 +31,23 @@ pub(crate) const OPERATION: Operation = Operation {
                     held.push(connection);
                 }
             }
+
             if held.len() > 1 {
                 context.observe(&Observation::Did { what: "crowd" });
             }
+
             let span = Duration::from_micros(args.get("us").unwrap_or(1));
+
             // the plan's other clients may take the other half, and a full node refuses new connections
-            let may_fill =
-                |knobs: &Args| knobs.get("max.connections").is_ok_and(|max| held.len() as u64 * 2 >= max);
+            let may_fill = |knobs: &Args| {
+                knobs
+                    .get("max.connections")
+                    .is_ok_and(|max| held.len() as u64 * 2 >= max)
+            };
             if context.cluster.plan().knobs.iter().any(may_fill) {
                 context.disrupt(Scope::All, span);
             }
+
             runtime.sleep(span).await;
         })
     },

@@ -22,7 +22,10 @@ pub(crate) const OPERATION: Operation = Operation {
         for _ in 0..work.times() {
             let bytes = work.random.between(1, 21);
             let pause_us = work.pick(&[100, 10_000, 500_000, 4_000_000]);
-            work.add("drip", Args::new().with("bytes", bytes).with("pause_us", pause_us));
+            work.add(
+                "drip",
+                Args::new().with("bytes", bytes).with("pause_us", pause_us),
+            );
         }
     },
     act: |context, runtime, args| {
@@ -30,20 +33,26 @@ pub(crate) const OPERATION: Operation = Operation {
             let frame = raw::request(raw::API_VERSIONS, 7);
             let bytes = args.get::<usize>("bytes").unwrap_or(1).min(frame.len());
             let pause = Duration::from_micros(args.get("pause_us").unwrap_or(1));
-            let Ok(mut connection) = raw::connect(&runtime).await else { return };
+            let Ok(mut connection) = raw::connect(&runtime).await else {
+                return;
+            };
+
             for byte in &frame[..bytes] {
                 if raw::send(&mut connection, &[*byte]).await.is_err() {
                     return;
                 }
                 runtime.sleep(pause).await;
             }
+
             context.observe(&Observation::Did { what: "drip" });
             if bytes == frame.len() {
                 if let Ok(Ok(got)) = runtime.timeout(TIMEOUT, raw::reply(&mut connection)).await {
                     context.observe(&Observation::Replied { asked: 7, got });
                 }
             } else {
-                let _ = runtime.timeout(TIMEOUT, raw::until_closed(&mut connection)).await;
+                let _ = runtime
+                    .timeout(TIMEOUT, raw::until_closed(&mut connection))
+                    .await;
             }
         })
     },

@@ -7,7 +7,9 @@ use bytes::Bytes;
 use milena_batch::{BatchBuilder, Compression, HEADER_LEN, PREFIX, compress, crc32c};
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, Offset, Timestamp};
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::{Records, Str};
 
 use crate::observation::Observation;
@@ -45,8 +47,15 @@ const KINDS: &[&str] = &[
 ];
 
 /// The kinds with correct length and checksum.
-const SEALED: &[&str] =
-    &["count", "control", "trailing", "negative-length", "wide-length", "gzip-twice", "lz4-and-more"];
+const SEALED: &[&str] = &[
+    "count",
+    "control",
+    "trailing",
+    "negative-length",
+    "wide-length",
+    "gzip-twice",
+    "lz4-and-more",
+];
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
@@ -59,22 +68,38 @@ pub(crate) const OPERATION: Operation = Operation {
         for _ in 0..work.times() {
             let what = work.pick(KINDS);
             let partition = work.random.below(2);
-            work.add("malformed", Args::new().with("what", what).with("partition", partition));
+            work.add(
+                "malformed",
+                Args::new().with("what", what).with("partition", partition),
+            );
         }
     },
     act: |context, runtime, args| {
         Box::pin(async move {
-            let what: String = args.get("what").expect("an operation has all its arguments");
-            let fault = KINDS.iter().find(|kind| **kind == what).expect("plans have known words only");
+            let what: String = args
+                .get("what")
+                .expect("an operation has all its arguments");
+            let fault = KINDS
+                .iter()
+                .find(|kind| **kind == what)
+                .expect("plans have known words only");
             let (records, due) = batch(fault);
             let request = request(args.get("partition").unwrap_or(0), records);
             let asked = async {
                 let client = RpcClient::connect(&runtime, NODE, PORT, "malformed").await?;
                 client.call_at(VERSION, &request).await
             };
-            let Ok(Ok(reply)) = runtime.timeout(TIMEOUT, asked).await else { return };
-            for answer in reply.responses.iter().flat_map(|topic| &topic.partition_responses) {
-                let got = ErrorCode::from_wire(answer.error_code).unwrap_or(ErrorCode::UnknownServerError);
+            let Ok(Ok(reply)) = runtime.timeout(TIMEOUT, asked).await else {
+                return;
+            };
+
+            for answer in reply
+                .responses
+                .iter()
+                .flat_map(|topic| &topic.partition_responses)
+            {
+                let got = ErrorCode::from_wire(answer.error_code)
+                    .unwrap_or(ErrorCode::UnknownServerError);
                 context.observe(&Observation::Refused { fault, due, got });
                 context.observe(&Observation::Did { what: "malformed" });
             }
@@ -84,10 +109,23 @@ pub(crate) const OPERATION: Operation = Operation {
 
 fn request(partition: i32, records: Vec<u8>) -> ProduceRequest {
     let records = Some(Records::from(Bytes::from(records)));
-    let data = PartitionProduceData { index: partition, records, ..Default::default() };
+    let data = PartitionProduceData {
+        index: partition,
+        records,
+        ..Default::default()
+    };
     let name = Str::from(Plan::topic_name(0));
-    let topic = TopicProduceData { name, partition_data: vec![data], ..Default::default() };
-    ProduceRequest { acks: 1, timeout_ms: 1_000, topic_data: vec![topic], ..Default::default() }
+    let topic = TopicProduceData {
+        name,
+        partition_data: vec![data],
+        ..Default::default()
+    };
+    ProduceRequest {
+        acks: 1,
+        timeout_ms: 1_000,
+        topic_data: vec![topic],
+        ..Default::default()
+    }
 }
 
 /// A batch with this error, and Kafka's reply. Kafka accepts the last four, which librdkafka cannot read; for these
@@ -101,6 +139,7 @@ fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
     };
     let mut builder = BatchBuilder::new(codec);
     builder.append(Timestamp(0), key, Some(b"malformed"), &[]);
+
     let complete = builder.build(Offset::ZERO).to_vec();
     let mut bytes = complete.clone();
     match fault {
@@ -121,19 +160,24 @@ fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
         // -2, and -1 in 35 bits
         "negative-length" => bytes[KEY_LENGTH_AT] = 3,
         "wide-length" => {
-            bytes.splice(KEY_LENGTH_AT..=KEY_LENGTH_AT, [0x81, 0x80, 0x80, 0x80, 0x70]);
+            bytes.splice(
+                KEY_LENGTH_AT..=KEY_LENGTH_AT,
+                [0x81, 0x80, 0x80, 0x80, 0x70],
+            );
             bytes[SIZE_AT] += 2 * 4;
         }
         // an empty second member
         "gzip-twice" => compress(codec, b"", &mut bytes),
         _ => bytes.push(0),
     }
+
     if SEALED.contains(&fault) {
         let length = i32::try_from(bytes.len() - PREFIX).expect("it is small");
         bytes[LENGTH_AT..LENGTH_AT + 4].copy_from_slice(&length.to_be_bytes());
         let crc = crc32c(&bytes[ATTRIBUTES_AT..]);
         bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
     }
+
     let due = match fault {
         "crc" | "zeroes-behind" | "magic-behind" | "magic" => ErrorCode::CorruptMessage,
         _ => ErrorCode::InvalidRecord,
@@ -157,9 +201,14 @@ mod tests {
             let error = validate_produce(bytes.clone(), &ProduceRules::defaults(Timestamp(0)));
             let error = error.expect_err("it is malformed");
             assert_eq!(error.code(), due, "{kind}");
+
             if index >= KINDS.len() - 4 {
-                let is_odd = matches!(error, BatchError::Record { .. } | BatchError::OddPayload { .. });
+                let is_odd = matches!(
+                    error,
+                    BatchError::Record { .. } | BatchError::OddPayload { .. }
+                );
                 assert!(is_odd, "{kind}: {error}");
+
                 let batch = Batch::parse(bytes).expect("it is whole");
                 let records = batch.records(&Limits::default()).expect("it can be read");
                 assert!(records.map(|record| record.is_ok()).eq([true]), "{kind}");

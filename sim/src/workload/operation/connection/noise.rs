@@ -33,23 +33,46 @@ pub(crate) const OPERATION: Operation = Operation {
     },
     act: |context, runtime, args| {
         Box::pin(async move {
-            let what: String = args.get("what").expect("an operation has all its arguments");
+            let what: String = args
+                .get("what")
+                .expect("an operation has all its arguments");
             let mut random = Stream::new(args.get("seed").unwrap_or(0), Salt::Workload, "noise");
-            let Ok(mut connection) = raw::connect(&runtime).await else { return };
-            if raw::send(&mut connection, &bytes(&what, &mut random)).await.is_err() {
+            let Ok(mut connection) = raw::connect(&runtime).await else {
+                return;
+            };
+
+            if raw::send(&mut connection, &bytes(&what, &mut random))
+                .await
+                .is_err()
+            {
                 return;
             }
+
             context.observe(&Observation::Did { what: "noise" });
-            if runtime.timeout(TIMEOUT, raw::until_closed(&mut connection)).await.is_ok() {
-                context.observe(&Observation::Did { what: "noise: the connection was ended" });
+            if runtime
+                .timeout(TIMEOUT, raw::until_closed(&mut connection))
+                .await
+                .is_ok()
+            {
+                context.observe(&Observation::Did {
+                    what: "noise: the connection was ended",
+                });
             }
         })
     },
 };
 
 fn bytes(what: &str, random: &mut Stream) -> Vec<u8> {
-    let some = (0..random.between(1, SOME as u64)).map(|_| random.below(256) as u8).collect::<Vec<u8>>();
-    let framed = |len: i32| len.to_be_bytes().into_iter().chain(some.iter().copied()).collect();
+    let some = (0..random.between(1, SOME as u64))
+        .map(|_| random.below(256) as u8)
+        .collect::<Vec<u8>>();
+    let framed = |len: i32| {
+        len.to_be_bytes()
+            .into_iter()
+            .chain(some.iter().copied())
+            .collect()
+    };
+
     match what {
         "huge" => framed(i32::MAX),
         "negative" => framed(-1),

@@ -22,26 +22,43 @@ pub(crate) const OPERATION: Operation = Operation {
         for _ in 0..work.times() {
             let count = work.random.between(2, 20);
             let ids = work.random.between(1, count);
-            work.add("pipeline", Args::new().with("count", count).with("ids", ids));
+            work.add(
+                "pipeline",
+                Args::new().with("count", count).with("ids", ids),
+            );
         }
     },
     act: |context, runtime, args| {
         Box::pin(async move {
-            let (count, ids) = (args.get::<i32>("count").unwrap_or(2), args.get::<i32>("ids").unwrap_or(1));
+            let count = args.get::<i32>("count").unwrap_or(2);
+            let ids = args.get::<i32>("ids").unwrap_or(1);
             let ids: Vec<i32> = (0..count).map(|number| number % ids.max(1) * 3).collect();
-            let Ok(mut connection) = raw::connect(&runtime).await else { return };
+            let Ok(mut connection) = raw::connect(&runtime).await else {
+                return;
+            };
+
             for (number, id) in ids.iter().enumerate() {
-                let api = if number % 3 == 1 { raw::METADATA } else { raw::API_VERSIONS };
-                if raw::send(&mut connection, &raw::request(api, *id)).await.is_err() {
+                let api = if number % 3 == 1 {
+                    raw::METADATA
+                } else {
+                    raw::API_VERSIONS
+                };
+                if raw::send(&mut connection, &raw::request(api, *id))
+                    .await
+                    .is_err()
+                {
                     return;
                 }
             }
+
             for asked in ids {
-                let Ok(Ok(got)) = runtime.timeout(TIMEOUT, raw::reply(&mut connection)).await else {
+                let Ok(Ok(got)) = runtime.timeout(TIMEOUT, raw::reply(&mut connection)).await
+                else {
                     return;
                 };
                 context.observe(&Observation::Replied { asked, got });
             }
+
             context.observe(&Observation::Did { what: "pipeline" });
         })
     },

@@ -28,6 +28,7 @@ pub(super) fn request(api: i16, correlation: i32) -> Vec<u8> {
     if api == METADATA {
         body.extend((-1_i32).to_be_bytes());
     }
+
     let mut frame = (body.len() as i32).to_be_bytes().to_vec();
     frame.extend(body);
     frame
@@ -43,11 +44,17 @@ pub(super) async fn reply(connection: &mut Connection) -> Result<i32> {
     let mut head = [0; 8];
     connection.read.read_exact(&mut head).await?;
     let len = i32::from_be_bytes(head[..4].try_into().expect("four bytes"));
-    let rest = usize::try_from(len).ok().and_then(|len| len.checked_sub(4)).filter(|rest| *rest <= REPLY_MAX);
-    let rest = rest.ok_or_else(|| Error::new(ErrorKind::InvalidData, format!("a reply of {len} bytes")))?;
+    let rest = usize::try_from(len)
+        .ok()
+        .and_then(|len| len.checked_sub(4))
+        .filter(|rest| *rest <= REPLY_MAX);
+    let rest =
+        rest.ok_or_else(|| Error::new(ErrorKind::InvalidData, format!("a reply of {len} bytes")))?;
     let mut body = vec![0; rest];
     connection.read.read_exact(&mut body).await?;
-    Ok(i32::from_be_bytes(head[4..].try_into().expect("four bytes")))
+    Ok(i32::from_be_bytes(
+        head[4..].try_into().expect("four bytes"),
+    ))
 }
 
 /// Waits until the node closes the connection, and ignores replies.

@@ -32,7 +32,10 @@ const COMMITS_MAX: u64 = 10_000;
 /// The last version that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 9;
 /// The partition whose offset is committed.
-const PARTITION: PlanPartition = PlanPartition { topic: 0, partition: 0 };
+const PARTITION: PlanPartition = PlanPartition {
+    topic: 0,
+    partition: 0,
+};
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
@@ -46,21 +49,31 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
             let seed = context.cluster.plan().seed;
-            let mut random =
-                Stream::new(seed, Salt::Workload, &format!("commit-offsets {}", number("number")));
+            let mut random = Stream::new(
+                seed,
+                Salt::Workload,
+                &format!("commit-offsets {}", number("number")),
+            );
             let group = number("group") as u16;
             let mut register = Register::new(&context, &runtime, group);
             let first = number("number") * COMMITS_MAX;
+
             for commit in 1..=number("commits").min(COMMITS_MAX - 1) {
                 if context.progress.is_over() {
                     return;
                 }
+
                 if random.below(3) > 0 {
                     register.commit(Offset((first + commit) as i64)).await;
                 } else if register.fetch().await {
-                    context.observe(&Observation::Did { what: COMMIT_OFFSETS });
+                    context.observe(&Observation::Did {
+                        what: COMMIT_OFFSETS,
+                    });
                 }
-                runtime.sleep(Duration::from_micros(random.between(0, number("pause_us")))).await;
+
+                runtime
+                    .sleep(Duration::from_micros(random.between(0, number("pause_us"))))
+                    .await;
             }
         })
     },
@@ -83,7 +96,12 @@ pub(crate) struct Register {
 impl Register {
     pub(crate) fn new(context: &RunContext, runtime: &Runtime, group: u16) -> Register {
         let client = client(context, runtime, "commit-offsets", REQUEST);
-        Register { context: context.clone(), client, group, coordinator: None }
+        Register {
+            context: context.clone(),
+            client,
+            group,
+            coordinator: None,
+        }
     }
 
     /// The name of the group.
@@ -92,12 +110,18 @@ impl Register {
     }
 
     fn report(&self, what: OfRegister) {
-        self.context.observe(&Observation::Register { group: self.group, what });
+        self.context.observe(&Observation::Register {
+            group: self.group,
+            what,
+        });
     }
 
     /// Sends one commit and reports the result.
     async fn commit(&mut self, offset: Offset) {
-        let Some((_, connection)) = self.connection().await else { return };
+        let Some((_, connection)) = self.connection().await else {
+            return;
+        };
+
         let partition = OffsetCommitRequestPartition {
             partition_index: PARTITION.index().get(),
             committed_offset: offset.get(),
@@ -105,8 +129,13 @@ impl Register {
             committed_metadata: Some(Str::from(offset.to_string())),
             ..Default::default()
         };
+
         let name = Str::from(&PARTITION.topic());
-        let topic = OffsetCommitRequestTopic { name, partitions: vec![partition], ..Default::default() };
+        let topic = OffsetCommitRequestTopic {
+            name,
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let request = OffsetCommitRequest {
             group_id: Str::from(Register::group_id(self.group)),
             generation_id_or_member_epoch: -1,
@@ -114,12 +143,24 @@ impl Register {
             ..Default::default()
         };
         self.report(OfRegister::Sent { offset });
-        let (cluster, sent) = (&self.context.cluster, self.context.cluster.world.now());
+
+        let cluster = &self.context.cluster;
+        let sent = self.context.cluster.world.now();
         let reply = connection.call_at(LAST_WITH_NAMES, &request).await;
-        self.context.waited(&cluster.client(self.context.client), Awaited::Commit, sent, REQUEST);
-        let code = reply.ok().and_then(|reply| Some(reply.topics.first()?.partitions.first()?.error_code));
+        self.context.waited(
+            &cluster.client(self.context.client),
+            Awaited::Commit,
+            sent,
+            REQUEST,
+        );
+
+        let code = reply
+            .ok()
+            .and_then(|reply| Some(reply.topics.first()?.partitions.first()?.error_code));
         match code {
-            Some(code) if code == ErrorCode::None.code() => self.report(OfRegister::Acked { offset }),
+            Some(code) if code == ErrorCode::None.code() => {
+                self.report(OfRegister::Acked { offset })
+            }
             // after any other answer it may still take effect
             _ => self.coordinator = None,
         }
@@ -127,30 +168,60 @@ impl Register {
 
     /// Fetches the offset once and reports it. Returns whether there was an answer that counts.
     pub(crate) async fn fetch(&mut self) -> bool {
-        let Some((node, connection)) = self.connection().await else { return false };
+        let Some((node, connection)) = self.connection().await else {
+            return false;
+        };
+
         let name = Str::from(&PARTITION.topic());
         let partition_indexes = vec![PARTITION.index().get()];
-        let topic = OffsetFetchRequestTopics { name, partition_indexes, ..Default::default() };
+        let topic = OffsetFetchRequestTopics {
+            name,
+            partition_indexes,
+            ..Default::default()
+        };
         let group_id = Str::from(Register::group_id(self.group));
-        let group = OffsetFetchRequestGroup { group_id, topics: Some(vec![topic]), ..Default::default() };
-        let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
-        let (asked, may_be_old) = (self.context.judge.tick(), self.may_be_replaced(node));
+        let group = OffsetFetchRequestGroup {
+            group_id,
+            topics: Some(vec![topic]),
+            ..Default::default()
+        };
+        let request = OffsetFetchRequest {
+            groups: vec![group],
+            ..Default::default()
+        };
+        let asked = self.context.judge.tick();
+        let may_be_old = self.may_be_replaced(node);
+
         let reply = connection.call_at(LAST_WITH_NAMES, &request).await.ok();
         let group = reply.and_then(|reply| reply.groups.into_iter().next());
         let group = group.filter(|group| group.error_code == ErrorCode::None.code());
-        let partition =
-            group.and_then(|group| group.topics.into_iter().next()?.partitions.into_iter().next());
-        let Some(found) = partition.filter(|found| found.error_code == ErrorCode::None.code()) else {
+        let partition = group.and_then(|group| {
+            group
+                .topics
+                .into_iter()
+                .next()?
+                .partitions
+                .into_iter()
+                .next()
+        });
+
+        let Some(found) = partition.filter(|found| found.error_code == ErrorCode::None.code())
+        else {
             self.coordinator = None;
             return false;
         };
         if may_be_old {
             return false;
         }
+
         let offset = (found.committed_offset >= 0).then_some(Offset(found.committed_offset));
         let metadata = found.metadata.unwrap_or_default();
         let is_whole = offset.map(|offset| offset.to_string()).unwrap_or_default() == *metadata;
-        self.report(OfRegister::Fetched { asked, offset, is_whole });
+        self.report(OfRegister::Fetched {
+            asked,
+            offset,
+            is_whole,
+        });
         true
     }
 
@@ -158,14 +229,20 @@ impl Register {
     fn may_be_replaced(&self, node: NodeId) -> bool {
         let cluster = &self.context.cluster;
         let member = cluster.members().nth(node.get() as usize - 1);
-        cluster.plan().nodes > 1 && member.is_some_and(|member| member.has_old_leaders(GROUPS_TOPIC))
+        cluster.plan().nodes > 1
+            && member.is_some_and(|member| member.has_old_leaders(GROUPS_TOPIC))
     }
 
     /// The coordinator of the group, and a connection to it.
     async fn connection(&mut self) -> Option<(NodeId, RpcClient)> {
-        if let Some(known) = self.coordinator.as_ref().filter(|(_, known)| known.broken().is_none()) {
+        if let Some(known) = self
+            .coordinator
+            .as_ref()
+            .filter(|(_, known)| known.broken().is_none())
+        {
             return Some(known.clone());
         }
+
         self.coordinator = coordinator(&self.client, &Register::group_id(self.group)).await;
         self.coordinator.clone()
     }
@@ -174,8 +251,19 @@ impl Register {
 /// Looks for the coordinator of `group` once, and connects to it.
 pub(super) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId, RpcClient)> {
     let key = Str::copy_from(group);
-    let request = FindCoordinatorRequest { coordinator_keys: vec![key], ..Default::default() };
-    let reply = client.any_connection().await.ok()?.call(&request).await.ok()?;
+    let request = FindCoordinatorRequest {
+        coordinator_keys: vec![key],
+        ..Default::default()
+    };
+
+    let reply = client
+        .any_connection()
+        .await
+        .ok()?
+        .call(&request)
+        .await
+        .ok()?;
+
     let found = reply.coordinators.into_iter().next()?;
     let is_found = found.error_code == ErrorCode::None.code();
     let node = is_found.then_some(NodeId(found.node_id))?;

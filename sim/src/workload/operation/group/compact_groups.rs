@@ -33,10 +33,18 @@ pub(crate) const OPERATION: Operation = Operation {
                 ("min.cleanable.dirty.ratio", "0".to_owned()),
             ]
             .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
+
             while !context.progress.is_over() {
-                if client.alter(Configured::Topic(GROUPS_TOPIC), &changes).await.is_ok() {
-                    return context.observe(&Observation::Did { what: COMPACT_GROUPS });
+                if client
+                    .alter(Configured::Topic(GROUPS_TOPIC), &changes)
+                    .await
+                    .is_ok()
+                {
+                    return context.observe(&Observation::Did {
+                        what: COMPACT_GROUPS,
+                    });
                 }
+
                 runtime.sleep(AGAIN).await;
             }
         })

@@ -27,29 +27,44 @@ pub(crate) const OPERATION: Operation = Operation {
     act: |context, _, args| {
         Box::pin(async move {
             let cluster = context.cluster.clone();
-            cluster.spawn("disturb-member", async move { disturb(&context, &args).await });
+            cluster.spawn(
+                "disturb-member",
+                async move { disturb(&context, &args).await },
+            );
         })
     },
 };
 
 async fn disturb(context: &RunContext, args: &Args) {
     let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-    let member = MemberKey { group: number("group") as u16, member: number("member") as u16 };
-    let running = context.members.machines().into_iter().find(|(key, node)| *key == member && node.is_up());
+    let member = MemberKey {
+        group: number("group") as u16,
+        member: number("member") as u16,
+    };
+    let running = context
+        .members
+        .machines()
+        .into_iter()
+        .find(|(key, node)| *key == member && node.is_up());
     let Some((_, machine)) = running else { return };
     let world = &context.cluster.world;
     let until = world.now() + Duration::from_micros(number("us"));
     let how: String = args.get("how").unwrap_or_default();
-    context.observe(&Observation::Did { what: DISTURB_MEMBER });
+    context.observe(&Observation::Did {
+        what: DISTURB_MEMBER,
+    });
     context.disrupt(Scope::Groups, until - world.now() + RETRANSMISSION);
+
     match how.as_str() {
         "busy" => return context.members.keep_busy(member, until),
         "frozen" => machine.pause(),
         how => cut(context, &machine, how, true),
     }
+
     while world.now() < until && !context.cluster.is_healed() {
         world.sleep(LOOK_INTERVAL).await;
     }
+
     machine.resume();
     if how != "frozen" {
         cut(context, &machine, &how, false);
@@ -61,10 +76,15 @@ fn cut(context: &RunContext, machine: &Node, how: &str, blocked: bool) {
     let cluster = &context.cluster;
     for node in cluster.members().map(|member| member.node) {
         if how != "deaf" {
-            cluster.world.link(machine, &node, |link| link.blocked = blocked);
+            cluster
+                .world
+                .link(machine, &node, |link| link.blocked = blocked);
         }
+
         if how != "mute" {
-            cluster.world.link(&node, machine, |link| link.blocked = blocked);
+            cluster
+                .world
+                .link(&node, machine, |link| link.blocked = blocked);
         }
     }
 }

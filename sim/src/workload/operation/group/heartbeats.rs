@@ -46,6 +46,7 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
     let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
     let name = format!("{HEARTBEATS} {}", number("member"));
     let client = client(&context, &runtime, HEARTBEATS, REQUEST);
+
     let mut member = Member {
         random: Stream::new(context.cluster.plan().seed, Salt::Workload, &name),
         context,
@@ -54,13 +55,20 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
         life: Life::default(),
     };
     member.begin_again();
+
     let mut connection = None;
     while !member.context.progress.is_over() {
         connection = match connection {
             Some(known) => member.step(&known).await.map(|()| known),
-            None => coordinator(&client, GROUP).await.map(|(_, connection)| connection),
+            None => coordinator(&client, GROUP)
+                .await
+                .map(|(_, connection)| connection),
         };
-        runtime.sleep(Duration::from_micros(1_000 + member.random.between(0, number("pause_us")))).await;
+        runtime
+            .sleep(Duration::from_micros(
+                1_000 + member.random.between(0, number("pause_us")),
+            ))
+            .await;
     }
 }
 
@@ -87,8 +95,10 @@ struct Life {
 
 impl Member {
     fn report(&self, what: OfHeartbeats) {
-        self.context
-            .observe(&Observation::Group { group: GROUP.to_owned(), what: OfGroup::Heartbeats(what) });
+        self.context.observe(&Observation::Group {
+            group: GROUP.to_owned(),
+            what: OfGroup::Heartbeats(what),
+        });
     }
 
     fn did(&self, what: &'static str) {
@@ -96,7 +106,10 @@ impl Member {
     }
 
     fn begin_again(&mut self) {
-        self.life = Life { id: format!("{:012x}", self.random.below(1 << 48)), ..Life::default() };
+        self.life = Life {
+            id: format!("{:012x}", self.random.below(1 << 48)),
+            ..Life::default()
+        };
     }
 
     /// `None`: it must look for the coordinator again.
@@ -104,7 +117,10 @@ impl Member {
         match self.random.below(100) {
             0 => self.begin_again(),
             1..=6 => {
-                let leave = ConsumerGroupHeartbeatRequest { member_epoch: -1, ..self.request() };
+                let leave = ConsumerGroupHeartbeatRequest {
+                    member_epoch: -1,
+                    ..self.request()
+                };
                 self.begin_again();
                 connection.call(&leave).await.ok()?;
             }
@@ -117,13 +133,23 @@ impl Member {
             36..=70 => self.revoke(),
             _ => {}
         }
+
         let asked = self.context.judge.tick();
         let (epoch, topic_id, assigned) = self.heartbeat(connection).await?;
         let life = &mut self.life;
         life.owned.extend(&assigned);
-        (life.epoch, life.topic_id, life.assigned) = (epoch, topic_id, assigned);
-        let (member, owned) = (life.id.clone(), life.owned.clone());
-        self.report(OfHeartbeats::Answered { member, asked, epoch, owned });
+        life.epoch = epoch;
+        life.topic_id = topic_id;
+        life.assigned = assigned;
+
+        let member = life.id.clone();
+        let owned = life.owned.clone();
+        self.report(OfHeartbeats::Answered {
+            member,
+            asked,
+            epoch,
+            owned,
+        });
         self.did(HEARTBEATS);
         self.commit_late(connection).await
     }
@@ -131,18 +157,29 @@ impl Member {
     fn revoke(&mut self) {
         let life = &mut self.life;
         if life.owned != life.assigned {
-            life.revoked
-                .extend(life.owned.difference(&life.assigned).map(|partition| (*partition, life.epoch)));
+            life.revoked.extend(
+                life.owned
+                    .difference(&life.assigned)
+                    .map(|partition| (*partition, life.epoch)),
+            );
             life.owned.clone_from(&life.assigned);
-            let (member, owned) = (life.id.clone(), life.owned.clone());
+
+            let member = life.id.clone();
+            let owned = life.owned.clone();
             self.report(OfHeartbeats::Revoked { member, owned });
         }
     }
 
     fn request(&self) -> ConsumerGroupHeartbeatRequest {
-        let (life, topic) = (&self.life, Str::from(Plan::topic_name(0)));
+        let life = &self.life;
+        let topic = Str::from(Plan::topic_name(0));
         let partitions = life.owned.iter().copied().collect();
-        let owned = TopicPartitions { topic_id: life.topic_id, partitions, ..Default::default() };
+        let owned = TopicPartitions {
+            topic_id: life.topic_id,
+            partitions,
+            ..Default::default()
+        };
+
         ConsumerGroupHeartbeatRequest {
             group_id: Str::from(GROUP),
             member_id: Str::copy_from(&life.id),
@@ -151,7 +188,11 @@ impl Member {
             subscribed_topic_regex: self.by_pattern.then(|| topic.clone()),
             subscribed_topic_names: (!self.by_pattern).then(|| vec![topic]),
             server_assignor: self.assignor.clone(),
-            topic_partitions: Some(if life.owned.is_empty() { Vec::new() } else { vec![owned] }),
+            topic_partitions: Some(if life.owned.is_empty() {
+                Vec::new()
+            } else {
+                vec![owned]
+            }),
             ..Default::default()
         }
     }
@@ -166,18 +207,24 @@ impl Member {
             }
             return None;
         };
+
         match ErrorCode::from_wire(response.error_code)? {
             ErrorCode::None => {
-                let topic =
-                    response.assignment.expect("a full heartbeat gets the assignment").topic_partitions.pop();
-                let (id, partitions) =
-                    topic.map_or((self.life.topic_id, Vec::new()), |of| (of.topic_id, of.partitions));
+                let topic = response
+                    .assignment
+                    .expect("a full heartbeat gets the assignment")
+                    .topic_partitions
+                    .pop();
+                let (id, partitions) = topic.map_or((self.life.topic_id, Vec::new()), |of| {
+                    (of.topic_id, of.partitions)
+                });
                 return Some((response.member_epoch, id, partitions.into_iter().collect()));
             }
             ErrorCode::FencedMemberEpoch => self.report(OfHeartbeats::Fenced { member }),
             ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {}
             _ => return None,
         }
+
         self.begin_again();
         None
     }
@@ -185,12 +232,19 @@ impl Member {
     /// Sends a commit as if it had been under way since before a revocation.
     async fn commit_late(&mut self, connection: &RpcClient) -> Option<()> {
         let life = &mut self.life;
-        let Some((partition, epoch)) = life.revoked.pop_first().filter(|(_, epoch)| *epoch < life.epoch)
+        let Some((partition, epoch)) = life
+            .revoked
+            .pop_first()
+            .filter(|(_, epoch)| *epoch < life.epoch)
         else {
             return Some(());
         };
-        let partitions =
-            vec![OffsetCommitRequestPartition { partition_index: partition, ..Default::default() }];
+
+        let partitions = vec![OffsetCommitRequestPartition {
+            partition_index: partition,
+            ..Default::default()
+        }];
+
         let request = OffsetCommitRequest {
             group_id: Str::from(GROUP),
             member_id: Str::copy_from(&life.id),
@@ -202,20 +256,47 @@ impl Member {
             }],
             ..Default::default()
         };
-        let is_accepted =
-            connection.call(&request).await.ok()?.topics.first()?.partitions.first()?.error_code == 0;
-        self.report(OfHeartbeats::LateCommit { member: self.life.id.clone(), partition, is_accepted });
+
+        let is_accepted = connection
+            .call(&request)
+            .await
+            .ok()?
+            .topics
+            .first()?
+            .partitions
+            .first()?
+            .error_code
+            == 0;
+
+        self.report(OfHeartbeats::LateCommit {
+            member: self.life.id.clone(),
+            partition,
+            is_accepted,
+        });
         self.did("heartbeats: committed late");
         Some(())
     }
 
     async fn describe(&self, connection: &RpcClient) -> Option<()> {
-        let request =
-            ConsumerGroupDescribeRequest { group_ids: vec![Str::from(GROUP)], ..Default::default() };
-        let group =
-            connection.call(&request).await.ok()?.groups.pop().filter(|group| group.error_code == 0)?;
-        let all =
-            |of: Assignment| of.topic_partitions.into_iter().flat_map(|topic| topic.partitions).collect();
+        let request = ConsumerGroupDescribeRequest {
+            group_ids: vec![Str::from(GROUP)],
+            ..Default::default()
+        };
+
+        let group = connection
+            .call(&request)
+            .await
+            .ok()?
+            .groups
+            .pop()
+            .filter(|group| group.error_code == 0)?;
+
+        let all = |of: Assignment| {
+            of.topic_partitions
+                .into_iter()
+                .flat_map(|topic| topic.partitions)
+                .collect()
+        };
         let members = group.members.into_iter().map(|member| DescribedMember {
             epoch: member.member_epoch,
             owned: all(member.assignment),

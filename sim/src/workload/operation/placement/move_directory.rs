@@ -38,21 +38,48 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u16>(key).unwrap_or(0);
-            let Some(tp) = plan.moved_partition(&args).filter(|_| plan.disks > 1) else { return };
+            let Some(tp) = plan.moved_partition(&args).filter(|_| plan.disks > 1) else {
+                return;
+            };
+
             let partitions = vec![i32::from(tp.partition)];
             let name = Str::from(tp.topic_name());
-            let topic = AlterReplicaLogDirTopic { name, partitions, ..Default::default() };
+            let topic = AlterReplicaLogDirTopic {
+                name,
+                partitions,
+                ..Default::default()
+            };
             let path = Str::from(Plan::disk_path(number("disk") % plan.disks));
-            let dir = AlterReplicaLogDir { path, topics: vec![topic], ..Default::default() };
-            let request = AlterReplicaLogDirsRequest { dirs: vec![dir], ..Default::default() };
+            let dir = AlterReplicaLogDir {
+                path,
+                topics: vec![topic],
+                ..Default::default()
+            };
+            let request = AlterReplicaLogDirsRequest {
+                dirs: vec![dir],
+                ..Default::default()
+            };
             let client = client(&context, &runtime, "move-directory", REQUEST);
-            let Ok(_) = client.describe_cluster().await else { return };
+            let Ok(_) = client.describe_cluster().await else {
+                return;
+            };
+
             let node = NodeId(i32::from(number("node") % plan.nodes) + 1);
-            let Ok(connection) = client.connection(node).await else { return };
-            let Ok(answer) = connection.call(&request).await else { return };
+            let Ok(connection) = client.connection(node).await else {
+                return;
+            };
+            let Ok(answer) = connection.call(&request).await else {
+                return;
+            };
+
             let answers = answer.results.iter().flat_map(|topic| &topic.partitions);
-            if answers.into_iter().any(|one| one.error_code == ErrorCode::None.code()) {
-                context.observe(&Observation::Did { what: "move-directory" });
+            if answers
+                .into_iter()
+                .any(|one| one.error_code == ErrorCode::None.code())
+            {
+                context.observe(&Observation::Did {
+                    what: "move-directory",
+                });
             }
         })
     },

@@ -29,7 +29,10 @@ const TRIES: u32 = 20;
 /// How long the replication rate is limited.
 const HELD: Duration = Duration::from_secs(3);
 /// The configurations that limit it, for topics with throttled replicas.
-const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+const RATES: [&str; 2] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+];
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
@@ -41,7 +44,11 @@ pub(crate) const OPERATION: Operation = Operation {
     draw: |work| {
         for _ in 0..work.times() {
             let is_taken_back = work.random.chance(Ratio::new(1, 4));
-            let back_us = if is_taken_back { work.random.between(1_000, 2_000_000) } else { 0 };
+            let back_us = if is_taken_back {
+                work.random.between(1_000, 2_000_000)
+            } else {
+                0
+            };
             let args = Args::new()
                 .with("which", work.random.below(1_000))
                 .with("order", work.random.below(1_000))
@@ -55,20 +62,33 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
-            let Some(tp) = plan.moved_partition(&args) else { return };
+            let Some(tp) = plan.moved_partition(&args) else {
+                return;
+            };
+
             let is_held = number("rate") > 0;
             if is_held {
-                let rates = RATES.map(|name| ConfigChange::Set(name.to_owned(), number("rate").to_string()));
+                let rates = RATES
+                    .map(|name| ConfigChange::Set(name.to_owned(), number("rate").to_string()));
                 alter(&context, &runtime, &rates).await;
             }
+
             send(&context, &runtime, tp, Some(brokers(plan, number("order")))).await;
             if number("back_us") > 0 {
-                runtime.sleep(Duration::from_micros(number("back_us"))).await;
+                runtime
+                    .sleep(Duration::from_micros(number("back_us")))
+                    .await;
                 send(&context, &runtime, tp, None).await;
             }
+
             if is_held {
                 runtime.sleep(HELD).await;
-                alter(&context, &runtime, &RATES.map(|name| ConfigChange::Unset(name.to_owned()))).await;
+                alter(
+                    &context,
+                    &runtime,
+                    &RATES.map(|name| ConfigChange::Unset(name.to_owned())),
+                )
+                .await;
             }
         })
     },
@@ -76,8 +96,14 @@ pub(crate) const OPERATION: Operation = Operation {
 
 /// Alters the configuration of all brokers. An operator who reaches no broker goes on.
 async fn alter(context: &RunContext, runtime: &Runtime, changes: &[ConfigChange]) {
-    if client(context, runtime, "throttle", REQUEST).alter(Configured::Brokers, changes).await.is_ok() {
-        context.observe(&Observation::Did { what: "reassign: throttle" });
+    if client(context, runtime, "throttle", REQUEST)
+        .alter(Configured::Brokers, changes)
+        .await
+        .is_ok()
+    {
+        context.observe(&Observation::Did {
+            what: "reassign: throttle",
+        });
     }
 }
 
@@ -85,32 +111,63 @@ async fn alter(context: &RunContext, runtime: &Runtime, changes: &[ConfigChange]
 fn brokers(plan: &Plan, order: u64) -> Vec<i32> {
     let mut random = Stream::new(plan.seed, Salt::Workload, &format!("reassign {order}"));
     let mut left: Vec<i32> = (1..=i32::from(plan.nodes)).collect();
+
     // a log that was created again while its directory was offline is there twice later, and for an only replica an
     // operator must choose between them
     let may_be_twice = plan.disks > 1 && plan.faults.iter().any(Fault::needs_restart);
-    let fewest = plan.min_insync_replicas().max(if may_be_twice { 2 } else { 1 }).min(plan.replicas());
+    let fewest = plan
+        .min_insync_replicas()
+        .max(if may_be_twice { 2 } else { 1 })
+        .min(plan.replicas());
     let count = random.between(u64::from(fewest), u64::from(plan.replicas()));
-    (0..count).map(|_| left.remove(random.below(left.len() as u64) as usize)).collect()
+    (0..count)
+        .map(|_| left.remove(random.below(left.len() as u64) as usize))
+        .collect()
 }
 
 /// Retries until the reply is not a temporary error.
-async fn send(context: &RunContext, runtime: &Runtime, tp: PlanPartition, replicas: Option<Vec<i32>>) {
+async fn send(
+    context: &RunContext,
+    runtime: &Runtime,
+    tp: PlanPartition,
+    replicas: Option<Vec<i32>>,
+) {
     let client = client(context, runtime, "reassign", REQUEST);
-    let partition =
-        ReassignablePartition { partition_index: i32::from(tp.partition), replicas, ..Default::default() };
+    let partition = ReassignablePartition {
+        partition_index: i32::from(tp.partition),
+        replicas,
+        ..Default::default()
+    };
     let name = Str::from(tp.topic_name());
-    let topic = ReassignableTopic { name, partitions: vec![partition], ..Default::default() };
+    let topic = ReassignableTopic {
+        name,
+        partitions: vec![partition],
+        ..Default::default()
+    };
     let request = AlterPartitionReassignmentsRequest {
         timeout_ms: REQUEST.as_millis() as i32,
         topics: vec![topic],
         ..Default::default()
     };
+
     for _ in 0..TRIES {
-        let asked = async { client.any_connection().await.ok()?.call(&request).await.ok() };
-        let answer =
-            asked.await.and_then(|answer| Some(answer.responses.first()?.partitions.first()?.error_code));
+        let asked = async {
+            client
+                .any_connection()
+                .await
+                .ok()?
+                .call(&request)
+                .await
+                .ok()
+        };
+
+        let answer = asked
+            .await
+            .and_then(|answer| Some(answer.responses.first()?.partitions.first()?.error_code));
         match answer.and_then(ErrorCode::from_wire) {
-            Some(ErrorCode::None) => return context.observe(&Observation::Did { what: "reassign" }),
+            Some(ErrorCode::None) => {
+                return context.observe(&Observation::Did { what: "reassign" });
+            }
             // the reassignment to cancel was completed before, or cannot be cancelled
             Some(ErrorCode::NoReassignmentInProgress) => return,
             _ => runtime.sleep(AGAIN).await,

@@ -8,7 +8,9 @@ use milena_runtime::Runtime;
 use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_types::{DirectoryId, ErrorCode};
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
-use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
 use milena_wire::messages::describe_quorum_response::PartitionData as Described;
 use milena_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
@@ -46,23 +48,38 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let nodes = context.cluster.plan().nodes;
             let id = 1 + (args.get::<u64>("which").unwrap_or(0) % u64::from(nodes)) as i32;
-            let operator =
-                Operator { client: client(&context, &runtime, VOTERS, REQUEST), runtime: runtime.clone() };
+            let operator = Operator {
+                client: client(&context, &runtime, VOTERS, REQUEST),
+                runtime: runtime.clone(),
+            };
             if !operator.raise().await {
                 return;
             }
+
             context.observe(&Observation::Did { what: "voters" });
+
             // after a single try, a removal that is truncated is not repeated
-            let tries = if args.get::<u64>("away_us").unwrap_or(0).is_multiple_of(3) { 1 } else { TRIES };
+            let tries = if args.get::<u64>("away_us").unwrap_or(0).is_multiple_of(3) {
+                1
+            } else {
+                TRIES
+            };
             context.progress.removal_begins();
+
             let may_be_removed = operator.remove(id, tries).await;
             context.progress.removal_ends(context.cluster.world.now());
             if !may_be_removed {
                 return;
             }
-            runtime.sleep(Duration::from_micros(args.get("away_us").unwrap_or(0))).await;
+
+            runtime
+                .sleep(Duration::from_micros(args.get("away_us").unwrap_or(0)))
+                .await;
+
             if operator.add(id).await {
-                context.observe(&Observation::Did { what: "voters: one more" });
+                context.observe(&Observation::Did {
+                    what: "voters: one more",
+                });
             }
         })
     },
@@ -77,34 +94,66 @@ pub(crate) struct Operator {
 impl Operator {
     /// Sends a request to any node, once.
     async fn ask<R: Request>(&self, request: &R) -> Option<R::Response> {
-        self.client.any_connection().await.ok()?.call(request).await.ok()
+        self.client
+            .any_connection()
+            .await
+            .ok()?
+            .call(request)
+            .await
+            .ok()
     }
 
     /// Raises `kraft.version` to 1. Returns whether that is known to be done.
     pub(crate) async fn raise(&self) -> bool {
         let feature = Str::from("kraft.version");
-        let update =
-            FeatureUpdateKey { feature, max_version_level: 1, upgrade_type: 1, ..Default::default() };
+        let update = FeatureUpdateKey {
+            feature,
+            max_version_level: 1,
+            upgrade_type: 1,
+            ..Default::default()
+        };
         let request = UpdateFeaturesRequest {
             timeout_ms: REQUEST.as_millis() as i32,
             feature_updates: vec![update],
             ..Default::default()
         };
+
         for _ in 0..TRIES {
-            if self.ask(&request).await.is_some_and(|reported| reported.error_code == 0) {
+            if self
+                .ask(&request)
+                .await
+                .is_some_and(|reported| reported.error_code == 0)
+            {
                 return true;
             }
+
             self.runtime.sleep(AGAIN).await;
         }
+
         false
     }
 
     async fn describe(&self) -> Option<Described> {
         let topic_name = Str::from(CLUSTER_METADATA);
-        let topic =
-            TopicData { topic_name, partitions: vec![PartitionData::default()], ..Default::default() };
-        let reported = self.ask(&DescribeQuorumRequest { topics: vec![topic], ..Default::default() }).await?;
-        let partition = reported.topics.into_iter().next()?.partitions.into_iter().next()?;
+        let topic = TopicData {
+            topic_name,
+            partitions: vec![PartitionData::default()],
+            ..Default::default()
+        };
+        let reported = self
+            .ask(&DescribeQuorumRequest {
+                topics: vec![topic],
+                ..Default::default()
+            })
+            .await?;
+
+        let partition = reported
+            .topics
+            .into_iter()
+            .next()?
+            .partitions
+            .into_iter()
+            .next()?;
         (partition.error_code == 0).then_some(partition)
     }
 
@@ -112,21 +161,35 @@ impl Operator {
     pub(crate) async fn remove(&self, id: i32, tries: u32) -> bool {
         for _ in 0..tries {
             if let Some(reported) = self.describe().await {
-                let voter = reported.current_voters.iter().find(|voter| voter.replica_id == id);
+                let voter = reported
+                    .current_voters
+                    .iter()
+                    .find(|voter| voter.replica_id == id);
+
                 // another operator removed it, or it is the last voter
-                let Some(voter) = voter.filter(|_| reported.current_voters.len() > 1) else { return false };
+                let Some(voter) = voter.filter(|_| reported.current_voters.len() > 1) else {
+                    return false;
+                };
+
                 let request = RemoveRaftVoterRequest {
                     cluster_id: None,
                     voter_id: id,
                     voter_directory_id: voter.replica_directory_id,
                     ..Default::default()
                 };
-                if self.ask(&request).await.is_some_and(|reported| reported.error_code == 0) {
+
+                if self
+                    .ask(&request)
+                    .await
+                    .is_some_and(|reported| reported.error_code == 0)
+                {
                     return true;
                 }
             }
+
             self.runtime.sleep(AGAIN).await;
         }
+
         // the last request may have had an effect
         true
     }
@@ -136,19 +199,27 @@ impl Operator {
     pub(crate) async fn add(&self, id: i32) -> bool {
         loop {
             if let Some(reported) = self.describe().await {
-                if reported.current_voters.iter().any(|voter| voter.replica_id == id) {
+                if reported
+                    .current_voters
+                    .iter()
+                    .any(|voter| voter.replica_id == id)
+                {
                     return false;
                 }
+
                 let directory = reported.observers.iter().find(|one| one.replica_id == id);
                 if let Some(one) = directory {
                     let asked = add(id, one.replica_directory_id);
-                    let code =
-                        self.ask(&asked).await.and_then(|reported| ErrorCode::from_wire(reported.error_code));
+                    let code = self
+                        .ask(&asked)
+                        .await
+                        .and_then(|reported| ErrorCode::from_wire(reported.error_code));
                     if matches!(code, Some(ErrorCode::None | ErrorCode::DuplicateVoter)) {
                         return code == Some(ErrorCode::None);
                     }
                 }
             }
+
             self.runtime.sleep(AGAIN).await;
         }
     }
@@ -156,8 +227,13 @@ impl Operator {
 
 fn add(id: i32, voter_directory_id: DirectoryId) -> AddRaftVoterRequest {
     let host = Str::from(Plan::node_name((id - 1) as u16));
-    let listener =
-        Listener { name: Str::from("CONTROLLER"), host, port: CONTROLLER_PORT, ..Default::default() };
+    let listener = Listener {
+        name: Str::from("CONTROLLER"),
+        host,
+        port: CONTROLLER_PORT,
+        ..Default::default()
+    };
+
     AddRaftVoterRequest {
         // the default is an empty id, which no cluster has
         cluster_id: None,

@@ -56,6 +56,7 @@ pub(crate) const OPERATION: Operation = Operation {
                 .with("pause_us", work.pick(&[1_000, 100_000, 500_000]));
             let from = work.acts.len();
             work.add("alter-configs", args);
+
             // the first administrator creates the separate topic
             if number == 0 {
                 work.acts[from].at_us /= 8;
@@ -66,24 +67,37 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let number = |key| args.get::<u64>(key).unwrap_or(0);
             let client = client(&context, &runtime, "alter", REQUEST);
+
             if number("number") == 0 {
                 make(&context, &runtime, &client).await;
-                let (writing, here) = (write(context.clone(), runtime.clone()), runtime.clone());
+                let writing = write(context.clone(), runtime.clone());
+                let here = runtime.clone();
                 drop(here.spawn(Lane::Data, "altered-write", writing));
                 let reading = read(context.clone(), runtime.clone());
                 drop(here.spawn(Lane::Data, "altered-read", reading));
             }
+
             let name = format!("alter{}", number("number"));
             let random = Stream::new(context.cluster.plan().seed, Salt::Workload, &name);
-            let mut administrator = Administrator { context, client, random };
+            let mut administrator = Administrator {
+                context,
+                client,
+                random,
+            };
+
             for step in 0..number("steps").min(STEPS_MAX - 1) {
                 if administrator.context.progress.is_over() {
                     return;
                 }
+
                 let topic = administrator.topic(number("which") + step);
-                administrator.alter(&topic, number("number") * STEPS_MAX + step).await;
+                administrator
+                    .alter(&topic, number("number") * STEPS_MAX + step)
+                    .await;
                 administrator.show(&topic).await;
-                runtime.sleep(Duration::from_micros(number("pause_us"))).await;
+                runtime
+                    .sleep(Duration::from_micros(number("pause_us")))
+                    .await;
             }
         })
     },
@@ -107,26 +121,48 @@ impl Administrator {
 
     /// Alters a topic once and reports the result, if it is known.
     async fn alter(&mut self, topic: &str, number: u64) {
-        let mut keys = if topic == ALTERED { of_own(&mut self.random, number) } else { of_plan(number) };
+        let mut keys = if topic == ALTERED {
+            of_own(&mut self.random, number)
+        } else {
+            of_plan(number)
+        };
+
         match self.random.below(8) {
             // remove the keys from the topic
             0 => keys.values_mut().for_each(|value| *value = None),
             // one invalid value, so that both keys are rejected
-            1 => keys.values_mut().take(1).for_each(|value| *value = Some("never".to_owned())),
+            1 => keys
+                .values_mut()
+                .take(1)
+                .for_each(|value| *value = Some("never".to_owned())),
             _ => {}
         }
-        let report = |what| self.context.observe(&Observation::Config { topic: topic.to_owned(), what });
-        report(OfConfig::Asked { number, keys: keys.clone() });
+
+        let report = |what| {
+            self.context.observe(&Observation::Config {
+                topic: topic.to_owned(),
+                what,
+            })
+        };
+        report(OfConfig::Asked {
+            number,
+            keys: keys.clone(),
+        });
+
         match send(&self.client, topic, &keys).await {
             Some(ErrorCode::None) => {
                 report(OfConfig::Acked { number });
-                self.context.observe(&Observation::Did { what: "alter-configs" });
+                self.context.observe(&Observation::Did {
+                    what: "alter-configs",
+                });
             }
             // another controller may still do it
             Some(code) if code.is_retriable() && code != ErrorCode::UnknownTopicOrPartition => {}
             Some(_) => {
                 report(OfConfig::Refused { number });
-                self.context.observe(&Observation::Did { what: "alter-configs: refused" });
+                self.context.observe(&Observation::Did {
+                    what: "alter-configs: refused",
+                });
             }
             None => {}
         }
@@ -151,15 +187,26 @@ fn of_own(random: &mut Stream, number: u64) -> Keys {
             ("retention.bytes", (500 + 13 * number).to_string()),
             ("retention.ms", (100 + 7 * number).to_string()),
         ],
-        2 => [("cleanup.policy", policy.to_owned()), ("delete.retention.ms", number.to_string())],
+        2 => [
+            ("cleanup.policy", policy.to_owned()),
+            ("delete.retention.ms", number.to_string()),
+        ],
         3 => [
             // a double is returned in this form: 0.0, 0.31
-            ("min.cleanable.dirty.ratio", format!("{:?}", (number % 1_000) as f64 / 1_000.0)),
+            (
+                "min.cleanable.dirty.ratio",
+                format!("{:?}", (number % 1_000) as f64 / 1_000.0),
+            ),
             ("min.compaction.lag.ms", number.to_string()),
         ],
-        _ => [("compression.type", codec.to_owned()), ("file.delete.delay.ms", number.to_string())],
+        _ => [
+            ("compression.type", codec.to_owned()),
+            ("file.delete.delay.ms", number.to_string()),
+        ],
     };
-    together.map(|(key, value)| (key.to_owned(), Some(value))).into()
+    together
+        .map(|(key, value)| (key.to_owned(), Some(value)))
+        .into()
 }
 
 /// The same for a topic of the plan, without keys that oracles depend on.
@@ -174,7 +221,9 @@ fn of_plan(number: u64) -> Keys {
             ("max.compaction.lag.ms", (1_000_000 + number).to_string()),
         ],
     };
-    together.map(|(key, value)| (key.to_owned(), Some(value))).into()
+    together
+        .map(|(key, value)| (key.to_owned(), Some(value)))
+        .into()
 }
 
 /// Sends an alteration once and returns the error code, if there is a reply. A retry could take effect after later
@@ -192,18 +241,36 @@ async fn send(client: &Client, topic: &str, keys: &Keys) -> Option<ErrorCode> {
         configs: keys.iter().map(config).collect(),
         ..Default::default()
     };
-    let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
-    let reply = client.any_connection().await.ok()?.call(&request).await.ok()?;
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![resource],
+        ..Default::default()
+    };
+
+    let reply = client
+        .any_connection()
+        .await
+        .ok()?
+        .call(&request)
+        .await
+        .ok()?;
     ErrorCode::from_wire(reply.responses.first()?.error_code)
 }
 
 /// Reads the topic's own configuration and reports it to the judge.
 async fn show(context: &RunContext, client: &Client, topic: &str) -> Result<(), ClientError> {
     let asked = context.judge.tick();
-    let own = client.settings(Configured::Topic(topic)).await?.into_iter().filter(|setting| setting.is_own);
-    let own: BTreeMap<String, String> =
-        own.map(|setting| (setting.name, setting.value.unwrap_or_default())).collect();
-    context.observe(&Observation::Config { topic: topic.to_owned(), what: OfConfig::Shown { asked, own } });
+    let own = client
+        .settings(Configured::Topic(topic))
+        .await?
+        .into_iter()
+        .filter(|setting| setting.is_own);
+    let own: BTreeMap<String, String> = own
+        .map(|setting| (setting.name, setting.value.unwrap_or_default()))
+        .collect();
+    context.observe(&Observation::Config {
+        topic: topic.to_owned(),
+        what: OfConfig::Shown { asked, own },
+    });
     Ok(())
 }
 
@@ -213,9 +280,11 @@ pub(crate) async fn show_configs(context: &RunContext, client: &Client) -> Resul
     if !plan.acts.iter().any(|act| act.kind == OPERATION.name) {
         return Ok(());
     }
+
     for topic in 0..plan.topics.len() as u16 {
         show(context, client, &Plan::topic_name(topic)).await?;
     }
+
     match show(context, client, ALTERED).await {
         // the client that was to create it was cut off
         Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(()),
@@ -230,8 +299,14 @@ fn altered() -> TopicName {
 /// Creates the topic, however long it takes.
 async fn make(context: &RunContext, runtime: &Runtime, client: &Client) {
     while !context.progress.is_over() {
-        let made = client.create_topics(&[NewTopic::new(ALTERED, 1, BROKERS_CHOICE)]).await;
-        match made.ok().and_then(|made| made.into_iter().next()).map(|made| made.result) {
+        let made = client
+            .create_topics(&[NewTopic::new(ALTERED, 1, BROKERS_CHOICE)])
+            .await;
+        match made
+            .ok()
+            .and_then(|made| made.into_iter().next())
+            .map(|made| made.result)
+        {
             Some(Ok(_)) => return,
             Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
             _ => runtime.sleep(AGAIN).await,
@@ -255,33 +330,50 @@ async fn write(context: RunContext, runtime: Runtime) {
         ..ProducerConfig::default()
     };
     let producer = Producer::new(&client(&context, &runtime, "altered", REQUEST), config);
+
     while !context.progress.is_over() {
         let key = random.below(KEYS).to_be_bytes().to_vec();
         let value = random.below(100).to_be_bytes().to_vec();
-        let record = ProducerRecord::new(altered(), value).partition(PartitionIndex(0)).key(key);
+        let record = ProducerRecord::new(altered(), value)
+            .partition(PartitionIndex(0))
+            .key(key);
+
         // the result does not matter here
         drop(producer.send(record).await);
-        runtime.sleep(Duration::from_micros(random.between(0, PAUSE_US))).await;
+        runtime
+            .sleep(Duration::from_micros(random.between(0, PAUSE_US)))
+            .await;
     }
+
     producer.close().await;
 }
 
 /// Reads after the producer until consumers end, and from the log start after a deletion.
 async fn read(context: RunContext, runtime: Runtime) {
     let client = client(&context, &runtime, "altered-tail", REQUEST);
-    let options = FetchOptions { max_bytes: 1_000, ..FetchOptions::default() };
+    let options = FetchOptions {
+        max_bytes: 1_000,
+        ..FetchOptions::default()
+    };
+
     let mut position = Offset::ZERO;
     while !context.progress.readers_end() {
-        match client.fetch(&altered(), PartitionIndex(0), position, &options).await {
+        match client
+            .fetch(&altered(), PartitionIndex(0), position, &options)
+            .await
+        {
             Ok(fetched) => position = fetched.next_offset,
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let (topic, spec) = (altered(), OffsetSpec::Earliest);
-                let start =
-                    client.list_offsets(&topic, PartitionIndex(0), spec, Isolation::ReadUncommitted).await;
+                let topic = altered();
+                let spec = OffsetSpec::Earliest;
+                let start = client
+                    .list_offsets(&topic, PartitionIndex(0), spec, Isolation::ReadUncommitted)
+                    .await;
                 position = start.map_or(position, |found| found.offset);
             }
             Err(_) => {}
         }
+
         runtime.sleep(AGAIN).await;
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::Header;
 use milena_client::{
-    Acks, Client, ClientError, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer, ProducerConfig,
-    ProducerRecord, Record,
+    Acks, Client, ClientError, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
+    ProducerConfig, ProducerRecord, Record,
 };
 use milena_runtime::{Lane, Runtime};
 use milena_types::{ErrorCode, Offset};
@@ -60,6 +60,7 @@ pub(crate) const OPERATION: Operation = Operation {
             .with("pause_us", work.duration_us * 2 / records)
             // a producer that gives up soon does not send records again that a crash lost
             .with("delivery_ms", work.pick(&[20_000, 20_000, 1_000, 300]));
+
         // start early, so that most of the run has compaction
         let from = work.acts.len();
         work.add("compact", args);
@@ -69,7 +70,9 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             make(&context, &runtime, &args).await;
             for task in ["follow", "reread"] {
-                let (context, here, args) = (context.clone(), runtime.clone(), args.clone());
+                let context = context.clone();
+                let here = runtime.clone();
+                let args = args.clone();
                 drop(runtime.spawn(Lane::Data, task, async move {
                     match task {
                         "follow" => follow(context, here, args).await,
@@ -77,6 +80,7 @@ pub(crate) const OPERATION: Operation = Operation {
                     }
                 }));
             }
+
             write(&context, &runtime, &args).await;
             context.observe(&Observation::Did { what: "compact" });
         })
@@ -88,21 +92,36 @@ async fn make(context: &RunContext, runtime: &Runtime, args: &Args) {
     let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
     let name = Plan::topic_name(COMPACTED.topic);
     let client = client(context, runtime, "keyed-admin", REQUEST);
+
     let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
     new.configs = [
         ("cleanup.policy", "compact".to_owned()),
-        ("internal.segment.bytes", number("segment_bytes").max(1).to_string()),
+        (
+            "internal.segment.bytes",
+            number("segment_bytes").max(1).to_string(),
+        ),
         ("delete.retention.ms", number("retention_ms").to_string()),
-        ("min.cleanable.dirty.ratio", format!("0.{:02}", number("dirty").min(99))),
+        (
+            "min.cleanable.dirty.ratio",
+            format!("0.{:02}", number("dirty").min(99)),
+        ),
     ]
     .map(|(key, value)| (key.to_owned(), value))
     .into();
+
     loop {
         let made = client.create_topics(std::slice::from_ref(&new)).await;
-        match made.ok().and_then(|made| made.into_iter().next()).map(|made| made.result) {
+        match made
+            .ok()
+            .and_then(|made| made.into_iter().next())
+            .map(|made| made.result)
+        {
             Some(Ok(id)) => {
                 if !id.is_zero() {
-                    context.observe(&Observation::TopicMade { topic: COMPACTED.topic, id });
+                    context.observe(&Observation::TopicMade {
+                        topic: COMPACTED.topic,
+                        id,
+                    });
                 }
                 return;
             }
@@ -130,16 +149,29 @@ async fn write(context: &RunContext, runtime: &Runtime, args: &Args) {
         ..ProducerConfig::default()
     };
     let producer = Producer::new(&client(context, runtime, "keyed", REQUEST), config);
+
     for record in 0..number("records") {
         if context.progress.is_over() {
             break;
         }
+
         let key = random.below(number("keys").max(1)) as u16;
         let is_tombstone = random.below(100) < number("tombstones");
         let filler = random.below(FILLER) as usize;
-        send(context, runtime, &producer, (record, key, is_tombstone), filler).await;
-        runtime.sleep(Duration::from_micros(random.between(0, number("pause_us")))).await;
+        send(
+            context,
+            runtime,
+            &producer,
+            (record, key, is_tombstone),
+            filler,
+        )
+        .await;
+
+        runtime
+            .sleep(Duration::from_micros(random.between(0, number("pause_us"))))
+            .await;
     }
+
     producer.close().await;
 }
 
@@ -151,18 +183,38 @@ async fn send(
     (number, key, is_tombstone): (u64, u16, bool),
     filler: usize,
 ) {
-    let payload = Payload { record: RecordId { producer: SENDER, number }, tp: COMPACTED };
+    let payload = Payload {
+        record: RecordId {
+            producer: SENDER,
+            number,
+        },
+        tp: COMPACTED,
+    };
     let mut record =
         ProducerRecord::new(COMPACTED.topic(), payload.encode(filler)).partition(COMPACTED.index());
     record.key = Some(Bytes::copy_from_slice(&key.to_be_bytes()));
+
     if is_tombstone {
         // a tombstone has its number in a header
         let value = record.value.take();
-        record.headers.push(Header { key: Bytes::from_static(b"id"), value });
+        record.headers.push(Header {
+            key: Bytes::from_static(b"id"),
+            value,
+        });
     }
+
     let at = context.cluster.world.now();
-    context.observe(&Observation::KeyedSent { number, key, is_tombstone, at });
-    let Ok(delivery) = producer.send(record).await else { return };
+    context.observe(&Observation::KeyedSent {
+        number,
+        key,
+        is_tombstone,
+        at,
+    });
+
+    let Ok(delivery) = producer.send(record).await else {
+        return;
+    };
+
     let context = context.clone();
     drop(runtime.spawn(Lane::Data, "keyed-delivery", async move {
         let result = delivery.await;
@@ -176,17 +228,26 @@ async fn send(
 /// Reads after the producer until consumers end.
 async fn follow(context: RunContext, runtime: Runtime, args: Args) {
     let client = client(&context, &runtime, "keyed-tail", REQUEST);
-    let options = FetchOptions { max_bytes: 1_000, ..FetchOptions::default() };
-    let pause = Duration::from_micros(args.get::<u64>("pause_us").unwrap_or(0)).max(Duration::from_millis(2));
+    let options = FetchOptions {
+        max_bytes: 1_000,
+        ..FetchOptions::default()
+    };
+    let pause = Duration::from_micros(args.get::<u64>("pause_us").unwrap_or(0))
+        .max(Duration::from_millis(2));
+
     let mut position = Offset::ZERO;
     while !context.progress.readers_end() {
-        let fetched = client.fetch(&COMPACTED.topic(), COMPACTED.index(), position, &options).await;
+        let fetched = client
+            .fetch(&COMPACTED.topic(), COMPACTED.index(), position, &options)
+            .await;
         if let Ok(fetched) = fetched {
             let records: Vec<KeyedRecord> = fetched.records.iter().map(keyed).collect();
-            let (from, to) = (position, fetched.next_offset);
+            let from = position;
+            let to = fetched.next_offset;
             context.observe(&Observation::KeyedFollowed { from, to, records });
             position = to;
         }
+
         runtime.sleep(pause).await;
     }
 }
@@ -204,22 +265,39 @@ async fn reread(context: RunContext, runtime: Runtime) {
 /// that replaced a removed one.
 pub(crate) async fn read_back(context: &RunContext, client: &Client) -> Result<(), ClientError> {
     let asked = context.judge.tick();
-    let options = FetchOptions { max_bytes: 10_000, max_wait: Duration::ZERO, ..FetchOptions::default() };
-    let (topic, partition) = (COMPACTED.topic(), COMPACTED.index());
-    let (mut position, mut records) = (Offset::ZERO, Vec::new());
+    let options = FetchOptions {
+        max_bytes: 10_000,
+        max_wait: Duration::ZERO,
+        ..FetchOptions::default()
+    };
+    let topic = COMPACTED.topic();
+    let partition = COMPACTED.index();
+
+    let mut position = Offset::ZERO;
+    let mut records = Vec::new();
     loop {
         let fetched = client.fetch(&topic, partition, position, &options).await?;
         records.extend(fetched.records.iter().map(keyed));
         position = fetched.next_offset.max(position);
+
         let mut end = fetched.high_watermark.offset();
         if position >= end && context.cluster.plan().nodes > 1 {
             // a new leader may not know its predecessor's high watermark yet; ListOffsets waits for it (KIP-207)
             let latest = OffsetSpec::Latest;
-            end = client.list_offsets(&topic, partition, latest, Isolation::ReadUncommitted).await?.offset;
+            end = client
+                .list_offsets(&topic, partition, latest, Isolation::ReadUncommitted)
+                .await?
+                .offset;
         }
+
         if position >= end {
             let at = context.cluster.world.now();
-            context.observe(&Observation::KeyedRead { asked, at, end: position, records });
+            context.observe(&Observation::KeyedRead {
+                asked,
+                at,
+                end: position,
+                records,
+            });
             return Ok(());
         }
     }
@@ -228,13 +306,30 @@ pub(crate) async fn read_back(context: &RunContext, client: &Client) -> Result<(
 /// What oracles get of a record.
 fn keyed(record: &Record) -> KeyedRecord {
     let is_tombstone = record.value.is_none();
-    let header = record.headers.first().and_then(|header| header.value.as_ref());
-    let signed = if is_tombstone { header } else { record.value.as_ref() };
-    let key = record.key.as_deref().and_then(|key| <[u8; 2]>::try_from(key).ok());
+    let header = record
+        .headers
+        .first()
+        .and_then(|header| header.value.as_ref());
+    let signed = if is_tombstone {
+        header
+    } else {
+        record.value.as_ref()
+    };
+    let key = record
+        .key
+        .as_deref()
+        .and_then(|key| <[u8; 2]>::try_from(key).ok());
+
     let reported = Payload::decode(signed.map_or(&[][..], |bytes| bytes)).and_then(|payload| {
         let is_ours = payload.tp == COMPACTED && payload.record.producer == SENDER;
-        let key = key.filter(|_| is_ours).ok_or_else(|| "a record of another producer".to_owned())?;
+        let key = key
+            .filter(|_| is_ours)
+            .ok_or_else(|| "a record of another producer".to_owned())?;
         Ok((payload.record.number, u16::from_be_bytes(key), is_tombstone))
     });
-    KeyedRecord { offset: record.offset, reported }
+
+    KeyedRecord {
+        offset: record.offset,
+        reported,
+    }
 }

@@ -26,8 +26,12 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// How often it looks at the disks.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The operations of the cleaner that may be slow.
-const OPS: [(&str, DiskOp); 4] =
-    [("open", DiskOp::Open), ("write", DiskOp::Write), ("sync", DiskOp::Sync), ("name", DiskOp::Name)];
+const OPS: [(&str, DiskOp); 4] = [
+    ("open", DiskOp::Open),
+    ("write", DiskOp::Write),
+    ("sync", DiskOp::Sync),
+    ("name", DiskOp::Name),
+];
 
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
@@ -35,15 +39,22 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "deletes several compacted topics, or first their records, while the cleaner works on one of them",
     guarantees: &["L16", "L17", "L18"],
     numbers: &["topics", "slow_us"],
-    words: &[("op", &[OPS[0].0, OPS[1].0, OPS[2].0, OPS[3].0]), ("what", &["topics", "records"])],
+    words: &[
+        ("op", &[OPS[0].0, OPS[1].0, OPS[2].0, OPS[3].0]),
+        ("what", &["topics", "records"]),
+    ],
     draw: |work| {
         // it takes long to simulate
         if work.random.below(2) == 0 {
             let args = Args::new()
-                .with("topics", work.random.between(2, u64::from(CLEANED_TOPICS_MAX)))
+                .with(
+                    "topics",
+                    work.random.between(2, u64::from(CLEANED_TOPICS_MAX)),
+                )
                 .with("slow_us", work.random.between(60_000, 600_000))
                 .with("op", work.pick(&OPS).0)
                 .with("what", work.pick(&["topics", "topics", "records"]));
+
             let from = work.acts.len();
             work.add(NAME, args);
             work.acts[from].at_us /= 2;
@@ -65,31 +76,50 @@ async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(),
         let id = topic.make().await?;
         topics.push((tp, topic, id));
     }
+
     for sequence in 0..BATCHES {
         for (_, topic, id) in &mut topics {
             topic.write(*id, sequence).await?;
         }
     }
+
     let slow = Duration::from_micros(args.get("slow_us").unwrap_or(0));
     if until_cleaning(context, args, slow, &mut topics).await? {
         context.observe(&Observation::Did { what: NAME });
     }
-    if args.get::<String>("what").is_ok_and(|what| what == "records") {
-        let below: BTreeMap<_, _> =
-            topics.iter().map(|(tp, ..)| (named(*tp), Offset(BATCHES.into()))).collect();
-        if client(context, runtime, NAME, TIMEOUT).delete_records(&below).await.is_ok() {
-            context.observe(&Observation::Did { what: "delete-cleaned: records" });
+
+    if args
+        .get::<String>("what")
+        .is_ok_and(|what| what == "records")
+    {
+        let below: BTreeMap<_, _> = topics
+            .iter()
+            .map(|(tp, ..)| (named(*tp), Offset(BATCHES.into())))
+            .collect();
+
+        if client(context, runtime, NAME, TIMEOUT)
+            .delete_records(&below)
+            .await
+            .is_ok()
+        {
+            context.observe(&Observation::Did {
+                what: "delete-cleaned: records",
+            });
         }
+
         runtime.sleep(slow).await;
     }
+
     for (_, topic, id) in &mut topics {
         topic.delete(*id).await?;
     }
+
     for (_, topic, _) in &mut topics {
         let id = topic.make().await?;
         topic.write(id, 0).await?;
         topic.read(id).await;
     }
+
     Ok(())
 }
 
@@ -100,16 +130,25 @@ async fn until_cleaning(
     slow: Duration,
     topics: &mut [(PlanPartition, Reborn, TopicId)],
 ) -> Result<bool, RunEnded> {
-    let (world, name) = (&context.cluster.world, args.get::<String>("op").unwrap_or_default());
-    let op = OPS.iter().find(|(known, _)| *known == name).map_or(DiskOp::Write, |(_, op)| *op);
+    let world = &context.cluster.world;
+    let name = args.get::<String>("op").unwrap_or_default();
+    let op = OPS
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map_or(DiskOp::Write, |(_, op)| *op);
+
     // all topics of this operation, and no other, begin with these characters
     let fault = DiskFault::once(op, DiskEffect::Slow(slow))
         .under(&format!("t{}", CLEANED_TOPICS / 10))
         .of(FileKind::Cleaned);
-    let disks: Vec<DiskControl> =
-        context.cluster.members().flat_map(|member| member.disks().collect::<Vec<_>>()).collect();
+    let disks: Vec<DiskControl> = context
+        .cluster
+        .members()
+        .flat_map(|member| member.disks().collect::<Vec<_>>())
+        .collect();
     disks.iter().for_each(|disk| disk.inject(fault.clone()));
     let is_cleaning = || disks.iter().any(|disk| !disk.holds(&fault));
+
     // the cleaner may have finished with what was written so far
     for sequence in BATCHES..BATCHES + 2 {
         for (_, topic, id) in topics.iter_mut() {
@@ -118,9 +157,11 @@ async fn until_cleaning(
             }
         }
     }
+
     let until = world.now() + TIMEOUT;
     while !is_cleaning() && world.now() < until {
         world.sleep(POLL_INTERVAL).await;
     }
+
     Ok(is_cleaning() && !context.cluster.is_healed())
 }

@@ -31,7 +31,9 @@ pub(crate) const OPERATION: Operation = Operation {
     draw: |work| {
         for _ in 0..work.times() {
             let percent = work.pick(&[1, 30, 50, 90, 100, 100, 150]);
-            let args = Args::new().with("which", work.random.below(1_000)).with("percent", percent);
+            let args = Args::new()
+                .with("which", work.random.below(1_000))
+                .with("percent", percent);
             work.add("delete-records", args);
         }
     },
@@ -39,14 +41,21 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let partitions: Vec<PlanPartition> = context.cluster.plan().partitions().collect();
             let which: usize = args.get("which").unwrap_or(0);
-            let Some(tp) = partitions.get(which % partitions.len().max(1)).copied() else { return };
+            let Some(tp) = partitions.get(which % partitions.len().max(1)).copied() else {
+                return;
+            };
+
             let client = client(&context, &runtime, "delete-records", REQUEST);
             let node = context.client_of(&runtime);
-            let Ok(end) = latest(&context, &node, &client, tp, OffsetSpec::Latest).await else { return };
+            let Ok(end) = latest(&context, &node, &client, tp, OffsetSpec::Latest).await else {
+                return;
+            };
+
             let percent: i64 = args.get("percent").unwrap_or(ALL);
             let to = Offset(end.get().saturating_mul(percent) / ALL);
             context.observe(&Observation::DeleteAsked { tp, to });
             context.progress.delete(tp, to);
+
             if let Some(start) = delete(&context, &client, tp, to).await {
                 context.observe(&Observation::LogStart {
                     tp,
@@ -54,7 +63,9 @@ pub(crate) const OPERATION: Operation = Operation {
                     offset: start.1,
                     at: context.cluster.world.now(),
                 });
-                context.observe(&Observation::Did { what: "delete-records" });
+                context.observe(&Observation::Did {
+                    what: "delete-records",
+                });
             }
         })
     },
@@ -67,25 +78,47 @@ async fn delete(
     tp: PlanPartition,
     to: Offset,
 ) -> Option<(u64, Offset)> {
-    let partition =
-        DeleteRecordsPartition { partition_index: tp.index().get(), offset: to.get(), ..Default::default() };
+    let partition = DeleteRecordsPartition {
+        partition_index: tp.index().get(),
+        offset: to.get(),
+        ..Default::default()
+    };
     let topic = DeleteRecordsTopic {
         name: Str::from(&tp.topic()),
         partitions: vec![partition],
         ..Default::default()
     };
     let timeout_ms = REQUEST.as_millis() as i32;
-    let request = DeleteRecordsRequest { topics: vec![topic], timeout_ms, ..Default::default() };
+    let request = DeleteRecordsRequest {
+        topics: vec![topic],
+        timeout_ms,
+        ..Default::default()
+    };
     let asked = context.judge.tick();
-    let reply = leader(context, client, tp).await?.call(&request).await.ok()?;
+    let reply = leader(context, client, tp)
+        .await?
+        .call(&request)
+        .await
+        .ok()?;
     let found = reply.topics.first()?.partitions.first()?;
     if found.error_code != ErrorCode::None.code() {
         return None;
     }
+
     // the log start is at least this offset now, and may have been higher before the request
-    context.observe(&Observation::LogStart { tp, asked: 0, offset: to, at: context.cluster.world.now() });
+    context.observe(&Observation::LogStart {
+        tp,
+        asked: 0,
+        offset: to,
+        at: context.cluster.world.now(),
+    });
     let low = Offset(found.low_watermark);
+
     // the reply must not be lower than that, even if the log start was raised since
-    let asked = if low < to { context.judge.tick() } else { asked };
+    let asked = if low < to {
+        context.judge.tick()
+    } else {
+        asked
+    };
     Some((asked, low))
 }

@@ -13,7 +13,9 @@ use milena_wire::Records;
 use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 
 use crate::observation::{Observation, OfId, Payload, RecordId};
 use crate::plan::act::{RECREATE_TOPIC, reborn};
@@ -55,7 +57,9 @@ pub(crate) const OPERATION: Operation = Operation {
             let topic = RECREATED_TOPICS + number("number") as u16;
             let mut work = Reborn::new(&context, &runtime, topic, args.get("compacted") == Ok(1));
             // it ends early with the run
-            let _ = work.live(number("lives"), number("batches"), number("pause_us")).await;
+            let _ = work
+                .live(number("lives"), number("batches"), number("pause_us"))
+                .await;
         })
     },
 };
@@ -79,10 +83,26 @@ pub(super) struct Reborn {
 }
 
 impl Reborn {
-    pub(super) fn new(context: &RunContext, runtime: &Runtime, topic: u16, is_compacted: bool) -> Reborn {
+    pub(super) fn new(
+        context: &RunContext,
+        runtime: &Runtime,
+        topic: u16,
+        is_compacted: bool,
+    ) -> Reborn {
         let client = client(context, runtime, "reborn", REQUEST);
-        let (context, runtime, producer) = (context.clone(), runtime.clone(), ProducerId(-1));
-        Reborn { context, runtime, client, topic, is_compacted, producer, old: None, sent: 0 }
+        let context = context.clone();
+        let runtime = runtime.clone();
+        let producer = ProducerId(-1);
+        Reborn {
+            context,
+            runtime,
+            client,
+            topic,
+            is_compacted,
+            producer,
+            old: None,
+            sent: 0,
+        }
     }
 
     async fn live(&mut self, lives: u64, batches: u64, pause_us: u64) -> Result<(), RunEnded> {
@@ -90,19 +110,26 @@ impl Reborn {
         for life in 0..lives {
             let id = self.make().await?;
             self.access_deleted(batches as i32).await;
+
             for sequence in 0..batches {
                 self.write(id, sequence as i32).await?;
                 self.runtime.sleep(Duration::from_micros(pause_us)).await;
             }
+
             self.read(id).await;
             self.access_deleted(batches as i32).await;
+
             if life > 0 {
-                self.context.observe(&Observation::Did { what: "recreate-topic" });
+                self.context.observe(&Observation::Did {
+                    what: "recreate-topic",
+                });
             }
+
             if life + 1 < lives {
                 self.delete(id).await?;
             }
         }
+
         Ok(())
     }
 
@@ -116,7 +143,8 @@ impl Reborn {
     }
 
     fn report(&self, id: TopicId, asked: u64, what: OfId) {
-        self.context.observe(&Observation::Reborn { id, asked, what });
+        self.context
+            .observe(&Observation::Reborn { id, asked, what });
     }
 
     pub(super) async fn init_producer_id(&mut self) -> Result<(), RunEnded> {
@@ -127,10 +155,15 @@ impl Reborn {
             producer_epoch: -1,
             ..Default::default()
         };
+
         loop {
             self.again().await?;
-            let Ok(connection) = self.client.any_connection().await else { continue };
-            let Ok(reply) = connection.call(&request).await else { continue };
+            let Ok(connection) = self.client.any_connection().await else {
+                continue;
+            };
+            let Ok(reply) = connection.call(&request).await else {
+                continue;
+            };
             if reply.error_code == ErrorCode::None.code() {
                 self.producer = ProducerId(reply.producer_id);
                 return Ok(());
@@ -142,6 +175,7 @@ impl Reborn {
     pub(super) async fn make(&self) -> Result<TopicId, RunEnded> {
         let name = Plan::topic_name(self.topic);
         let topic = TopicName::new(&name).expect("a plan's topics have legal names");
+
         let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
         if self.is_compacted {
             let often = [
@@ -151,22 +185,36 @@ impl Reborn {
                 ("internal.segment.bytes", "300"),
                 ("min.cleanable.dirty.ratio", "0"),
             ];
-            new.configs = often.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+            new.configs = often
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into();
         }
+
         loop {
             self.again().await?;
             let made = self.client.create_topics(std::slice::from_ref(&new)).await;
-            let made = made.ok().and_then(|made| made.into_iter().next()?.result.ok());
+            let made = made
+                .ok()
+                .and_then(|made| made.into_iter().next()?.result.ok());
             let id = match made.filter(|id| !id.is_zero()) {
                 Some(id) => Some(id),
                 // an earlier attempt without a reply created it
                 None => {
-                    let shown = self.client.describe_topics(std::slice::from_ref(&topic)).await;
-                    shown.ok().and_then(|shown| Some(shown.topics.get(&topic)?.id))
+                    let shown = self
+                        .client
+                        .describe_topics(std::slice::from_ref(&topic))
+                        .await;
+                    shown
+                        .ok()
+                        .and_then(|shown| Some(shown.topics.get(&topic)?.id))
                 }
             };
+
             if let Some(id) = id.filter(|id| !id.is_zero() && Some(*id) != self.old) {
-                self.context.observe(&Observation::TopicMade { topic: self.topic, id });
+                self.context.observe(&Observation::TopicMade {
+                    topic: self.topic,
+                    id,
+                });
                 return Ok(id);
             }
         }
@@ -174,9 +222,13 @@ impl Reborn {
 
     /// Writes one record, with retries until it is acknowledged.
     pub(super) async fn write(&mut self, id: TopicId, sequence: i32) -> Result<(), RunEnded> {
-        let record = RecordId { producer: self.topic, number: self.sent };
+        let record = RecordId {
+            producer: self.topic,
+            number: self.sent,
+        };
         self.sent += 1;
         self.report(id, self.context.judge.tick(), OfId::Sent(record));
+
         loop {
             self.again().await?;
             if self.produce(id, record, sequence).await {
@@ -187,32 +239,65 @@ impl Reborn {
 
     /// Sends one request. Returns whether it was acknowledged.
     async fn produce(&self, id: TopicId, record: RecordId, sequence: i32) -> bool {
-        let payload = Payload { record, tp: partition_of(self.topic) };
+        let payload = Payload {
+            record,
+            tp: partition_of(self.topic),
+        };
         let mut batch = BatchBuilder::new(Compression::None).producer(
             self.producer,
             ProducerEpoch(0),
             Sequence(sequence),
         );
         let now = self.runtime.clock.wall();
-        batch.append(now, Some(&record.number.to_be_bytes()), Some(&payload.encode(FILLER)), &[]);
+        batch.append(
+            now,
+            Some(&record.number.to_be_bytes()),
+            Some(&payload.encode(FILLER)),
+            &[],
+        );
+
         let records = Some(Records::from(batch.build(Offset::ZERO)));
-        let partition = PartitionProduceData { index: 0, records, ..Default::default() };
-        let topic = TopicProduceData { topic_id: id, partition_data: vec![partition], ..Default::default() };
+        let partition = PartitionProduceData {
+            index: 0,
+            records,
+            ..Default::default()
+        };
+        let topic = TopicProduceData {
+            topic_id: id,
+            partition_data: vec![partition],
+            ..Default::default()
+        };
         let timeout_ms = REQUEST.as_millis() as i32;
-        let request = ProduceRequest { acks: -1, timeout_ms, topic_data: vec![topic], ..Default::default() };
+        let request = ProduceRequest {
+            acks: -1,
+            timeout_ms,
+            topic_data: vec![topic],
+            ..Default::default()
+        };
         let asked = self.context.judge.tick();
         let connection = leader(&self.context, &self.client, partition_of(self.topic)).await;
-        let Some(connection) = connection else { return false };
-        let Ok(reply) = connection.call(&request).await else { return false };
-        let answers = reply.responses.first().and_then(|topic| topic.partition_responses.first());
+        let Some(connection) = connection else {
+            return false;
+        };
+        let Ok(reply) = connection.call(&request).await else {
+            return false;
+        };
+
+        let answers = reply
+            .responses
+            .first()
+            .and_then(|topic| topic.partition_responses.first());
         let Some(answer) = answers else { return false };
+
         let code = ErrorCode::from_wire(answer.error_code);
         match code {
             Some(ErrorCode::None) => {
                 self.report(id, asked, OfId::Acked(record, Offset(answer.base_offset)));
                 true
             }
-            Some(code @ (ErrorCode::OutOfOrderSequenceNumber | ErrorCode::DuplicateSequenceNumber)) => {
+            Some(
+                code @ (ErrorCode::OutOfOrderSequenceNumber | ErrorCode::DuplicateSequenceNumber),
+            ) => {
                 self.report(id, asked, OfId::Refused(record, code));
                 false
             }
@@ -227,7 +312,11 @@ impl Reborn {
             partition_max_bytes: FETCH_BYTES,
             ..Default::default()
         };
-        let topic = FetchTopic { topic_id: id, partitions: vec![partition], ..Default::default() };
+        let topic = FetchTopic {
+            topic_id: id,
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let request = FetchRequest {
             max_bytes: FETCH_BYTES,
             session_epoch: -1,
@@ -237,21 +326,46 @@ impl Reborn {
         let asked = self.context.judge.tick();
         let connection = leader(&self.context, &self.client, partition_of(self.topic)).await;
         let Some(connection) = connection else { return };
-        let Ok(reply) = connection.call(&request).await else { return };
-        let Some(found) = reply.responses.into_iter().flat_map(|topic| topic.partitions).next() else {
+        let Ok(reply) = connection.call(&request).await else {
             return;
         };
+
+        let Some(found) = reply
+            .responses
+            .into_iter()
+            .flat_map(|topic| topic.partitions)
+            .next()
+        else {
+            return;
+        };
+
         if found.error_code == ErrorCode::None.code() {
-            let bytes = found.records.and_then(Records::into_bytes).unwrap_or_default();
-            let (records, end) = (records(bytes), Offset(found.high_watermark));
-            self.report(id, asked, OfId::Read { records, end, is_all: false });
+            let bytes = found
+                .records
+                .and_then(Records::into_bytes)
+                .unwrap_or_default();
+
+            let records = records(bytes);
+            let end = Offset(found.high_watermark);
+            self.report(
+                id,
+                asked,
+                OfId::Read {
+                    records,
+                    end,
+                    is_all: false,
+                },
+            );
         }
     }
 
     /// Writes to and reads from the deleted topic, which must fail.
     async fn access_deleted(&mut self, sequence: i32) {
         if let Some(old) = self.old {
-            let record = RecordId { producer: self.topic, number: self.sent };
+            let record = RecordId {
+                producer: self.topic,
+                number: self.sent,
+            };
             self.sent += 1;
             self.report(old, self.context.judge.tick(), OfId::Sent(record));
             let _ = self.produce(old, record, sequence).await;
@@ -260,15 +374,32 @@ impl Reborn {
     }
 
     pub(super) async fn delete(&mut self, id: TopicId) -> Result<(), RunEnded> {
-        let topic = DeleteTopicState { topic_id: id, ..Default::default() };
+        let topic = DeleteTopicState {
+            topic_id: id,
+            ..Default::default()
+        };
         let timeout_ms = REQUEST.as_millis() as i32;
-        let request = DeleteTopicsRequest { topics: vec![topic], timeout_ms, ..Default::default() };
+        let request = DeleteTopicsRequest {
+            topics: vec![topic],
+            timeout_ms,
+            ..Default::default()
+        };
         self.report(id, self.context.judge.tick(), OfId::DeleteAsked);
+
         loop {
             self.again().await?;
-            let Ok(connection) = self.client.any_connection().await else { continue };
-            let Ok(reply) = connection.call(&request).await else { continue };
-            let code = reply.responses.first().and_then(|one| ErrorCode::from_wire(one.error_code));
+            let Ok(connection) = self.client.any_connection().await else {
+                continue;
+            };
+            let Ok(reply) = connection.call(&request).await else {
+                continue;
+            };
+
+            let code = reply
+                .responses
+                .first()
+                .and_then(|one| ErrorCode::from_wire(one.error_code));
+
             // the id is unknown if an earlier attempt without a reply deleted it
             if matches!(code, Some(ErrorCode::None | ErrorCode::UnknownTopicId)) {
                 self.report(id, self.context.judge.tick(), OfId::Deleted);
@@ -280,47 +411,79 @@ impl Reborn {
 }
 
 fn partition_of(topic: u16) -> PlanPartition {
-    PlanPartition { topic, partition: 0 }
+    PlanPartition {
+        topic,
+        partition: 0,
+    }
 }
 
 /// Reads the topics that exist under these names after the repair: the last one of each name.
 pub(crate) async fn read_lives(context: &RunContext, client: &Client) -> Result<(), ClientError> {
     let plan = context.cluster.plan();
     for (tp, _) in plan.acts.iter().filter_map(reborn) {
-        let (topic, partition) = (tp.topic(), tp.index());
+        let topic = tp.topic();
+        let partition = tp.index();
         let shown = match client.describe_topics(std::slice::from_ref(&topic)).await {
             // the topic was deleted at the end, or never created
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
             shown => shown?,
         };
-        let Some(id) = shown.topics.get(&topic).map(|topic| topic.id) else { continue };
+        let Some(id) = shown.topics.get(&topic).map(|topic| topic.id) else {
+            continue;
+        };
+
         let asked = context.judge.tick();
         let latest = OffsetSpec::Latest;
-        let end = client.list_offsets(&topic, partition, latest, Isolation::ReadUncommitted).await?.offset;
-        let (mut position, mut records) = (Offset::ZERO, Vec::new());
+        let end = client
+            .list_offsets(&topic, partition, latest, Isolation::ReadUncommitted)
+            .await?
+            .offset;
+
+        let mut position = Offset::ZERO;
+        let mut records = Vec::new();
         while position < end {
-            let fetched = client.fetch(&topic, partition, position, &FetchOptions::default()).await?;
+            let fetched = client
+                .fetch(&topic, partition, position, &FetchOptions::default())
+                .await?;
             for record in &fetched.records {
                 let payload = Payload::decode(record.value.as_deref().unwrap_or_default());
                 records.push((record.offset, payload.map(|payload| payload.record)));
             }
             position = fetched.next_offset;
         }
-        context.observe(&Observation::Reborn { id, asked, what: OfId::Read { records, end, is_all: true } });
-        context.observe(&Observation::Did { what: "read a last life" });
+
+        context.observe(&Observation::Reborn {
+            id,
+            asked,
+            what: OfId::Read {
+                records,
+                end,
+                is_all: true,
+            },
+        });
+
+        context.observe(&Observation::Did {
+            what: "read a last life",
+        });
     }
+
     Ok(())
 }
 
 /// Each record with its offset, up to the first that cannot be read.
 fn records(mut bytes: Bytes) -> Vec<(Offset, Result<RecordId, String>)> {
-    let (mut all, mut codecs) = (Vec::new(), Codecs::default());
+    let mut all = Vec::new();
+    let mut codecs = Codecs::default();
     while let Ok(Some(batch)) = Batch::split_first(&mut bytes) {
-        let Ok(records) = codecs.records(&batch, &Limits::default()) else { break };
+        let Ok(records) = codecs.records(&batch, &Limits::default()) else {
+            break;
+        };
+
         for record in records.flatten() {
             let payload = Payload::decode(record.value.as_deref().unwrap_or_default());
             all.push((record.offset, payload.map(|payload| payload.record)));
         }
     }
+
     all
 }

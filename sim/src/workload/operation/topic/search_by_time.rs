@@ -45,32 +45,62 @@ pub(crate) const OPERATION: Operation = Operation {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
             let partitions: Vec<PlanPartition> = plan.partitions().collect();
-            let Some(tp) = partitions.get(number("which") as usize % partitions.len().max(1)).copied() else {
+            let Some(tp) = partitions
+                .get(number("which") as usize % partitions.len().max(1))
+                .copied()
+            else {
                 return;
             };
-            let mut random =
-                Stream::new(plan.seed, Salt::Workload, &format!("search-by-time {}", number("salt")));
-            let (node, client) =
-                (context.client_of(&runtime), client(&context, &runtime, "by-time", REQUEST));
-            let options =
-                FetchOptions { max_bytes: READ_BYTES, max_wait: Duration::ZERO, ..FetchOptions::default() };
+
+            let mut random = Stream::new(
+                plan.seed,
+                Salt::Workload,
+                &format!("search-by-time {}", number("salt")),
+            );
+            let node = context.client_of(&runtime);
+            let client = client(&context, &runtime, "by-time", REQUEST);
+            let options = FetchOptions {
+                max_bytes: READ_BYTES,
+                max_wait: Duration::ZERO,
+                ..FetchOptions::default()
+            };
+
             for _ in 0..number("rounds") {
-                runtime.sleep(Duration::from_micros(random.between(0, PAUSE_US))).await;
+                runtime
+                    .sleep(Duration::from_micros(random.between(0, PAUSE_US)))
+                    .await;
                 let ends = async |spec| latest(&context, &node, &client, tp, spec).await.ok();
-                let Some(start) = ends(OffsetSpec::Earliest).await else { continue };
-                let Some(end) = ends(OffsetSpec::Latest).await else { continue };
-                let len = u64::try_from(end.since(start)).unwrap_or(0);
-                let back = if random.below(100) < AT_END_PERCENT { len.min(NEAR_END) } else { len };
-                let from = Offset(end.get() - random.between(0, back) as i64);
-                let read = fetch(&context, &node, &client, tp, (from, None), &options).await;
-                let Some(records) = read.ok().map(|read| read.records).filter(|read| !read.is_empty()) else {
+                let Some(start) = ends(OffsetSpec::Earliest).await else {
                     continue;
                 };
+                let Some(end) = ends(OffsetSpec::Latest).await else {
+                    continue;
+                };
+
+                let len = u64::try_from(end.since(start)).unwrap_or(0);
+                let back = if random.below(100) < AT_END_PERCENT {
+                    len.min(NEAR_END)
+                } else {
+                    len
+                };
+
+                let from = Offset(end.get() - random.between(0, back) as i64);
+                let read = fetch(&context, &node, &client, tp, (from, None), &options).await;
+                let Some(records) = read
+                    .ok()
+                    .map(|read| read.records)
+                    .filter(|read| !read.is_empty())
+                else {
+                    continue;
+                };
+
                 let record = &records[random.below(records.len() as u64) as usize];
                 let later = Timestamp(record.timestamp.get().max(0) + random.below(2) as i64);
                 for spec in [OffsetSpec::At(later), OffsetSpec::MaxTimestamp] {
                     if ends(spec).await.is_some() {
-                        context.observe(&Observation::Did { what: "search-by-time" });
+                        context.observe(&Observation::Did {
+                            what: "search-by-time",
+                        });
                     }
                 }
             }

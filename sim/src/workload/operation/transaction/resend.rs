@@ -38,24 +38,45 @@ pub(crate) const OPERATION: Operation = Operation {
 
 /// Returns at the first error that a retry cannot help.
 async fn run(actor: &Actor, pause_us: u64) -> Option<()> {
-    let (quiet, busy) = (sender(actor).await?, sender(actor).await?);
+    let quiet = sender(actor).await?;
+    let busy = sender(actor).await?;
+
     for round in 0..i32::MAX / BETWEEN {
         let batch = write(actor, &quiet, round).await?;
         for next in 0..BETWEEN {
             write(actor, &busy, round * BETWEEN + next).await?;
             actor.pause(pause_us).await;
         }
+
         batch.deliver(actor).await?;
         actor.did(RESEND);
     }
+
     Some(())
 }
 
 async fn sender(actor: &Actor) -> Option<Sender> {
-    let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
-    let reply = actor.client.any_connection().await.ok()?.call(&request).await.ok()?;
-    let (id, epoch) = (reply.producer_id, reply.producer_epoch);
-    (reply.error_code == 0).then_some(Sender { transactional_id: None, id, epoch, raises_epoch: false })
+    let request = InitProducerIdRequest {
+        transactional_id: None,
+        ..Default::default()
+    };
+
+    let reply = actor
+        .client
+        .any_connection()
+        .await
+        .ok()?
+        .call(&request)
+        .await
+        .ok()?;
+    let id = reply.producer_id;
+    let epoch = reply.producer_epoch;
+    (reply.error_code == 0).then_some(Sender {
+        transactional_id: None,
+        id,
+        epoch,
+        raises_epoch: false,
+    })
 }
 
 /// Writes a record. For the oracles, it is a transaction that is committed by sending it.

@@ -47,6 +47,7 @@ pub(crate) const OPERATION: Operation = Operation {
                 coordinator: None,
                 is_unanswered: false,
             };
+
             while !producer.actor.is_over() {
                 producer.run().await;
                 runtime.sleep(AGAIN).await;
@@ -82,25 +83,37 @@ impl Producer {
     /// Runs transactions until it needs InitProducerId again.
     async fn run(&mut self) -> Option<()> {
         let mut sender = self.init().await?;
-        let (mut sequences, mut last) = (Sequences::new(), None);
+        let mut sequences = Sequences::new();
+        let mut last = None;
         loop {
             let transaction = self.actor.begin(&self.id);
             for tp in self.actor.some_partitions() {
                 if !self.raises_epoch {
                     self.add(&sender, tp).await?;
                 }
+
                 let sequence = sequences.entry(tp).or_default();
-                sender.batch(&self.actor, transaction, tp, *sequence).deliver(&self.actor).await?;
+                sender
+                    .batch(&self.actor, transaction, tp, *sequence)
+                    .deliver(&self.actor)
+                    .await?;
                 *sequence += 1;
             }
+
             if let Some(last) = last.take().filter(|_| self.actor.one_in(3)) {
                 self.arrive_late(&last).await;
             }
+
             self.actor.pause(self.pause_us).await;
             let (end, next) = self.end(&sender, transaction).await?;
+
             if self.raises_epoch {
                 let sender = std::mem::replace(&mut sender, next);
-                last = Some(Ended { sender, end, sequences: std::mem::take(&mut sequences) });
+                last = Some(Ended {
+                    sender,
+                    end,
+                    sequences: std::mem::take(&mut sequences),
+                });
             } else if !end.committed && self.actor.one_in(4) {
                 // it races with the marker, so the next sequence is unknown
                 return self.late_batch(&sender, &sequences).await;
@@ -108,6 +121,7 @@ impl Producer {
                 // version 1 has no other protection from a late EndTxn
                 return None;
             }
+
             if self.actor.one_in(2) {
                 self.actor.pause(self.pause_us * 2).await;
             }
@@ -132,12 +146,17 @@ impl Producer {
     }
 
     async fn add(&mut self, sender: &Sender, tp: PlanPartition) -> Option<()> {
-        let (name, partitions) = (Str::from(&tp.topic()), vec![tp.index().get()]);
+        let name = Str::from(&tp.topic());
+        let partitions = vec![tp.index().get()];
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.id.clone(),
             v3_and_below_producer_id: sender.id,
             v3_and_below_producer_epoch: sender.epoch,
-            v3_and_below_topics: vec![AddPartitionsToTxnTopic { name, partitions, ..Default::default() }],
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name,
+                partitions,
+                ..Default::default()
+            }],
             ..Default::default()
         };
         let added = self.call(3, &request, |reply| {
@@ -158,44 +177,95 @@ impl Producer {
         if request.committed {
             self.actor.report(OfTransaction::Committing(transaction));
         }
-        let reply =
-            self.call(if self.raises_epoch { 5 } else { 3 }, &request, |reply| reply.error_code).await?;
+
+        let reply = self
+            .call(if self.raises_epoch { 5 } else { 3 }, &request, |reply| {
+                reply.error_code
+            })
+            .await?;
+
         if request.committed {
             self.actor.report(OfTransaction::Committed(transaction));
             self.actor.did(REQUESTS);
         }
-        Some((request, Sender { id: reply.producer_id, epoch: reply.producer_epoch, ..sender.clone() }))
+
+        Some((
+            request,
+            Sender {
+                id: reply.producer_id,
+                epoch: reply.producer_epoch,
+                ..sender.clone()
+            },
+        ))
     }
 
     /// Sends what the network may have kept of the last transaction. The oracles see if it changes anything.
-    async fn arrive_late(&self, Ended { sender, end, sequences }: &Ended) -> Option<()> {
+    async fn arrive_late(
+        &self,
+        Ended {
+            sender,
+            end,
+            sequences,
+        }: &Ended,
+    ) -> Option<()> {
         let late = &self.late;
-        coordinator(late, &self.id).await?.call_at(5, end).await.ok()?;
+        coordinator(late, &self.id)
+            .await?
+            .call_at(5, end)
+            .await
+            .ok()?;
+
         for tp in sequences.keys() {
-            let known = late.client.describe_producers(&[named(*tp)].into()).await.ok()?;
-            let known = known.into_values().flatten().find(|producer| producer.id.get() == sender.id)?;
-            let (name, partition_indexes) = (Str::from(&tp.topic()), vec![tp.index().get()]);
+            let known = late
+                .client
+                .describe_producers(&[named(*tp)].into())
+                .await
+                .ok()?;
+            let known = known
+                .into_values()
+                .flatten()
+                .find(|producer| producer.id.get() == sender.id)?;
+
+            let name = Str::from(&tp.topic());
+            let partition_indexes = vec![tp.index().get()];
             let marker = WritableTxnMarker {
                 producer_id: sender.id,
                 producer_epoch: sender.epoch + 1,
                 transaction_result: end.committed,
-                topics: vec![WritableTxnMarkerTopic { name, partition_indexes, ..Default::default() }],
+                topics: vec![WritableTxnMarkerTopic {
+                    name,
+                    partition_indexes,
+                    ..Default::default()
+                }],
                 coordinator_epoch: known.coordinator_epoch.max(0),
                 transaction_version: 2,
                 ..Default::default()
             };
-            let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
-            leader(&late.context, &late.client, *tp).await?.call(&request).await.ok()?;
+
+            let request = WriteTxnMarkersRequest {
+                markers: vec![marker],
+                ..Default::default()
+            };
+            leader(&late.context, &late.client, *tp)
+                .await?
+                .call(&request)
+                .await
+                .ok()?;
         }
+
         late.did("transaction-requests: late end");
         self.late_batch(sender, sequences).await
     }
 
     /// Sends a batch after the end of its transaction. For the oracles, it belongs to one that is never committed.
     async fn late_batch(&self, sender: &Sender, sequences: &Sequences) -> Option<()> {
-        let (late, tp) = (&self.late, self.late.some_partitions()[0]);
+        let late = &self.late;
+        let tp = self.late.some_partitions()[0];
         let sequence = sequences.get(&tp).copied().unwrap_or(0);
-        sender.batch(late, late.begin(&self.id), tp, sequence).send(late).await?;
+        sender
+            .batch(late, late.begin(&self.id), tp, sequence)
+            .send(late)
+            .await?;
         late.did("transaction-requests: late batch");
         Some(())
     }
@@ -211,6 +281,7 @@ impl Producer {
             if self.coordinator.is_none() {
                 self.coordinator = coordinator(&self.actor, &self.id).await;
             }
+
             if let Some(connection) = self.coordinator.take() {
                 match connection.call_at(version, request).await {
                     Ok(reply) if code(&reply) == 0 => {
@@ -222,16 +293,30 @@ impl Producer {
                     Err(_) => self.is_unanswered = true,
                 }
             }
+
             self.actor.runtime.sleep(AGAIN).await;
         }
+
         None
     }
 }
 
 /// A connection to the coordinator of the transactional id.
 async fn coordinator(actor: &Actor, id: &Str) -> Option<RpcClient> {
-    let request = FindCoordinatorRequest { key: id.clone(), key_type: 1, ..Default::default() };
-    let reply = actor.client.any_connection().await.ok()?.call_at(3, &request).await.ok()?;
+    let request = FindCoordinatorRequest {
+        key: id.clone(),
+        key_type: 1,
+        ..Default::default()
+    };
+
+    let reply = actor
+        .client
+        .any_connection()
+        .await
+        .ok()?
+        .call_at(3, &request)
+        .await
+        .ok()?;
     let node = (reply.error_code == 0).then_some(NodeId(reply.node_id))?;
     actor.client.describe_cluster().await.ok()?;
     actor.client.connection(node).await.ok()

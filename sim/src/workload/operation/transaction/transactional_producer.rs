@@ -21,22 +21,36 @@ pub(crate) const OPERATION: Operation = Operation {
     what: "writes or processes records in transactions, until it crashes or is fenced",
     guarantees: &["X1", "X2", "X7", "X8"],
     numbers: &["id", "version", "timeout_ms", "pause_us", "us"],
-    words: &[("role", &["write", "process"]), ("end", &["none", "kill", "power", "frozen", "cut"])],
+    words: &[
+        ("role", &["write", "process"]),
+        ("end", &["none", "kill", "power", "frozen", "cut"]),
+    ],
     draw: |_| {},
     act: |context, _, args| {
         Box::pin(async move {
             if context.progress.is_over() || !context.cluster.plan().has_transactions() {
                 return;
             }
+
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
             let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-            let mut config =
-                config(&format!("x{}", number("id")), Duration::from_millis(number("timeout_ms")));
+            let mut config = config(
+                &format!("x{}", number("id")),
+                Duration::from_millis(number("timeout_ms")),
+            );
             config.max_version = number("version").min(2) as i16;
-            let application =
-                Application { config, processes: word("role") == "process", pause_us: number("pause_us") };
+
+            let application = Application {
+                config,
+                processes: word("role") == "process",
+                pause_us: number("pause_us"),
+            };
             let machine = application.boot(&context);
-            context.cluster.world.sleep(Duration::from_micros(number("us"))).await;
+            context
+                .cluster
+                .world
+                .sleep(Duration::from_micros(number("us")))
+                .await;
             if !context.cluster.is_healed() {
                 disturb(&context, &machine, &word("end")).await;
             }
@@ -52,6 +66,7 @@ async fn disturb(context: &RunContext, machine: &Node, how: &str) {
         }
     };
     context.disrupt(Scope::Machine(machine.index()), AWAY + RETRANSMISSION);
+
     match how {
         "kill" => machine.kill(),
         "power" => machine.power_loss(),

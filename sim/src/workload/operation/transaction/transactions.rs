@@ -30,30 +30,44 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
             let actor = Actor::new(&context, &runtime);
+
             let configs = |least: u64| {
                 [
-                    ("internal.segment.bytes", number("segment_bytes").clamp(least, 1 << 30).to_string()),
+                    (
+                        "internal.segment.bytes",
+                        number("segment_bytes").clamp(least, 1 << 30).to_string(),
+                    ),
                     ("retention.ms", "-1".to_owned()),
                     ("cleanup.policy", "compact".to_owned()),
                     ("min.cleanable.dirty.ratio", "0".to_owned()),
                     ("delete.retention.ms", number("retention_ms").to_string()),
                 ]
             };
+
             let compacted = configs(SEGMENT_BYTES_MIN);
-            for (last, configs) in
-                [(INPUT[1], &compacted[..2]), (OUTPUT, &compacted[..2]), (KEYED, &compacted[..])]
-            {
+            for (last, configs) in [
+                (INPUT[1], &compacted[..2]),
+                (OUTPUT, &compacted[..2]),
+                (KEYED, &compacted[..]),
+            ] {
                 actor.create(last, configs).await;
             }
+
             for tp in PARTITIONS {
                 drop(runtime.spawn(Lane::Data, "read-committed", follow(actor.clone(), tp)));
             }
+
             actor.did(SETUP);
-            let changes =
-                configs(STATE_SEGMENT_BYTES_MIN).map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
+            let changes = configs(STATE_SEGMENT_BYTES_MIN)
+                .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
+
             for topic in [STATE_TOPIC, GROUPS_TOPIC] {
                 while !actor.is_over()
-                    && actor.client.alter(Configured::Topic(topic), &changes).await.is_err()
+                    && actor
+                        .client
+                        .alter(Configured::Topic(topic), &changes)
+                        .await
+                        .is_err()
                 {
                     runtime.sleep(AGAIN * 5).await;
                 }
@@ -64,31 +78,64 @@ pub(crate) const OPERATION: Operation = Operation {
 
 /// Follows the end of a partition, and sometimes reads from an earlier offset, which may be inside a transaction.
 async fn follow(actor: Actor, tp: PlanPartition) {
-    let (topic, mut position) = (tp.topic(), Offset::ZERO);
-    let (world, timeout) = (&actor.context.cluster.world, actor.context.cluster.plan().transaction_timeout());
+    let topic = tp.topic();
+    let mut position = Offset::ZERO;
+    let world = &actor.context.cluster.world;
+    let timeout = actor.context.cluster.plan().transaction_timeout();
+
     // the highest last stable offset, and since when it is known to hold back records
-    let (mut stable, mut open_since) = (Offset::ZERO, None);
+    let mut stable = Offset::ZERO;
+    let mut open_since = None;
     while !actor.context.progress.readers_end() {
         let earlier = Offset(actor.runtime.random_below(position.get() as u64 + 1) as i64);
         let from = if actor.one_in(3) { earlier } else { position };
         let sent = world.now();
-        if let Ok(read) = actor.read(tp, from, if actor.one_in(3) { 200 } else { 10_000 }).await {
+
+        if let Ok(read) = actor
+            .read(tp, from, if actor.one_in(3) { 200 } else { 10_000 })
+            .await
+        {
             position = position.max(read.next);
             if read.stable > stable {
-                (stable, open_since) = (read.stable, None);
+                stable = read.stable;
+                open_since = None;
             }
+
             // a late reply says nothing about now
             if read.stable == stable && stable < read.high_watermark && world.now() - sent < AGAIN {
-                actor.waited(Awaited::StableOffset(tp, timeout), *open_since.get_or_insert(world.now()));
+                actor.waited(
+                    Awaited::StableOffset(tp, timeout),
+                    *open_since.get_or_insert(world.now()),
+                );
             }
+
             actor.report(OfTransaction::Read(read));
         }
+
         let asked = actor.context.judge.tick();
-        if let Ok(found) =
-            actor.client.list_offsets(&topic, tp.index(), OffsetSpec::Latest, Isolation::ReadCommitted).await
+        if let Ok(found) = actor
+            .client
+            .list_offsets(
+                &topic,
+                tp.index(),
+                OffsetSpec::Latest,
+                Isolation::ReadCommitted,
+            )
+            .await
         {
-            actor.report(OfTransaction::Stable { tp, asked, offset: found.offset });
+            actor.report(OfTransaction::Stable {
+                tp,
+                asked,
+                offset: found.offset,
+            });
         }
-        actor.pause(if actor.is_over() { PAUSE_US * 4 } else { PAUSE_US }).await;
+
+        actor
+            .pause(if actor.is_over() {
+                PAUSE_US * 4
+            } else {
+                PAUSE_US
+            })
+            .await;
     }
 }

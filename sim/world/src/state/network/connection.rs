@@ -79,7 +79,10 @@ pub(crate) struct Pipe {
 impl Pipe {
     /// How many unread bytes have arrived.
     pub(crate) fn arrived(&self) -> usize {
-        let arrived = self.segments.iter().take_while(|(at, _)| at.is_some_and(|at| at <= now_ns()));
+        let arrived = self
+            .segments
+            .iter()
+            .take_while(|(at, _)| at.is_some_and(|at| at <= now_ns()));
         arrived.map(|(_, data)| data.len()).sum()
     }
 
@@ -94,12 +97,17 @@ impl Pipe {
                 self.segments.pop_front();
             }
         }
+
         self.held -= len;
         taken
     }
 
     pub(crate) fn wake(&mut self) -> Vec<Waker> {
-        self.reader.take().into_iter().chain(self.writer.take()).collect()
+        self.reader
+            .take()
+            .into_iter()
+            .chain(self.writer.take())
+            .collect()
     }
 }
 
@@ -126,6 +134,7 @@ impl Conn {
         if end.reset_at.is_some_and(|at| at <= now_ns()) {
             return Some(io::ErrorKind::ConnectionReset);
         }
+
         end.stuck_since
             .filter(|since| since.saturating_add(GIVE_UP_NS) <= now_ns())
             .map(|_| io::ErrorKind::TimedOut)
@@ -138,8 +147,13 @@ impl Conn {
             Some((at, _)) => *at,
             None => incoming.fin.flatten(),
         };
-        let gives_up = self.ends[side].stuck_since.map(|since| since.saturating_add(GIVE_UP_NS));
-        [next, self.ends[side].reset_at, gives_up].into_iter().flatten().min()
+        let gives_up = self.ends[side]
+            .stuck_since
+            .map(|since| since.saturating_add(GIVE_UP_NS));
+        [next, self.ends[side].reset_at, gives_up]
+            .into_iter()
+            .flatten()
+            .min()
     }
 }
 
@@ -148,7 +162,9 @@ impl State {
     pub(crate) fn note_io(&mut self, id: u64, side: usize, kind: &'static str, numbers: [u64; 2]) {
         let node = self.net.conns[&id].ends[side].node;
         let hashed = [id, side as u64, numbers[0], numbers[1]];
-        self.note(node, kind, &hashed, || format!("{id}.{side} {} {:x}", numbers[0], numbers[1]));
+        self.note(node, kind, &hashed, || {
+            format!("{id}.{side} {} {:x}", numbers[0], numbers[1])
+        });
     }
 
     /// Sends `data` from `side` of connection `id`.
@@ -159,9 +175,13 @@ impl State {
         self.tap(id, side, &data);
         self.net.stats.segments += 1;
         self.net.stats.bytes += len as u64;
+
         let conn = &self.net.conns[&id];
-        let (me, peer) = (conn.ends[side].node, &conn.ends[1 - side]);
-        let (there, closed, gone) = (peer.node, peer.closed, peer.gone);
+        let me = conn.ends[side].node;
+        let peer = &conn.ends[1 - side];
+        let there = peer.node;
+        let closed = peer.closed;
+        let gone = peer.gone;
         let rebooted = self.nodes[there].powered && self.nodes[there].machine != peer.machine;
         let arrives = self.arrival(me, there, len);
         let answers = if closed || (gone && rebooted) {
@@ -172,21 +192,27 @@ impl State {
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         let pipe = &mut conn.pipes[side];
         pipe.held += len;
+
         if closed || gone {
             match answers {
                 Some(at) => conn.reset(side, at),
-                None => conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns())),
+                None => {
+                    conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns()))
+                }
             }
         } else {
             // data arrives in order: after delayed data, and never before earlier data
-            let arrives = arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
+            let arrives =
+                arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
             pipe.last = pipe.last.max(arrives.unwrap_or(0)).max(pipe.late_until);
             pipe.segments.push_back((arrives.map(|_| pipe.last), data));
+
             if arrives.is_none() {
                 conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns()));
                 self.net.stats.held_segments += 1;
             }
         }
+
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         let mut woken = conn.pipes[side].wake();
         woken.extend(conn.pipes[1 - side].wake());

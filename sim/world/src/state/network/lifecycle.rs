@@ -12,24 +12,33 @@ impl State {
     /// Sends FIN from `side`.
     #[must_use = "a task that is not woken never notices"]
     pub(crate) fn send_fin(&mut self, id: u64, side: usize) -> Vec<Waker> {
-        let Some((from, to)) = self.ends(id, side) else { return Vec::new() };
+        let Some((from, to)) = self.ends(id, side) else {
+            return Vec::new();
+        };
+
         let arrives = self.arrival(from, to, 0);
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         let pipe = &mut conn.pipes[side];
         if pipe.fin.is_none() {
-            let arrives = arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
+            let arrives =
+                arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
             pipe.last = pipe.last.max(arrives.unwrap_or(0)).max(pipe.late_until);
             pipe.fin = Some(arrives.map(|_| pipe.last));
             self.note(from, "fin", &[id, side as u64], || format!("{id}.{side}"));
         }
+
         self.conn_wakers(id)
     }
 
     /// Sends RST from `side`, which may overtake earlier data.
     fn send_reset(&mut self, id: u64, side: usize) {
-        let Some((from, to)) = self.ends(id, side) else { return };
+        let Some((from, to)) = self.ends(id, side) else {
+            return;
+        };
+
         let arrives = self.arrival(from, to, 0);
         self.note(from, "reset", &[id, side as u64], || format!("{id}.{side}"));
+
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         match arrives {
             Some(at) => conn.reset(1 - side, at),
@@ -39,13 +48,20 @@ impl State {
 
     /// The process dropped `side` or died. Its kernel closes the connection, with RST if data was unread.
     pub(crate) fn close_end(&mut self, id: u64, side: usize) -> Vec<Waker> {
-        let Some(conn) = self.net.conns.get_mut(&id).filter(|conn| !conn.ends[side].closed) else {
+        let Some(conn) = self
+            .net
+            .conns
+            .get_mut(&id)
+            .filter(|conn| !conn.ends[side].closed)
+        else {
             return Vec::new();
         };
+
         conn.ends[side].closed = true;
         let unread = !conn.pipes[1 - side].segments.is_empty() || !conn.ends[side].accepted;
         let over = conn.ends[side].reset_at.is_some_and(|at| at <= now_ns());
         conn.pipes[1 - side].segments.clear();
+
         let mut woken = Vec::new();
         if over {
             // the peer has reset it already
@@ -54,6 +70,7 @@ impl State {
         } else {
             woken = self.send_fin(id, side);
         }
+
         woken.extend(self.conn_wakers(id));
         self.forget_conn(id);
         woken
@@ -61,9 +78,15 @@ impl State {
 
     /// The process resets the connection.
     pub(crate) fn abort_end(&mut self, id: u64, side: usize) -> Vec<Waker> {
-        let Some(conn) = self.net.conns.get_mut(&id).filter(|conn| !conn.ends[side].closed) else {
+        let Some(conn) = self
+            .net
+            .conns
+            .get_mut(&id)
+            .filter(|conn| !conn.ends[side].closed)
+        else {
             return Vec::new();
         };
+
         conn.reset(side, now_ns());
         conn.pipes[side].segments.clear();
         self.send_reset(id, side);
@@ -77,37 +100,65 @@ impl State {
 
     #[must_use = "a task that is not woken waits forever"]
     fn conn_wakers(&mut self, id: u64) -> Vec<Waker> {
-        self.net.conns.get_mut(&id).map(Conn::wakers).unwrap_or_default()
+        self.net
+            .conns
+            .get_mut(&id)
+            .map(Conn::wakers)
+            .unwrap_or_default()
     }
 
     /// Removes a connection that neither kernel knows any more.
     fn forget_conn(&mut self, id: u64) {
-        if self.net.conns.get(&id).is_some_and(|conn| conn.ends.iter().all(|end| end.closed || end.gone)) {
+        if self
+            .net
+            .conns
+            .get(&id)
+            .is_some_and(|conn| conn.ends.iter().all(|end| end.closed || end.gone))
+        {
             self.net.conns.remove(&id);
         }
     }
 
     /// Delays one of the connections between `from` and `to`: what `from` sends on it, or has sent already, arrives
     /// at `until_ns` or later. `which` selects the connection.
-    pub(crate) fn network_holds(&mut self, from: usize, to: usize, which: u64, until_ns: u64) -> bool {
+    pub(crate) fn network_holds(
+        &mut self,
+        from: usize,
+        to: usize,
+        which: u64,
+        until_ns: u64,
+    ) -> bool {
         let lives = |conn: &Conn| conn.ends.iter().all(|end| !end.closed && !end.gone);
         let side = |conn: &Conn| {
-            [0, 1].into_iter().find(|side| conn.ends[*side].node == from && conn.ends[1 - side].node == to)
+            [0, 1]
+                .into_iter()
+                .find(|side| conn.ends[*side].node == from && conn.ends[1 - side].node == to)
         };
         let all = self.net.conns.iter().filter(|(_, conn)| lives(conn));
-        let found: Vec<(u64, usize)> = all.filter_map(|(id, conn)| Some((*id, side(conn)?))).collect();
+        let found: Vec<(u64, usize)> = all
+            .filter_map(|(id, conn)| Some((*id, side(conn)?)))
+            .collect();
         if found.is_empty() {
             return false;
         }
+
         let (id, side) = found[(which % found.len() as u64) as usize];
         let pipe = &mut self.net.conns.get_mut(&id).expect("just found").pipes[side];
         pipe.late_until = pipe.late_until.max(until_ns);
-        for (at, _) in pipe.segments.iter_mut().filter(|(at, _)| at.is_some_and(|at| at > now_ns())) {
+
+        for (at, _) in pipe
+            .segments
+            .iter_mut()
+            .filter(|(at, _)| at.is_some_and(|at| at > now_ns()))
+        {
             *at = at.map(|at| at.max(until_ns));
         }
+
         pipe.last = pipe.last.max(until_ns);
         self.net.stats.connections_held += 1;
-        self.note(from, "hold", &[id, side as u64, until_ns], || format!("{id}.{side} until {until_ns}"));
+        self.note(from, "hold", &[id, side as u64, until_ns], || {
+            format!("{id}.{side} until {until_ns}")
+        });
         true
     }
 
@@ -115,7 +166,10 @@ impl State {
         let sides = |(id, conn): (&u64, &Conn)| {
             let id = *id;
             let here = [0, 1].map(|side| conn.ends[side].node == node && !conn.ends[side].closed);
-            [0, 1].into_iter().filter(move |side| here[*side]).map(move |side| (id, side))
+            [0, 1]
+                .into_iter()
+                .filter(move |side| here[*side])
+                .map(move |side| (id, side))
         };
         self.net.conns.iter().flat_map(sides).collect()
     }
@@ -138,6 +192,7 @@ impl State {
             let conn = self.net.conns.get_mut(&id).expect("just listed");
             conn.ends[side].gone = true;
             conn.pipes[1 - side].segments.clear();
+
             let peer = &mut conn.ends[1 - side];
             if !peer.closed && !peer.gone {
                 if conn.pipes[1 - side].held > 0 {
@@ -145,9 +200,11 @@ impl State {
                 }
                 self.net.stats.half_open += 1;
             }
+
             woken.extend(self.conn_wakers(id));
             self.forget_conn(id);
         }
+
         woken
     }
 
@@ -164,8 +221,13 @@ impl State {
 
     /// `side`, on `from`, retransmits to the machine of `to`, which does not know the connection.
     fn reset_unknown(&mut self, id: u64, side: usize, from: usize, to: usize) {
-        let Some(there) = self.retransmission(from, to) else { return };
-        let Some(back) = self.arrival(to, from, 0) else { return };
+        let Some(there) = self.retransmission(from, to) else {
+            return;
+        };
+        let Some(back) = self.arrival(to, from, 0) else {
+            return;
+        };
+
         let at = there.saturating_add(back.saturating_sub(now_ns()));
         let conn = self.net.conns.get_mut(&id).expect("the caller has it");
         conn.reset(side, at);
@@ -176,11 +238,18 @@ impl State {
     /// The link from `from` to `to` works again, and delayed data arrives in order.
     pub(crate) fn network_heals(&mut self, from: usize, to: usize) -> Vec<Waker> {
         let mut woken = Vec::new();
-        for (id, side) in self.ends_on(from).into_iter().chain(self.ends_closed_on(from)) {
+        for (id, side) in self
+            .ends_on(from)
+            .into_iter()
+            .chain(self.ends_closed_on(from))
+        {
             if self.ends(id, side) != Some((from, to)) {
                 continue;
             }
-            let Some(at) = self.retransmission(from, to) else { continue };
+            let Some(at) = self.retransmission(from, to) else {
+                continue;
+            };
+
             let peer_machine = self.nodes[to].machine;
             let conn = self.net.conns.get_mut(&id).expect("just listed");
             let peer = &conn.ends[1 - side];
@@ -189,21 +258,28 @@ impl State {
                 self.reset_unknown(id, side, from, to);
                 continue;
             }
+
             let pipe = &mut conn.pipes[side];
             pipe.last = pipe.last.max(at);
             let last = pipe.last;
-            pipe.segments.iter_mut().for_each(|(arrives, _)| *arrives = arrives.or(Some(last)));
+            pipe.segments
+                .iter_mut()
+                .for_each(|(arrives, _)| *arrives = arrives.or(Some(last)));
             if let Some(fin) = &mut pipe.fin {
                 *fin = fin.or(Some(last));
             }
+
             if !conn.ends[1 - side].gone {
                 conn.ends[side].stuck_since = None;
             }
+
             if std::mem::take(&mut conn.ends[1 - side].reset_held) {
                 conn.reset(1 - side, at);
             }
+
             woken.extend(self.conn_wakers(id));
         }
+
         woken
     }
 
@@ -212,7 +288,10 @@ impl State {
         let sides = |(id, conn): (&u64, &Conn)| {
             let id = *id;
             let here = [0, 1].map(|side| conn.ends[side].node == node && conn.ends[side].closed);
-            [0, 1].into_iter().filter(move |side| here[*side]).map(move |side| (id, side))
+            [0, 1]
+                .into_iter()
+                .filter(move |side| here[*side])
+                .map(move |side| (id, side))
         };
         self.net.conns.iter().flat_map(sides).collect()
     }
@@ -223,8 +302,15 @@ impl State {
             let nodes = [conn.ends[0].node, conn.ends[1].node];
             nodes == [one, other] || nodes == [other, one]
         };
-        let ids: Vec<u64> =
-            self.net.conns.iter().filter(|(_, conn)| between(conn)).map(|(id, _)| *id).collect();
+
+        let ids: Vec<u64> = self
+            .net
+            .conns
+            .iter()
+            .filter(|(_, conn)| between(conn))
+            .map(|(id, _)| *id)
+            .collect();
+
         let mut woken = Vec::new();
         for id in &ids {
             let conn = self.net.conns.get_mut(id).expect("just listed");
@@ -233,6 +319,7 @@ impl State {
             woken.extend(conn.wakers());
             self.note(one, "reset-both", &[*id], || id.to_string());
         }
+
         (ids.len(), woken)
     }
 }

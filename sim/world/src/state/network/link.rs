@@ -49,10 +49,17 @@ const LOOPBACK_NS: (u64, u64) = (5_000, 50_000);
 
 impl Net {
     pub(crate) fn link(&self, from: usize, to: usize) -> Link {
-        self.links.get(&(from, to)).cloned().unwrap_or_else(|| Link {
-            latency_ns: if from == to { LOOPBACK_NS } else { Link::default().latency_ns },
-            ..Link::default()
-        })
+        self.links
+            .get(&(from, to))
+            .cloned()
+            .unwrap_or_else(|| Link {
+                latency_ns: if from == to {
+                    LOOPBACK_NS
+                } else {
+                    Link::default().latency_ns
+                },
+                ..Link::default()
+            })
     }
 }
 
@@ -63,13 +70,15 @@ impl State {
         if link.blocked {
             return None;
         }
+
         let mut leaves_ns = now_ns();
         if let Some(rate) = link.bandwidth {
-            let takes =
-                u64::try_from(len as u128 * 1_000_000_000 / u128::from(rate.max(1))).unwrap_or(u64::MAX);
+            let takes = u64::try_from(len as u128 * 1_000_000_000 / u128::from(rate.max(1)))
+                .unwrap_or(u64::MAX);
             leaves_ns = leaves_ns.max(link.busy_until_ns).saturating_add(takes);
             link.busy_until_ns = leaves_ns;
         }
+
         let mut under_way_ns = self.draw_delay_ns(Salt::Network, from, link.latency_ns);
         for lost in 0..LOSSES_MAX {
             if !self.draw_chance(Salt::Network, from, link.loss) {
@@ -78,10 +87,12 @@ impl State {
             self.net.stats.lost_segments += 1;
             under_way_ns = under_way_ns.saturating_add(RETRANSMIT_NS << lost);
         }
+
         let clogged_ns = nanos(link.clogged_until);
         if link.bandwidth.is_some() {
             self.net.links.insert((from, to), link);
         }
+
         Some(leaves_ns.saturating_add(under_way_ns).max(clogged_ns))
     }
 

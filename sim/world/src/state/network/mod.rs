@@ -33,7 +33,12 @@ pub struct NodeFaults {
 
 impl Default for NodeFaults {
     fn default() -> NodeFaults {
-        NodeFaults { accept_delay_ns: (0, 0), accept_error: Ratio::ZERO, refuse: Ratio::ZERO, backlog: 128 }
+        NodeFaults {
+            accept_delay_ns: (0, 0),
+            accept_error: Ratio::ZERO,
+            refuse: Ratio::ZERO,
+            backlog: 128,
+        }
     }
 }
 
@@ -95,10 +100,14 @@ pub(crate) struct Net {
 impl Net {
     /// Removes everything and returns the wakers, to be dropped once the world is unlocked.
     pub(crate) fn end(&mut self) -> Vec<Waker> {
-        let listening =
-            std::mem::take(&mut self.listening).into_values().flat_map(|listening| listening.waiting);
+        let listening = std::mem::take(&mut self.listening)
+            .into_values()
+            .flat_map(|listening| listening.waiting);
         let conns = std::mem::take(&mut self.conns).into_values();
-        listening.chain(conns.flat_map(|mut conn| conn.wakers())).chain(self.tap.reader.take()).collect()
+        listening
+            .chain(conns.flat_map(|mut conn| conn.wakers()))
+            .chain(self.tap.reader.take())
+            .collect()
     }
 
     /// A free port on `node`.
@@ -125,8 +134,16 @@ impl State {
         if matches!(host, "localhost" | "127.0.0.1" | "::1") {
             return Some(from);
         }
-        let named = self.nodes.iter().position(|node| &*node.name == host).filter(|index| *index != DRIVER);
-        let by_address = || (DRIVER + 1..self.nodes.len()).find(|node| ip(*node).to_string() == host);
-        named.or_else(|| self.net.aliases.get(host).copied()).or_else(by_address)
+
+        let named = self
+            .nodes
+            .iter()
+            .position(|node| &*node.name == host)
+            .filter(|index| *index != DRIVER);
+        let by_address =
+            || (DRIVER + 1..self.nodes.len()).find(|node| ip(*node).to_string() == host);
+        named
+            .or_else(|| self.net.aliases.get(host).copied())
+            .or_else(by_address)
     }
 }

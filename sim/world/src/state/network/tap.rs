@@ -24,14 +24,22 @@ impl State {
     pub(crate) fn tap(&mut self, id: u64, side: usize, data: &[u8]) {
         let tap = &mut self.net.tap;
         let is_tapped = |conn: &&mut Conn| tap.port == Some(conn.ends[1].addr.port());
-        let Some(conn) = self.net.conns.get_mut(&id).filter(is_tapped) else { return };
-        let (machines, sent) = ([conn.ends[0].node, conn.ends[1].node], &mut conn.pipes[side].tapped);
+        let Some(conn) = self.net.conns.get_mut(&id).filter(is_tapped) else {
+            return;
+        };
+
+        let machines = [conn.ends[0].node, conn.ends[1].node];
+        let sent = &mut conn.pipes[side].tapped;
         sent.extend_from_slice(data);
-        while let Some(length) = sent.first_chunk().map(|length| u32::from_be_bytes(*length) as usize)
+
+        while let Some(length) = sent
+            .first_chunk()
+            .map(|length| u32::from_be_bytes(*length) as usize)
             && sent.len() >= LENGTH_BYTES + length
         {
             sent.advance(LENGTH_BYTES);
-            tap.frames.push_back((id, side, machines, sent.split_to(length).freeze()));
+            tap.frames
+                .push_back((id, side, machines, sent.split_to(length).freeze()));
             tap.reader.take().into_iter().for_each(Waker::wake);
         }
     }

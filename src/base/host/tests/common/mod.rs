@@ -9,7 +9,10 @@ use milena_host::{Host, HostOptions};
 
 /// A host with two data threads.
 pub fn host() -> Host {
-    Host::new(HostOptions { data_threads: Some(2) }).expect("threads are available")
+    Host::new(HostOptions {
+        data_threads: Some(2),
+    })
+    .expect("threads are available")
 }
 
 /// An empty directory, removed when this is dropped.
@@ -18,7 +21,12 @@ pub struct TempDir(PathBuf);
 impl TempDir {
     pub fn new() -> TempDir {
         static COUNT: AtomicU64 = AtomicU64::new(0);
-        let name = format!("milena-host-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+
+        let name = format!(
+            "milena-host-{}-{}",
+            std::process::id(),
+            COUNT.fetch_add(1, Ordering::Relaxed)
+        );
         let path = std::env::temp_dir().join(name);
         std::fs::create_dir_all(&path).unwrap();
         TempDir(path)
@@ -42,5 +50,7 @@ impl Drop for TempDir {
 
 /// Test data in which no sequence repeats, so that misplaced data is detected.
 pub fn pattern(len: usize) -> Vec<u8> {
-    (0..len as u64).map(|at| (at.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56) as u8).collect()
+    (0..len as u64)
+        .map(|at| (at.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56) as u8)
+        .collect()
 }

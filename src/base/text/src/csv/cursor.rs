@@ -70,12 +70,23 @@ pub(super) struct Quoted {
 impl<'a, C: Charset> Cursor<'a, C> {
     /// Starts before `bytes`. `is_final` says that no more will come, so that their end also ends a line.
     pub fn new(bytes: &'a [u8], charset: C, is_final: bool) -> Cursor<'a, C> {
-        Cursor { bytes, charset, units: charset.units(), is_final, at: 0, lines: 0 }
+        Cursor {
+            bytes,
+            charset,
+            units: charset.units(),
+            is_final,
+            at: 0,
+            lines: 0,
+        }
     }
 
     /// Takes the line break of a line that was read before it had one. `before` ends at the cursor.
     pub fn finish_line(&mut self, before: &[u8]) -> Result<(), Stop> {
-        let last = before.len().checked_sub(self.width()).and_then(|at| self.unit(before, at));
+        let last = before
+            .len()
+            .checked_sub(self.width())
+            .and_then(|at| self.unit(before, at));
+
         match (last, self.peek()) {
             (Some(b'\r'), _) => _ = self.take(b'\n'),
             (Some(last), Some(b'\r' | b'\n')) if last != b'\n' => self.end_line()?,
@@ -103,7 +114,12 @@ impl<'a, C: Charset> Cursor<'a, C> {
     /// The fields of the next row. `trims` removes the white space around those without quotes.
     ///
     /// After [`Stop::Bad`], the cursor is at the end of the row, or at the next line if the quotes are wrong.
-    pub fn row(&mut self, separator: u8, trims: bool, fields_max: usize) -> Result<Vec<String>, Stop> {
+    pub fn row(
+        &mut self,
+        separator: u8,
+        trims: bool,
+        fields_max: usize,
+    ) -> Result<Vec<String>, Stop> {
         self.peek().ok_or(Stop::Incomplete)?;
         let start = *self;
         let mut fields = Vec::new();
@@ -119,6 +135,7 @@ impl<'a, C: Charset> Cursor<'a, C> {
                 }
                 field => field?,
             };
+
             match field {
                 Ok(_) if fields.len() >= fields_max => {
                     problem = Some(format!("the row has more than {fields_max} fields"));
@@ -126,6 +143,7 @@ impl<'a, C: Charset> Cursor<'a, C> {
                 Ok(field) => fields.push(field),
                 Err(reason) => problem = Some(reason),
             }
+
             if !self.take(separator) {
                 break;
             }
@@ -144,21 +162,37 @@ impl<'a, C: Charset> Cursor<'a, C> {
             self.skip_while(|unit| unit != separator && !is_line_break(unit));
             let text = self.charset.decode(&self.bytes[start..self.at]);
             let is_padded = |text: &str| trims && text.trim().len() < text.len();
-            return Ok(text.map(|text| if is_padded(&text) { text.trim().to_owned() } else { text }));
+            return Ok(text.map(|text| {
+                if is_padded(&text) {
+                    text.trim().to_owned()
+                } else {
+                    text
+                }
+            }));
         };
         if !quoted.is_closed {
             return Err(Stop::Bad("a quote is opened and never closed".into()));
         }
 
         self.skip_while(|unit| unit == b' ');
-        if self.peek().is_some_and(|unit| unit != separator && !is_line_break(unit)) {
+        if self
+            .peek()
+            .is_some_and(|unit| unit != separator && !is_line_break(unit))
+        {
             let reason = "text follows a closing quote; write a quote within quotes as \"\"";
             return Err(Stop::Bad(reason.into()));
         }
 
         // The line breaks in a field are the same whatever system saved the file.
-        let unescaped = |text: String| text.replace("\"\"", "\"").replace("\r\n", "\n").replace('\r', "\n");
-        Ok(self.charset.decode(&self.bytes[quoted.content]).map(unescaped))
+        let unescaped = |text: String| {
+            text.replace("\"\"", "\"")
+                .replace("\r\n", "\n")
+                .replace('\r', "\n")
+        };
+        Ok(self
+            .charset
+            .decode(&self.bytes[quoted.content])
+            .map(unescaped))
     }
 
     /// Takes a text in quotes, if one starts here.
@@ -174,10 +208,16 @@ impl<'a, C: Charset> Cursor<'a, C> {
 
             if self.take(b'"') {
                 if !self.take(b'"') {
-                    return Ok(Some(Quoted { content, is_closed: true }));
+                    return Ok(Some(Quoted {
+                        content,
+                        is_closed: true,
+                    }));
                 }
             } else if self.peek().is_none() && self.is_final {
-                return Ok(Some(Quoted { content, is_closed: false }));
+                return Ok(Some(Quoted {
+                    content,
+                    is_closed: false,
+                }));
             } else {
                 self.end_line()?;
             }
@@ -221,9 +261,13 @@ impl<'a, C: Charset> Cursor<'a, C> {
 
     fn skip_while(&mut self, is_wanted: impl Fn(u8) -> bool) {
         if self.units == Units::Bytes {
-            self.at += self.bytes[self.at..].iter().take_while(|byte| is_wanted(**byte)).count();
+            self.at += self.bytes[self.at..]
+                .iter()
+                .take_while(|byte| is_wanted(**byte))
+                .count();
             return;
         }
+
         while self.peek().is_some_and(&is_wanted) {
             self.at += self.width();
         }

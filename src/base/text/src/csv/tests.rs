@@ -34,21 +34,55 @@ fn a_cursor_refuses_a_bad_row_and_goes_on() {
 #[test]
 fn a_cursor_waits_for_the_end_of_a_row() {
     for unfinished in ["b", "b\r", "\"b\n", "\"b\""] {
-        assert_eq!(strict_rows(format!("a\n{unfinished}").as_bytes(), false), ["a"], "{unfinished:?}");
+        assert_eq!(
+            strict_rows(format!("a\n{unfinished}").as_bytes(), false),
+            ["a"],
+            "{unfinished:?}"
+        );
     }
 }
 
 #[test]
 fn a_whole_text_has_rows_whatever_its_quotes() {
     let shown = |spaces| {
-        let row = |row: Row| format!("{} {} {}", row.line, row.fields.join("|"), row.has_open_quote);
-        Vec::from_iter(rows(" a § \"b\" §\"§\"\r\n\"c\n\"\"\" d\r\r\"open\n", '§', spaces).map(row))
+        let row = |row: Row| {
+            format!(
+                "{} {} {}",
+                row.line,
+                row.fields.join("|"),
+                row.has_open_quote
+            )
+        };
+
+        Vec::from_iter(
+            rows(
+                " a § \"b\" §\"§\"\r\n\"c\n\"\"\" d\r\r\"open\n",
+                '§',
+                spaces,
+            )
+            .map(row),
+        )
     };
+
     assert_eq!(
         shown(Spaces::Keep),
-        ["1  a | \"b\" |§ false", "2 c\n\" d false", "4  false", "5 open\n true"]
+        [
+            "1  a | \"b\" |§ false",
+            "2 c\n\" d false",
+            "4  false",
+            "5 open\n true"
+        ]
     );
-    assert_eq!(shown(Spaces::Trim), ["1 a|b|§ false", "2 c\n\"d false", "4  false", "5 open\n true"]);
+
+    assert_eq!(
+        shown(Spaces::Trim),
+        [
+            "1 a|b|§ false",
+            "2 c\n\"d false",
+            "4  false",
+            "5 open\n true"
+        ]
+    );
 }
 
 #[test]

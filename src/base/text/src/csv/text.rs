@@ -51,12 +51,21 @@ struct Splitter<'a> {
 
 impl<'a> Splitter<'a> {
     fn new(text: &'a str, separator: char, spaces: Spaces) -> Splitter<'a> {
-        Splitter { text, cursor: Cursor::new(text.as_bytes(), Utf8, true), separator, spaces }
+        Splitter {
+            text,
+            cursor: Cursor::new(text.as_bytes(), Utf8, true),
+            separator,
+            spaces,
+        }
     }
 
     /// Stops before the line break.
     fn row(&mut self) -> Row {
-        let mut row = Row { line: self.cursor.lines + 1, fields: Vec::new(), has_open_quote: false };
+        let mut row = Row {
+            line: self.cursor.lines + 1,
+            fields: Vec::new(),
+            has_open_quote: false,
+        };
         let trims = self.spaces == Spaces::Trim;
 
         loop {
@@ -72,7 +81,11 @@ impl<'a> Splitter<'a> {
                 Some(quoted) => {
                     row.has_open_quote = !quoted.is_closed;
                     let mut field = self.text[quoted.content].replace("\"\"", "\"");
-                    field.extend(unquoted.chars().filter(|character| !(trims && character.is_whitespace())));
+                    field.extend(
+                        unquoted
+                            .chars()
+                            .filter(|character| !(trims && character.is_whitespace())),
+                    );
                     field
                 }
             };
@@ -88,7 +101,8 @@ impl<'a> Splitter<'a> {
     /// Takes characters while they are wanted, and at most up to the end of the field.
     fn take_unquoted(&mut self, is_wanted: impl Fn(char) -> bool) -> &'a str {
         let rest = self.rest();
-        let stops = |next: char| next == self.separator || next == '\n' || next == '\r' || !is_wanted(next);
+        let stops =
+            |next: char| next == self.separator || next == '\n' || next == '\r' || !is_wanted(next);
         let length = rest.find(stops).unwrap_or(rest.len());
         self.cursor.at += length;
         &rest[..length]

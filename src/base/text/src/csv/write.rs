@@ -20,25 +20,37 @@ pub fn has_any_separator(text: &str) -> bool {
 
 /// Whether Apache Commons CSV puts a field that is not null in quotes. `is_first` says that it starts its row.
 pub fn commons_csv_quotes(text: &str, separator: char, is_first: bool) -> bool {
-    let Some(first) = text.chars().next() else { return is_first };
+    let Some(first) = text.chars().next() else {
+        return is_first;
+    };
 
     let has_odd_start = first <= '#' || (is_first && !first.is_ascii_alphanumeric());
-    has_odd_start || text.contains([separator, '"', '\n', '\r']) || text.ends_with(|last| last <= ' ')
+    has_odd_start
+        || text.contains([separator, '"', '\n', '\r'])
+        || text.ends_with(|last| last <= ' ')
 }
 
 /// Whether a spreadsheet might run a field as a formula. An apostrophe before it prevents that.
 pub fn is_formula(text: &str) -> bool {
     text.starts_with(['\t', '\r', '\n'])
-        || text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+        || text
+            .trim_start()
+            .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 
 /// Puts an apostrophe before a formula, for files that programs read again. It marks fewer texts than
 /// [`is_formula`] finds, and that must stay so: [`unescape_formula`] reads files that were written earlier.
 pub fn escape_formula(text: &str) -> String {
-    if text.starts_with(ESCAPED_STARTS) { format!("'{text}") } else { text.to_owned() }
+    if text.starts_with(ESCAPED_STARTS) {
+        format!("'{text}")
+    } else {
+        text.to_owned()
+    }
 }
 
 /// Undoes [`escape_formula`].
 pub fn unescape_formula(text: &str) -> &str {
-    text.strip_prefix('\'').filter(|rest| rest.starts_with(ESCAPED_STARTS)).unwrap_or(text)
+    text.strip_prefix('\'')
+        .filter(|rest| rest.starts_with(ESCAPED_STARTS))
+        .unwrap_or(text)
 }

@@ -31,7 +31,11 @@ impl Calendar {
 
         let julian = years * 365 + years.div_euclid(4) + day_of_year;
         let gregorian = julian - years.div_euclid(100) + years.div_euclid(400) - GREGORIAN_EPOCH;
-        if self.is_julian(gregorian) { julian - JULIAN_EPOCH } else { gregorian }
+        if self.is_julian(gregorian) {
+            julian - JULIAN_EPOCH
+        } else {
+            gregorian
+        }
     }
 
     /// Year, month and day.
@@ -47,7 +51,11 @@ impl Calendar {
         };
 
         let months = (5 * day_of_year + 2) / 153;
-        (year + i64::from(months >= 10), (months + 2) % 12 + 1, day_of_year - days_before(months) + 1)
+        (
+            year + i64::from(months >= 10),
+            (months + 2) % 12 + 1,
+            day_of_year - days_before(months) + 1,
+        )
     }
 
     /// The number of days in a month.

@@ -13,6 +13,7 @@ pub fn format_date(days: i64) -> String {
         10_000.. => text.push('+'),
         _ => {}
     }
+
     push_date(&mut text, date);
     text
 }
@@ -74,13 +75,20 @@ pub fn push_digits(out: &mut String, mut number: i64, width: usize) {
         digits[start] += (number % 10) as u8;
         number /= 10;
     }
-    out.extend(digits[start.min(20 - width)..].iter().map(|&digit| char::from(digit)));
+
+    out.extend(
+        digits[start.min(20 - width)..]
+            .iter()
+            .map(|&digit| char::from(digit)),
+    );
 }
 
 /// A number of exactly `width` digits that is below `limit`.
 pub fn parse_digits(text: &str, width: usize, limit: i64) -> Option<i64> {
     let is_plain = text.len() == width && text.bytes().all(|digit| digit.is_ascii_digit());
-    text.parse().ok().filter(|number| is_plain && *number < limit)
+    text.parse()
+        .ok()
+        .filter(|number| is_plain && *number < limit)
 }
 
 /// The days of `2026`, `2026-03` or `2026-03-31`.
@@ -88,7 +96,11 @@ pub fn parse_date(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
     let year = parse_digits(parts.next()?, 4, 10_000)?;
     let month = parse_digits(parts.next().unwrap_or("01"), 2, 13)?;
-    let day = parse_digits(parts.next().unwrap_or("01"), 2, Calendar::Iso.month_length(year, month) + 1)?;
+    let day = parse_digits(
+        parts.next().unwrap_or("01"),
+        2,
+        Calendar::Iso.month_length(year, month) + 1,
+    )?;
     (month > 0 && day > 0).then(|| Calendar::Iso.days_of(year, month, day))
 }
 
@@ -114,7 +126,11 @@ pub fn parse_offset(text: &str) -> Option<i64> {
         ("-", digits) => (-1, digits),
         _ => return None,
     };
-    let digits = if digits.len() == 1 { format!("0{digits}") } else { digits.replace(':', "") };
+    let digits = if digits.len() == 1 {
+        format!("0{digits}")
+    } else {
+        digits.replace(':', "")
+    };
     if !matches!(digits.len(), 2 | 4 | 6) {
         return None;
     }
@@ -131,9 +147,20 @@ pub fn parse_offset(text: &str) -> Option<i64> {
 ///
 /// Missing parts are the first of their kind; the zone is UTC unless the text has an offset.
 pub fn parse_timestamp(text: &str) -> Option<i64> {
-    let (date, time) = text.trim().split_once(['T', ' ']).unwrap_or((text.trim(), ""));
+    let (date, time) = text
+        .trim()
+        .split_once(['T', ' '])
+        .unwrap_or((text.trim(), ""));
     let (time, offset) = time.split_at(time.find(['+', '-', 'Z']).unwrap_or(time.len()));
-    let offset = if offset.is_empty() { 0 } else { parse_offset(offset)? };
-    let time = if time.is_empty() { 0 } else { parse_time(time.trim_end())? };
+    let offset = if offset.is_empty() {
+        0
+    } else {
+        parse_offset(offset)?
+    };
+    let time = if time.is_empty() {
+        0
+    } else {
+        parse_time(time.trim_end())?
+    };
     Some(parse_date(date)? * DAY_MS + time - offset)
 }

@@ -19,8 +19,15 @@ pub const MONTHS: [&str; 12] = [
     "December",
 ];
 /// From Sunday on.
-pub const WEEKDAYS: [&str; 7] =
-    ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
+pub const WEEKDAYS: [&str; 7] = [
+    "Sunday",
+    "Monday",
+    "Tuesday",
+    "Wednesday",
+    "Thursday",
+    "Friday",
+    "Saturday",
+];
 
 /// A part of a pattern.
 #[derive(Clone, Copy, Debug)]

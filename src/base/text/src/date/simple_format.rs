@@ -44,7 +44,9 @@ impl DatePattern {
         let mut parts = Vec::new();
         for token in tokens(pattern) {
             match token {
-                Token::Quoted(literal) | Token::Symbol(literal) => parts.push(Part::Literal(literal)),
+                Token::Quoted(literal) | Token::Symbol(literal) => {
+                    parts.push(Part::Literal(literal))
+                }
                 Token::Field(letter, count) => {
                     if !LETTERS.contains(letter) || (letter == 'X' && count > 3) || count > 100 {
                         let written = letter.to_string().repeat(count);
@@ -52,9 +54,12 @@ impl DatePattern {
                     }
                     parts.push(Part::Field(letter, count));
                 }
-                Token::UnclosedQuote => return Err("a quote in the date pattern is not closed".into()),
+                Token::UnclosedQuote => {
+                    return Err("a quote in the date pattern is not closed".into());
+                }
             }
         }
+
         Ok(DatePattern(parts))
     }
 
@@ -72,7 +77,13 @@ impl DatePattern {
 
     /// Milliseconds since 1970. Like Java, it ignores what follows the pattern.
     pub fn parse(&self, mut text: &str) -> Option<i64> {
-        let mut parsed = Parsed { year: 1970, month: 1, day: 1, ..Parsed::default() };
+        let mut parsed = Parsed {
+            year: 1970,
+            month: 1,
+            day: 1,
+            ..Parsed::default()
+        };
+
         for (index, part) in self.0.iter().enumerate() {
             match *part {
                 Part::Literal(literal) => text = text.strip_prefix(literal)?,
@@ -83,17 +94,28 @@ impl DatePattern {
                 }
             }
         }
+
         parsed.millis()
     }
 }
 
 fn is_number(letter: char, count: usize) -> bool {
-    if "ML".contains(letter) { count < 3 } else { !"GEazZX".contains(letter) }
+    if "ML".contains(letter) {
+        count < 3
+    } else {
+        !"GEazZX".contains(letter)
+    }
 }
 
 fn format_field(text: &mut String, letter: char, count: usize, millis: i64) {
     let value = match letter {
-        'z' => return text.push_str(if count >= 4 { "Coordinated Universal Time" } else { "UTC" }),
+        'z' => {
+            return text.push_str(if count >= 4 {
+                "Coordinated Universal Time"
+            } else {
+                "UTC"
+            });
+        }
         'Z' => return text.push_str("+0000"),
         'X' => return text.push('Z'),
         'u' => (weekday(millis.div_euclid(DAY_MS)) + 6) % 7 + 1,
@@ -103,7 +125,11 @@ fn format_field(text: &mut String, letter: char, count: usize, millis: i64) {
 
     let name = |names: &[&'static str]| {
         let name = names[value as usize - 1];
-        if count >= 4 { name } else { name.get(..3).unwrap_or(name) }
+        if count >= 4 {
+            name
+        } else {
+            name.get(..3).unwrap_or(name)
+        }
     };
     let number = match letter {
         'G' => return text.push_str(name(&["BC", "AD"])),
@@ -134,7 +160,13 @@ struct Parsed {
 }
 
 impl Parsed {
-    fn read(&mut self, text: &mut &str, letter: char, count: usize, is_adjacent: bool) -> Option<()> {
+    fn read(
+        &mut self,
+        text: &mut &str,
+        letter: char,
+        count: usize,
+        is_adjacent: bool,
+    ) -> Option<()> {
         if !is_number(letter, count) {
             match letter {
                 'G' => self.is_bc = take_name(text, &["AD", "BC"])? == 1,
@@ -143,20 +175,30 @@ impl Parsed {
                 'M' | 'L' => self.month = take_name(text, &MONTHS)? + 1,
                 _ => self.millis -= take_zone(text, letter, count)? * 60_000,
             }
+
             return Some(());
         }
+
         let before = text.len();
         let number = take_number(text, if is_adjacent { count } else { usize::MAX })?;
+
         match letter {
             'y' | 'Y' => {
                 // Java's window moves with the clock; a fixed one gives each record one result
                 let is_short = count <= 2 && before - text.len() == 2 && number >= 0;
-                self.year = if is_short { 1950 + (number + 50) % 100 } else { number };
+                self.year = if is_short {
+                    1950 + (number + 50) % 100
+                } else {
+                    number
+                };
                 self.by_week = letter == 'Y';
             }
             'M' | 'L' => self.month = number,
             'd' => self.day = number,
-            'D' => (self.month, self.day) = (1, number),
+            'D' => {
+                self.month = 1;
+                self.day = number;
+            }
             'w' => self.week = Some(number),
             'u' => self.weekday = number.rem_euclid(7),
             'H' => self.hour_of_day = Some(number),
@@ -168,6 +210,7 @@ impl Parsed {
             'S' => self.millis += number,
             _ => return None,
         }
+
         Some(())
     }
 
@@ -179,13 +222,20 @@ impl Parsed {
         } else {
             CALENDAR.days_of(year, self.month, self.day)
         };
-        days.checked_mul(DAY_MS)?.checked_add(self.hour_of_day.unwrap_or(self.hour) * 3_600_000 + self.millis)
+        days.checked_mul(DAY_MS)?
+            .checked_add(self.hour_of_day.unwrap_or(self.hour) * 3_600_000 + self.millis)
     }
 }
 
 fn take_number(text: &mut &str, most: usize) -> Option<i64> {
     let sign = usize::from(text.starts_with('-'));
-    let length = (sign + text.bytes().skip(sign).take_while(u8::is_ascii_digit).count()).min(most);
+    let length = (sign
+        + text
+            .bytes()
+            .skip(sign)
+            .take_while(u8::is_ascii_digit)
+            .count())
+    .min(most);
     let (digits, rest) = text.split_at(length);
     *text = rest;
     digits.parse::<i32>().ok().map(i64::from)
@@ -193,9 +243,9 @@ fn take_number(text: &mut &str, most: usize) -> Option<i64> {
 
 /// The position of the name that `text` starts with, in full or with its first three letters.
 fn take_name(text: &mut &str, names: &[&str]) -> Option<i64> {
-    let position = names
-        .iter()
-        .position(|name| take_prefix(text, name) || take_prefix(text, name.get(..3).unwrap_or(name)));
+    let position = names.iter().position(|name| {
+        take_prefix(text, name) || take_prefix(text, name.get(..3).unwrap_or(name))
+    });
     position.map(|position| position as i64)
 }
 
@@ -205,6 +255,7 @@ fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
     if letter == 'X' && take_prefix(text, "Z") {
         return Some(0);
     }
+
     if letter != 'X' && !text.starts_with(['+', '-']) {
         let (name, hours) = ZONES.iter().find(|(name, _)| take_prefix(text, name))?;
         if *name != "GMT" || !text.starts_with(['+', '-']) {
@@ -212,7 +263,12 @@ fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
         }
         has_colon = true;
     }
-    let sign = if take_prefix(text, "-") { -1 } else { take_prefix(text, "+").then_some(1)? };
+
+    let sign = if take_prefix(text, "-") {
+        -1
+    } else {
+        take_prefix(text, "+").then_some(1)?
+    };
     let hours = take_number(text, 2).filter(|hours| (0..24).contains(hours))?;
     if letter == 'X' && count == 1 {
         return Some(sign * hours * 60);
@@ -220,5 +276,6 @@ fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
     if has_colon && !take_prefix(text, ":") {
         return None;
     }
+
     Some(sign * (hours * 60 + take_number(text, 2).filter(|minutes| (0..60).contains(minutes))?))
 }

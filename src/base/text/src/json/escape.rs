@@ -67,7 +67,10 @@ pub(super) fn quote(text: &str, escapes: Escapes, out: &mut impl Write) -> fmt::
 
     out.write_str("\"")?;
     // Without an early exit, the compiler checks many bytes at once.
-    if text.bytes().fold(false, |found, byte| found | is_suspect(byte)) {
+    if text
+        .bytes()
+        .fold(false, |found, byte| found | is_suspect(byte))
+    {
         write_escaped(text, escapes, out)?;
     } else {
         out.write_str(text)?;
@@ -77,11 +80,16 @@ pub(super) fn quote(text: &str, escapes: Escapes, out: &mut impl Write) -> fmt::
 
 fn write_escaped(mut text: &str, escapes: Escapes, out: &mut impl Write) -> fmt::Result {
     loop {
-        let plain_length = text.bytes().position(escapes.suspects()).unwrap_or(text.len());
+        let plain_length = text
+            .bytes()
+            .position(escapes.suspects())
+            .unwrap_or(text.len());
         out.write_str(&text[..plain_length])?;
 
         let mut rest = text[plain_length..].chars();
-        let Some(character) = rest.next() else { return Ok(()) };
+        let Some(character) = rest.next() else {
+            return Ok(());
+        };
         text = rest.as_str();
 
         match (character, escapes) {

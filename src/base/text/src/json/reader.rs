@@ -46,7 +46,13 @@ impl<'a> Reader<'a> {
     /// Starts before the first value. It refuses more than `depth_max` levels of arrays and objects.
     #[inline]
     pub fn new(bytes: &'a [u8], syntax: Syntax, depth_max: usize) -> Reader<'a> {
-        Reader { bytes, at: 0, syntax, levels_left: depth_max, is_first: false }
+        Reader {
+            bytes,
+            at: 0,
+            syntax,
+            levels_left: depth_max,
+            is_first: false,
+        }
     }
 
     /// The number of bytes that it has passed.
@@ -72,7 +78,11 @@ impl<'a> Reader<'a> {
     /// Fails unless only white space is left.
     pub fn end(&mut self) -> Result<(), Error> {
         self.peek();
-        if self.at == self.bytes.len() { Ok(()) } else { self.fail(Problem::TrailingText) }
+        if self.at == self.bytes.len() {
+            Ok(())
+        } else {
+            self.fail(Problem::TrailingText)
+        }
     }
 
     /// Enters an array. Call [`next_item`](Reader::next_item) until it returns false.
@@ -116,8 +126,11 @@ impl<'a> Reader<'a> {
         let rest = &self.bytes[self.at..];
         let length = match rest {
             [b'0'..=b'9', ..] | [b'-', b'0'..=b'9', ..] => {
-                let is_part = |byte: &u8| matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E');
-                rest.iter().position(|byte| !is_part(byte)).unwrap_or(rest.len())
+                let is_part =
+                    |byte: &u8| matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E');
+                rest.iter()
+                    .position(|byte| !is_part(byte))
+                    .unwrap_or(rest.len())
             }
             _ => self.literal_length()?,
         };
@@ -147,7 +160,10 @@ impl<'a> Reader<'a> {
 
     #[cold]
     fn fail<T>(&self, problem: Problem) -> Result<T, Error> {
-        Err(Error { problem, at: self.at })
+        Err(Error {
+            problem,
+            at: self.at,
+        })
     }
 
     /// Takes `byte` if it is the very next one.
@@ -221,8 +237,13 @@ impl Reader<'_> {
         if !self.continues(b'}', Problem::UnclosedObject)? {
             return Ok(None);
         }
+
         let key = self.string_content()?;
-        if self.take_token(b':') { Ok(Some(key)) } else { self.fail(Problem::NoColon) }
+        if self.take_token(b':') {
+            Ok(Some(key))
+        } else {
+            self.fail(Problem::NoColon)
+        }
     }
 
     #[inline(never)]
@@ -269,7 +290,10 @@ impl<'a> Reader<'a> {
             Syntax::Lenient if is_complete => Ok(word),
             Syntax::Lenient => self.fail(Problem::NoDigit),
             _ if is_complete && self.is_whole_word(word) => Ok(word),
-            _ => Err(Error { problem: Problem::NoValue, at: start }),
+            _ => Err(Error {
+                problem: Problem::NoValue,
+                at: start,
+            }),
         }
     }
 
@@ -282,28 +306,37 @@ impl<'a> Reader<'a> {
         if self.take(b'.') && !self.skip_digits() {
             return false;
         }
+
         if self.take(b'e') || self.take(b'E') {
             if !self.take(b'+') {
                 self.take(b'-');
             }
             return self.skip_digits();
         }
+
         true
     }
 
     /// Returns false if there is none.
     #[inline]
     fn skip_digits(&mut self) -> bool {
-        let count = self.bytes[self.at..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let count = self.bytes[self.at..]
+            .iter()
+            .take_while(|byte| byte.is_ascii_digit())
+            .count();
         self.at += count;
         count > 0
     }
 
     /// Refuses `01`, and the `1` of `1x`, which a caller that ignores the rest of the text would take for a value.
     fn is_whole_word(&self, word: &[u8]) -> bool {
-        let has_leading_zero = matches!(word, [b'0', b'0'..=b'9', ..] | [b'-', b'0', b'0'..=b'9', ..]);
+        let has_leading_zero = matches!(
+            word,
+            [b'0', b'0'..=b'9', ..] | [b'-', b'0', b'0'..=b'9', ..]
+        );
         let next = self.bytes.get(self.at);
-        let goes_on = next.is_some_and(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(byte));
+        let goes_on =
+            next.is_some_and(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(byte));
         !has_leading_zero && !goes_on
     }
 }
@@ -367,8 +400,13 @@ impl<'a> Reader<'a> {
         if !self.skip_unchecked_string()? {
             return Ok(Content::Plain(start + 1..self.at - 1));
         }
-        let invalid = Error { problem: Problem::InvalidEscape { start }, at: self.at };
-        self.unescape(start).map(Content::Unescaped).map_err(|_| invalid)
+        let invalid = Error {
+            problem: Problem::InvalidEscape { start },
+            at: self.at,
+        };
+        self.unescape(start)
+            .map(Content::Unescaped)
+            .map_err(|_| invalid)
     }
 
     fn unescape(&mut self, start: usize) -> Result<String, Error> {
@@ -381,12 +419,15 @@ impl<'a> Reader<'a> {
             bytes.extend_from_slice(&self.bytes[plain_start..self.at]);
 
             if self.take(b'"') {
-                return String::from_utf8(bytes).or_else(|_| self.fail(Problem::InvalidEscape { start }));
+                return String::from_utf8(bytes)
+                    .or_else(|_| self.fail(Problem::InvalidEscape { start }));
             }
             if !self.take(b'\\') {
                 return self.fail(Problem::UnclosedString { start });
             }
-            let Some(character) = self.escape() else { return self.fail(Problem::InvalidEscape { start }) };
+            let Some(character) = self.escape() else {
+                return self.fail(Problem::InvalidEscape { start });
+            };
             bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
         }
     }
@@ -402,6 +443,7 @@ impl<'a> Reader<'a> {
             b't' => '\t',
             _ => return self.unicode_escape(),
         };
+
         self.at += 1;
         Some(character)
     }
@@ -450,7 +492,10 @@ fn plain_end(bytes: &[u8], mut at: usize) -> usize {
         at += 8;
     }
 
-    while bytes.get(at).is_some_and(|byte| *byte >= b' ' && !matches!(byte, b'"' | b'\\')) {
+    while bytes
+        .get(at)
+        .is_some_and(|byte| *byte >= b' ' && !matches!(byte, b'"' | b'\\'))
+    {
         at += 1;
     }
     at

@@ -7,7 +7,12 @@ use serde_json::Value;
 use super::*;
 
 const DEPTH_MAX: usize = 20;
-const SYNTAXES: [Syntax; 4] = [Syntax::Standard, Syntax::Comments, Syntax::Lenient, Syntax::Unchecked];
+const SYNTAXES: [Syntax; 4] = [
+    Syntax::Standard,
+    Syntax::Comments,
+    Syntax::Lenient,
+    Syntax::Unchecked,
+];
 
 /// The value without white space, or the message.
 fn outcome(text: &str, syntax: Syntax) -> String {
@@ -35,7 +40,11 @@ fn each_syntax_has_its_own_leniencies() {
         (r#""\ud83d""#, Standard, "expected an escape at byte 8"),
         (r#""\ud83d""#, Unchecked, "expected an escape at byte 9"),
         ("\"a\tb\"", Unchecked, r#""a\tb""#),
-        ("\"a\tb\"", Lenient, "expected the end of the string at byte 3"),
+        (
+            "\"a\tb\"",
+            Lenient,
+            "expected the end of the string at byte 3",
+        ),
     ] {
         assert_eq!(outcome(text, syntax), expected, "{text} as {syntax:?}");
     }
@@ -43,7 +52,11 @@ fn each_syntax_has_its_own_leniencies() {
 
 #[test]
 fn only_a_whole_word_ends_the_first_value() {
-    let rest = |text| Json::parse_first(text, Syntax::Standard, DEPTH_MAX).map(|(_, rest)| rest).ok();
+    let rest = |text| {
+        Json::parse_first(text, Syntax::Standard, DEPTH_MAX)
+            .map(|(_, rest)| rest)
+            .ok()
+    };
     assert_eq!(rest("1 x"), Some(" x"));
     assert_eq!(rest("[]x"), Some("x"));
     assert_eq!(rest("1x"), None);
@@ -53,16 +66,25 @@ fn only_a_whole_word_ends_the_first_value() {
 #[test]
 fn a_repeated_key_keeps_its_first_place_and_gets_its_last_value() {
     for count in [2, 100] {
-        let members = |value: &str| Vec::from_iter((0..count).rev().map(|key| format!(r#""{key}":{value}"#)));
-        let text = format!("{{{},{}}}", members("1").join(","), members("2.50").join(","));
-        assert_eq!(outcome(&text, Syntax::Standard), format!("{{{}}}", members("2.50").join(",")));
+        let members =
+            |value: &str| Vec::from_iter((0..count).rev().map(|key| format!(r#""{key}":{value}"#)));
+        let text = format!(
+            "{{{},{}}}",
+            members("1").join(","),
+            members("2.50").join(",")
+        );
+        assert_eq!(
+            outcome(&text, Syntax::Standard),
+            format!("{{{}}}", members("2.50").join(","))
+        );
     }
 }
 
 #[test]
 fn nesting_stops_at_the_limit() {
     for (open, close) in [("[", "]"), (r#"{"a":"#, "}"), ("[[],", "]")] {
-        let nested = |depth: usize| format!("{}{{}}{}", open.repeat(depth - 1), close.repeat(depth - 1));
+        let nested =
+            |depth: usize| format!("{}{{}}{}", open.repeat(depth - 1), close.repeat(depth - 1));
         let problems = |text: String| {
             let parsed = Json::parse(&text, Syntax::Standard, DEPTH_MAX).map(drop);
             let skipped = Reader::new(text.as_bytes(), Syntax::Unchecked, DEPTH_MAX).skip();
@@ -91,7 +113,9 @@ fn each_writer_has_its_own_escapes() {
 /// The next value, read as a caller without a tree does it. `None` if it is invalid.
 fn pull(reader: &mut Reader<'_>) -> Option<Value> {
     match reader.peek() {
-        b'"' => String::from_utf8(reader.string().ok()?.into_owned()).ok().map(Value::String),
+        b'"' => String::from_utf8(reader.string().ok()?.into_owned())
+            .ok()
+            .map(Value::String),
         b'[' => {
             let mut items = Vec::new();
             reader.open_array().ok()?;
@@ -111,7 +135,8 @@ fn pull(reader: &mut Reader<'_>) -> Option<Value> {
         _ => {
             // The reader must have checked the word. Only its size may still be too much for `serde_json`.
             let word = serde_json::from_slice(reader.word().ok()?);
-            word.inspect_err(|error| assert!(error.to_string().contains("out of range"), "{error}")).ok()
+            word.inspect_err(|error| assert!(error.to_string().contains("out of range"), "{error}"))
+                .ok()
         }
     }
 }
@@ -119,7 +144,10 @@ fn pull(reader: &mut Reader<'_>) -> Option<Value> {
 fn assert_agrees_with_serde_json(bytes: &[u8]) {
     let shown = bytes.escape_ascii();
     let expected = serde_json::from_slice::<Value>(bytes);
-    if expected.as_ref().is_err_and(|error| error.to_string().contains("out of range")) {
+    if expected
+        .as_ref()
+        .is_err_and(|error| error.to_string().contains("out of range"))
+    {
         return;
     }
     let expected = expected.ok();
@@ -134,14 +162,19 @@ fn assert_agrees_with_serde_json(bytes: &[u8]) {
             assert_eq!(skipped, Ok(bytes.trim_ascii()), "{shown} as {syntax:?}");
         }
 
-        let Ok(text) = str::from_utf8(bytes) else { continue };
+        let Ok(text) = str::from_utf8(bytes) else {
+            continue;
+        };
         match Json::parse(text, syntax, DEPTH_MAX) {
             Ok(json) if syntax == Syntax::Standard || expected.is_some() => {
                 let written: Value = serde_json::from_str(&json.to_text()).unwrap();
                 assert_eq!(Some(written), expected, "{shown} as {syntax:?}");
             }
             Ok(_) => {}
-            Err(error) => assert!(expected.is_none() && text.is_char_boundary(error.at), "{shown}: {error}"),
+            Err(error) => assert!(
+                expected.is_none() && text.is_char_boundary(error.at),
+                "{shown}: {error}"
+            ),
         }
     }
 }
@@ -158,6 +191,7 @@ fn values() -> impl Strategy<Value = Value> {
         any::<f64>().prop_map(Value::from),
         strings().prop_map(Value::from),
     ];
+
     scalars.prop_recursive(3, 12, 3, |inner| {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
@@ -168,9 +202,9 @@ fn values() -> impl Strategy<Value = Value> {
 
 /// Pieces of JSON in any order, with some other bytes between them.
 fn scraps() -> impl Strategy<Value = Vec<u8>> {
-    let token = r#"[\[\]{}:,"\\ \t0/*é.eE+-]|"a"|"b":|true|null|[0-9]|"?\\u(00e9|d83d|DE00|\+123)"?"#;
-    let piece =
-        prop_oneof![9 => token.prop_map(String::into_bytes), 1 => any::<u8>().prop_map(|byte| vec![byte])];
+    let token =
+        r#"[\[\]{}:,"\\ \t0/*é.eE+-]|"a"|"b":|true|null|[0-9]|"?\\u(00e9|d83d|DE00|\+123)"?"#;
+    let piece = prop_oneof![9 => token.prop_map(String::into_bytes), 1 => any::<u8>().prop_map(|byte| vec![byte])];
     prop::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat())
 }
 

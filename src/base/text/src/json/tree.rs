@@ -54,13 +54,20 @@ impl<'a> Json<'a> {
     /// The members of an object; none for other values.
     #[inline]
     pub fn members(&self) -> &[Member<'a>] {
-        if let Json::Object(members) = self { members } else { &[] }
+        if let Json::Object(members) = self {
+            members
+        } else {
+            &[]
+        }
     }
 
     /// The value of a member.
     #[inline]
     pub fn get(&self, key: &str) -> Option<&Json<'a>> {
-        self.members().iter().find(|(name, _)| name == key).map(|(_, value)| value)
+        self.members()
+            .iter()
+            .find(|(name, _)| name == key)
+            .map(|(_, value)| value)
     }
 
     /// A search for many keys. It is quickest if it is told the likely position of each.
@@ -82,7 +89,11 @@ impl<'a> Json<'a> {
 
     /// The content of a string.
     pub fn as_str(&self) -> Option<&str> {
-        if let Json::String(text) = self { Some(text) } else { None }
+        if let Json::String(text) = self {
+            Some(text)
+        } else {
+            None
+        }
     }
 
     /// A member that is a string.
@@ -92,7 +103,11 @@ impl<'a> Json<'a> {
 
     /// A member that is an integer of 32 bits.
     pub fn int(&self, key: &str) -> Option<i32> {
-        if let Json::Number(digits) = self.get(key)? { digits.parse().ok() } else { None }
+        if let Json::Number(digits) = self.get(key)? {
+            digits.parse().ok()
+        } else {
+            None
+        }
     }
 
     /// Whether a member is `true`.
@@ -115,7 +130,8 @@ impl<'a> Json<'a> {
     /// The text that Kafka's converters write: without white space, with [`Escapes::Surrogates`].
     pub fn to_text(&self) -> String {
         let mut text = String::new();
-        self.write(Escapes::Surrogates, &mut text).expect("a string takes any text");
+        self.write(Escapes::Surrogates, &mut text)
+            .expect("a string takes any text");
         text
     }
 
@@ -129,7 +145,10 @@ impl<'a> Json<'a> {
             Json::String(text) => Json::String(own(text)),
             Json::Array(items) => Json::Array(items.into_iter().map(Json::into_owned).collect()),
             Json::Object(members) => Json::Object(
-                members.into_iter().map(|(name, value)| (own(name), value.into_owned())).collect(),
+                members
+                    .into_iter()
+                    .map(|(name, value)| (own(name), value.into_owned()))
+                    .collect(),
             ),
         }
     }
@@ -150,7 +169,9 @@ impl<'a> Json<'a> {
 
     /// A schema's parameters as an object, if it has any.
     pub fn of_parameters(parameters: &[(String, String)]) -> Option<Json<'a>> {
-        let members = parameters.iter().map(|(name, value)| (name.clone().into(), value.as_str().into()));
+        let members = parameters
+            .iter()
+            .map(|(name, value)| (name.clone().into(), value.as_str().into()));
         (!parameters.is_empty()).then(|| Json::Object(members.collect()))
     }
 
@@ -171,7 +192,11 @@ impl<'a> Json<'a> {
 
     /// The object with this member, if there is a value.
     pub fn with_some(self, key: &str, value: Option<impl Into<Json<'a>>>) -> Json<'a> {
-        if let Some(value) = value { self.with(key, value) } else { self }
+        if let Some(value) = value {
+            self.with(key, value)
+        } else {
+            self
+        }
     }
 
     fn write(&self, escapes: Escapes, out: &mut impl Write) -> fmt::Result {
@@ -286,7 +311,12 @@ impl<'a> DistinctMembers<'a> {
             return self.members.push((key, value));
         }
 
-        let position = match self.members.iter().take(FEW_MEMBERS).position(|(other, _)| *other == key) {
+        let position = match self
+            .members
+            .iter()
+            .take(FEW_MEMBERS)
+            .position(|(other, _)| *other == key)
+        {
             Some(position) => position,
             None if count < FEW_MEMBERS => count,
             None => *self.later_positions.entry(key.clone()).or_insert(count),

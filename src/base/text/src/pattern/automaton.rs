@@ -38,6 +38,7 @@ impl Automaton {
         if tree.features.needs_backtracking {
             return None;
         }
+
         let config = thompson::Config::new().nfa_size_limit(Some(NFA_BYTES_MAX));
         Some(Automaton {
             forward: Dfa::new(tree, Extent::Anywhere, config)?,
@@ -55,20 +56,31 @@ impl Automaton {
     /// behind, knows only `\n` as the end of a line, and only ASCII as words.
     pub fn is_exact_for(tree: &Tree, text: &str) -> bool {
         let features = &tree.features;
-        if (features.has_last_line_end || features.has_line_anchor) && text.ends_with(LINE_TERMINATORS) {
+        if (features.has_last_line_end || features.has_line_anchor)
+            && text.ends_with(LINE_TERMINATORS)
+        {
             return false;
         }
-        let is_other_terminator = |character| character != '\n' && LINE_TERMINATORS.contains(&character);
+
+        let is_other_terminator =
+            |character| character != '\n' && LINE_TERMINATORS.contains(&character);
         if features.has_line_anchor && (text.is_empty() || text.contains(is_other_terminator)) {
             return false;
         }
+
         !features.has_word_boundary || text.is_ascii()
     }
 
     pub fn matches(&self, tree: &Tree, text: &str, budget: &mut Budget) -> Result<bool, GaveUp> {
-        let whole = self.whole.get_or_init(|| Dfa::new(tree, Extent::Whole, thompson::Config::new()));
+        let whole = self
+            .whole
+            .get_or_init(|| Dfa::new(tree, Extent::Whole, thompson::Config::new()));
         let start = start::Config::new().anchored(Anchored::Yes);
-        Ok(whole.as_ref().ok_or(GaveUp)?.scan(&start, text.bytes(), text.len(), budget)?.is_some())
+        Ok(whole
+            .as_ref()
+            .ok_or(GaveUp)?
+            .scan(&start, text.bytes(), text.len(), budget)?
+            .is_some())
     }
 
     /// The first match that starts at `from` or later.
@@ -83,16 +95,26 @@ impl Automaton {
 
         let start = start::Config::new().look_behind(bytes[..from].last().copied());
         let ahead = bytes[from..].iter().copied();
-        let Some(distance) = self.forward.scan(&start, ahead, bytes.len() - from, budget)? else {
+        let Some(distance) = self
+            .forward
+            .scan(&start, ahead, bytes.len() - from, budget)?
+        else {
             return Ok(None);
         };
         let end = from + distance;
 
         let reverse = thompson::Config::new().reverse(true);
-        let backward = self.backward.get_or_init(|| Dfa::new(tree, Extent::Anywhere, reverse));
-        let start = start::Config::new().look_behind(bytes.get(end).copied()).anchored(Anchored::Yes);
+        let backward = self
+            .backward
+            .get_or_init(|| Dfa::new(tree, Extent::Anywhere, reverse));
+        let start = start::Config::new()
+            .look_behind(bytes.get(end).copied())
+            .anchored(Anchored::Yes);
         let behind = bytes[..end].iter().rev().copied();
-        let length = backward.as_ref().ok_or(GaveUp)?.scan(&start, behind, distance, budget)?;
+        let length = backward
+            .as_ref()
+            .ok_or(GaveUp)?
+            .scan(&start, behind, distance, budget)?;
 
         Ok(Some(end - length.ok_or(GaveUp)?..end))
     }
@@ -106,16 +128,23 @@ impl Automaton {
         budget: &mut Budget,
     ) -> Result<Groups, GaveUp> {
         // At worst, the library follows every part of the pattern at every byte.
-        budget.spend(found.len().saturating_mul(1 + tree.size / 4) + STEPS_PER_SCAN * tree.group_count)?;
+        budget.spend(
+            found.len().saturating_mul(1 + tree.size / 4) + STEPS_PER_SCAN * tree.group_count,
+        )?;
 
-        let regex = self
-            .groups
-            .get_or_init(|| meta::Regex::new(&print(tree, Engine::Automaton, Extent::Anywhere)).ok());
+        let regex = self.groups.get_or_init(|| {
+            meta::Regex::new(&print(tree, Engine::Automaton, Extent::Anywhere)).ok()
+        });
         let regex = regex.as_ref().ok_or(GaveUp)?;
         let mut captures = regex.create_captures();
-        regex.search_captures(&Input::new(text).range(found).anchored(Anchored::Yes), &mut captures);
+        regex.search_captures(
+            &Input::new(text).range(found).anchored(Anchored::Yes),
+            &mut captures,
+        );
 
-        Ok((1..=tree.group_count).map(|group| captures.get_group(group).map(|span| span.range())).collect())
+        Ok((1..=tree.group_count)
+            .map(|group| captures.get_group(group).map(|span| span.range()))
+            .collect())
     }
 }
 
@@ -127,9 +156,15 @@ struct Dfa {
 impl Dfa {
     fn new(tree: &Tree, extent: Extent, nfa: thompson::Config) -> Option<Dfa> {
         // Forwards, the branch that Java prefers decides where a match ends. Backwards, the earliest start wins.
-        let kind = if nfa.get_reverse() { MatchKind::All } else { MatchKind::LeftmostFirst };
-        let config =
-            DFA::config().match_kind(kind).cache_capacity(CACHE_BYTES).skip_cache_capacity_check(true);
+        let kind = if nfa.get_reverse() {
+            MatchKind::All
+        } else {
+            MatchKind::LeftmostFirst
+        };
+        let config = DFA::config()
+            .match_kind(kind)
+            .cache_capacity(CACHE_BYTES)
+            .skip_cache_capacity_check(true);
         let dfa = DFA::builder()
             .configure(config)
             .thompson(nfa.which_captures(WhichCaptures::None))
@@ -137,7 +172,10 @@ impl Dfa {
             .ok()?;
 
         let for_caches = dfa.clone();
-        Some(Dfa { dfa, caches: Pool::new(Box::new(move || for_caches.create_cache())) })
+        Some(Dfa {
+            dfa,
+            caches: Pool::new(Box::new(move || for_caches.create_cache())),
+        })
     }
 
     /// After how many of `bytes` the match ends, if there is one within `length_max`.

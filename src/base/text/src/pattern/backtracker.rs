@@ -13,8 +13,18 @@ use super::found::Match;
 use super::print::{Engine, Extent, print};
 use super::tree::Tree;
 
-const BACKTRACK_LIMITS: [usize; 10] =
-    [1 << 6, 1 << 8, 1 << 10, 1 << 12, 1 << 14, 1 << 16, 1 << 18, 1 << 20, 1 << 22, 1 << 24];
+const BACKTRACK_LIMITS: [usize; 10] = [
+    1 << 6,
+    1 << 8,
+    1 << 10,
+    1 << 12,
+    1 << 14,
+    1 << 16,
+    1 << 18,
+    1 << 20,
+    1 << 22,
+    1 << 24,
+];
 /// For each part of a pattern that the library hands to an automaton of its own.
 const DELEGATE_BYTES_MAX: usize = 1 << 20;
 
@@ -54,12 +64,13 @@ impl Backtracker {
             budget.spend(limit.saturating_mul(steps_per_backtrack))?;
             let program = self.program(tree, extent, level).map_err(|_| GaveUp)?;
 
-            let captures = match program.captures_input(input.clone().anchored(extent == Extent::Whole)) {
-                Ok(Some(captures)) => captures,
-                Ok(None) => return Ok(None),
-                Err(Error::RuntimeError(RuntimeError::BacktrackLimitExceeded)) => continue,
-                Err(_) => return Err(GaveUp),
-            };
+            let captures =
+                match program.captures_input(input.clone().anchored(extent == Extent::Whole)) {
+                    Ok(Some(captures)) => captures,
+                    Ok(None) => return Ok(None),
+                    Err(Error::RuntimeError(RuntimeError::BacktrackLimitExceeded)) => continue,
+                    Err(_) => return Err(GaveUp),
+                };
             let range_of = |group| captures.get(group).map(|found| found.range());
             let groups = (1..=tree.group_count).map(range_of).collect();
             return Ok(Some(Match::new(text, range_of(0).ok_or(GaveUp)?, groups)));
@@ -68,16 +79,28 @@ impl Backtracker {
     }
 
     fn program(&self, tree: &Tree, extent: Extent, level: usize) -> Result<&Regex, PatternError> {
-        let programs = if extent == Extent::Whole { &self.whole } else { &self.anywhere };
-        let program = programs[level].get_or_init(|| compile(tree, extent, BACKTRACK_LIMITS[level]));
+        let programs = if extent == Extent::Whole {
+            &self.whole
+        } else {
+            &self.anywhere
+        };
+        let program =
+            programs[level].get_or_init(|| compile(tree, extent, BACKTRACK_LIMITS[level]));
         program.as_deref().map_err(PatternError::clone)
     }
 }
 
-fn compile(tree: &Tree, extent: Extent, backtrack_limit: usize) -> Result<Box<Regex>, PatternError> {
+fn compile(
+    tree: &Tree,
+    extent: Extent,
+    backtrack_limit: usize,
+) -> Result<Box<Regex>, PatternError> {
     let mut builder = RegexBuilder::new(&print(tree, Engine::Backtracker, extent));
     // The optimizer rewrites loops and skips through the text, and neither counts as backtracks.
-    builder.optimize(false).backtrack_limit(backtrack_limit).delegate_size_limit(DELEGATE_BYTES_MAX);
+    builder
+        .optimize(false)
+        .backtrack_limit(backtrack_limit)
+        .delegate_size_limit(DELEGATE_BYTES_MAX);
     builder.allow_input_assertion_overrides(tree.features.has_previous_match_end);
     if !tree.features.has_unicode_back_reference {
         builder.backref_fold(Some(|character| character.to_ascii_lowercase()));

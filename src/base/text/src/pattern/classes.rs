@@ -42,7 +42,10 @@ const JAVA: [(&str, &str); 25] = [
     ("javaISOControl", r"\p{Cc}"),
     ("javaIdentifierIgnorable", IGNORABLE),
     ("javaIdeographic", r"\p{Ideographic}"),
-    ("javaJavaIdentifierPart", r"[\pL\p{Nl}\p{gc=Sc}\p{Pc}\d\p{Mc}\p{Mn}\x00-\x08\x0E-\x1B\x7F-\x9F\p{Cf}]"),
+    (
+        "javaJavaIdentifierPart",
+        r"[\pL\p{Nl}\p{gc=Sc}\p{Pc}\d\p{Mc}\p{Mn}\x00-\x08\x0E-\x1B\x7F-\x9F\p{Cf}]",
+    ),
     ("javaJavaIdentifierStart", r"[\pL\p{Nl}\p{gc=Sc}\p{Pc}]"),
     ("javaLetter", r"\pL"),
     ("javaLetterOrDigit", r"[\pL\d]"),
@@ -63,7 +66,11 @@ pub fn range(first: u32, last: u32) -> ClassUnicode {
 }
 
 pub fn of(characters: &[char]) -> ClassUnicode {
-    ClassUnicode::new(characters.iter().map(|character| ClassUnicodeRange::new(*character, *character)))
+    ClassUnicode::new(
+        characters
+            .iter()
+            .map(|character| ClassUnicodeRange::new(*character, *character)),
+    )
 }
 
 pub fn negated(mut class: ClassUnicode) -> ClassUnicode {
@@ -76,8 +83,12 @@ pub fn fold_ascii_case(class: &mut ClassUnicode) {
     for (first, last) in [(b'a', b'z'), (b'A', b'Z')] {
         let mut letters = range(first.into(), last.into());
         letters.intersect(class);
+
         for letters in letters.iter() {
-            class.union(&range(u32::from(letters.start()) ^ 0x20, u32::from(letters.end()) ^ 0x20));
+            class.union(&range(
+                u32::from(letters.start()) ^ 0x20,
+                u32::from(letters.end()) ^ 0x20,
+            ));
         }
     }
 }
@@ -96,20 +107,32 @@ pub fn escaped(letter: char, flags: Flags) -> Option<ClassUnicode> {
         _ => return None,
     };
     let class = look_up(members)?;
-    Some(if letter.is_ascii_uppercase() { negated(class) } else { class })
+    Some(if letter.is_ascii_uppercase() {
+        negated(class)
+    } else {
+        class
+    })
 }
 
 /// The class `\p{name}`.
 pub fn property(name: &str, flags: Flags) -> Result<ClassUnicode, PatternError> {
-    let key = name.split_once('=').map(|(key, _)| key.to_ascii_lowercase());
+    let key = name
+        .split_once('=')
+        .map(|(key, _)| key.to_ascii_lowercase());
     if name.starts_with("In") || matches!(key.as_deref(), Some("blk" | "block")) {
-        return Err(PatternError::Unsupported(format!(r"the Unicode block \p{{{name}}}")));
+        return Err(PatternError::Unsupported(format!(
+            r"the Unicode block \p{{{name}}}"
+        )));
     }
 
     let bare = name.strip_prefix("Is").unwrap_or(name);
     let is_unicode = flags.has_unicode_classes || bare != name;
-    let posix = POSIX.iter().find(|(known, ..)| known.eq_ignore_ascii_case(bare));
-    let java = JAVA.iter().find(|(known, _)| known.eq_ignore_ascii_case(bare));
+    let posix = POSIX
+        .iter()
+        .find(|(known, ..)| known.eq_ignore_ascii_case(bare));
+    let java = JAVA
+        .iter()
+        .find(|(known, _)| known.eq_ignore_ascii_case(bare));
     let members = match (posix, java) {
         (Some((_, _, unicode)), _) if is_unicode => (*unicode).to_owned(),
         (Some((_, ascii, _)), _) => (*ascii).to_owned(),
@@ -126,13 +149,22 @@ pub fn property(name: &str, flags: Flags) -> Result<ClassUnicode, PatternError> 
         r"\p{Ll}" | r"\p{Lu}" | r"\p{Lt}" => r"\p{gc=LC}",
         members => members,
     };
-    look_up(members).ok_or_else(|| PatternError::Invalid(format!(r"unknown character property \p{{{name}}}")))
+    look_up(members)
+        .ok_or_else(|| PatternError::Invalid(format!(r"unknown character property \p{{{name}}}")))
 }
 
 /// The class `[:name:]`.
 pub fn bracketed_posix(name: &str) -> Option<ClassUnicode> {
-    let is_known = name == "word" || POSIX.iter().any(|(known, ..)| known.to_ascii_lowercase() == name);
-    if is_known { look_up(&format!("[[:{name}:]]")) } else { None }
+    let is_known = name == "word"
+        || POSIX
+            .iter()
+            .any(|(known, ..)| known.to_ascii_lowercase() == name);
+
+    if is_known {
+        look_up(&format!("[[:{name}:]]"))
+    } else {
+        None
+    }
 }
 
 /// The members of a class in the syntax of `regex-syntax`, which has Unicode's tables.

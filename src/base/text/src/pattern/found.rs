@@ -15,7 +15,11 @@ pub(super) type Groups = Vec<Option<Range<usize>>>;
 
 impl<'a> Match<'a> {
     pub(super) fn new(text: &'a str, range: Range<usize>, groups: Groups) -> Match<'a> {
-        Match { text, range, groups }
+        Match {
+            text,
+            range,
+            groups,
+        }
     }
 
     /// Where it lies in the text, in bytes.

@@ -25,8 +25,19 @@ pub struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     pub(super) fn new(compiled: &'a Compiled, text: &'a str) -> Matcher<'a> {
-        let automaton = compiled.automaton.as_ref().filter(|_| Automaton::is_exact_for(&compiled.tree, text));
-        Matcher { compiled, automaton, text, from: Some(0), previous_end: 0, budget: Budget::default() }
+        let automaton = compiled
+            .automaton
+            .as_ref()
+            .filter(|_| Automaton::is_exact_for(&compiled.tree, text));
+
+        Matcher {
+            compiled,
+            automaton,
+            text,
+            from: Some(0),
+            previous_end: 0,
+            budget: Budget::default(),
+        }
     }
 
     /// Sets the number of steps that it may take in all.
@@ -46,11 +57,18 @@ impl<'a> Matcher<'a> {
     /// # Errors
     /// If that takes too much work.
     pub fn matches(&mut self) -> Result<bool, TooMuchWork> {
-        let Compiled { tree, backtracker, .. } = self.compiled;
+        let Compiled {
+            tree, backtracker, ..
+        } = self.compiled;
         let outcome = match self.automaton {
             Some(automaton) => automaton.matches(tree, self.text, &mut self.budget),
             None => backtracker
-                .find(tree, Extent::Whole, &RegexInput::new(self.text), &mut self.budget)
+                .find(
+                    tree,
+                    Extent::Whole,
+                    &RegexInput::new(self.text),
+                    &mut self.budget,
+                )
                 .map(|found| found.is_some()),
         };
         outcome.map_err(|GaveUp| self.too_much_work())
@@ -73,7 +91,9 @@ impl<'a> Matcher<'a> {
     }
 
     fn advance(&mut self, wants_groups: bool) -> Result<Option<Match<'a>>, GaveUp> {
-        let Some(from) = self.from else { return Ok(None) };
+        let Some(from) = self.from else {
+            return Ok(None);
+        };
         let Some(found) = self.search(from, wants_groups)? else {
             self.from = None;
             return Ok(None);
@@ -83,7 +103,10 @@ impl<'a> Matcher<'a> {
         let end = found.range().end;
         self.previous_end = end;
         self.from = if found.range().is_empty() {
-            self.text[end..].chars().next().map(|skipped| end + skipped.len_utf8())
+            self.text[end..]
+                .chars()
+                .next()
+                .map(|skipped| end + skipped.len_utf8())
         } else {
             Some(end)
         };
@@ -91,7 +114,9 @@ impl<'a> Matcher<'a> {
     }
 
     fn search(&mut self, from: usize, wants_groups: bool) -> Result<Option<Match<'a>>, GaveUp> {
-        let Compiled { tree, backtracker, .. } = self.compiled;
+        let Compiled {
+            tree, backtracker, ..
+        } = self.compiled;
         let Some(automaton) = self.automaton else {
             let input = RegexInput::new(self.text)
                 .from_pos(from)
@@ -99,7 +124,9 @@ impl<'a> Matcher<'a> {
             return backtracker.find(tree, Extent::Anywhere, &input, &mut self.budget);
         };
 
-        let Some(range) = automaton.find(tree, self.text, from, &mut self.budget)? else { return Ok(None) };
+        let Some(range) = automaton.find(tree, self.text, from, &mut self.budget)? else {
+            return Ok(None);
+        };
         let mut groups = Groups::new();
         if wants_groups && tree.group_count > 0 {
             groups = automaton.groups(tree, self.text, range.clone(), &mut self.budget)?;
@@ -108,7 +135,9 @@ impl<'a> Matcher<'a> {
     }
 
     pub(super) fn spend(&mut self, steps: usize) -> Result<(), TooMuchWork> {
-        self.budget.spend(steps).map_err(|GaveUp| self.too_much_work())
+        self.budget
+            .spend(steps)
+            .map_err(|GaveUp| self.too_much_work())
     }
 
     fn too_much_work(&self) -> TooMuchWork {
@@ -117,6 +146,9 @@ impl<'a> Matcher<'a> {
             Some((end, _)) => format!("{}...", &source[..end]),
             None => source.clone(),
         };
-        TooMuchWork { pattern, text_bytes: self.text.len() }
+        TooMuchWork {
+            pattern,
+            text_bytes: self.text.len(),
+        }
     }
 }

@@ -101,7 +101,13 @@ impl Pattern {
     /// # Errors
     /// As [`Pattern::new`].
     pub fn ignoring_case(source: &str) -> Result<Pattern, PatternError> {
-        Pattern::compile(source, flags::Flags { ignores_case: true, ..flags::Flags::default() })
+        Pattern::compile(
+            source,
+            flags::Flags {
+                ignores_case: true,
+                ..flags::Flags::default()
+            },
+        )
     }
 
     fn compile(source: &str, flags: flags::Flags) -> Result<Pattern, PatternError> {
@@ -116,7 +122,12 @@ impl Pattern {
             backtracker.check(&tree)?;
         }
 
-        Ok(Pattern(Arc::new(Compiled { source: source.to_owned(), tree, automaton, backtracker })))
+        Ok(Pattern(Arc::new(Compiled {
+            source: source.to_owned(),
+            tree,
+            automaton,
+            backtracker,
+        })))
     }
 
     /// The pattern as it was written.
@@ -147,7 +158,11 @@ impl Pattern {
     ///
     /// # Errors
     /// If that takes too much work.
-    pub fn replace_first(&self, text: &str, replacement: &Replacement) -> Result<String, TooMuchWork> {
+    pub fn replace_first(
+        &self,
+        text: &str,
+        replacement: &Replacement,
+    ) -> Result<String, TooMuchWork> {
         self.replace(text, replacement, 1)
     }
 
@@ -155,17 +170,29 @@ impl Pattern {
     ///
     /// # Errors
     /// If that takes too much work.
-    pub fn replace_all(&self, text: &str, replacement: &Replacement) -> Result<String, TooMuchWork> {
+    pub fn replace_all(
+        &self,
+        text: &str,
+        replacement: &Replacement,
+    ) -> Result<String, TooMuchWork> {
         self.replace(text, replacement, usize::MAX)
     }
 
-    fn replace(&self, text: &str, replacement: &Replacement, most: usize) -> Result<String, TooMuchWork> {
+    fn replace(
+        &self,
+        text: &str,
+        replacement: &Replacement,
+        most: usize,
+    ) -> Result<String, TooMuchWork> {
         let mut matcher = self.matcher(text);
         let mut result = String::new();
         let mut copied = 0;
 
         for _ in 0..most {
-            let Some(found) = matcher.find_with_groups()? else { break };
+            let Some(found) = matcher.find_with_groups()? else {
+                break;
+            };
+
             result.push_str(&text[copied..found.range().start]);
             for piece in replacement.pieces(&found) {
                 matcher.spend(1 + piece.len())?;
@@ -202,7 +229,10 @@ impl Pattern {
 
 impl fmt::Debug for Pattern {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_tuple("Pattern").field(&self.as_str()).finish()
+        formatter
+            .debug_tuple("Pattern")
+            .field(&self.as_str())
+            .finish()
     }
 }
 

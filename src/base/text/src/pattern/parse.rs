@@ -24,7 +24,11 @@ type Result<T> = std::result::Result<T, PatternError>;
 
 /// `pattern` has no `\Q…\E` any more.
 pub fn parse(pattern: &str, flags: Flags) -> Result<Tree> {
-    let mut parser = Parser { rest: pattern, flags, ..Parser::default() };
+    let mut parser = Parser {
+        rest: pattern,
+        flags,
+        ..Parser::default()
+    };
     let root = parser.choice()?;
     if !parser.rest.is_empty() {
         return invalid("unopened group");
@@ -35,8 +39,21 @@ pub fn parse(pattern: &str, flags: Flags) -> Result<Tree> {
         return Err(PatternError::TooLarge);
     }
 
-    let Parser { group_count, group_names, range_count, features, .. } = parser;
-    Ok(Tree { root, group_count, group_names, size, range_count, features })
+    let Parser {
+        group_count,
+        group_names,
+        range_count,
+        features,
+        ..
+    } = parser;
+    Ok(Tree {
+        root,
+        group_count,
+        group_names,
+        size,
+        range_count,
+        features,
+    })
 }
 
 fn invalid<T>(reason: impl Into<String>) -> Result<T> {
@@ -94,8 +111,15 @@ impl Parser<'_> {
             return self.repeated(Node::Sequence(Vec::new())).map(|_| None);
         }
 
-        let Flags { is_multiline, dot_matches_all, lines, .. } = self.flags;
-        let Some(character) = self.take() else { return Ok(None) };
+        let Flags {
+            is_multiline,
+            dot_matches_all,
+            lines,
+            ..
+        } = self.flags;
+        let Some(character) = self.take() else {
+            return Ok(None);
+        };
         let node = match character {
             '(' => return self.nested(Parser::group),
             '[' => Node::Class(self.nested(Parser::class)?),
@@ -107,7 +131,9 @@ impl Parser<'_> {
             '.' if dot_matches_all => Node::Class(classes::negated(ClassUnicode::empty())),
             '.' if lines == Lines::Unix => Node::Class(classes::negated(classes::of(&['\n']))),
             '.' => Node::Class(classes::negated(classes::of(&LINE_TERMINATORS))),
-            '*' | '+' | '?' => return invalid(format!("there is nothing to repeat before {character}")),
+            '*' | '+' | '?' => {
+                return invalid(format!("there is nothing to repeat before {character}"));
+            }
             literal => Node::Class(self.range(literal.into(), literal.into())?),
         };
         Ok(Some(node))
@@ -138,7 +164,12 @@ impl Parser<'_> {
         }
 
         let is_lazy = self.eat("?");
-        let repeat = Node::Repeat { body: Box::new(body), min, max, is_lazy };
+        let repeat = Node::Repeat {
+            body: Box::new(body),
+            min,
+            max,
+            is_lazy,
+        };
         if !is_lazy && self.eat("+") {
             self.features.needs_backtracking = true;
             return Ok(Node::Group(GroupKind::Atomic, Box::new(repeat)));
@@ -151,13 +182,19 @@ impl Parser<'_> {
         let Some(min) = self.number(10, usize::MAX) else {
             return invalid(r"a { must start a count such as {2,5}, or be written as \{");
         };
-        let max = if self.eat(",") { self.number(10, usize::MAX) } else { Some(min) };
+
+        let max = if self.eat(",") {
+            self.number(10, usize::MAX)
+        } else {
+            Some(min)
+        };
         if !self.eat("}") {
             return invalid("unclosed count");
         }
         if max.is_some_and(|max| max < min) {
             return invalid("a count has its maximum below its minimum");
         }
+
         Ok((min, max))
     }
 
@@ -165,7 +202,9 @@ impl Parser<'_> {
     fn group(&mut self) -> Result<Option<Node>> {
         let outer_flags = self.flags;
         let was_in_look_behind = self.is_in_look_behind;
-        let Some(kind) = self.group_kind()? else { return Ok(None) };
+        let Some(kind) = self.group_kind()? else {
+            return Ok(None);
+        };
 
         match kind {
             GroupKind::Plain => {}
@@ -212,9 +251,14 @@ impl Parser<'_> {
 
         if self.eat("<") || self.eat("P<") {
             let name = self.group_name()?;
-            if self.group_names.insert(name.clone(), self.group_count + 1).is_some() {
+            if self
+                .group_names
+                .insert(name.clone(), self.group_count + 1)
+                .is_some()
+            {
                 return invalid(format!("two groups have the name {name}"));
             }
+
             return Ok(Some(GroupKind::Capturing));
         }
 
@@ -245,11 +289,15 @@ impl Parser<'_> {
     fn group_name(&mut self) -> Result<String> {
         let is_valid = |name: &str| {
             name.starts_with(|first: char| !first.is_numeric())
-                && name.chars().all(|character| character.is_alphanumeric() || character == '_')
+                && name
+                    .chars()
+                    .all(|character| character.is_alphanumeric() || character == '_')
         };
-        let Some((name, rest)) = self.rest.split_once('>').filter(|(name, _)| is_valid(name)) else {
+        let Some((name, rest)) = self.rest.split_once('>').filter(|(name, _)| is_valid(name))
+        else {
             return invalid("the name of a group must be a letter, then letters or digits, then >");
         };
+
         self.rest = rest;
         Ok(name.to_owned())
     }
@@ -265,6 +313,7 @@ impl Parser<'_> {
                 self.features.has_previous_match_end = true;
             }
         }
+
         Node::Anchor(anchor)
     }
 
@@ -272,6 +321,7 @@ impl Parser<'_> {
         if self.depth == DEPTH_MAX {
             return Err(PatternError::TooLarge);
         }
+
         self.depth += 1;
         let result = rule(self);
         self.depth -= 1;
@@ -289,7 +339,9 @@ impl Parser<'_> {
             'z' => self.anchor(Anchor::TextEnd),
             'Z' => self.anchor(Anchor::LastLineEnd(self.flags.lines)),
             'G' => self.anchor(Anchor::PreviousMatchEnd),
-            'b' if self.rest.starts_with("{g}") => return unsupported(r"the grapheme boundary \b{g}"),
+            'b' if self.rest.starts_with("{g}") => {
+                return unsupported(r"the grapheme boundary \b{g}");
+            }
             'b' => self.anchor(Anchor::WordBoundary),
             'B' => self.anchor(Anchor::NoWordBoundary),
             'X' => return unsupported(r"the grapheme cluster \X"),
@@ -306,7 +358,11 @@ impl Parser<'_> {
                 let name = self.group_name()?;
                 match self.group_names.get(&name) {
                     Some(group) => self.back_reference(*group)?,
-                    None => return invalid(format!("no group before the reference has the name {name}")),
+                    None => {
+                        return invalid(format!(
+                            "no group before the reference has the name {name}"
+                        ));
+                    }
                 }
             }
             '1'..='9' => {
@@ -335,15 +391,23 @@ impl Parser<'_> {
             return invalid("a look-behind with a back reference has no maximum length");
         }
 
-        let Flags { ignores_case, has_unicode_case, .. } = self.flags;
+        let Flags {
+            ignores_case,
+            has_unicode_case,
+            ..
+        } = self.flags;
         self.features.needs_backtracking = true;
         self.features.has_long_reads = true;
         self.features.has_unicode_back_reference |= ignores_case && has_unicode_case;
-        Ok(Node::BackReference { group, ignores_case })
+        Ok(Node::BackReference {
+            group,
+            ignores_case,
+        })
     }
 
     fn escaped_letter(&mut self) -> Result<char> {
-        self.take_even_blank().map_or_else(|| invalid("it ends with a backslash"), Ok)
+        self.take_even_blank()
+            .map_or_else(|| invalid("it ends with a backslash"), Ok)
     }
 
     fn escaped_member(&mut self, letter: char) -> Result<Member> {
@@ -386,6 +450,7 @@ impl Parser<'_> {
         {
             return Some(0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00));
         }
+
         self.rest = after_first;
         Some(first)
     }
@@ -393,7 +458,9 @@ impl Parser<'_> {
     /// After `\p`.
     fn property(&mut self) -> Result<ClassUnicode> {
         let name = if self.eat("{") {
-            let Some((name, rest)) = self.rest.split_once('}') else { return invalid(r"unclosed \p{") };
+            let Some((name, rest)) = self.rest.split_once('}') else {
+                return invalid(r"unclosed \p{");
+            };
             self.rest = rest;
             name.to_owned()
         } else {
@@ -420,7 +487,8 @@ impl Parser<'_> {
             }
 
             if !union.is_empty() {
-                let mut operand = ClassUnicode::new(union.iter().flat_map(ClassUnicode::iter).copied());
+                let mut operand =
+                    ClassUnicode::new(union.iter().flat_map(ClassUnicode::iter).copied());
                 union.clear();
                 if let Some(before) = &intersection {
                     operand.intersect(before);
@@ -429,14 +497,20 @@ impl Parser<'_> {
             }
             if is_closed {
                 let class = intersection.unwrap_or_else(ClassUnicode::empty);
-                return Ok(if is_negated { classes::negated(class) } else { class });
+                return Ok(if is_negated {
+                    classes::negated(class)
+                } else {
+                    class
+                });
             }
         }
     }
 
     fn class_member(&mut self) -> Result<ClassUnicode> {
         if self.eat("[") {
-            return self.bracketed_posix().map_or_else(|| self.nested(Parser::class), Ok);
+            return self
+                .bracketed_posix()
+                .map_or_else(|| self.nested(Parser::class), Ok);
         }
         let first = match self.character_or_escape()? {
             Member::CodePoint(first) => first,
@@ -462,8 +536,13 @@ impl Parser<'_> {
         if self.flags.ignores_case {
             classes::fold_ascii_case(&mut class);
         }
+
         self.rest = rest;
-        Some(if name.starts_with('^') { classes::negated(class) } else { class })
+        Some(if name.starts_with('^') {
+            classes::negated(class)
+        } else {
+            class
+        })
     }
 
     fn character_or_escape(&mut self) -> Result<Member> {
@@ -491,7 +570,11 @@ impl Parser<'_> {
 
     fn counted(&mut self, class: ClassUnicode) -> Result<ClassUnicode> {
         self.range_count += class.ranges().len();
-        if self.range_count > RANGES_MAX { Err(PatternError::TooLarge) } else { Ok(class) }
+        if self.range_count > RANGES_MAX {
+            Err(PatternError::TooLarge)
+        } else {
+            Ok(class)
+        }
     }
 }
 
@@ -500,15 +583,26 @@ impl Parser<'_> {
     /// The next character. With the flag `x`, blanks and comments are dropped first.
     fn peek(&mut self) -> Option<char> {
         if self.flags.has_comments {
-            let terminators = if self.flags.lines == Lines::Unix { &['\n'] } else { &LINE_TERMINATORS[..] };
+            let terminators = if self.flags.lines == Lines::Unix {
+                &['\n']
+            } else {
+                &LINE_TERMINATORS[..]
+            };
+
             loop {
-                self.rest = self.rest.trim_start_matches([' ', '\t', '\n', '\u{b}', '\u{c}', '\r']);
+                self.rest = self
+                    .rest
+                    .trim_start_matches([' ', '\t', '\n', '\u{b}', '\u{c}', '\r']);
                 if !self.rest.starts_with('#') {
                     break;
                 }
-                self.rest = self.rest.trim_start_matches(|character| !terminators.contains(&character));
+
+                self.rest = self
+                    .rest
+                    .trim_start_matches(|character| !terminators.contains(&character));
             }
         }
+
         self.rest.chars().next()
     }
 
@@ -525,7 +619,9 @@ impl Parser<'_> {
 
     fn eat(&mut self, expected: &str) -> bool {
         self.peek();
-        let Some(rest) = self.rest.strip_prefix(expected) else { return false };
+        let Some(rest) = self.rest.strip_prefix(expected) else {
+            return false;
+        };
         self.rest = rest;
         true
     }
@@ -534,10 +630,19 @@ impl Parser<'_> {
     fn number(&mut self, radix: u32, digits_max: usize) -> Option<u32> {
         let mut number: Option<u32> = None;
         for _ in 0..digits_max {
-            let Some(digit) = self.peek().and_then(|next| next.to_digit(radix)) else { break };
+            let Some(digit) = self.peek().and_then(|next| next.to_digit(radix)) else {
+                break;
+            };
+
             self.take();
-            number = Some(number.unwrap_or(0).saturating_mul(radix).saturating_add(digit));
+            number = Some(
+                number
+                    .unwrap_or(0)
+                    .saturating_mul(radix)
+                    .saturating_add(digit),
+            );
         }
+
         number
     }
 

@@ -25,8 +25,13 @@ pub enum Extent {
 }
 
 pub fn print(tree: &Tree, engine: Engine, extent: Extent) -> String {
-    let mut printer = Printer { out: String::new(), engine, group_count: tree.group_count };
+    let mut printer = Printer {
+        out: String::new(),
+        engine,
+        group_count: tree.group_count,
+    };
     printer.node(&tree.root, engine == Engine::Backtracker);
+
     match extent {
         Extent::Anywhere => printer.out,
         Extent::Whole => format!(r"\A(?:{})\z", printer.out),
@@ -57,18 +62,31 @@ impl Printer {
                 }
             }
             Node::Group(kind, body) => self.group(*kind, body, counts_loops),
-            Node::Repeat { body, min, max, is_lazy } => {
+            Node::Repeat {
+                body,
+                min,
+                max,
+                is_lazy,
+            } => {
                 self.repeated_body(body, counts_loops);
                 let max = max.map_or(String::new(), |max| max.to_string());
-                self.out.push_str(&format!("{{{min},{max}}}{}", if *is_lazy { "?" } else { "" }));
+                self.out.push_str(&format!(
+                    "{{{min},{max}}}{}",
+                    if *is_lazy { "?" } else { "" }
+                ));
             }
             Node::Anchor(anchor) => self.out.push_str(match self.engine {
                 Engine::Automaton => anchor_for_plain_text(*anchor),
                 Engine::Backtracker => exact_anchor(*anchor),
             }),
             // Java compiles a reference to a group that does not exist.
-            Node::BackReference { group, .. } if *group > self.group_count => self.out.push_str("(*FAIL)"),
-            Node::BackReference { group, ignores_case } => {
+            Node::BackReference { group, .. } if *group > self.group_count => {
+                self.out.push_str("(*FAIL)")
+            }
+            Node::BackReference {
+                group,
+                ignores_case,
+            } => {
                 let flags = if *ignores_case { "i" } else { "" };
                 self.out.push_str(&format!(r"(?{flags}:\{group})"));
             }
@@ -93,15 +111,20 @@ impl Printer {
 
     fn repeated_body(&mut self, body: &Node, counts_loops: bool) {
         if !counts_loops
-            && matches!(body, Node::Class(_) | Node::Group(GroupKind::Plain | GroupKind::Capturing, _))
+            && matches!(
+                body,
+                Node::Class(_) | Node::Group(GroupKind::Plain | GroupKind::Capturing, _)
+            )
         {
             return self.node(body, counts_loops);
         }
+
         self.out.push_str("(?:");
         self.node(body, counts_loops);
         if counts_loops {
             self.out.push_str(COUNT_ONE_BACKTRACK);
         }
+
         self.out.push(')');
     }
 
@@ -125,7 +148,8 @@ impl Printer {
         if character.is_ascii_alphanumeric() {
             self.out.push(character);
         } else {
-            self.out.push_str(&format!(r"\x{{{:X}}}", u32::from(character)));
+            self.out
+                .push_str(&format!(r"\x{{{:X}}}", u32::from(character)));
         }
     }
 }

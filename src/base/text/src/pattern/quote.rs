@@ -11,6 +11,7 @@ pub fn quote(text: &str) -> String {
             quoted.push(character);
         }
     }
+
     quoted
 }
 
@@ -24,6 +25,7 @@ pub fn expand_quotes(pattern: &str) -> String {
             expanded.push(character);
             continue;
         }
+
         match characters.next() {
             Some('Q') => {
                 let rest = characters.as_str();

@@ -38,9 +38,14 @@ impl Re2 {
     /// If the pattern is invalid or too large.
     pub fn new(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
         let source = expand_quotes(source);
+
         // No limit covers the case folding of Unicode classes, so case is ignored for ASCII only.
         let ignores_case = flags(&source).any(|flag| flag == 'i');
-        Re2::compile(&source, syntax::Config::new().unicode(!ignores_case), bytes_max)
+        Re2::compile(
+            &source,
+            syntax::Config::new().unicode(!ignores_case),
+            bytes_max,
+        )
     }
 
     /// The same for texts of ASCII, such as the names of topics. The automaton is much smaller.
@@ -49,7 +54,11 @@ impl Re2 {
     /// As [`Re2::new`].
     pub fn for_ascii(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
         let source = translated(&expand_quotes(source));
-        Re2::compile(&source, syntax::Config::new().unicode(false).octal(true), bytes_max)
+        Re2::compile(
+            &source,
+            syntax::Config::new().unicode(false).octal(true),
+            bytes_max,
+        )
     }
 
     /// Whether it matches all of `text`.
@@ -60,11 +69,17 @@ impl Re2 {
     fn compile(source: &str, syntax: syntax::Config, bytes_max: usize) -> Result<Re2, Re2Error> {
         // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit covers.
         if flags(source).any(|flag| matches!(flag, 'u' | 'x')) {
-            return Err(Re2Error::Invalid("the flags u and x are not supported".to_owned()));
+            return Err(Re2Error::Invalid(
+                "the flags u and x are not supported".to_owned(),
+            ));
         }
 
         let mut builder = meta::Builder::new();
-        builder.configure(meta::Config::new().nfa_size_limit(Some(bytes_max)).utf8_empty(false));
+        builder.configure(
+            meta::Config::new()
+                .nfa_size_limit(Some(bytes_max))
+                .utf8_empty(false),
+        );
         builder.syntax(syntax.utf8(false));
         let build = |source: &str| builder.build(source).map_err(|error| explain(&error));
 
@@ -78,15 +93,28 @@ fn explain(error: &meta::BuildError) -> Re2Error {
     if error.size_limit().is_some() {
         return Re2Error::TooLarge;
     }
+
     // A syntax error first shows the pattern, and has its reason last.
-    let message = error.syntax_error().map_or_else(|| error.to_string(), ToString::to_string);
-    Re2Error::Invalid(message.rsplit("error: ").next().unwrap_or_default().to_owned())
+    let message = error
+        .syntax_error()
+        .map_or_else(|| error.to_string(), ToString::to_string);
+    Re2Error::Invalid(
+        message
+            .rsplit("error: ")
+            .next()
+            .unwrap_or_default()
+            .to_owned(),
+    )
 }
 
 /// The letters of all that looks like a group of flags, such as `(?i)` or `(?s-m:`.
 fn flags(source: &str) -> impl Iterator<Item = char> {
     let groups = source.split("(?").skip(1);
-    groups.flat_map(|group| group.chars().take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-'))
+    groups.flat_map(|group| {
+        group
+            .chars()
+            .take_while(|flag| flag.is_ascii_alphabetic() || *flag == '-')
+    })
 }
 
 /// Rewrites what RE2 has and `regex-automata` lacks without Unicode: `\pL`, and the hyphen in `[\w-.]`.
@@ -97,7 +125,11 @@ fn translated(mut rest: &str) -> String {
     {
         result += before;
         rest = &after[letter.len_utf8()..];
-        match (letter, CLASSES.iter().find(|(name, _)| rest.starts_with(name))) {
+
+        match (
+            letter,
+            CLASSES.iter().find(|(name, _)| rest.starts_with(name)),
+        ) {
             ('p' | 'P', Some((name, class))) => {
                 result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
                 rest = &rest[name.len()..];
@@ -108,5 +140,6 @@ fn translated(mut rest: &str) -> String {
             _ => result.extend(['\\', letter]),
         }
     }
+
     result + rest
 }

@@ -31,7 +31,9 @@ impl Replacement {
 
     /// Whether it needs more of a match than group 0.
     pub fn has_groups(&self) -> bool {
-        self.0.iter().any(|piece| matches!(piece, Piece::Group(1..)))
+        self.0
+            .iter()
+            .any(|piece| matches!(piece, Piece::Group(1..)))
     }
 
     pub(super) fn parse(
@@ -47,7 +49,9 @@ impl Replacement {
             match character {
                 '\\' => match characters.next() {
                     Some(escaped) => text.push(escaped),
-                    None => return Err(PatternError::Invalid("it ends with a backslash".to_owned())),
+                    None => {
+                        return Err(PatternError::Invalid("it ends with a backslash".to_owned()));
+                    }
                 },
                 '$' => {
                     let (group, rest) = reference(characters.as_str(), tree)?;
@@ -58,7 +62,9 @@ impl Replacement {
                     } else if unknown == UnknownGroup::Keep {
                         text.push('$');
                     } else {
-                        return Err(PatternError::Invalid(format!("the pattern has no group {group}")));
+                        return Err(PatternError::Invalid(format!(
+                            "the pattern has no group {group}"
+                        )));
                     }
                 }
                 literal => text.push(literal),
@@ -72,16 +78,23 @@ impl Replacement {
 
 /// The group that the text after a `$` names, and the text after that.
 fn reference<'a>(text: &'a str, tree: &Tree) -> Result<(usize, &'a str), PatternError> {
-    if let Some((name, rest)) = text.strip_prefix('{').and_then(|inner| inner.split_once('}')) {
+    if let Some((name, rest)) = text
+        .strip_prefix('{')
+        .and_then(|inner| inner.split_once('}'))
+    {
         return match tree.group_names.get(name) {
             Some(group) => Ok((*group, rest)),
-            None => Err(PatternError::Invalid(format!("the pattern has no group with the name {name}"))),
+            None => Err(PatternError::Invalid(format!(
+                "the pattern has no group with the name {name}"
+            ))),
         };
     }
 
     let first_digit = |text: &str| Some(text.chars().next()?.to_digit(10)? as usize);
     let Some(mut group) = first_digit(text) else {
-        return Err(PatternError::Invalid(r"a $ must name a group, or be written as \$".to_owned()));
+        return Err(PatternError::Invalid(
+            r"a $ must name a group, or be written as \$".to_owned(),
+        ));
     };
 
     // Further digits belong to the number as long as there is such a group.

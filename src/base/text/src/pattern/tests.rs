@@ -9,7 +9,11 @@ use super::*;
 const SYMBOLS: [(&str, &str); 4] = [("␊", "\n"), ("␍", "\r"), ("␉", "\t"), ("␤", "\u{2028}")];
 
 fn outcome(pattern: &str, text: &str, replacement: &str) -> Result<String, PatternError> {
-    let real = |shown: &str| SYMBOLS.iter().fold(shown.to_owned(), |text, (from, to)| text.replace(from, to));
+    let real = |shown: &str| {
+        SYMBOLS
+            .iter()
+            .fold(shown.to_owned(), |text, (from, to)| text.replace(from, to))
+    };
     let pattern = Pattern::new(&real(pattern))?;
     let replacement = pattern.replacement(replacement)?;
 
@@ -17,7 +21,11 @@ fn outcome(pattern: &str, text: &str, replacement: &str) -> Result<String, Patte
     let matches = pattern.matches(&text).unwrap();
     let replaced = pattern.replace_all(&text, &replacement).unwrap();
 
-    Ok(SYMBOLS.iter().fold(format!("{matches} {replaced}¶"), |text, (to, from)| text.replace(from, to)))
+    Ok(SYMBOLS
+        .iter()
+        .fold(format!("{matches} {replaced}¶"), |text, (to, from)| {
+            text.replace(from, to)
+        }))
 }
 
 #[test]
@@ -26,7 +34,10 @@ fn patterns_mean_what_they_mean_in_java() {
     let mut differences = Vec::new();
 
     for line in include_str!("../../cases/java.txt").lines() {
-        let [pattern, text, replacement, java] = Vec::from_iter(line.split('\t'))[..] else { continue };
+        let [pattern, text, replacement, java] = Vec::from_iter(line.split('\t'))[..] else {
+            continue;
+        };
+
         let ours = match outcome(pattern, text, replacement) {
             Ok(outcome) => outcome,
             Err(PatternError::Invalid(_)) => "refused".to_owned(),
@@ -50,14 +61,21 @@ fn some_spellings_of_other_dialects_work_too() {
         (r"\p{Greek}\u{e9}", "Ωé", "#", "true #¶"),
         ("a.**", "abc", "#", "true #¶"),
     ] {
-        assert_eq!(outcome(pattern, text, replacement).as_deref(), Ok(expected), "{pattern}");
+        assert_eq!(
+            outcome(pattern, text, replacement).as_deref(),
+            Ok(expected),
+            "{pattern}"
+        );
     }
 }
 
 /// Java makes one more round, in which the group takes the empty text.
 #[test]
 fn a_repeated_group_keeps_its_last_round_that_is_not_empty() {
-    assert_eq!(outcome("(a*)*b", "aab", "<$1>").as_deref(), Ok("true <aa>¶"));
+    assert_eq!(
+        outcome("(a*)*b", "aab", "<$1>").as_deref(),
+        Ok("true <aa>¶")
+    );
 }
 
 #[test]
@@ -65,11 +83,26 @@ fn what_is_not_supported_or_too_large_is_named() {
     for (pattern, reason) in [
         (r"\X", r"the grapheme cluster \X is not supported"),
         (r"\b{g}", r"the grapheme boundary \b{g} is not supported"),
-        (r"\N{DIGIT ONE}", r"a character by its name, \N{…}, is not supported"),
-        (r"\p{InGreek}", r"the Unicode block \p{InGreek} is not supported"),
-        ("(?c)a", "the flag c (canonical equivalence) is not supported"),
-        (r"(?:(a\1?)b)+", "a back reference inside its own group is not supported"),
-        ("(?<=(?:ab)+)c", "a look-behind that repeats a group without a maximum is not supported"),
+        (
+            r"\N{DIGIT ONE}",
+            r"a character by its name, \N{…}, is not supported",
+        ),
+        (
+            r"\p{InGreek}",
+            r"the Unicode block \p{InGreek} is not supported",
+        ),
+        (
+            "(?c)a",
+            "the flag c (canonical equivalence) is not supported",
+        ),
+        (
+            r"(?:(a\1?)b)+",
+            "a back reference inside its own group is not supported",
+        ),
+        (
+            "(?<=(?:ab)+)c",
+            "a look-behind that repeats a group without a maximum is not supported",
+        ),
         ("(a{999}){999}", "it is too large"),
         (&"(".repeat(10_000), "it is too large"),
         (&"[".repeat(10_000), "it is too large"),
@@ -103,9 +136,12 @@ fn runaway_searches_fail_and_do_not_count_as_no_match() {
         r"(x*)\1y",
     ] {
         let pattern = Pattern::new(source).unwrap();
-        let error = pattern.replace_all(&text, &pattern.replacement("").unwrap()).unwrap_err();
-        let expected =
-            format!("the regular expression '{source}' needs too much work for a text of 20000 bytes");
+        let error = pattern
+            .replace_all(&text, &pattern.replacement("").unwrap())
+            .unwrap_err();
+        let expected = format!(
+            "the regular expression '{source}' needs too much work for a text of 20000 bytes"
+        );
         assert_eq!(error.to_string(), expected);
     }
 }
@@ -117,14 +153,20 @@ fn without_backtracking_one_search_takes_a_step_for_each_byte() {
         let pattern = Pattern::new(source).unwrap();
         let mut matcher = pattern.matcher(&text);
         assert!(matcher.find().unwrap().is_none());
-        assert!((100_000..100_100).contains(&matcher.steps()), "{source}: {}", matcher.steps());
+        assert!(
+            (100_000..100_100).contains(&matcher.steps()),
+            "{source}: {}",
+            matcher.steps()
+        );
     }
 }
 
 fn all_matches(source: &str, text: &str) -> Vec<std::ops::Range<usize>> {
     let pattern = Pattern::new(source).unwrap();
     let mut matcher = pattern.matcher(text);
-    std::iter::from_fn(|| matcher.find().unwrap()).map(|found| found.range()).collect()
+    std::iter::from_fn(|| matcher.find().unwrap())
+        .map(|found| found.range())
+        .collect()
 }
 
 proptest! {

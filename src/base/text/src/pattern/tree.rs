@@ -96,14 +96,16 @@ impl Node {
     pub fn size(&self) -> usize {
         match self {
             Node::Class(_) | Node::Anchor(_) | Node::BackReference { .. } => 1,
-            Node::Sequence(parts) | Node::Choice(parts) => {
-                parts.iter().map(Node::size).fold(0, usize::saturating_add).max(1)
-            }
+            Node::Sequence(parts) | Node::Choice(parts) => parts
+                .iter()
+                .map(Node::size)
+                .fold(0, usize::saturating_add)
+                .max(1),
             Node::Group(GroupKind::Plain, body) => body.size(),
             Node::Group(_, body) => body.size().saturating_add(1),
-            Node::Repeat { body, min, max, .. } => {
-                body.size().saturating_mul(max.unwrap_or(*min).max(1) as usize)
-            }
+            Node::Repeat { body, min, max, .. } => body
+                .size()
+                .saturating_mul(max.unwrap_or(*min).max(1) as usize),
         }
     }
 }

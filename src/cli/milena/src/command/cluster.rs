@@ -12,7 +12,9 @@ use milena_types::internal_topics::CLUSTER_METADATA;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
-use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
 use milena_wire::messages::describe_quorum_response::{
     DescribeQuorumResponse, PartitionData as Quorum, ReplicaState,
 };
@@ -90,7 +92,11 @@ enum Action {
         #[arg(long, value_name = "ID")]
         broker: Option<i32>,
         /// KEY=VALUE; may be given several times
-        #[arg(long = "set", value_name = "KEY=VALUE", required_unless_present = "unset")]
+        #[arg(
+            long = "set",
+            value_name = "KEY=VALUE",
+            required_unless_present = "unset"
+        )]
         settings: Vec<String>,
         /// Remove the setting KEY; may be given several times
         #[arg(long, value_name = "KEY")]
@@ -116,7 +122,9 @@ enum Action {
         bootstrap: Bootstrap,
     },
     /// Unregister a broker or controller that was stopped permanently
-    #[command(after_help = "Example:\n  milena cluster drain 3 --wait; stop node 3; milena cluster forget 3")]
+    #[command(
+        after_help = "Example:\n  milena cluster drain 3 --wait; stop node 3; milena cluster forget 3"
+    )]
     Forget {
         /// Its node id
         id: i32,
@@ -134,17 +142,32 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             show(&quorum, json);
             Ok(())
         }
-        Action::Add { controller, bootstrap } => add(runtime, &bootstrap, &controller).await,
+        Action::Add {
+            controller,
+            bootstrap,
+        } => add(runtime, &bootstrap, &controller).await,
         Action::Remove { id, bootstrap } => remove(runtime, &bootstrap, id).await,
-        Action::Drain { id, pace, bootstrap } => {
-            moves::drain(host, &bootstrap.client(runtime).await?, id, pace).await
-        }
-        Action::Alter { broker, settings, unset, bootstrap } => {
+        Action::Drain {
+            id,
+            pace,
+            bootstrap,
+        } => moves::drain(host, &bootstrap.client(runtime).await?, id, pace).await,
+        Action::Alter {
+            broker,
+            settings,
+            unset,
+            bootstrap,
+        } => {
             let client = bootstrap.client(runtime).await?;
             is_there(&client, broker).await?;
             settings::alter(&client, of(broker), &settings, unset).await
         }
-        Action::Settings { broker, all, json, bootstrap } => {
+        Action::Settings {
+            broker,
+            all,
+            json,
+            bootstrap,
+        } => {
             let client = bootstrap.client(runtime).await?;
             is_there(&client, broker).await?;
             settings::show(&client, of(broker), all, json).await
@@ -156,7 +179,11 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
 /// Fails if the broker is not running, because only the broker itself knows its settings.
 async fn is_there(client: &Client, broker: Option<i32>) -> Result<(), Problem> {
     let Some(id) = broker else { return Ok(()) };
-    let cluster = client.describe_cluster().await.map_err(|error| error.to_string())?;
+    let cluster = client
+        .describe_cluster()
+        .await
+        .map_err(|error| error.to_string())?;
+
     if cluster.brokers.contains_key(&NodeId(id)) {
         Ok(())
     } else {
@@ -174,8 +201,14 @@ async fn ask<R: milena_wire::Request>(
     request: &R,
 ) -> Result<R::Response, Problem> {
     let client = bootstrap.client(runtime).await?;
-    let connection = client.any_connection().await.map_err(|error| error.to_string())?;
-    connection.call(request).await.map_err(|error| error.to_string())
+    let connection = client
+        .any_connection()
+        .await
+        .map_err(|error| error.to_string())?;
+    connection
+        .call(request)
+        .await
+        .map_err(|error| error.to_string())
 }
 
 async fn describe(
@@ -187,16 +220,29 @@ async fn describe(
         partitions: vec![PartitionData::default()],
         ..Default::default()
     };
-    let request = DescribeQuorumRequest { topics: vec![topic], ..Default::default() };
-    let told = runtime.timeout(STATUS_MAX, ask(runtime, bootstrap, &request)).await;
+    let request = DescribeQuorumRequest {
+        topics: vec![topic],
+        ..Default::default()
+    };
+    let told = runtime
+        .timeout(STATUS_MAX, ask(runtime, bootstrap, &request))
+        .await;
     let told = told.map_err(|_| format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"))??;
     if told.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
         check(told.error_code, told.error_message.as_ref())?;
     }
-    let quorum = told.topics.first().and_then(|topic| topic.partitions.first()).cloned();
+
+    let quorum = told
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first())
+        .cloned();
     let quorum = quorum.ok_or("the answer does not contain the metadata log")?;
-    let leaderless = [ErrorCode::NotLeaderOrFollower, ErrorCode::RequestTimedOut].map(ErrorCode::code);
-    let why = leaderless.contains(&quorum.error_code).then(|| Str::from(NO_LEADER));
+    let leaderless =
+        [ErrorCode::NotLeaderOrFollower, ErrorCode::RequestTimedOut].map(ErrorCode::code);
+    let why = leaderless
+        .contains(&quorum.error_code)
+        .then(|| Str::from(NO_LEADER));
     check(quorum.error_code, why.as_ref())?;
     Ok((told, quorum))
 }
@@ -205,18 +251,33 @@ fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
     if code == ErrorCode::None.code() {
         return Ok(());
     }
-    let name = ErrorCode::from_wire(code).map_or_else(|| code.to_string(), |code| code.name().to_owned());
-    let message = message.map(|message| message.to_string()).filter(|message| !message.is_empty());
+
+    let name =
+        ErrorCode::from_wire(code).map_or_else(|| code.to_string(), |code| code.name().to_owned());
+    let message = message
+        .map(|message| message.to_string())
+        .filter(|message| !message.is_empty());
     Err(message.map_or_else(|| name.clone(), |message| format!("{message} ({name})")))
 }
 
 fn show(quorum: &Quorum, as_json: bool) {
     let of = |role: &'static str, replicas: &[ReplicaState]| {
-        replicas.iter().map(|replica| (role, replica.clone())).collect::<Vec<_>>()
+        replicas
+            .iter()
+            .map(|replica| (role, replica.clone()))
+            .collect::<Vec<_>>()
     };
-    let all = [of("voter", &quorum.current_voters), of("observer", &quorum.observers)].concat();
-    let leader_end = quorum.current_voters.iter().find(|voter| voter.replica_id == quorum.leader_id);
+    let all = [
+        of("voter", &quorum.current_voters),
+        of("observer", &quorum.observers),
+    ]
+    .concat();
+    let leader_end = quorum
+        .current_voters
+        .iter()
+        .find(|voter| voter.replica_id == quorum.leader_id);
     let leader_end = leader_end.map_or(quorum.high_watermark, |leader| leader.log_end_offset);
+
     if as_json {
         let replica = |(role, replica): &(&str, ReplicaState)| {
             json!({
@@ -235,24 +296,40 @@ fn show(quorum: &Quorum, as_json: bool) {
         }));
         return;
     }
-    let (leader, epoch) = (quorum.leader_id, quorum.leader_epoch);
+
+    let leader = quorum.leader_id;
+    let epoch = quorum.leader_epoch;
     let committed = match quorum.high_watermark {
         // a new leader knows the high watermark only after a majority has fetched
         ..0 => "the high watermark is not known yet".to_owned(),
         below => format!("committed below offset {below}"),
     };
-    output::line(format_args!("node {leader} leads in epoch {epoch}; {committed}"));
-    let now = quorum.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or_default();
+    output::line(format_args!(
+        "node {leader} leads in epoch {epoch}; {committed}"
+    ));
+
+    let now = quorum
+        .current_voters
+        .iter()
+        .map(|voter| voter.last_fetch_timestamp)
+        .max()
+        .unwrap_or_default();
+
     let row = |(role, replica): &(&str, ReplicaState)| {
         vec![
             replica.replica_id.to_string(),
-            if replica.replica_id == leader { "leader".to_owned() } else { (*role).to_owned() },
+            if replica.replica_id == leader {
+                "leader".to_owned()
+            } else {
+                (*role).to_owned()
+            },
             heard(now, replica.last_fetch_timestamp),
             replica.log_end_offset.to_string(),
             (leader_end - replica.log_end_offset).max(0).to_string(),
             replica.replica_directory_id.to_string(),
         ]
     };
+
     output::table(
         &["NODE", "ROLE", "HEARD", "END", "BEHIND", "DIRECTORY"],
         &all.iter().map(row).collect::<Vec<_>>(),
@@ -273,34 +350,64 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
     let (id, place) = controller.split_once('@').ok_or_else(wrong)?;
     let voter_id: i32 = id.parse().map_err(|_| wrong())?;
     let place = Endpoint::parse(place)?;
+
     let (told, quorum) = describe(runtime, bootstrap).await?;
-    if quorum.current_voters.iter().any(|one| one.replica_id == voter_id) {
+    if quorum
+        .current_voters
+        .iter()
+        .any(|one| one.replica_id == voter_id)
+    {
         return Err(format!("node {voter_id} is already a voter"));
     }
+
     // a node with a new disk may also be listed with its old one
-    let mut following: Vec<_> = quorum.observers.iter().filter(|one| one.replica_id == voter_id).collect();
+    let mut following: Vec<_> = quorum
+        .observers
+        .iter()
+        .filter(|one| one.replica_id == voter_id)
+        .collect();
     following.sort_by_key(|one| std::cmp::Reverse(one.last_fetch_timestamp));
+
     let Some(replica) = following.first() else {
         return Err(format!(
             "node {voter_id} does not follow the metadata log yet: format a new controller with --no-initial-controllers and \
              start it first; a running one is listed within seconds"
         ));
     };
+
     let newest = replica.last_fetch_timestamp;
-    if following.get(1).is_some_and(|other| other.last_fetch_timestamp > newest - AT_ONCE_MS) {
+    if following
+        .get(1)
+        .is_some_and(|other| other.last_fetch_timestamp > newest - AT_ONCE_MS)
+    {
         return Err(format!(
             "two processes with the id {voter_id} and different disks are running: stop one of them, and try again after {} seconds",
             AT_ONCE_MS / 1000
         ));
     }
-    let mut known = told.nodes.iter().flat_map(|node| node.listeners.iter().map(move |at| (node, at)));
-    if let Some((other, _)) = known.find(|(_, at)| *at.host == *place.host && at.port == place.port) {
-        return Err(format!("{place} is the address of the voter {}", other.node_id));
+
+    let mut known = told
+        .nodes
+        .iter()
+        .flat_map(|node| node.listeners.iter().map(move |at| (node, at)));
+
+    if let Some((other, _)) = known.find(|(_, at)| *at.host == *place.host && at.port == place.port)
+    {
+        return Err(format!(
+            "{place} is the address of the voter {}",
+            other.node_id
+        ));
     }
+
     let known = told.nodes.iter().flat_map(|node| &node.listeners).next();
     let name = known.map_or(Str::from(LISTENER), |listener| listener.name.clone());
-    let listener =
-        Listener { name, host: Str::copy_from(&place.host), port: place.port, ..Default::default() };
+    let listener = Listener {
+        name,
+        host: Str::copy_from(&place.host),
+        port: place.port,
+        ..Default::default()
+    };
+
     let request = AddRaftVoterRequest {
         cluster_id: None,
         timeout_ms: CHANGE_MS,
@@ -317,11 +424,18 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
 
 async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Result<(), Problem> {
     let (_, quorum) = describe(runtime, bootstrap).await?;
-    let voter = quorum.current_voters.iter().find(|voter| voter.replica_id == voter_id);
+    let voter = quorum
+        .current_voters
+        .iter()
+        .find(|voter| voter.replica_id == voter_id);
     let voter = voter.ok_or_else(|| format!("node {voter_id} is not a voter"))?;
     let voter_directory_id = voter.replica_directory_id;
-    let request =
-        RemoveRaftVoterRequest { cluster_id: None, voter_id, voter_directory_id, ..Default::default() };
+    let request = RemoveRaftVoterRequest {
+        cluster_id: None,
+        voter_id,
+        voter_directory_id,
+        ..Default::default()
+    };
     let told = ask(runtime, bootstrap, &request).await?;
     check(told.error_code, told.error_message.as_ref())?;
     output::line(format_args!("node {voter_id} is no longer a voter"));
@@ -331,7 +445,12 @@ async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Resu
 /// Unregisters the node as broker and as controller. A registered controller limits the features of the
 /// cluster, even if it no longer runs (KIP-1312).
 async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(), Problem> {
-    let cluster = bootstrap.client(runtime).await?.list_topics().await.map_err(|error| error.to_string())?;
+    let cluster = bootstrap
+        .client(runtime)
+        .await?
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
     if cluster.brokers.contains_key(&NodeId(id)) {
         return Err(format!("broker {id} is running: stop it first"));
     }
@@ -340,10 +459,14 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
             "no other broker has all records of {last}: start broker {id} again and drain it, or delete that topic"
         ));
     }
+
     let (_, quorum) = describe(runtime, bootstrap).await?;
     if quorum.current_voters.iter().any(|one| one.replica_id == id) {
-        return Err(format!("node {id} is a voter: run `milena cluster remove {id}` first"));
+        return Err(format!(
+            "node {id} is a voter: run `milena cluster remove {id}` first"
+        ));
     }
+
     // remove the cordon that draining has set, or the next broker with this id would get no partitions
     if let Err(problem) = moves::lift_cordon(&bootstrap.client(runtime).await?, id).await {
         // brokers of Apache Kafka cannot change the settings of other brokers
@@ -351,25 +474,37 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
             "the cordon of broker {id}, if there is one, could not be removed: {problem}"
         ));
     }
-    let broker = UnregisterBrokerRequest { broker_id: id, ..Default::default() };
+
+    let broker = UnregisterBrokerRequest {
+        broker_id: id,
+        ..Default::default()
+    };
+
     let broker = ask(runtime, bootstrap, &broker).await?;
     let was_broker = broker.error_code != ErrorCode::BrokerIdNotRegistered.code();
     if was_broker {
         check(broker.error_code, broker.error_message.as_ref())?;
         output::line(format_args!("broker {id} is unregistered"));
     }
-    let controller = UnregisterControllerRequest { controller_id: id, ..Default::default() };
+
+    let controller = UnregisterControllerRequest {
+        controller_id: id,
+        ..Default::default()
+    };
+
     let controller = ask(runtime, bootstrap, &controller).await?;
     match ErrorCode::from_wire(controller.error_code) {
         Some(ErrorCode::None) => {
             output::line(format_args!("controller {id} is unregistered"));
         }
         // clusters with an older metadata.version cannot unregister controllers
-        Some(ErrorCode::ControllerIdNotRegistered | ErrorCode::UnsupportedVersion) if was_broker => {}
+        Some(ErrorCode::ControllerIdNotRegistered | ErrorCode::UnsupportedVersion)
+            if was_broker => {}
         Some(ErrorCode::ControllerIdNotRegistered) => {
             return Err(format!("no broker and no controller {id} is registered"));
         }
         _ => check(controller.error_code, controller.error_message.as_ref())?,
     }
+
     Ok(())
 }

@@ -46,7 +46,13 @@ pub struct Consume {
     #[arg(long, short = 'g', conflicts_with = "partition")]
     group: Option<String>,
     /// How the group assigns partitions
-    #[arg(long, value_enum, value_name = "PROTOCOL", default_value = "classic", requires = "group")]
+    #[arg(
+        long,
+        value_enum,
+        value_name = "PROTOCOL",
+        default_value = "classic",
+        requires = "group"
+    )]
     group_protocol: group::Protocol,
     /// The start position: beginning, end, an offset, or @MILLISECONDS since 1970
     #[arg(long, default_value = "end", value_parser = parse_from)]
@@ -84,7 +90,11 @@ impl Consume {
     }
 
     fn isolation(&self) -> Isolation {
-        if self.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
+        if self.read_committed {
+            Isolation::ReadCommitted
+        } else {
+            Isolation::ReadUncommitted
+        }
     }
 }
 
@@ -128,8 +138,13 @@ impl Source {
     async fn next(&mut self, options: &FetchOptions) -> Result<Fetched, ClientError> {
         loop {
             match self.reader.next(options).await {
-                Err(error) if self.is_at_beginning && error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                    let (client, topic, partition) = (&self.client, &self.topic, self.partition);
+                Err(error)
+                    if self.is_at_beginning
+                        && error.code() == Some(ErrorCode::OffsetOutOfRange) =>
+                {
+                    let client = &self.client;
+                    let topic = &self.topic;
+                    let partition = self.partition;
                     let first = client
                         .list_offsets(topic, partition, OffsetSpec::Earliest, options.isolation)
                         .await?
@@ -171,8 +186,14 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
             reader,
             is_at_beginning: consume.from == From::Beginning,
         };
-        runtime.spawn(Lane::Data, "consume", read(source, end, consume.isolation(), sender.clone()));
+
+        runtime.spawn(
+            Lane::Data,
+            "consume",
+            read(source, end, consume.isolation(), sender.clone()),
+        );
     }
+
     drop(sender);
     let mut left = consume.count.unwrap_or(u64::MAX);
     while let Some(chunk) = chunks.recv().await {
@@ -183,10 +204,12 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
             }
             left -= 1;
         }
+
         if !output::flush() || left == 0 {
             return Ok(());
         }
     }
+
     Ok(())
 }
 
@@ -195,16 +218,23 @@ async fn partitions(
     topic: &TopicName,
     only: Option<i32>,
 ) -> Result<Vec<PartitionIndex>, Problem> {
-    let cluster =
-        client.describe_topics(std::slice::from_ref(topic)).await.map_err(|error| error.to_string())?;
-    let there: Vec<PartitionIndex> =
-        cluster.topics.get(topic).map(|topic| topic.partitions.keys().copied().collect()).unwrap_or_default();
+    let cluster = client
+        .describe_topics(std::slice::from_ref(topic))
+        .await
+        .map_err(|error| error.to_string())?;
+    let there: Vec<PartitionIndex> = cluster
+        .topics
+        .get(topic)
+        .map(|topic| topic.partitions.keys().copied().collect())
+        .unwrap_or_default();
+
     match only.map(PartitionIndex) {
         None => Ok(there),
         Some(only) if there.contains(&only) => Ok(vec![only]),
-        Some(only) => {
-            Err(format!("{topic} has {} partitions, numbered from 0, but no partition {only}", there.len()))
-        }
+        Some(only) => Err(format!(
+            "{topic} has {} partitions, numbered from 0, but no partition {only}",
+            there.len()
+        )),
     }
 }
 
@@ -216,9 +246,12 @@ async fn begin(
     consume: &Consume,
 ) -> Result<(PartitionReader, Option<Offset>), Problem> {
     let find = async |spec| {
-        let found = client.list_offsets(topic, partition, spec, consume.isolation()).await;
+        let found = client
+            .list_offsets(topic, partition, spec, consume.isolation())
+            .await;
         found.map_err(|error| error.to_string())
     };
+
     let latest = find(OffsetSpec::Latest).await?.offset;
     let first = match consume.from {
         From::Beginning => find(OffsetSpec::Earliest).await?.offset,
@@ -230,12 +263,14 @@ async fn begin(
                     "{topic}-{partition} starts at offset {earliest}: offset {offset} was deleted"
                 ));
             }
+
             // with read_committed, an offset may exist behind an open transaction
             if offset > latest && !consume.read_committed {
                 return Err(format!(
                     "{topic}-{partition} ends at offset {latest}: offset {offset} does not exist yet"
                 ));
             }
+
             offset
         }
         From::Time(time) => match find(OffsetSpec::At(time)).await?.offset {
@@ -243,17 +278,33 @@ async fn begin(
             offset => offset,
         },
     };
-    Ok((client.reader(topic, partition, first), consume.exit.then_some(latest)))
+
+    Ok((
+        client.reader(topic, partition, first),
+        consume.exit.then_some(latest),
+    ))
 }
 
 /// Reads one partition until `end`, or until the receiver is dropped.
-async fn read(mut source: Source, end: Option<Offset>, isolation: Isolation, sender: mpsc::Sender<Chunk>) {
-    let options = FetchOptions { max_wait: Duration::from_millis(500), isolation, ..FetchOptions::default() };
+async fn read(
+    mut source: Source,
+    end: Option<Offset>,
+    isolation: Isolation,
+    sender: mpsc::Sender<Chunk>,
+) {
+    let options = FetchOptions {
+        max_wait: Duration::from_millis(500),
+        isolation,
+        ..FetchOptions::default()
+    };
+
     while end.is_none_or(|end| source.reader.position() < end) {
         let fetched = source.next(&options).await;
         let failed = fetched.is_err();
         let chunk = fetched.map(|mut fetched| {
-            fetched.records.retain(|record| end.is_none_or(|end| record.offset < end));
+            fetched
+                .records
+                .retain(|record| end.is_none_or(|end| record.offset < end));
             (source.partition, fetched)
         });
         if sender.send(chunk).await.is_err() || failed {
@@ -281,7 +332,11 @@ struct Decoded {
 impl<'a> Printer<'a> {
     #[cfg(feature = "registry")]
     fn new(runtime: &Runtime, consume: &'a Consume) -> Result<Printer<'a>, Problem> {
-        let decoder = if consume.decodes() { Some(Decoder::new(runtime, consume)?) } else { None };
+        let decoder = if consume.decodes() {
+            Some(Decoder::new(runtime, consume)?)
+        } else {
+            None
+        };
         Ok(Printer { consume, decoder })
     }
 
@@ -295,12 +350,18 @@ impl<'a> Printer<'a> {
 
     /// Prints one record. Returns false if standard output is closed.
     async fn print(&mut self, partition: PartitionIndex, record: &Record) -> Result<bool, Problem> {
-        let Consume { json, key_separator, .. } = self.consume;
+        let Consume {
+            json,
+            key_separator,
+            ..
+        } = self.consume;
 
         #[cfg(feature = "registry")]
         let [key, value] = match &mut self.decoder {
             Some(decoder) => {
-                decoder.key_and_value(partition, record, *json || key_separator.is_some()).await?
+                decoder
+                    .key_and_value(partition, record, *json || key_separator.is_some())
+                    .await?
             }
             None => [None, None],
         };
@@ -308,10 +369,18 @@ impl<'a> Printer<'a> {
         let [key, value]: [Option<Decoded>; 2] = [None, None];
 
         if *json {
-            return Ok(output::line(with_decoded(describe(partition, record), key, value)));
+            return Ok(output::line(with_decoded(
+                describe(partition, record),
+                key,
+                value,
+            )));
         }
         let [key, value] = [(&key, &record.key), (&value, &record.value)].map(|(decoded, raw)| {
-            decoded.as_ref().map_or(raw.as_deref().unwrap_or_default(), |decoded| decoded.json.as_bytes())
+            decoded
+                .as_ref()
+                .map_or(raw.as_deref().unwrap_or_default(), |decoded| {
+                    decoded.json.as_bytes()
+                })
         });
         Ok(match key_separator {
             Some(separator) => output::bytes(&[key, separator.bytes(), value, b"\n"]),
@@ -324,11 +393,13 @@ impl<'a> Printer<'a> {
 fn with_decoded(mut record: Value, key: Option<Decoded>, value: Option<Decoded>) -> String {
     let mut more = String::new();
     for (name, decoded) in [("key", key), ("value", value)] {
-        if let (Some(Decoded { json, id_kind, id }), Value::Object(fields)) = (decoded, &mut record) {
+        if let (Some(Decoded { json, id_kind, id }), Value::Object(fields)) = (decoded, &mut record)
+        {
             fields.remove(name);
             more += &format!(r#","{name}":{json},"{name}_schema_{id_kind}":{id}"#);
         }
     }
+
     let mut text = record.to_string();
     text.insert_str(text.len() - 1, &more);
     text
@@ -350,6 +421,7 @@ fn describe(partition: PartitionIndex, record: &Record) -> Value {
         .headers
         .iter()
         .map(|header| json!({ "key": shown(&header.key), "value": text(&header.value) }));
+
     json!({
         "partition": partition.get(),
         "offset": record.offset.get(),

@@ -41,7 +41,13 @@ pub struct FormatNode {
     #[arg(long, short = 's', group = "first")]
     standalone: bool,
     /// The initial voters: ID@HOST:PORT:DIRECTORY-ID, separated by commas; the same for all of them
-    #[arg(long, short = 'I', group = "first", value_name = "VOTERS", value_delimiter = ',')]
+    #[arg(
+        long,
+        short = 'I',
+        group = "first",
+        value_name = "VOTERS",
+        value_delimiter = ','
+    )]
     initial_controllers: Vec<InitialController>,
     /// This node joins an existing quorum
     #[arg(long, short = 'N', group = "first")]
@@ -65,7 +71,10 @@ pub struct FormatNode {
 
 /// Formats the directories.
 pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
-    let Configured { node: config, first_start } = asked.configuration.read(None)?;
+    let Configured {
+        node: config,
+        first_start,
+    } = asked.configuration.read(None)?;
     let how = match (asked.standalone, asked.no_initial_controllers) {
         (true, _) => Format::Standalone,
         (_, true) => Format::NoInitialControllers,
@@ -73,12 +82,15 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
         _ => Format::InitialControllers(asked.initial_controllers),
     };
     let users = asked.add_scram.iter().zip(1..).map(|(text, number)| {
-        text.parse().map_err(|reason| format!("--add-scram number {number}: {reason}"))
+        text.parse()
+            .map_err(|reason| format!("--add-scram number {number}: {reason}"))
     });
-    let users = match asked.add_scram.is_empty() {
-        true => users_of(&first_start)?,
-        false => users.collect::<Result<_, _>>()?,
+    let users = if asked.add_scram.is_empty() {
+        users_of(&first_start)?
+    } else {
+        users.collect::<Result<_, _>>()?
     };
+
     let formatting = Formatting {
         cluster_id: asked.cluster_id,
         first: how,
@@ -87,24 +99,42 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
         ignore: asked.ignore_formatted,
     };
     let done = milena_node::format(runtime, &config, formatting).await;
-    let FormatOutcome { formatted, left_out } = done.map_err(|error| error.to_string())?;
+    let FormatOutcome {
+        formatted,
+        left_out,
+    } = done.map_err(|error| error.to_string())?;
     for path in &left_out {
         output::line(format_args!("skipped {path}: it cannot be used"));
     }
+
     if formatted.is_empty() {
-        let which = if left_out.is_empty() { "directories" } else { "others" };
+        let which = if left_out.is_empty() {
+            "directories"
+        } else {
+            "others"
+        };
         output::line(format_args!("all {which} are already formatted"));
     }
+
     let has_metadata_log = config.roles.controller && formatted.iter().any(|one| one.metadata);
     if !asked.add_scram.is_empty() && !has_metadata_log {
         output::line(
             "--add-scram has no effect here: it counts only when a controller of a new cluster is formatted",
         );
     }
-    for Formatted { path, directory, metadata } in formatted {
+
+    for Formatted {
+        path,
+        directory,
+        metadata,
+    } in formatted
+    {
         let what = if metadata { ", the metadata log's" } else { "" };
-        output::line(format_args!("formatted {path} with directory id {directory}{what}"));
+        output::line(format_args!(
+            "formatted {path} with directory id {directory}{what}"
+        ));
     }
+
     output::flush();
     Ok(())
 }
@@ -118,13 +148,23 @@ pub async fn at_first_start(
     let users = users_of(asked)?;
     let (origin, cluster_id) = match &asked.cluster_id {
         Some((variable, id)) => (format!("{variable}={id}"), id.clone()),
-        None if config.quorum.is_own && !users.is_empty() => ("a new cluster".to_owned(), random_id(runtime)),
+        None if config.quorum.is_own && !users.is_empty() => {
+            ("a new cluster".to_owned(), random_id(runtime))
+        }
         None => return Ok(()),
     };
 
     let mut voters = Vec::new();
-    for text in asked.initial_controllers.iter().flat_map(|list| list.split(',')) {
-        voters.push(text.trim().parse().map_err(|reason| format!("KAFKA_INITIAL_CONTROLLERS: {reason}"))?);
+    for text in asked
+        .initial_controllers
+        .iter()
+        .flat_map(|list| list.split(','))
+    {
+        voters.push(
+            text.trim()
+                .parse()
+                .map_err(|reason| format!("KAFKA_INITIAL_CONTROLLERS: {reason}"))?,
+        );
     }
 
     let formatted = milena_node::format_new(runtime, config, &cluster_id, voters, users).await;
@@ -133,7 +173,11 @@ pub async fn at_first_start(
 
 /// Warns of what the environment asks for in vain, because the node was formatted earlier.
 pub fn warn_of_late_requests(node: &Node, asked: &FirstStart) {
-    if let Some((variable, id)) = asked.cluster_id.as_ref().filter(|(_, id)| id != node.cluster_id()) {
+    if let Some((variable, id)) = asked
+        .cluster_id
+        .as_ref()
+        .filter(|(_, id)| id != node.cluster_id())
+    {
         tracing::warn!(
             "{variable}={id} is ignored: this node already belongs to cluster {}",
             node.cluster_id()
@@ -142,12 +186,26 @@ pub fn warn_of_late_requests(node: &Node, asked: &FirstStart) {
 
     let Some(broker) = node.broker() else { return };
     let snapshot = broker.snapshot_now();
-    for ScramUser { mechanism: name_of_mechanism, name, password } in &asked.scram_users {
-        let mechanism = ScramMechanism::from_name(name_of_mechanism).expect("the users are for SCRAM");
-        let has_password = Credentials::scram(&snapshot.image, name, mechanism).is_some_and(|stored| {
-            let salt = stored.salt.clone();
-            stored == ScramCredential::from_password(mechanism, password.expose(), salt, stored.iterations)
-        });
+    for ScramUser {
+        mechanism: name_of_mechanism,
+        name,
+        password,
+    } in &asked.scram_users
+    {
+        let mechanism =
+            ScramMechanism::from_name(name_of_mechanism).expect("the users are for SCRAM");
+        let has_password =
+            Credentials::scram(&snapshot.image, name, mechanism).is_some_and(|stored| {
+                let salt = stored.salt.clone();
+                stored
+                    == ScramCredential::from_password(
+                        mechanism,
+                        password.expose(),
+                        salt,
+                        stored.iterations,
+                    )
+            });
+
         if !has_password {
             tracing::warn!(
                 "the password of `{name}` in the environment does not apply to {name_of_mechanism}, whose users were \
@@ -162,8 +220,13 @@ fn users_of(first_start: &FirstStart) -> Result<Vec<AddScram>, Problem> {
     let mut users = Vec::new();
     for user in &first_start.scram_users {
         let mechanism = ScramMechanism::from_name(user.mechanism).expect("the users are for SCRAM");
-        users.push(AddScram::new(mechanism, &user.name, user.password.expose())?);
+        users.push(AddScram::new(
+            mechanism,
+            &user.name,
+            user.password.expose(),
+        )?);
     }
+
     Ok(users)
 }
 
@@ -174,6 +237,7 @@ fn levels(release: Option<&str>, features: &[String]) -> Result<Vec<(String, i16
         None if features.is_empty() => return Ok(Vec::new()),
         None => milena_metadata::initial_levels(),
     };
+
     for feature in features {
         let wrong = || format!("--feature {feature}: expected NAME=LEVEL, as in share.version=1");
         let (name, level) = feature.split_once('=').ok_or_else(wrong)?;
@@ -182,10 +246,13 @@ fn levels(release: Option<&str>, features: &[String]) -> Result<Vec<(String, i16
                 "--feature {feature}: use --release-version, which also sets the matching feature levels"
             ));
         }
+
         let known = levels.iter_mut().find(|(known, _)| known == name);
-        let known = known.ok_or_else(|| format!("--feature {feature}: there is no such feature"))?;
+        let known =
+            known.ok_or_else(|| format!("--feature {feature}: there is no such feature"))?;
         known.1 = level.parse().map_err(|_| wrong())?;
     }
+
     Ok(levels)
 }
 

@@ -118,9 +118,21 @@ impl Bootstrap {
     /// A client for this cluster.
     async fn client(&self, runtime: &Runtime) -> Result<Client, Problem> {
         let file = self.file.read()?;
-        let config = file.client_config(ClientConfig { api_timeout: PATIENCE, ..ClientConfig::default() })?;
-        let security = file.security().load(runtime).await.map_err(|error| file.problem(error))?;
-        Ok(Client::with_security(runtime, or_local(file.bootstrap(&self.bootstrap)?), config, security))
+        let config = file.client_config(ClientConfig {
+            api_timeout: PATIENCE,
+            ..ClientConfig::default()
+        })?;
+        let security = file
+            .security()
+            .load(runtime)
+            .await
+            .map_err(|error| file.problem(error))?;
+        Ok(Client::with_security(
+            runtime,
+            or_local(file.bootstrap(&self.bootstrap)?),
+            config,
+            security,
+        ))
     }
 }
 
@@ -131,7 +143,10 @@ mod tests {
     /// Appends the help of `command`, and then that of each command below it.
     fn append_help(command: &mut clap::Command, text: &mut String) {
         let name = command.get_bin_name().unwrap_or("milena").to_owned();
-        text.push_str(&format!("$ {name} --help\n{}\n", command.render_long_help()));
+        text.push_str(&format!(
+            "$ {name} --help\n{}\n",
+            command.render_long_help()
+        ));
 
         for subcommand in command.get_subcommands_mut() {
             if subcommand.get_name() != "help" {

@@ -17,9 +17,14 @@ use crate::{Problem, output};
 const LOOK: Duration = Duration::from_millis(500);
 
 /// The topic settings that select the throttled replicas, and the broker settings with their rates (KIP-73).
-const THROTTLED: [&str; 2] =
-    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
-const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+const THROTTLED: [&str; 2] = [
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+const RATES: [&str; 2] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+];
 /// The log directories of a broker that get no new partitions (KIP-1066).
 const CORDONED: &str = "cordoned.log.dirs";
 const ALL: &str = "*";
@@ -46,12 +51,23 @@ pub async fn send(
 ) -> Result<(), Problem> {
     let topic = TopicName::new(name).map_err(|error| error.to_string())?;
     let names = [topic.clone()];
-    let cluster = client.describe_topics(&names).await.map_err(|error| error.to_string())?;
-    let all = cluster.topics.get(&topic).into_iter().flat_map(|info| info.partitions.keys().copied());
+    let cluster = client
+        .describe_topics(&names)
+        .await
+        .map_err(|error| error.to_string())?;
+    let all = cluster
+        .topics
+        .get(&topic)
+        .into_iter()
+        .flat_map(|info| info.partitions.keys().copied());
+
     let wanted: Vec<PartitionIndex> =
         partition.map_or_else(|| all.collect(), |index| vec![PartitionIndex(index)]);
     let moves = wanted.into_iter().map(|index| Move {
-        partition: TopicPartition { topic: topic.clone(), partition: index },
+        partition: TopicPartition {
+            topic: topic.clone(),
+            partition: index,
+        },
         to: brokers.map(|brokers| {
             let mut to: Vec<NodeId> = brokers.iter().copied().map(NodeId).collect();
             let first = usize::try_from(index.get()).unwrap_or(0) % to.len().max(1);
@@ -65,62 +81,118 @@ pub async fn send(
 
 /// Moves all partitions of broker `id` to other brokers, and cordons it so that it gets no new ones.
 pub async fn drain(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<(), Problem> {
-    let mut cluster = client.list_topics().await.map_err(|error| error.to_string())?;
-    let under_way = client.reassignments().await.map_err(|error| error.to_string())?;
-    for other in cluster.brokers.keys().copied().filter(|other| other.get() != id).collect::<Vec<_>>() {
-        let own = client.settings(Configured::Broker(other)).await.map_err(|error| error.to_string())?;
-        if own.iter().any(|one| one.name == CORDONED && one.value.as_deref() == Some(ALL)) {
+    let mut cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
+    let under_way = client
+        .reassignments()
+        .await
+        .map_err(|error| error.to_string())?;
+
+    for other in cluster
+        .brokers
+        .keys()
+        .copied()
+        .filter(|other| other.get() != id)
+        .collect::<Vec<_>>()
+    {
+        let own = client
+            .settings(Configured::Broker(other))
+            .await
+            .map_err(|error| error.to_string())?;
+
+        if own
+            .iter()
+            .any(|one| one.name == CORDONED && one.value.as_deref() == Some(ALL))
+        {
             cluster.brokers.remove(&other);
         }
     }
+
     let is_known = cluster.brokers.contains_key(&NodeId(id)) || holds_any(&cluster, NodeId(id));
     if !is_known {
         return Err(format!("there is no broker {id}"));
     }
+
     let leaving = leaving(&under_way, NodeId(id));
     let moves = away_from(&settled(cluster.clone(), &under_way), NodeId(id))?;
     let cordon = ConfigChange::Set(CORDONED.to_owned(), ALL.to_owned());
-    client.alter(Configured::Broker(NodeId(id)), &[cordon]).await.map_err(|error| error.to_string())?;
+    client
+        .alter(Configured::Broker(NodeId(id)), &[cordon])
+        .await
+        .map_err(|error| error.to_string())?;
     output::line(format_args!(
         "broker {id} takes no new partitions, until milena cluster alter --broker {id} --unset {CORDONED}"
     ));
     if !moves.is_empty() {
         at_pace(host, client, &cluster, moves, pace).await?;
     }
+
     if leaving > 0 && !pace.wait {
-        output::line(format_args!("{leaving} partitions were on their way from it before"));
+        output::line(format_args!(
+            "{leaving} partitions were on their way from it before"
+        ));
         return Ok(());
     }
+
     until_empty(&host.runtime(), client, NodeId(id), pace.wait).await
 }
 
 /// Removes the cordon of broker `id`.
 pub async fn lift_cordon(client: &Client, id: i32) -> Result<(), Problem> {
     let lifted = ConfigChange::Unset(CORDONED.to_owned());
-    client.alter(Configured::Broker(NodeId(id)), &[lifted]).await.map_err(|error| error.to_string())
+    client
+        .alter(Configured::Broker(NodeId(id)), &[lifted])
+        .await
+        .map_err(|error| error.to_string())
 }
 
 /// If `wait` is set, waits until all moves away from `broker` are complete. Then prints whether the broker is
 /// empty.
-async fn until_empty(runtime: &Runtime, client: &Client, broker: NodeId, wait: bool) -> Result<(), Problem> {
-    while wait && leaving(&client.reassignments().await.map_err(|error| error.to_string())?, broker) > 0 {
+async fn until_empty(
+    runtime: &Runtime,
+    client: &Client,
+    broker: NodeId,
+    wait: bool,
+) -> Result<(), Problem> {
+    while wait
+        && leaving(
+            &client
+                .reassignments()
+                .await
+                .map_err(|error| error.to_string())?,
+            broker,
+        ) > 0
+    {
         runtime.sleep(LOOK).await;
     }
-    let cluster = client.list_topics().await.map_err(|error| error.to_string())?;
+
+    let cluster = client
+        .list_topics()
+        .await
+        .map_err(|error| error.to_string())?;
     if !holds_any(&cluster, broker) {
         output::line(format_args!("broker {broker} holds nothing"));
     }
+
     Ok(())
 }
 
 /// The number of partitions that are being moved away from `broker`.
 fn leaving(under_way: &[Reassignment], broker: NodeId) -> usize {
-    under_way.iter().filter(|one| one.removing.contains(&broker)).count()
+    under_way
+        .iter()
+        .filter(|one| one.removing.contains(&broker))
+        .count()
 }
 
 /// Whether `broker` has any partition, including those that are being moved away.
 fn holds_any(cluster: &Cluster, broker: NodeId) -> bool {
-    let mut partitions = cluster.topics.values().flat_map(|topic| topic.partitions.values());
+    let mut partitions = cluster
+        .topics
+        .values()
+        .flat_map(|topic| topic.partitions.values());
     partitions.any(|partition| partition.replicas.contains(&broker))
 }
 
@@ -130,8 +202,14 @@ pub fn last_copy_on(cluster: &Cluster, broker: NodeId) -> Option<TopicPartition>
         let is_last = |partition: &PartitionInfo| {
             partition.replicas.contains(&broker) && partition.isr.iter().all(|one| *one == broker)
         };
-        let (index, _) = info.partitions.iter().find(|(_, partition)| is_last(partition))?;
-        Some(TopicPartition { topic: topic.clone(), partition: *index })
+        let (index, _) = info
+            .partitions
+            .iter()
+            .find(|(_, partition)| is_last(partition))?;
+        Some(TopicPartition {
+            topic: topic.clone(),
+            partition: *index,
+        })
     })
 }
 
@@ -144,30 +222,56 @@ async fn at_pace(
     pace: Pace,
 ) -> Result<(), Problem> {
     let runtime = &host.runtime();
-    let Some(rate) = pace.throttle else { return begin(runtime, client, moves, pace.wait).await };
-    let own = client.settings(Configured::Brokers).await.map_err(|error| error.to_string())?;
+    let Some(rate) = pace.throttle else {
+        return begin(runtime, client, moves, pace.wait).await;
+    };
+
+    let own = client
+        .settings(Configured::Brokers)
+        .await
+        .map_err(|error| error.to_string())?;
+
     if let Some(known) = own.iter().find(|one| RATES.contains(&one.name.as_str())) {
-        let (name, value) = (&known.name, known.value.as_deref().unwrap_or_default());
+        let name = &known.name;
+        let value = known.value.as_deref().unwrap_or_default();
         return Err(format!(
             "{name} is already {value}, perhaps for another move: wait until that is complete, or remove the setting with \
              milena cluster alter --unset {name}"
         ));
     }
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let throttled = throttled(cluster, &moves);
     let set = |(name, value): (&str, String)| ConfigChange::Set(name.to_owned(), value);
     let unset = |names: [&str; 2]| names.map(|name| ConfigChange::Unset(name.to_owned()));
     let alter = async |of: Configured<'_>, changes: &[ConfigChange]| {
-        client.alter(of, changes).await.map_err(|error| error.to_string())
+        client
+            .alter(of, changes)
+            .await
+            .map_err(|error| error.to_string())
     };
+
     let work = async {
-        alter(Configured::Brokers, &RATES.map(|name| set((name, rate.to_string())))).await?;
+        alter(
+            Configured::Brokers,
+            &RATES.map(|name| set((name, rate.to_string()))),
+        )
+        .await?;
+
         for (topic, replicas) in &throttled {
-            let changes: Vec<ConfigChange> = THROTTLED.into_iter().zip(replicas.clone()).map(set).collect();
+            let changes: Vec<ConfigChange> = THROTTLED
+                .into_iter()
+                .zip(replicas.clone())
+                .map(set)
+                .collect();
             alter(Configured::Topic(topic.as_str()), &changes).await?;
         }
+
         begin(runtime, client, moves, true).await
     };
+
     let mut done = select! {
         done = work => done,
         _ = signals.next() => Err("interrupted: the moves continue without a throttle".to_owned()),
@@ -175,6 +279,7 @@ async fn at_pace(
     for topic in throttled.keys() {
         done = done.and(alter(Configured::Topic(topic.as_str()), &unset(THROTTLED)).await);
     }
+
     done.and(alter(Configured::Brokers, &unset(RATES)).await)
 }
 
@@ -182,48 +287,99 @@ async fn at_pace(
 fn throttled(cluster: &Cluster, moves: &[Move]) -> BTreeMap<TopicName, [String; 2]> {
     let mut all: BTreeMap<TopicName, [Vec<String>; 2]> = BTreeMap::new();
     for Move { partition, to } in moves {
-        let TopicPartition { topic, partition: index } = partition;
-        let known = cluster.topics.get(topic).and_then(|topic| topic.partitions.get(index));
+        let TopicPartition {
+            topic,
+            partition: index,
+        } = partition;
+        let known = cluster
+            .topics
+            .get(topic)
+            .and_then(|topic| topic.partitions.get(index));
         let held = known.map_or(&[][..], |known| &known.replicas);
         let named = |broker: &NodeId| format!("{index}:{broker}");
         let [giving, filled] = all.entry(topic.clone()).or_default();
         giving.extend(held.iter().map(named));
-        filled.extend(to.iter().flatten().filter(|broker| !held.contains(broker)).map(named));
+        filled.extend(
+            to.iter()
+                .flatten()
+                .filter(|broker| !held.contains(broker))
+                .map(named),
+        );
     }
-    all.into_iter().map(|(topic, lists)| (topic, lists.map(|list| list.join(",")))).collect()
+
+    all.into_iter()
+        .map(|(topic, lists)| (topic, lists.map(|list| list.join(","))))
+        .collect()
 }
 
-async fn begin(runtime: &Runtime, client: &Client, moves: Vec<Move>, wait: bool) -> Result<(), Problem> {
-    let refused = client.reassign(&moves).await.map_err(|error| error.to_string())?;
+async fn begin(
+    runtime: &Runtime,
+    client: &Client,
+    moves: Vec<Move>,
+    wait: bool,
+) -> Result<(), Problem> {
+    let refused = client
+        .reassign(&moves)
+        .await
+        .map_err(|error| error.to_string())?;
     let begun = moves.len() - refused.len();
+
     if let Some((_, first)) = refused.first() {
-        let others =
-            if refused.len() > 1 { format!(", and {} more", refused.len() - 1) } else { String::new() };
+        let others = if refused.len() > 1 {
+            format!(", and {} more", refused.len() - 1)
+        } else {
+            String::new()
+        };
         return Err(format!("{first}{others}; {begun} are on their way"));
     }
+
     output::line(format_args!("{begun} partitions are on their way"));
     let is_one = |partition: &TopicPartition| moves.iter().any(|one| one.partition == *partition);
     if !wait {
         return Ok(());
     }
+
     let mut left = None;
     loop {
-        let under_way = client.reassignments().await.map_err(|error| error.to_string())?;
-        let now = under_way.iter().filter(|one| is_one(&one.partition)).count();
+        let under_way = client
+            .reassignments()
+            .await
+            .map_err(|error| error.to_string())?;
+        let now = under_way
+            .iter()
+            .filter(|one| is_one(&one.partition))
+            .count();
+
         if left.replace(now) != Some(now) {
-            output::line(format_args!("{} of {begun} have arrived", begun.saturating_sub(now)));
+            output::line(format_args!(
+                "{} of {begun} have arrived",
+                begun.saturating_sub(now)
+            ));
         }
+
         if now == 0 {
             return Ok(());
         }
+
         runtime.sleep(LOOK).await;
     }
 }
 
 /// Lists the moves in progress.
 pub async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
-    let under_way = client.reassignments().await.map_err(|error| error.to_string())?;
-    let ids = |nodes: &[NodeId]| nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(",");
+    let under_way = client
+        .reassignments()
+        .await
+        .map_err(|error| error.to_string())?;
+
+    let ids = |nodes: &[NodeId]| {
+        nodes
+            .iter()
+            .map(NodeId::to_string)
+            .collect::<Vec<_>>()
+            .join(",")
+    };
+
     if as_json {
         let numbers = |nodes: &[NodeId]| nodes.iter().map(|node| node.get()).collect::<Vec<_>>();
         let one = |one: &Reassignment| {
@@ -235,17 +391,31 @@ pub async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
                 "removing": numbers(&one.removing),
             })
         };
-        output::line(serde_json::Value::Array(under_way.iter().map(one).collect()));
+        output::line(serde_json::Value::Array(
+            under_way.iter().map(one).collect(),
+        ));
         return Ok(());
     }
+
     let rows: Vec<Vec<String>> = under_way
         .iter()
         .map(|one| {
-            let (topic, index) = (one.partition.topic.to_string(), one.partition.partition.to_string());
-            vec![topic, index, ids(&one.replicas), ids(&one.adding), ids(&one.removing)]
+            let topic = one.partition.topic.to_string();
+            let index = one.partition.partition.to_string();
+            vec![
+                topic,
+                index,
+                ids(&one.replicas),
+                ids(&one.adding),
+                ids(&one.removing),
+            ]
         })
         .collect();
-    output::table(&["TOPIC", "PARTITION", "REPLICAS", "TO CATCH UP", "TO GO"], &rows);
+
+    output::table(
+        &["TOPIC", "PARTITION", "REPLICAS", "TO CATCH UP", "TO GO"],
+        &rows,
+    );
     Ok(())
 }
 
@@ -256,16 +426,31 @@ pub async fn elect(client: &Client, name: Option<&str>, unclean: bool) -> Result
         Some(name) => {
             let topic = TopicName::new(name).map_err(|error| error.to_string())?;
             let names = [topic.clone()];
-            let cluster = client.describe_topics(&names).await.map_err(|error| error.to_string())?;
-            let indexes = cluster.topics.get(&topic).into_iter().flat_map(|info| info.partitions.keys());
+            let cluster = client
+                .describe_topics(&names)
+                .await
+                .map_err(|error| error.to_string())?;
+            let indexes = cluster
+                .topics
+                .get(&topic)
+                .into_iter()
+                .flat_map(|info| info.partitions.keys());
+
             Some(
                 indexes
-                    .map(|index| TopicPartition { topic: topic.clone(), partition: *index })
+                    .map(|index| TopicPartition {
+                        topic: topic.clone(),
+                        partition: *index,
+                    })
                     .collect::<Vec<_>>(),
             )
         }
     };
-    let elected = client.elect_leaders(named.as_deref(), unclean).await.map_err(|error| error.to_string())?;
+
+    let elected = client
+        .elect_leaders(named.as_deref(), unclean)
+        .await
+        .map_err(|error| error.to_string())?;
     output::line(format_args!("{elected} partitions have another leader"));
     Ok(())
 }
@@ -274,42 +459,68 @@ pub async fn elect(client: &Client, name: Option<&str>, unclean: bool) -> Result
 fn settled(mut cluster: Cluster, under_way: &[Reassignment]) -> Cluster {
     for one in under_way {
         let topic = cluster.topics.get_mut(&one.partition.topic);
-        if let Some(partition) = topic.and_then(|topic| topic.partitions.get_mut(&one.partition.partition)) {
-            partition.replicas.retain(|replica| !one.removing.contains(replica));
+        if let Some(partition) =
+            topic.and_then(|topic| topic.partitions.get_mut(&one.partition.partition))
+        {
+            partition
+                .replicas
+                .retain(|replica| !one.removing.contains(replica));
         }
     }
+
     cluster
 }
 
 /// The moves that empty the broker `leaving`. Each replica is replaced by one on the broker with the fewest
 /// replicas that does not have this partition yet.
 fn away_from(cluster: &Cluster, leaving: NodeId) -> Result<Vec<Move>, Problem> {
-    let mut held: BTreeMap<NodeId, usize> =
-        cluster.brokers.keys().filter(|broker| **broker != leaving).map(|broker| (*broker, 0)).collect();
+    let mut held: BTreeMap<NodeId, usize> = cluster
+        .brokers
+        .keys()
+        .filter(|broker| **broker != leaving)
+        .map(|broker| (*broker, 0))
+        .collect();
+
     let partitions = || {
         cluster.topics.iter().flat_map(|(topic, info)| {
             info.partitions.iter().map(move |(index, partition)| {
-                (TopicPartition { topic: topic.clone(), partition: *index }, &partition.replicas)
+                (
+                    TopicPartition {
+                        topic: topic.clone(),
+                        partition: *index,
+                    },
+                    &partition.replicas,
+                )
             })
         })
     };
     for replica in partitions().flat_map(|(_, replicas)| replicas) {
         held.entry(*replica).and_modify(|count| *count += 1);
     }
+
     let mut moves = Vec::new();
     for (partition, replicas) in partitions().filter(|(_, replicas)| replicas.contains(&leaving)) {
         let free = held.iter().filter(|(broker, _)| !replicas.contains(broker));
-        let Some(next) = free.min_by_key(|(broker, count)| (**count, **broker)).map(|(broker, _)| *broker)
+        let Some(next) = free
+            .min_by_key(|(broker, count)| (**count, **broker))
+            .map(|(broker, _)| *broker)
         else {
             return Err(format!(
                 "{partition} is on {} brokers, and there is no other one: add a broker, or reduce the number of replicas first",
                 replicas.len()
             ));
         };
+
         held.entry(next).and_modify(|count| *count += 1);
-        let to = replicas.iter().map(|replica| if *replica == leaving { next } else { *replica });
-        moves.push(Move { partition, to: Some(to.collect()) });
+        let to = replicas
+            .iter()
+            .map(|replica| if *replica == leaving { next } else { *replica });
+        moves.push(Move {
+            partition,
+            to: Some(to.collect()),
+        });
     }
+
     Ok(moves)
 }
 
@@ -329,9 +540,20 @@ mod tests {
             isr: nodes(replicas),
             offline: Vec::new(),
         };
-        let partitions = (0..).map(PartitionIndex).zip(partitions.iter().map(info)).collect();
-        let topic = TopicInfo { id: Default::default(), is_internal: false, partitions };
-        let address = || HostPort { host: "h".to_owned(), port: 1 };
+
+        let partitions = (0..)
+            .map(PartitionIndex)
+            .zip(partitions.iter().map(info))
+            .collect();
+        let topic = TopicInfo {
+            id: Default::default(),
+            is_internal: false,
+            partitions,
+        };
+        let address = || HostPort {
+            host: "h".to_owned(),
+            port: 1,
+        };
         Cluster {
             brokers: (1..=brokers).map(|id| (NodeId(id), address())).collect(),
             topics: [(TopicName::new("t").unwrap(), topic)].into(),
@@ -346,7 +568,11 @@ mod tests {
 
     #[test]
     fn replicas_of_a_drained_broker_are_spread_evenly() {
-        let moves = away_from(&cluster(4, &[&[1, 2], &[2, 1], &[1, 3], &[3, 4]]), NodeId(1)).unwrap();
+        let moves = away_from(
+            &cluster(4, &[&[1, 2], &[2, 1], &[1, 3], &[3, 4]]),
+            NodeId(1),
+        )
+        .unwrap();
         assert_eq!(to(&moves), [vec![4, 2], vec![2, 3], vec![2, 3]]);
         assert_eq!(away_from(&cluster(4, &[&[3, 4]]), NodeId(1)).unwrap(), []);
     }
@@ -362,7 +588,10 @@ mod tests {
     #[test]
     fn partitions_that_are_already_leaving_are_not_moved_again() {
         let leaving = Reassignment {
-            partition: TopicPartition { topic: TopicName::new("t").unwrap(), partition: PartitionIndex(0) },
+            partition: TopicPartition {
+                topic: TopicName::new("t").unwrap(),
+                partition: PartitionIndex(0),
+            },
             replicas: vec![NodeId(4), NodeId(2), NodeId(1)],
             adding: vec![NodeId(4)],
             removing: vec![NodeId(1)],
@@ -374,6 +603,9 @@ mod tests {
     #[test]
     fn draining_without_another_broker_is_rejected() {
         let told = away_from(&cluster(2, &[&[1, 2]]), NodeId(1)).unwrap_err();
-        assert!(told.contains("t-0 is on 2 brokers") && told.contains("add a broker"), "{told}");
+        assert!(
+            told.contains("t-0 is on 2 brokers") && told.contains("add a broker"),
+            "{told}"
+        );
     }
 }

@@ -73,7 +73,11 @@ enum Codec {
 /// Sends records until standard input ends.
 pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
     let topic = TopicName::new(&produce.topic).map_err(|error| error.to_string())?;
-    if produce.key_separator.as_ref().is_some_and(|separator| separator.bytes().contains(&b'\n')) {
+    if produce
+        .key_separator
+        .as_ref()
+        .is_some_and(|separator| separator.bytes().contains(&b'\n'))
+    {
         return Err("the key separator contains a line end, so no line can contain it".to_owned());
     }
 
@@ -86,9 +90,13 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
     let mut waiting = VecDeque::new();
     let mut partial = Vec::new();
     loop {
-        let read = runtime.blocking(read_some).await.map_err(|error| format!("standard input: {error}"))?;
+        let read = runtime
+            .blocking(read_some)
+            .await
+            .map_err(|error| format!("standard input: {error}"))?;
         let ended = read.is_empty();
         partial.extend_from_slice(&read);
+
         for mut line in whole_lines(&mut partial, ended) {
             lines += 1;
             if lines == 1 && line.starts_with(BYTE_ORDER_MARK) {
@@ -106,12 +114,16 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
             }
 
             waiting.push_back(
-                producer.send(record).await.map_err(|error| unacknowledged(acknowledged, &error))?,
+                producer
+                    .send(record)
+                    .await
+                    .map_err(|error| unacknowledged(acknowledged, &error))?,
             );
             while waiting.len() > UNACKNOWLEDGED_MAX {
                 acknowledged += settle(&mut waiting, acknowledged).await?;
             }
         }
+
         if ended {
             break;
         }
@@ -122,7 +134,11 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
         acknowledged += settle(&mut waiting, acknowledged).await?;
     }
 
-    let records = if acknowledged == 1 { "record" } else { "records" };
+    let records = if acknowledged == 1 {
+        "record"
+    } else {
+        "records"
+    };
     match without_key {
         0 => output::problem(format_args!("{acknowledged} {records} acknowledged")),
         _ => output::problem(format_args!(
@@ -138,8 +154,10 @@ fn config(produce: &Produce) -> ProducerConfig {
         AcksArgument::Leader => Acks::Leader,
         AcksArgument::None => Acks::None,
     };
+
     let idempotent = acks == Acks::All && !produce.no_idempotence;
-    let (timeout, defaults) = (Duration::from_secs(produce.timeout), ProducerConfig::default());
+    let timeout = Duration::from_secs(produce.timeout);
+    let defaults = ProducerConfig::default();
     ProducerConfig {
         acks,
         idempotent,
@@ -161,7 +179,10 @@ fn config(produce: &Produce) -> ProducerConfig {
 }
 
 fn record(topic: &TopicName, produce: &Produce, line: Vec<u8>) -> ProducerRecord {
-    let split = produce.key_separator.as_ref().and_then(|separator| separator.split(&line));
+    let split = produce
+        .key_separator
+        .as_ref()
+        .and_then(|separator| separator.split(&line));
     let mut record = match split {
         Some((key, value)) => ProducerRecord::new(topic.clone(), value.to_vec()).key(key.to_vec()),
         None => ProducerRecord::new(topic.clone(), line),
@@ -191,13 +212,23 @@ fn whole_lines(buffer: &mut Vec<u8>, ended: bool) -> Vec<Vec<u8>> {
     if end == 0 {
         return Vec::new();
     }
-    whole.split(|byte| *byte == b'\n').map(|line| line.strip_suffix(b"\r").unwrap_or(line).to_vec()).collect()
+
+    whole
+        .split(|byte| *byte == b'\n')
+        .map(|line| line.strip_suffix(b"\r").unwrap_or(line).to_vec())
+        .collect()
 }
 
 /// Waits for the oldest record. Returns 1 if it was acknowledged.
 async fn settle(waiting: &mut VecDeque<Delivery>, before: u64) -> Result<u64, Problem> {
-    let Some(delivery) = waiting.pop_front() else { return Ok(0) };
-    delivery.await.map(|_| 1).map_err(|error| unacknowledged(before, &error))
+    let Some(delivery) = waiting.pop_front() else {
+        return Ok(0);
+    };
+
+    delivery
+        .await
+        .map(|_| 1)
+        .map_err(|error| unacknowledged(before, &error))
 }
 
 fn unacknowledged(acknowledged: u64, error: &impl std::fmt::Display) -> Problem {
@@ -211,12 +242,19 @@ mod tests {
     #[test]
     fn lines_are_split_at_line_ends() {
         let mut buffer = b"one\ntwo\r\nthr".to_vec();
-        assert_eq!(whole_lines(&mut buffer, false), [b"one".to_vec(), b"two".to_vec()]);
+        assert_eq!(
+            whole_lines(&mut buffer, false),
+            [b"one".to_vec(), b"two".to_vec()]
+        );
         buffer.extend_from_slice(b"ee");
         assert_eq!(whole_lines(&mut buffer, false), Vec::<Vec<u8>>::new());
         assert_eq!(whole_lines(&mut buffer, true), [b"three".to_vec()]);
         assert_eq!(whole_lines(&mut buffer, true), Vec::<Vec<u8>>::new());
+
         let mut empty_lines = b"\n\n".to_vec();
-        assert_eq!(whole_lines(&mut empty_lines, false), [b"".to_vec(), b"".to_vec()]);
+        assert_eq!(
+            whole_lines(&mut empty_lines, false),
+            [b"".to_vec(), b"".to_vec()]
+        );
     }
 }

@@ -38,16 +38,27 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         value: format!("PLAINTEXT://{value}"),
         origin: Origin::CommandLine,
     };
-    let Configured { node: config, first_start } = serve.configuration.read(serve.listen.map(flag))?;
+    let Configured {
+        node: config,
+        first_start,
+    } = serve.configuration.read(serve.listen.map(flag))?;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
+
     // the examples would fail without a login
     let shows_examples = config.roles.broker && !milena_node::services::is_secured(&config);
     let data = config.log_dirs.join(",");
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let runtime = host.runtime();
     let mut companions = Companions::of(&runtime, &config).await?;
     super::format::at_first_start(&runtime, &config, &first_start).await?;
-    let id_from = config.settings.origin("node.id").variable().map(str::to_owned);
+
+    let id_from = config
+        .settings
+        .origin("node.id")
+        .variable()
+        .map(str::to_owned);
     let node = select! {
         started = Node::start(&runtime, config) => started.map_err(|error| explain(&error, id_from))?,
         _ = signals.next() => return Ok(()),
@@ -80,11 +91,16 @@ fn explain(error: &StartError, id_from: Option<String>) -> Problem {
 }
 
 fn greet(node: &Node, data: &str, shows_examples: bool) {
-    let (address, cluster): (SocketAddr, &str) = (node.address(), node.cluster_id());
+    let address: SocketAddr = node.address();
+    let cluster: &str = node.cluster_id();
     output::line(format_args!("milena: cluster {cluster}, data in {data}"));
+
     for (_, controllers) in node.controller_listeners() {
-        output::line(format_args!("milena: controllers reach it at {controllers}"));
+        output::line(format_args!(
+            "milena: controllers reach it at {controllers}"
+        ));
     }
+
     for (index, (name, address)) in node.broker_listeners().enumerate() {
         let more = match node.advertised(name).map(ToString::to_string) {
             None => ", not advertised".to_owned(),
@@ -92,14 +108,22 @@ fn greet(node: &Node, data: &str, shows_examples: bool) {
             Some(_) if index == 0 => continue,
             Some(_) => String::new(),
         };
-        output::line(format_args!("milena: listener {name} is at {address}{more}"));
+        output::line(format_args!(
+            "milena: listener {name} is at {address}{more}"
+        ));
     }
+
     output::line(format_args!("milena: listening on {address}"));
     if shows_examples {
         output::line("");
         output::line("try:");
-        output::line(format_args!("  echo hello | milena produce letters -b {address}"));
-        output::line(format_args!("  milena consume letters --from beginning -b {address}"));
+        output::line(format_args!(
+            "  echo hello | milena produce letters -b {address}"
+        ));
+        output::line(format_args!(
+            "  milena consume letters --from beginning -b {address}"
+        ));
     }
+
     output::flush();
 }

@@ -33,17 +33,33 @@ enum Action {
 
 /// Runs the command.
 pub async fn run(runtime: &Runtime, streams: Streams) -> Result<(), Problem> {
-    let Action::Reset { application, execute, bootstrap } = streams.action;
+    let Action::Reset {
+        application,
+        execute,
+        bootstrap,
+    } = streams.action;
     let client = bootstrap.client(runtime).await?;
-    let reset = Reset::plan(&client, &application).await.map_err(|error| error.to_string())?;
-    let deleted = reset.internal_topics.iter().map(|topic| vec![topic.to_string(), "delete".to_owned()]);
+    let reset = Reset::plan(&client, &application)
+        .await
+        .map_err(|error| error.to_string())?;
+    let deleted = reset
+        .internal_topics
+        .iter()
+        .map(|topic| vec![topic.to_string(), "delete".to_owned()]);
     let moved = reset.offsets.iter().map(|(at, start)| {
-        vec![format!("{}:{}", at.topic, at.partition), format!("read from offset {}", start.offset)]
+        vec![
+            format!("{}:{}", at.topic, at.partition),
+            format!("read from offset {}", start.offset),
+        ]
     });
     output::table(&["TOPIC", "CHANGE"], &Vec::from_iter(deleted.chain(moved)));
     if execute {
-        return reset.apply(&client).await.map_err(|error| error.to_string());
+        return reset
+            .apply(&client)
+            .await
+            .map_err(|error| error.to_string());
     }
+
     output::problem("nothing was changed: use --execute to reset the application");
     Ok(())
 }

@@ -55,7 +55,11 @@ enum Action {
         /// The topic
         name: String,
         /// A setting to change; may be given several times
-        #[arg(long = "set", value_name = "KEY=VALUE", required_unless_present = "unset")]
+        #[arg(
+            long = "set",
+            value_name = "KEY=VALUE",
+            required_unless_present = "unset"
+        )]
         settings: Vec<String>,
         /// A setting to reset to the brokers' value; may be given several times
         #[arg(long, value_name = "KEY")]
@@ -64,7 +68,9 @@ enum Action {
         bootstrap: Bootstrap,
     },
     /// Show a topic's own settings, or all of them
-    #[command(after_help = "Examples:\n  milena topic settings orders\n  milena topic settings orders --all")]
+    #[command(
+        after_help = "Examples:\n  milena topic settings orders\n  milena topic settings orders --all"
+    )]
     Settings {
         /// The topic
         name: String,
@@ -106,7 +112,12 @@ enum Action {
         /// The topic
         name: String,
         /// The brokers for the partitions; the preferred leaders are spread over them
-        #[arg(long, value_name = "BROKERS", value_delimiter = ',', required_unless_present = "cancel")]
+        #[arg(
+            long,
+            value_name = "BROKERS",
+            value_delimiter = ',',
+            required_unless_present = "cancel"
+        )]
         to: Vec<i32>,
         /// Move only this partition
         #[arg(long)]
@@ -128,7 +139,9 @@ enum Action {
         bootstrap: Bootstrap,
     },
     /// Make the preferred replica of each partition its leader
-    #[command(after_help = "Examples:\n  milena topic elect\n  milena topic elect orders --unclean")]
+    #[command(
+        after_help = "Examples:\n  milena topic elect\n  milena topic elect orders --unclean"
+    )]
     Elect {
         /// The topic; all topics by default
         name: Option<String>,
@@ -144,31 +157,68 @@ enum Action {
 pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
     let runtime = &host.runtime();
     match topic.action {
-        Action::Create { name, partitions, replication_factor, settings, bootstrap } => {
+        Action::Create {
+            name,
+            partitions,
+            replication_factor,
+            settings,
+            bootstrap,
+        } => {
             let mut topic = NewTopic::new(&name, partitions, replication_factor);
             topic.configs = settings::pairs(&settings)?;
             create(&bootstrap.client(runtime).await?, topic).await
         }
         Action::Delete { names, bootstrap } => {
-            let names: Result<Vec<TopicName>, _> = names.iter().map(|name| TopicName::new(name)).collect();
+            let names: Result<Vec<TopicName>, _> =
+                names.iter().map(|name| TopicName::new(name)).collect();
             let names = names.map_err(|error| error.to_string())?;
             delete(&bootstrap.client(runtime).await?, &names).await
         }
-        Action::Alter { name, settings, unset, bootstrap } => {
-            settings::alter(&bootstrap.client(runtime).await?, Configured::Topic(&name), &settings, unset)
-                .await
+        Action::Alter {
+            name,
+            settings,
+            unset,
+            bootstrap,
+        } => {
+            settings::alter(
+                &bootstrap.client(runtime).await?,
+                Configured::Topic(&name),
+                &settings,
+                unset,
+            )
+            .await
         }
-        Action::Settings { name, all, json, bootstrap } => {
-            settings::show(&bootstrap.client(runtime).await?, Configured::Topic(&name), all, json).await
+        Action::Settings {
+            name,
+            all,
+            json,
+            bootstrap,
+        } => {
+            settings::show(
+                &bootstrap.client(runtime).await?,
+                Configured::Topic(&name),
+                all,
+                json,
+            )
+            .await
         }
         Action::List { json, bootstrap } => {
-            let cluster =
-                bootstrap.client(runtime).await?.list_topics().await.map_err(|error| error.to_string())?;
+            let cluster = bootstrap
+                .client(runtime)
+                .await?
+                .list_topics()
+                .await
+                .map_err(|error| error.to_string())?;
             list(&cluster, json);
             Ok(())
         }
-        Action::Describe { names, json, bootstrap } => {
-            let names: Result<Vec<TopicName>, _> = names.iter().map(|name| TopicName::new(name)).collect();
+        Action::Describe {
+            names,
+            json,
+            bootstrap,
+        } => {
+            let names: Result<Vec<TopicName>, _> =
+                names.iter().map(|name| TopicName::new(name)).collect();
             let names = names.map_err(|error| error.to_string())?;
             let cluster = bootstrap
                 .client(runtime)
@@ -179,48 +229,86 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             describe(&cluster, &names, json);
             Ok(())
         }
-        Action::Reassign { name, to, partition, cancel, pace, bootstrap } => {
+        Action::Reassign {
+            name,
+            to,
+            partition,
+            cancel,
+            pace,
+            bootstrap,
+        } => {
             let brokers = (!cancel).then_some(to.as_slice());
-            moves::send((host, &bootstrap.client(runtime).await?), &name, partition, brokers, pace).await
+            moves::send(
+                (host, &bootstrap.client(runtime).await?),
+                &name,
+                partition,
+                brokers,
+                pace,
+            )
+            .await
         }
-        Action::Moves { json, bootstrap } => moves::list(&bootstrap.client(runtime).await?, json).await,
-        Action::Elect { name, unclean, bootstrap } => {
-            moves::elect(&bootstrap.client(runtime).await?, name.as_deref(), unclean).await
+        Action::Moves { json, bootstrap } => {
+            moves::list(&bootstrap.client(runtime).await?, json).await
         }
+        Action::Elect {
+            name,
+            unclean,
+            bootstrap,
+        } => moves::elect(&bootstrap.client(runtime).await?, name.as_deref(), unclean).await,
     }
 }
 
 async fn create(client: &Client, topic: NewTopic) -> Result<(), Problem> {
-    for created in client.create_topics(&[topic]).await.map_err(|error| error.to_string())? {
+    for created in client
+        .create_topics(&[topic])
+        .await
+        .map_err(|error| error.to_string())?
+    {
         match created.result {
             Ok(id) => output::line(format_args!("created {} with id {id}", created.name)),
             Err(error) => return Err(format!("{}: {error}", created.name)),
         };
     }
+
     Ok(())
 }
 
 async fn delete(client: &Client, names: &[TopicName]) -> Result<(), Problem> {
     let mut first = Ok(());
-    for deleted in client.delete_topics(names).await.map_err(|error| error.to_string())? {
+    for deleted in client
+        .delete_topics(names)
+        .await
+        .map_err(|error| error.to_string())?
+    {
         match deleted.result {
             Ok(()) => drop(output::line(format_args!("deleted {}", deleted.name))),
             Err(error) => first = first.and(Err(format!("{}: {error}", deleted.name))),
         }
     }
+
     first
 }
 
 fn list(cluster: &Cluster, json: bool) {
     if json {
-        let topics = cluster.topics.iter().map(|(name, topic)| summary(name, topic));
+        let topics = cluster
+            .topics
+            .iter()
+            .map(|(name, topic)| summary(name, topic));
         output::line(Value::Array(topics.collect()));
         return;
     }
+
     let rows: Vec<Vec<String>> = cluster
         .topics
         .iter()
-        .map(|(name, topic)| vec![name.to_string(), topic.partitions.len().to_string(), topic.id.to_string()])
+        .map(|(name, topic)| {
+            vec![
+                name.to_string(),
+                topic.partitions.len().to_string(),
+                topic.id.to_string(),
+            ]
+        })
         .collect();
     output::table(&["TOPIC", "PARTITIONS", "ID"], &rows);
 }
@@ -230,18 +318,27 @@ fn summary(name: &TopicName, topic: &TopicInfo) -> Value {
 }
 
 fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
-    let topics = names.iter().filter_map(|name| Some((name, cluster.topics.get(name)?)));
+    let topics = names
+        .iter()
+        .filter_map(|name| Some((name, cluster.topics.get(name)?)));
     if json {
-        output::line(Value::Array(topics.map(|(name, topic)| details(name, topic)).collect()));
+        output::line(Value::Array(
+            topics.map(|(name, topic)| details(name, topic)).collect(),
+        ));
         return;
     }
+
     let mut rows = Vec::new();
     for (name, topic) in topics {
         for (index, partition) in &topic.partitions {
             rows.push(vec![
                 name.to_string(),
                 index.to_string(),
-                if partition.leader.get() < 0 { "none".to_owned() } else { partition.leader.to_string() },
+                if partition.leader.get() < 0 {
+                    "none".to_owned()
+                } else {
+                    partition.leader.to_string()
+                },
                 partition.leader_epoch.to_string(),
                 ids(&partition.replicas),
                 ids(&partition.isr),
@@ -249,7 +346,19 @@ fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
             ]);
         }
     }
-    output::table(&["TOPIC", "PARTITION", "LEADER", "EPOCH", "REPLICAS", "IN SYNC", "ID"], &rows);
+
+    output::table(
+        &[
+            "TOPIC",
+            "PARTITION",
+            "LEADER",
+            "EPOCH",
+            "REPLICAS",
+            "IN SYNC",
+            "ID",
+        ],
+        &rows,
+    );
 }
 
 fn details(name: &TopicName, topic: &TopicInfo) -> Value {
@@ -266,5 +375,9 @@ fn details(name: &TopicName, topic: &TopicInfo) -> Value {
 }
 
 fn ids(nodes: &[NodeId]) -> String {
-    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(",")
+    nodes
+        .iter()
+        .map(NodeId::to_string)
+        .collect::<Vec<_>>()
+        .join(",")
 }

@@ -35,7 +35,9 @@ struct Common {
 #[derive(Subcommand)]
 enum Action {
     /// List transactional ids
-    #[command(after_help = "Examples:\n  milena txn list\n  milena txn list --state ongoing --older-than 5m")]
+    #[command(
+        after_help = "Examples:\n  milena txn list\n  milena txn list --state ongoing --older-than 5m"
+    )]
     List {
         /// Only ids in these states, separated by commas: empty, ongoing, preparecommit, completeabort, …
         #[arg(long, value_name = "STATES", value_delimiter = ',')]
@@ -97,12 +99,28 @@ pub async fn run(runtime: &Runtime, txn: Txn) -> Result<(), Problem> {
     | Action::Describe { common, .. }
     | Action::Abort { common, .. }
     | Action::FindHanging { common, .. }) = &txn.action;
-    let (client, json) = (&common.bootstrap.client(runtime).await?, common.json);
+    let client = &common.bootstrap.client(runtime).await?;
+    let json = common.json;
+
     match txn.action {
-        Action::List { state, older_than, matching, .. } => {
+        Action::List {
+            state,
+            older_than,
+            matching,
+            ..
+        } => {
             let mut filter = TransactionFilter::default();
-            (filter.states, filter.older_than, filter.pattern) = (state, older_than, matching);
-            print_list(&client.list_transactions(&filter).await.map_err(|error| error.to_string())?, json);
+            filter.states = state;
+            filter.older_than = older_than;
+            filter.pattern = matching;
+
+            print_list(
+                &client
+                    .list_transactions(&filter)
+                    .await
+                    .map_err(|error| error.to_string())?,
+                json,
+            );
         }
         Action::Describe { ids, .. } => {
             let mut all = Vec::new();
@@ -111,37 +129,62 @@ pub async fn run(runtime: &Runtime, txn: Txn) -> Result<(), Problem> {
             }
             print_descriptions(&all, json);
         }
-        Action::Abort { topic: Some(topic), start_offset: Some(start), .. } => {
+        Action::Abort {
+            topic: Some(topic),
+            start_offset: Some(start),
+            ..
+        } => {
             abort_hanging(client, topic, Offset(start), json).await?;
         }
         Action::Abort { id, .. } => abort(client, &id.unwrap_or_default(), json).await?,
-        Action::FindHanging { topic, older_than, .. } => {
-            print_hanging(&find_hanging(client, &topic, older_than.unwrap_or_default()).await?, json);
+        Action::FindHanging {
+            topic, older_than, ..
+        } => {
+            print_hanging(
+                &find_hanging(client, &topic, older_than.unwrap_or_default()).await?,
+                json,
+            );
         }
     }
+
     Ok(())
 }
 
 async fn describe(client: &Client, id: &str) -> Result<TransactionDescription, Problem> {
-    client.describe_transaction(id).await.map_err(|error| match error.code() {
-        Some(ErrorCode::TransactionalIdNotFound) => format!("there is no transactional id {id:?}"),
-        _ => error.to_string(),
-    })
+    client
+        .describe_transaction(id)
+        .await
+        .map_err(|error| match error.code() {
+            Some(ErrorCode::TransactionalIdNotFound) => {
+                format!("there is no transactional id {id:?}")
+            }
+            _ => error.to_string(),
+        })
 }
 
 async fn abort(client: &Client, id: &str, json: bool) -> Result<(), Problem> {
     let open = describe(client, id).await?;
     if open.state != TransactionState::Ongoing {
-        return Err(format!("{id:?} has no open transaction: its state is {}", open.state));
+        return Err(format!(
+            "{id:?} has no open transaction: its state is {}",
+            open.state
+        ));
     }
-    client.fence_producer(id).await.map_err(|error| error.to_string())?;
-    match json {
-        true => output::line(json!({ "transactional_id": id, "producer_id": open.producer_id.get() })),
+
+    client
+        .fence_producer(id)
+        .await
+        .map_err(|error| error.to_string())?;
+
+    if json {
+        output::line(json!({ "transactional_id": id, "producer_id": open.producer_id.get() }))
+    } else {
         // the producer may have committed in the meantime
-        false => {
-            output::line(format!("fenced the producer of {id:?}, and aborted what it had not committed"))
-        }
+        output::line(format!(
+            "fenced the producer of {id:?}, and aborted what it had not committed"
+        ))
     };
+
     Ok(())
 }
 
@@ -152,25 +195,40 @@ async fn find_hanging(
 ) -> Result<Vec<HangingTransaction>, Problem> {
     let mut partitions = scope::partitions(client, scopes).await?;
     if scopes.is_empty() {
-        for (topic, info) in client.list_topics().await.map_err(|error| error.to_string())?.topics {
-            partitions.extend(
-                info.partitions
-                    .into_keys()
-                    .map(|partition| TopicPartition { topic: topic.clone(), partition }),
-            );
+        for (topic, info) in client
+            .list_topics()
+            .await
+            .map_err(|error| error.to_string())?
+            .topics
+        {
+            partitions.extend(info.partitions.into_keys().map(|partition| TopicPartition {
+                topic: topic.clone(),
+                partition,
+            }));
         }
     }
-    client.find_hanging_transactions(&partitions, older_than).await.map_err(|error| error.to_string())
+
+    client
+        .find_hanging_transactions(&partitions, older_than)
+        .await
+        .map_err(|error| error.to_string())
 }
 
-async fn abort_hanging(client: &Client, scope: Scope, start: Offset, json: bool) -> Result<(), Problem> {
+async fn abort_hanging(
+    client: &Client,
+    scope: Scope,
+    start: Offset,
+    json: bool,
+) -> Result<(), Problem> {
     let scopes = [scope];
     let partitions = scope::partitions(client, &scopes).await?;
     let shown = scope::show(&partitions);
     if partitions.len() != 1 {
         return Err(format!("--topic must name one partition, not {shown}"));
     }
+
     let all = find_hanging(client, &scopes, Duration::ZERO).await?;
+
     // a marker in one partition would tear a transaction that its producer commits later
     let hanging = all.iter().find(|hanging| hanging.start == start).ok_or_else(|| {
         format!(
@@ -178,11 +236,19 @@ async fn abort_hanging(client: &Client, scope: Scope, start: Offset, json: bool)
              knows, give its transactional id"
         )
     })?;
-    client.abort_hanging_transaction(hanging).await.map_err(|error| error.to_string())?;
-    match json {
-        true => output::line(hanging_json(hanging)),
-        false => output::line(format!("aborted the transaction at offset {start} of {shown}")),
+    client
+        .abort_hanging_transaction(hanging)
+        .await
+        .map_err(|error| error.to_string())?;
+
+    if json {
+        output::line(hanging_json(hanging))
+    } else {
+        output::line(format!(
+            "aborted the transaction at offset {start} of {shown}"
+        ))
     };
+
     Ok(())
 }
 
@@ -195,15 +261,27 @@ fn print_list(all: &[TransactionListing], json: bool) {
             "coordinator": one.coordinator.get(),
         })
     };
+
     let row = |one: &TransactionListing| {
-        vec![one.id.clone(), one.state.to_string(), one.producer_id.to_string(), one.coordinator.to_string()]
+        vec![
+            one.id.clone(),
+            one.state.to_string(),
+            one.producer_id.to_string(),
+            one.coordinator.to_string(),
+        ]
     };
-    print(all, json, object, &["ID", "STATE", "PRODUCER", "COORDINATOR"], row);
+
+    print(
+        all,
+        json,
+        object,
+        &["ID", "STATE", "PRODUCER", "COORDINATOR"],
+        row,
+    );
 }
 
 fn print_descriptions(all: &[TransactionDescription], json: bool) {
-    let partition =
-        |at: &TopicPartition| json!({ "topic": at.topic.as_str(), "partition": at.partition.get() });
+    let partition = |at: &TopicPartition| json!({ "topic": at.topic.as_str(), "partition": at.partition.get() });
     let object = |one: &TransactionDescription| {
         json!({
             "transactional_id": one.id,
@@ -216,6 +294,7 @@ fn print_descriptions(all: &[TransactionDescription], json: bool) {
             "partitions": one.partitions.iter().map(partition).collect::<Vec<_>>(),
         })
     };
+
     let row = |one: &TransactionDescription| {
         vec![
             one.id.clone(),
@@ -228,16 +307,33 @@ fn print_descriptions(all: &[TransactionDescription], json: bool) {
             scope::show(&one.partitions),
         ]
     };
+
     print(
         all,
         json,
         object,
-        &["ID", "STATE", "PRODUCER", "EPOCH", "COORDINATOR", "TIMEOUT", "STARTED", "PARTITIONS"],
+        &[
+            "ID",
+            "STATE",
+            "PRODUCER",
+            "EPOCH",
+            "COORDINATOR",
+            "TIMEOUT",
+            "STARTED",
+            "PARTITIONS",
+        ],
         row,
     );
 }
 
-fn hanging_json(HangingTransaction { partition, start, producer, .. }: &HangingTransaction) -> Value {
+fn hanging_json(
+    HangingTransaction {
+        partition,
+        start,
+        producer,
+        ..
+    }: &HangingTransaction,
+) -> Value {
     json!({
         "topic": partition.topic.as_str(),
         "partition": partition.partition.get(),
@@ -249,11 +345,36 @@ fn hanging_json(HangingTransaction { partition, start, producer, .. }: &HangingT
 }
 
 fn print_hanging(all: &[HangingTransaction], json: bool) {
-    let row = |HangingTransaction { partition, start, producer, .. }: &HangingTransaction| {
-        let (id, epoch) = (producer.id.to_string(), producer.epoch.to_string());
-        vec![scope::show([partition]), start.to_string(), id, epoch, show_time(producer.last_timestamp)]
+    let row = |HangingTransaction {
+                   partition,
+                   start,
+                   producer,
+                   ..
+               }: &HangingTransaction| {
+        let id = producer.id.to_string();
+        let epoch = producer.epoch.to_string();
+        vec![
+            scope::show([partition]),
+            start.to_string(),
+            id,
+            epoch,
+            show_time(producer.last_timestamp),
+        ]
     };
-    print(all, json, hanging_json, &["PARTITION", "START-OFFSET", "PRODUCER", "EPOCH", "LAST-RECORD"], row);
+
+    print(
+        all,
+        json,
+        hanging_json,
+        &[
+            "PARTITION",
+            "START-OFFSET",
+            "PRODUCER",
+            "EPOCH",
+            "LAST-RECORD",
+        ],
+        row,
+    );
 }
 
 fn print<T>(
@@ -263,8 +384,9 @@ fn print<T>(
     heading: &[&str],
     row: impl Fn(&T) -> Vec<String>,
 ) {
-    match json {
-        true => output::json_array(all.iter().map(object)),
-        false => output::table(heading, &all.iter().map(row).collect::<Vec<_>>()),
+    if json {
+        output::json_array(all.iter().map(object))
+    } else {
+        output::table(heading, &all.iter().map(row).collect::<Vec<_>>())
     };
 }

@@ -63,11 +63,13 @@ enum Action {
 }
 
 fn parse_mechanism(text: &str) -> Result<ScramMechanism, &'static str> {
-    ScramMechanism::from_name(&text.to_ascii_uppercase()).ok_or("expected SCRAM-SHA-256 or SCRAM-SHA-512")
+    ScramMechanism::from_name(&text.to_ascii_uppercase())
+        .ok_or("expected SCRAM-SHA-256 or SCRAM-SHA-512")
 }
 
 fn parse_iterations(text: &str) -> Result<i32, String> {
-    let (min, max) = (ScramMechanism::MIN_ITERATIONS, ScramMechanism::MAX_ITERATIONS);
+    let min = ScramMechanism::MIN_ITERATIONS;
+    let max = ScramMechanism::MAX_ITERATIONS;
     text.parse()
         .ok()
         .filter(|it| (min..=max).contains(it))
@@ -77,19 +79,38 @@ fn parse_iterations(text: &str) -> Result<i32, String> {
 /// Runs the action.
 pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
     match user.action {
-        Action::Create { name, password_file, mechanism, iterations, replace, bootstrap } => {
+        Action::Create {
+            name,
+            password_file,
+            mechanism,
+            iterations,
+            replace,
+            bootstrap,
+        } => {
             if name.starts_with("User:") {
-                return Err("leave out User: here; only ACLs have it in front of the name".to_owned());
+                return Err(
+                    "leave out User: here; only ACLs have it in front of the name".to_owned(),
+                );
             }
+
             let client = bootstrap.client(runtime).await?;
-            let old = client.scram_users().await.map_err(|error| error.to_string())?.remove(&name);
+            let old = client
+                .scram_users()
+                .await
+                .map_err(|error| error.to_string())?
+                .remove(&name);
             if old.is_some() && !replace {
-                return Err(format!("user {name} exists; use --replace to give it a new password"));
+                return Err(format!(
+                    "user {name} exists; use --replace to give it a new password"
+                ));
             }
+
             let password = password::new(password_file.as_deref())?;
             for one in ScramMechanism::ALL {
                 let changed = if mechanism.is_none_or(|wanted| wanted == one) {
-                    client.set_scram_password(&name, one, &password, iterations).await
+                    client
+                        .set_scram_password(&name, one, &password, iterations)
+                        .await
                 } else if old.as_ref().is_some_and(|old| old.contains_key(&one)) {
                     // the old password must stop working
                     client.delete_scram_password(&name, one).await
@@ -98,17 +119,28 @@ pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
                 };
                 changed.map_err(|error| error.to_string())?;
             }
-            let done = if old.is_some() { "replaced the password of" } else { "created" };
+
+            let done = if old.is_some() {
+                "replaced the password of"
+            } else {
+                "created"
+            };
             output::line(format_args!("{done} user {}", output::printable(&name)));
             Ok(())
         }
         Action::List { json, bootstrap } => list(&bootstrap.client(runtime).await?, json).await,
-        Action::Delete { names, bootstrap } => delete(&bootstrap.client(runtime).await?, &names).await,
+        Action::Delete { names, bootstrap } => {
+            delete(&bootstrap.client(runtime).await?, &names).await
+        }
     }
 }
 
 async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
-    let users = client.scram_users().await.map_err(|error| error.to_string())?;
+    let users = client
+        .scram_users()
+        .await
+        .map_err(|error| error.to_string())?;
+
     if as_json {
         let credential = |(mechanism, iterations): (&ScramMechanism, &i32)| json!({ "mechanism": mechanism.name(), "iterations": iterations });
         output::json_array(users.iter().map(|(name, user)| {
@@ -116,24 +148,39 @@ async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
         }));
         return Ok(());
     }
+
     let row = |(name, user): (&String, &ScramUser)| {
-        vec![name.clone(), Vec::from_iter(user.keys().map(|mechanism| mechanism.name())).join(", ")]
+        vec![
+            name.clone(),
+            Vec::from_iter(user.keys().map(|mechanism| mechanism.name())).join(", "),
+        ]
     };
-    output::table(&["USER", "MECHANISMS"], &Vec::from_iter(users.iter().map(row)));
+    output::table(
+        &["USER", "MECHANISMS"],
+        &Vec::from_iter(users.iter().map(row)),
+    );
     Ok(())
 }
 
 /// Deletes nothing if one of the users does not exist.
 async fn delete(client: &Client, names: &[String]) -> Result<(), Problem> {
-    let users = client.scram_users().await.map_err(|error| error.to_string())?;
+    let users = client
+        .scram_users()
+        .await
+        .map_err(|error| error.to_string())?;
     if let Some(unknown) = names.iter().find(|name| !users.contains_key(*name)) {
         return Err(format!("there is no SCRAM user {unknown}"));
     }
+
     for (name, user) in users.iter().filter(|(name, _)| names.contains(name)) {
         for mechanism in user.keys() {
-            client.delete_scram_password(name, *mechanism).await.map_err(|error| error.to_string())?;
+            client
+                .delete_scram_password(name, *mechanism)
+                .await
+                .map_err(|error| error.to_string())?;
         }
         output::line(format_args!("deleted user {}", output::printable(name)));
     }
+
     Ok(())
 }

@@ -15,8 +15,10 @@ use crate::{Problem, output};
 const VARIABLE: &str = "MILENA_COMMAND_CONFIG";
 const JAAS: &str = "sasl.jaas.config";
 /// librdkafka's keys that have another name in Java.
-const RENAMED: [(&str, &str); 2] =
-    [("sasl.mechanisms", "sasl.mechanism"), ("ssl.ca.location", "ssl.truststore.location")];
+const RENAMED: [(&str, &str); 2] = [
+    ("sasl.mechanisms", "sasl.mechanism"),
+    ("ssl.ca.location", "ssl.truststore.location"),
+];
 
 /// The option that names the file.
 #[derive(Args, Clone)]
@@ -41,12 +43,18 @@ impl CommandConfig {
             .command_config
             .clone()
             .or_else(|| LocalSources.variable(VARIABLE).filter(|it| !it.is_empty()));
-        let Some(name) = name else { return Ok(ClientFile::default()) };
+        let Some(name) = name else {
+            return Ok(ClientFile::default());
+        };
+
         let bytes = sources::read(&name).map_err(|error| format!("{name}: {error}"))?;
-        let settings = read_properties(&bytes, &name).and_then(|all| resolve_providers(all, &LocalSources));
+        let settings =
+            read_properties(&bytes, &name).and_then(|all| resolve_providers(all, &LocalSources));
         let settings = settings.map_err(|error| error.to_string())?;
-        let mut file =
-            ClientFile { name, values: settings.into_iter().map(|it| (it.key, it.value)).collect() };
+        let mut file = ClientFile {
+            name,
+            values: settings.into_iter().map(|it| (it.key, it.value)).collect(),
+        };
         file.translate()?;
         file.add_jaas_file()?;
         Ok(file)
@@ -61,7 +69,10 @@ impl ClientFile {
 
     /// The value of `key`, unless it is empty.
     pub fn get(&self, key: &str) -> Option<&str> {
-        self.values.get(key).map(|value| value.trim()).filter(|value| !value.is_empty())
+        self.values
+            .get(key)
+            .map(|value| value.trim())
+            .filter(|value| !value.is_empty())
     }
 
     /// Accepts the files of kcat and other clients on librdkafka too.
@@ -71,28 +82,35 @@ impl ClientFile {
                 self.values.entry(ours.to_owned()).or_insert(value);
             }
         }
-        if let Some(key) =
-            ["ssl.certificate.location", "ssl.key.location"].iter().find(|key| self.get(key).is_some())
+
+        if let Some(key) = ["ssl.certificate.location", "ssl.key.location"]
+            .iter()
+            .find(|key| self.get(key).is_some())
         {
             return Err(self.problem(format!(
                 "{key} is not supported: put the key and its certificates in one PEM file, and name it in \
                  ssl.keystore.location"
             )));
         }
+
         Ok(())
     }
 
     /// As in Kafka's tools, a SASL client without a login of its own takes that of the JAAS file in `KAFKA_OPTS`.
     fn add_jaas_file(&mut self) -> Result<(), Problem> {
-        let uses_sasl =
-            self.get("security.protocol").is_some_and(|it| it.to_ascii_uppercase().starts_with("SASL"));
+        let uses_sasl = self
+            .get("security.protocol")
+            .is_some_and(|it| it.to_ascii_uppercase().starts_with("SASL"));
         if !uses_sasl || self.get(JAAS).or(self.get("sasl.username")).is_some() {
             return Ok(());
         }
+
         let options = LocalSources.variable("KAFKA_OPTS").unwrap_or_default();
         if let Some(path) = jaas_file_in(&options) {
-            let bytes = sources::read(path).map_err(|error| format!("the JAAS file {path}: {error}"))?;
-            let text = text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
+            let bytes =
+                sources::read(path).map_err(|error| format!("the JAAS file {path}: {error}"))?;
+            let text =
+                text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
             if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder(None)) {
                 output::problem(format!(
                     "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's system \
@@ -101,26 +119,39 @@ impl ClientFile {
             }
             self.values.insert(JAAS.to_owned(), text);
         }
+
         Ok(())
     }
 
     /// `security.protocol`, `ssl.*` and `sasl.*`. It warns of such keys that Kafka does not have.
     pub fn security(&self) -> SecuritySettings {
         let settings: SecuritySettings = self.values.iter().collect();
+
         // a line that lost its start is taken for a key, so only names are shown
-        let is_name = |key: &str| key.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'.');
-        for key in
-            settings.properties().keys().filter(|key| is_name(key) && SecuritySettings::is_misspelt(key))
+        let is_name = |key: &str| {
+            key.bytes()
+                .all(|byte| byte.is_ascii_lowercase() || byte == b'.')
+        };
+
+        for key in settings
+            .properties()
+            .keys()
+            .filter(|key| is_name(key) && SecuritySettings::is_misspelt(key))
         {
-            output::problem(self.problem(format!("`{key}` is not a key of Kafka's clients, and is ignored")));
+            output::problem(self.problem(format!(
+                "`{key}` is not a key of Kafka's clients, and is ignored"
+            )));
         }
+
         settings
     }
 
     /// `given` if it is not empty, otherwise `bootstrap.servers`, which may be empty too.
     pub fn bootstrap(&self, given: &[HostPort]) -> Result<Vec<HostPort>, Problem> {
         match self.get("bootstrap.servers").filter(|_| given.is_empty()) {
-            Some(text) => brokers(text).map_err(|error| self.problem(format!("bootstrap.servers: {error}"))),
+            Some(text) => {
+                brokers(text).map_err(|error| self.problem(format!("bootstrap.servers: {error}")))
+            }
             None => Ok(given.to_vec()),
         }
     }
@@ -132,23 +163,41 @@ impl ClientFile {
             ("default.api.timeout.ms", &mut config.api_timeout),
         ] {
             if let Some(text) = self.get(key) {
-                let millis: u32 =
-                    text.parse().map_err(|_| self.problem(format!("{key} must be a number")))?;
+                let millis: u32 = text
+                    .parse()
+                    .map_err(|_| self.problem(format!("{key} must be a number")))?;
                 *value = Duration::from_millis(millis.into());
             }
         }
-        config.client_id = self.get("client.id").map_or(config.client_id, str::to_owned);
+
+        config.client_id = self
+            .get("client.id")
+            .map_or(config.client_id, str::to_owned);
         Ok(config)
     }
 }
 
 /// The addresses in a value of `bootstrap.servers`. As in Kafka's clients, a protocol in front of one is ignored.
 pub fn brokers(text: &str) -> Result<Vec<HostPort>, Problem> {
-    let parse = |text: &str| text.split_once("://").map_or(text, |(_, address)| address).parse::<HostPort>();
-    text.split(',').map(parse).collect::<Result<_, _>>().map_err(|error| error.to_string())
+    let parse = |text: &str| {
+        text.split_once("://")
+            .map_or(text, |(_, address)| address)
+            .parse::<HostPort>()
+    };
+    text.split(',')
+        .map(parse)
+        .collect::<Result<_, _>>()
+        .map_err(|error| error.to_string())
 }
 
 /// `bootstrap`, or if that is empty the broker that `milena serve` starts by default.
 pub fn or_local(bootstrap: Vec<HostPort>) -> Vec<HostPort> {
-    if bootstrap.is_empty() { vec![HostPort { host: "127.0.0.1".to_owned(), port: 9092 }] } else { bootstrap }
+    if bootstrap.is_empty() {
+        vec![HostPort {
+            host: "127.0.0.1".to_owned(),
+            port: 9092,
+        }]
+    } else {
+        bootstrap
+    }
 }

@@ -3,8 +3,8 @@
 
 use clap::Args;
 use milena_config::{
-    FirstStart, NodeSettings, Origin, ServerConfig, Setting, directories_of, parse_set, read_properties,
-    resolve_providers,
+    FirstStart, NodeSettings, Origin, ServerConfig, Setting, directories_of, parse_set,
+    read_properties, resolve_providers,
 };
 
 use super::sources::{self, LocalSources};
@@ -43,23 +43,35 @@ impl Configuration {
             }
             None => Vec::new(),
         };
+
         let flags = self.flags(flags)?;
         let without = [file.clone(), flags.clone()].concat();
         let from_all = NodeSettings::new(file, sources::variables(), flags, &LocalSources);
-        let NodeSettings { settings, warnings: of_variables, first_start } =
-            from_all.map_err(|error| error.to_string())?;
-        if settings.iter().any(|setting| setting.told_of_variable().is_some()) {
-            let without = resolve_providers(without, &LocalSources).map_err(|error| error.to_string())?;
+        let NodeSettings {
+            settings,
+            warnings: of_variables,
+            first_start,
+        } = from_all.map_err(|error| error.to_string())?;
+
+        if settings
+            .iter()
+            .any(|setting| setting.told_of_variable().is_some())
+        {
+            let without =
+                resolve_providers(without, &LocalSources).map_err(|error| error.to_string())?;
             keep_data(&without, &settings)?;
         }
+
         let told = told(&settings);
         let (node, warnings) = ServerConfig::new(settings).map_err(|error| error.to_string())?;
         for warning in warnings.iter().chain(&of_variables) {
             tracing::warn!("{warning}");
         }
+
         for line in told {
             output::line(format_args!("milena: {line}"));
         }
+
         Ok(Configured { node, first_start })
     }
 
@@ -79,16 +91,24 @@ impl Configuration {
 
 /// Messages about the environment variables that are not overridden by flags.
 fn told(settings: &[Setting]) -> Vec<String> {
-    let is_overridden =
-        |index: usize| settings[index + 1..].iter().any(|later| later.key == settings[index].key);
-    let set = settings.iter().enumerate().filter(|(index, _)| !is_overridden(*index));
-    set.filter_map(|(_, setting)| setting.told_of_variable()).collect()
+    let is_overridden = |index: usize| {
+        settings[index + 1..]
+            .iter()
+            .any(|later| later.key == settings[index].key)
+    };
+    let set = settings
+        .iter()
+        .enumerate()
+        .filter(|(index, _)| !is_overridden(*index));
+    set.filter_map(|(_, setting)| setting.told_of_variable())
+        .collect()
 }
 
 /// Fails if an environment variable would make the node use other directories than the one that already has
 /// its data. `without`: the settings without the environment.
 fn keep_data(without: &[Setting], settings: &[Setting]) -> Result<(), Problem> {
-    let (before, after) = (directories_of(without), directories_of(settings));
+    let before = directories_of(without);
+    let after = directories_of(settings);
     let place = |path: &String| sources::real_path(path);
     let all: Vec<_> = after.all.iter().map(place).collect();
     let is_left = |path: &&String| {
@@ -96,6 +116,7 @@ fn keep_data(without: &[Setting], settings: &[Setting]) -> Result<(), Problem> {
             || (**path == before.metadata && place(path) != place(&after.metadata));
         moved && sources::is_formatted(path)
     };
+
     match (before.all.iter().find(is_left), after.variable) {
         (Some(left), Some(variable)) => Err(format!(
             "{variable} would make this node use another directory than {left}, which has its data: unset the variable, or choose \

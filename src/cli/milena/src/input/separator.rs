@@ -19,7 +19,10 @@ impl Separator {
         if self.0.is_empty() {
             return None;
         }
-        let start = line.windows(self.0.len()).position(|window| window == self.0)?;
+
+        let start = line
+            .windows(self.0.len())
+            .position(|window| window == self.0)?;
         Some((&line[..start], &line[start + self.0.len()..]))
     }
 }
@@ -65,8 +68,13 @@ mod tests {
             (r"\x4", br"\x4"),
             ("→", "→".as_bytes()),
         ];
+
         for (text, expected) in cases {
-            assert_eq!(text.parse::<Separator>().unwrap().bytes(), expected, "{text}");
+            assert_eq!(
+                text.parse::<Separator>().unwrap().bytes(),
+                expected,
+                "{text}"
+            );
         }
     }
 }

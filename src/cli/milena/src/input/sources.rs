@@ -20,8 +20,10 @@ pub struct Recorded {
     pub variables: BTreeSet<String>,
 }
 
-static RECORDED: Mutex<Recorded> =
-    Mutex::new(Recorded { paths: BTreeSet::new(), variables: BTreeSet::new() });
+static RECORDED: Mutex<Recorded> = Mutex::new(Recorded {
+    paths: BTreeSet::new(),
+    variables: BTreeSet::new(),
+});
 
 fn lock() -> MutexGuard<'static, Recorded> {
     RECORDED.lock().unwrap_or_else(PoisonError::into_inner)
@@ -54,9 +56,11 @@ impl ConfigSources for LocalSources {
         if !Path::new(path).exists() {
             lock().paths.insert(path.to_owned());
         }
-        match Path::new(path).is_file() {
-            true => read(path).map(Some).map_err(|error| error.to_string()),
-            false => Ok(None),
+
+        if Path::new(path).is_file() {
+            read(path).map(Some).map_err(|error| error.to_string())
+        } else {
+            Ok(None)
         }
     }
 }
@@ -64,7 +68,9 @@ impl ConfigSources for LocalSources {
 /// All environment variables. Bytes that are not UTF-8 become replacement characters.
 pub fn variables() -> Vec<(String, String)> {
     let text = |bytes: std::ffi::OsString| bytes.to_string_lossy().into_owned();
-    std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect()
+    std::env::vars_os()
+        .map(|(name, value)| (text(name), text(value)))
+        .collect()
 }
 
 /// The bytes of a file of the configuration. Connectors are kept away from it.
@@ -80,5 +86,7 @@ pub fn is_formatted(path: &str) -> bool {
 
 /// `path` without symbolic links, if it exists.
 pub fn real_path(path: &str) -> PathBuf {
-    Path::new(path).canonicalize().unwrap_or_else(|_| path.into())
+    Path::new(path)
+        .canonicalize()
+        .unwrap_or_else(|_| path.into())
 }

@@ -18,10 +18,20 @@ pub fn parse_time(text: &str) -> Result<Timestamp, String> {
              1970"
         )
     };
+
     if let Some(milliseconds) = text.strip_prefix('@') {
-        return milliseconds.parse().ok().filter(|time| *time >= 0).map(Timestamp).ok_or_else(expected);
+        return milliseconds
+            .parse()
+            .ok()
+            .filter(|time| *time >= 0)
+            .map(Timestamp)
+            .ok_or_else(expected);
     }
-    read_time(text.trim()).filter(|time| *time >= 0).map(Timestamp).ok_or_else(expected)
+
+    read_time(text.trim())
+        .filter(|time| *time >= 0)
+        .map(Timestamp)
+        .ok_or_else(expected)
 }
 
 /// Unlike `iso::parse_timestamp`, it wants the day and the minutes, and takes `t`, `z` and a decimal comma.
@@ -49,16 +59,21 @@ fn split_zone(time: &str) -> Option<(&str, i64)> {
     if let Some(time) = time.strip_suffix(['Z', 'z']) {
         return Some((time.trim_end(), 0));
     }
-    let Some(at) = time.rfind(['+', '-']) else { return Some((time, 0)) };
+    let Some(at) = time.rfind(['+', '-']) else {
+        return Some((time, 0));
+    };
+
     let (time, zone) = time.split_at(at);
-    let (sign, zone) = (if zone.starts_with('-') { -1 } else { 1 }, &zone[1..]);
+    let sign = if zone.starts_with('-') { -1 } else { 1 };
+    let zone = &zone[1..];
     let (hours, minutes) = match zone.len() {
         2 => (zone, "00"),
         4 if zone.is_ascii() => zone.split_at(2),
         5 => zone.split_once(':')?,
         _ => return None,
     };
-    let offset = iso::parse_digits(hours, 2, 19)? * HOUR_MS + iso::parse_digits(minutes, 2, 60)? * MINUTE_MS;
+    let offset =
+        iso::parse_digits(hours, 2, 19)? * HOUR_MS + iso::parse_digits(minutes, 2, 60)? * MINUTE_MS;
     Some((time.trim_end(), sign * offset))
 }
 
@@ -69,18 +84,29 @@ pub fn show_time(Timestamp(time): Timestamp) -> String {
 
 /// Parses a duration: `P1DT2H30M` as Kafka's tools want it, or `1d2h30m`. Units are d, h, m, s and ms.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let expected = || format!("`{text}` is not a duration: expected for example 30m, 1d12h or PT1H30M");
+    let expected =
+        || format!("`{text}` is not a duration: expected for example 30m, 1d12h or PT1H30M");
     let lower = text.trim().to_ascii_lowercase();
+
     // in the ISO form, m before T would mean months
     let (days, rest) = match lower.strip_prefix('p') {
         Some(iso) => iso.split_once('t').unwrap_or((iso, "")),
         None => ("", lower.as_str()),
     };
-    let is_date =
-        days.is_empty() || days.strip_suffix('d').is_some_and(|days| !days.contains(char::is_alphabetic));
-    let milliseconds = add_up(days, DAY_MS + 1).zip(add_up(rest, DAY_MS + 1)).filter(|_| is_date);
-    let total = milliseconds.and_then(|(days, rest)| days.checked_add(rest)).filter(|total| *total > 0);
-    total.and_then(|total| u64::try_from(total).ok()).map(Duration::from_millis).ok_or_else(expected)
+    let is_date = days.is_empty()
+        || days
+            .strip_suffix('d')
+            .is_some_and(|days| !days.contains(char::is_alphabetic));
+    let milliseconds = add_up(days, DAY_MS + 1)
+        .zip(add_up(rest, DAY_MS + 1))
+        .filter(|_| is_date);
+    let total = milliseconds
+        .and_then(|(days, rest)| days.checked_add(rest))
+        .filter(|total| *total > 0);
+    total
+        .and_then(|total| u64::try_from(total).ok())
+        .map(Duration::from_millis)
+        .ok_or_else(expected)
 }
 
 /// The sum of numbers with units, which get smaller and smaller, below `limit` milliseconds.
@@ -88,9 +114,12 @@ fn add_up(text: &str, limit: i64) -> Option<i64> {
     if text.is_empty() {
         return Some(0);
     }
+
     let unit_at = text.find(|character: char| !character.is_ascii_digit())?;
     let (number, rest) = text.split_at(unit_at);
-    let unit_end = rest.find(|character: char| character.is_ascii_digit()).unwrap_or(rest.len());
+    let unit_end = rest
+        .find(|character: char| character.is_ascii_digit())
+        .unwrap_or(rest.len());
     let (unit, rest) = rest.split_at(unit_end);
     let unit = match unit {
         "d" => DAY_MS,
@@ -100,7 +129,12 @@ fn add_up(text: &str, limit: i64) -> Option<i64> {
         "ms" => 1,
         _ => return None,
     };
-    let part = number.parse::<i64>().ok()?.checked_mul(unit).filter(|_| unit < limit)?;
+
+    let part = number
+        .parse::<i64>()
+        .ok()?
+        .checked_mul(unit)
+        .filter(|_| unit < limit)?;
     part.checked_add(add_up(rest, unit)?)
 }
 
@@ -125,6 +159,7 @@ mod tests {
         ] {
             assert_eq!(parse_time(text), Ok(Timestamp(expected)), "{text}");
         }
+
         for bad in [
             "",
             "@",
@@ -153,9 +188,18 @@ mod tests {
     fn times_are_written_as_they_are_read() {
         for days in (0..400 * 366).step_by(13) {
             let time = Timestamp(days * DAY_MS + 12_345_678);
-            assert_eq!(parse_time(&show_time(time)), Ok(time), "{}", show_time(time));
+            assert_eq!(
+                parse_time(&show_time(time)),
+                Ok(time),
+                "{}",
+                show_time(time)
+            );
         }
-        assert_eq!(show_time(Timestamp(951_782_399_999)), "2000-02-28T23:59:59.999Z");
+
+        assert_eq!(
+            show_time(Timestamp(951_782_399_999)),
+            "2000-02-28T23:59:59.999Z"
+        );
     }
 
     #[test]
@@ -168,11 +212,28 @@ mod tests {
             ("1d2h", 93_600),
             ("2s", 2),
         ] {
-            assert_eq!(parse_duration(text), Ok(Duration::from_secs(seconds)), "{text}");
+            assert_eq!(
+                parse_duration(text),
+                Ok(Duration::from_secs(seconds)),
+                "{text}"
+            );
         }
-        for bad in
-            ["", "P", "P1M", "PT", "5", "h", "1h1h", "1m1h", "-1h", "0s", "1w", "99999999999999999d", "1é"]
-        {
+
+        for bad in [
+            "",
+            "P",
+            "P1M",
+            "PT",
+            "5",
+            "h",
+            "1h1h",
+            "1m1h",
+            "-1h",
+            "0s",
+            "1w",
+            "99999999999999999d",
+            "1é",
+        ] {
             assert!(parse_duration(bad).is_err(), "{bad}");
         }
     }

@@ -16,7 +16,9 @@ use crate::Problem;
 pub fn is_key(command: &str, name: &str) -> bool {
     let own = format!("milena.{}.", command.trim_end_matches("-server"));
     broker_key(name).is_some()
-        && ["http.", "milena.http.", "milena.audit.", &own].iter().any(|start| name.starts_with(start))
+        && ["http.", "milena.http.", "milena.audit.", &own]
+            .iter()
+            .any(|start| name.starts_with(start))
 }
 
 /// What a child learns from its parent.
@@ -33,16 +35,26 @@ pub struct Parent {
 /// Reads what the parent sends, and ends the process when the parent has ended.
 pub fn attach_to_parent() -> Result<Parent, Problem> {
     const SILENT: &str = "the parent process sent no settings";
-    let line = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+
+    let line = io::stdin()
+        .lines()
+        .next()
+        .and_then(Result::ok)
+        .unwrap_or_default();
     let told: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         std::process::exit(0);
     });
+
     let settings = Settings::from(node_login::settings(&told["settings"]).ok_or(SILENT)?);
-    let login = told.get("node").map(|node| NodeLogin::from_json(node).ok_or(SILENT)).transpose()?;
+    let login = told
+        .get("node")
+        .map(|node| NodeLogin::from_json(node).ok_or(SILENT))
+        .transpose()?;
     let (settings, _) = settings.map_err(|error| error.to_string())?;
     crate::logging::audit_to(settings.get("milena.audit.log"))?;
+
     #[cfg(feature = "connect")]
     let own_secrets: Option<OwnSecrets> =
         serde_json::from_value(told["own_secrets"].clone()).map_err(|_| SILENT)?;

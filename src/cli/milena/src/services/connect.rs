@@ -48,7 +48,9 @@ pub struct RunConnect {
 }
 
 fn read(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
-    let Some(file) = file else { return Ok(Vec::new()) };
+    let Some(file) = file else {
+        return Ok(Vec::new());
+    };
     let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
     read_properties(&bytes, file).map_err(|error| error.to_string())
 }
@@ -62,10 +64,17 @@ pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.connect_config.as_deref())?;
     settings.retain(|setting| setting.key != "listeners");
-    let is_passed_on = |key: &str| key.starts_with("milena.http.") || key == "milena.connect.allowed.paths";
+
+    let is_passed_on =
+        |key: &str| key.starts_with("milena.http.") || key == "milena.connect.allowed.paths";
     for (key, value, _) in node.iter().filter(|(key, ..)| is_passed_on(key)) {
-        settings.push(Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::CommandLine });
+        settings.push(Setting {
+            key: key.to_owned(),
+            value: value.to_owned(),
+            origin: Origin::CommandLine,
+        });
     }
+
     let mut config = worker_config(settings)?;
     config.listeners = http.connect;
     Ok(config)
@@ -77,16 +86,21 @@ impl RunConnect {
             let parent = child::attach_to_parent()?;
             let mut config = of_node(&parent.settings)?;
             config.own_secrets.extend(parent.own_secrets);
+
             if let Some(node) = parent.login {
                 // Without ACLs, everyone who gets in may configure connectors.
                 if node.config.security.authorizer.is_none() {
                     config.allowed_paths.get_or_insert_default();
                 }
+
                 let file = read(parent.settings.get("milena.connect.config"))?;
-                let own =
-                    file.iter().any(|one| one.key == "bootstrap.servers").then(|| config.bootstrap.clone());
+                let own = file
+                    .iter()
+                    .any(|one| one.key == "bootstrap.servers")
+                    .then(|| config.bootstrap.clone());
                 config.login = Some(node.login(runtime, &config.security(), own).await?);
             }
+
             config
         } else {
             let mut settings = read(self.config.as_deref())?;
@@ -99,9 +113,11 @@ impl RunConnect {
         if !self.bootstrap.is_empty() {
             config.bootstrap = self.bootstrap;
         }
+
         if let Some(address) = self.listen {
             config.listeners = vec![address];
         }
+
         Ok(config)
     }
 }
@@ -110,8 +126,15 @@ impl RunConnect {
 pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
     let runtime = host.runtime();
     let config = asked.config(&runtime).await?;
-    config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    config
+        .warnings
+        .iter()
+        .for_each(|warning| tracing::warn!("{warning}"));
+
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
+
     let plugins = [
         Vec::new(),
         #[cfg(feature = "connect-files")]
@@ -120,6 +143,7 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
         milena_connect_postgres::plugins(),
     ]
     .concat();
+
     #[cfg(feature = "connect-postgres")]
     let validators = milena_connect_postgres::validators();
     #[cfg(not(feature = "connect-postgres"))]
@@ -130,9 +154,14 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
         }
         _ = signals.next() => return Ok(()),
     };
+
     for address in worker.addresses() {
-        output::line(format_args!("milena: connect at {}://{address}", worker.scheme()));
+        output::line(format_args!(
+            "milena: connect at {}://{address}",
+            worker.scheme()
+        ));
     }
+
     signals.next().await;
     select! {
         () = worker.stop() => Ok(()),

@@ -39,7 +39,11 @@ pub fn to_json(
     caller: &Secret,
 ) -> Value {
     let plain = config.settings.iter().map(|(key, value, _)| [key, value]);
-    let of_listeners = config.settings.of_listeners().map(|(key, value, _)| [key, value]);
+    let of_listeners = config
+        .settings
+        .of_listeners()
+        .map(|(key, value, _)| [key, value]);
+
     json!({
         "settings": Vec::from_iter(plain.chain(of_listeners)),
         "service": service,
@@ -54,8 +58,13 @@ pub fn to_json(
 /// The settings in a JSON array of pairs.
 pub fn settings(pairs: &Value) -> Option<Vec<Setting>> {
     let setting = |pair: &Value| {
-        let (key, value) = (pair[0].as_str()?.to_owned(), pair[1].as_str()?.to_owned());
-        Some(Setting { key, value, origin: Origin::CommandLine })
+        let key = pair[0].as_str()?.to_owned();
+        let value = pair[1].as_str()?.to_owned();
+        Some(Setting {
+            key,
+            value,
+            origin: Origin::CommandLine,
+        })
     };
     pairs.as_array()?.iter().map(setting).collect()
 }
@@ -72,7 +81,10 @@ impl NodeLogin {
             address: address("address")?,
             advertised: address("advertised")?,
             users: address("users"),
-            caller: HttpUser { name: CALLER.to_owned(), password: text("caller")? },
+            caller: HttpUser {
+                name: CALLER.to_owned(),
+                password: text("caller")?,
+            },
         })
     }
 
@@ -86,18 +98,25 @@ impl NodeLogin {
     ) -> Result<ClusterLogin, Problem> {
         let advertised = vec![self.advertised.clone()];
         let (bootstrap, security) = if own.properties().contains_key("security.protocol") {
-            (bootstrap.unwrap_or(advertised), own.load(runtime).await.map_err(|error| error.to_string())?)
+            (
+                bootstrap.unwrap_or(advertised),
+                own.load(runtime).await.map_err(|error| error.to_string())?,
+            )
         } else {
             (advertised, self.security(runtime).await)
         };
+
+        let mechanisms = services::user_listener(&self.config)
+            .into_iter()
+            .flat_map(|(_, listener)| &listener.sasl);
         let mechanisms =
-            services::user_listener(&self.config).into_iter().flat_map(|(_, listener)| &listener.sasl);
-        let mechanisms = Vec::from_iter(mechanisms.filter_map(|it| Mechanism::from_name(&it.mechanism)));
+            Vec::from_iter(mechanisms.filter_map(|it| Mechanism::from_name(&it.mechanism)));
         let users = self.users.clone().map(|address| UserListener {
             bootstrap: vec![address],
             security: ClientSecurity::default(),
             mechanisms,
         });
+
         let services = Vec::from_iter((self.service != CALLER).then(|| self.caller.clone()));
         Ok(ClusterLogin {
             bootstrap,
@@ -110,10 +129,12 @@ impl NodeLogin {
 
     async fn security(&self, runtime: &Runtime) -> Security {
         // a single node needs no credentials for other brokers
-        let brokers = services::inter_broker_security(runtime, &self.config).await.unwrap_or_else(|error| {
-            tracing::debug!("{} cannot log in to other brokers: {error}", self.service);
-            ClientSecurity::default()
-        });
+        let brokers = services::inter_broker_security(runtime, &self.config)
+            .await
+            .unwrap_or_else(|error| {
+                tracing::debug!("{} cannot log in to other brokers: {error}", self.service);
+                ClientSecurity::default()
+            });
         let login = SaslClient::with_password(Mechanism::Plain, &self.service, &self.secret);
         Security::from(brokers).with_own_node(OwnNode {
             service: self.service.clone(),

@@ -35,7 +35,10 @@ pub struct NodeSecrets {
 impl NodeSecrets {
     /// The secrets of the node with this configuration.
     pub fn of(config: &ServerConfig) -> Result<NodeSecrets, Problem> {
-        Ok(NodeSecrets { node_id: config.node_id, secrets: of_node(config)? })
+        Ok(NodeSecrets {
+            node_id: config.node_id,
+            secrets: of_node(config)?,
+        })
     }
 
     /// Adds a file or directory.
@@ -47,12 +50,16 @@ impl NodeSecrets {
     pub fn current(&mut self, node: &Node) -> &OwnSecrets {
         if let Some(broker) = node.broker() {
             let snapshot = broker.snapshot_now();
-            for resource in [ConfigResource::broker(self.node_id), ConfigResource::cluster()] {
+            for resource in [
+                ConfigResource::broker(self.node_id),
+                ConfigResource::cluster(),
+            ] {
                 for (key, value) in snapshot.image.overrides(&resource) {
                     self.secrets.add_named_by(key, value);
                 }
             }
         }
+
         &self.secrets
     }
 }
@@ -74,8 +81,16 @@ fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
         own.add_named_by(key, value);
     }
 
-    let metadata_directory = config.settings.get("metadata.log.dir").filter(|path| !path.is_empty());
-    for directory in config.log_dirs.iter().map(String::as_str).chain(metadata_directory) {
+    let metadata_directory = config
+        .settings
+        .get("metadata.log.dir")
+        .filter(|path| !path.is_empty());
+    for directory in config
+        .log_dirs
+        .iter()
+        .map(String::as_str)
+        .chain(metadata_directory)
+    {
         add_log_directory(&mut own, directory);
     }
     add_sql_server(&mut own, config)?;
@@ -88,9 +103,13 @@ fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
 fn add_environment(own: &mut OwnSecrets) {
     own.variables.extend(JAVA_VARIABLES.map(str::to_owned));
     for (name, value) in sources::variables() {
-        if !VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
+        if !VARIABLE_PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+        {
             continue;
         }
+
         // Such a file holds the value of a variable. A start script may have read it, or only other nodes need it.
         if name.ends_with("_FILE") {
             own.paths.insert(value.trim().to_owned());
@@ -101,10 +120,12 @@ fn add_environment(own: &mut OwnSecrets) {
 
 fn add_log_directory(own: &mut OwnSecrets, directory: &str) {
     own.paths.insert(directory.to_owned());
+
     // the log of a partition may have been moved to another disk, and linked
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         if entry.file_type().is_ok_and(|kind| kind.is_symlink()) {
-            own.paths.insert(entry.path().to_string_lossy().into_owned());
+            own.paths
+                .insert(entry.path().to_string_lossy().into_owned());
         }
     }
 }
@@ -114,17 +135,24 @@ fn add_sql_server(own: &mut OwnSecrets, config: &ServerConfig) -> Result<(), Pro
     let first = &config.log_dirs[0];
     for directory in [PathBuf::from(first), sources::real_path(first)] {
         let without_final_slash: PathBuf = directory.components().collect();
-        own.paths.insert(format!("{}-sql-state", without_final_slash.display()));
+        own.paths
+            .insert(format!("{}-sql-state", without_final_slash.display()));
     }
     for at in &config.http.sql {
         own.paths.insert(format!("/tmp/milena-sql-{}", at.port));
     }
 
-    let Some(file) = config.http.sql_config.as_deref().filter(|_| !config.http.sql.is_empty()) else {
+    let Some(file) = config
+        .http
+        .sql_config
+        .as_deref()
+        .filter(|_| !config.http.sql.is_empty())
+    else {
         return Ok(());
     };
     let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
-    let settings = read_properties(&bytes, file).and_then(|all| resolve_providers(all, &LocalSources));
+    let settings =
+        read_properties(&bytes, file).and_then(|all| resolve_providers(all, &LocalSources));
     for setting in settings.map_err(|error| error.to_string())? {
         own.add_named_by(&setting.key, &setting.value);
     }

@@ -6,7 +6,8 @@ use clap::Args;
 use milena_access::ClusterLogin;
 use milena_client::{HostPort, SecuritySettings};
 use milena_config::{
-    Endpoint, HttpConfig, RegistryConfig, Setting, Settings, parse_set, read_properties, resolve_providers,
+    Endpoint, HttpConfig, RegistryConfig, Setting, Settings, parse_set, read_properties,
+    resolve_providers,
 };
 use milena_host::Host;
 use milena_http::Server;
@@ -62,9 +63,11 @@ impl RunRegistry {
             let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
             all = read_properties(&bytes, file).map_err(|error| error.to_string())?;
         }
+
         for text in &self.settings {
             all.push(parse_set(text).map_err(|error| error.to_string())?);
         }
+
         // ignoring the keys of Confluent's file would select another topic, or drop authentication
         let is_foreign = |one: &&Setting| {
             let is_of_store = |key| {
@@ -75,35 +78,59 @@ impl RunRegistry {
                 && !one.key.starts_with("config.providers")
                 && !one.key.strip_prefix(STORE).is_some_and(is_of_store)
         };
+
         if let Some(Setting { key, origin, .. }) = all.iter().find(is_foreign) {
             return Err(format!(
                 "{origin}: `{key}` is not a key of the registry; see `milena registry --help`"
             ));
         }
+
         resolve_providers(all, &LocalSources).map_err(|error| error.to_string())
     }
 
-    async fn settings_and_login(&self, runtime: &Runtime) -> Result<(Settings, ClusterLogin), Problem> {
+    async fn settings_and_login(
+        &self,
+        runtime: &Runtime,
+    ) -> Result<(Settings, ClusterLogin), Problem> {
         if self.child {
             let parent = child::attach_to_parent()?;
             let login = match parent.login {
-                Some(node) => node.login(runtime, &SecuritySettings::default(), None).await?,
+                Some(node) => {
+                    node.login(runtime, &SecuritySettings::default(), None)
+                        .await?
+                }
                 None => self.bootstrap.clone().into(),
             };
             return Ok((parent.settings, login));
         }
-        let (store, own): (Vec<_>, Vec<_>) =
-            self.settings()?.into_iter().partition(|one| one.key.starts_with(STORE));
-        let store: BTreeMap<&str, &str> =
-            store.iter().map(|one| (&one.key[STORE.len()..], &*one.value)).collect();
+
+        let (store, own): (Vec<_>, Vec<_>) = self
+            .settings()?
+            .into_iter()
+            .partition(|one| one.key.starts_with(STORE));
+        let store: BTreeMap<&str, &str> = store
+            .iter()
+            .map(|one| (&one.key[STORE.len()..], &*one.value))
+            .collect();
         let (settings, warnings) = Settings::from(own).map_err(|error| error.to_string())?;
-        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        let bootstrap = match store.get("bootstrap.servers").filter(|_| self.bootstrap.is_empty()) {
-            Some(text) => brokers(text).map_err(|error| format!("{STORE}bootstrap.servers: {error}"))?,
+        warnings
+            .iter()
+            .for_each(|warning| tracing::warn!("{warning}"));
+
+        let bootstrap = match store
+            .get("bootstrap.servers")
+            .filter(|_| self.bootstrap.is_empty())
+        {
+            Some(text) => {
+                brokers(text).map_err(|error| format!("{STORE}bootstrap.servers: {error}"))?
+            }
             None => or_local(self.bootstrap.clone()),
         };
         let login = ClusterLogin::new(runtime, bootstrap, &store.iter().collect()).await;
-        Ok((settings, login.map_err(|error| format!("the keys below {STORE} are wrong: {error}"))?))
+        Ok((
+            settings,
+            login.map_err(|error| format!("the keys below {STORE} are wrong: {error}"))?,
+        ))
     }
 }
 
@@ -113,28 +140,47 @@ pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
     let (settings, login) = asked.settings_and_login(&runtime).await?;
     let http = HttpConfig::new(&settings).map_err(|error| error.to_string())?;
     let config = RegistryConfig::new(&settings).map_err(|error| error.to_string())?;
+
     let addresses = match asked.listen {
         Some(address) => vec![address],
-        None if http.registry.is_empty() => vec![Endpoint { host: "127.0.0.1".to_owned(), port: 8081 }],
+        None if http.registry.is_empty() => vec![Endpoint {
+            host: "127.0.0.1".to_owned(),
+            port: 8081,
+        }],
         None => http.registry.clone(),
     };
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let failed = |error: &dyn std::fmt::Display| format!("the registry cannot start: {error}");
-    let protection =
-        login.protection(&runtime, "registry", &http, &addresses).await.map_err(|it| failed(&it))?;
+    let protection = login
+        .protection(&runtime, "registry", &http, &addresses)
+        .await
+        .map_err(|it| failed(&it))?;
+
     let registry = Registry::start(&runtime, login, &config);
     let mut servers = Vec::new();
     for at in &addresses {
-        let server = Server::start_protected(&runtime, at, &http, registry.clone(), protection.clone()).await;
+        let server =
+            Server::start_protected(&runtime, at, &http, registry.clone(), protection.clone())
+                .await;
         servers.push(server.map_err(|error| failed(&error))?);
     }
+
     select! {
         loaded = registry.load() => loaded.map_err(|error| failed(&error))?,
         _ = signals.next() => return Ok(()),
     }
+
     for server in &servers {
-        output::line(format_args!("milena: registry at {}://{}", protection.scheme(), server.address()));
+        output::line(format_args!(
+            "milena: registry at {}://{}",
+            protection.scheme(),
+            server.address()
+        ));
     }
+
     signals.next().await;
     Ok(())
 }

@@ -6,7 +6,8 @@ use clap::Args;
 use milena_access::{ClusterLogin, https_settings};
 use milena_client::{HostPort, SecuritySettings};
 use milena_config::{
-    Endpoint, HttpConfig, HttpUser, Origin, Setting, Settings, parse_set, read_properties, resolve_providers,
+    Endpoint, HttpConfig, HttpUser, Origin, Setting, Settings, parse_set, read_properties,
+    resolve_providers,
 };
 use milena_host::Host;
 use milena_http::Url;
@@ -70,7 +71,9 @@ pub struct Config {
 }
 
 fn read(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
-    let Some(file) = file else { return Ok(Vec::new()) };
+    let Some(file) = file else {
+        return Ok(Vec::new());
+    };
     let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
     read_properties(&bytes, file).map_err(|error| error.to_string())
 }
@@ -83,10 +86,14 @@ const CONNECT: &str = "ksql.connect.";
 fn listeners(setting: &Setting) -> Result<(Vec<Endpoint>, bool), Problem> {
     let is_https = setting.value.trim().starts_with("https:");
     let scheme = if is_https { "https://" } else { "http://" };
-    let parse = |text: &str| Endpoint::parse(text.trim().strip_prefix(scheme)?.trim_end_matches('/')).ok();
+    let parse =
+        |text: &str| Endpoint::parse(text.trim().strip_prefix(scheme)?.trim_end_matches('/')).ok();
     let all: Option<_> = setting.value.split(',').map(parse).collect();
     let wrong = || {
-        format!("{}: listeners must be a list of http://host:port, or of https://host:port", setting.origin)
+        format!(
+            "{}: listeners must be a list of http://host:port, or of https://host:port",
+            setting.origin
+        )
     };
     Ok((all.ok_or_else(wrong)?, is_https))
 }
@@ -98,16 +105,25 @@ fn http_config(
     values: &BTreeMap<String, String>,
 ) -> Result<HttpConfig, Problem> {
     let is_https = listeners.as_ref().map(|(_, is_https)| *is_https);
-    let shared =
-        values.iter().filter(|_| is_https == Some(true)).map(|(key, value)| (key.as_str(), value.as_str()));
-    let all =
-        https_settings(shared, &Origin::Environment("the server's settings".into())).into_iter().chain(own);
+    let shared = values
+        .iter()
+        .filter(|_| is_https == Some(true))
+        .map(|(key, value)| (key.as_str(), value.as_str()));
+
+    let all = https_settings(shared, &Origin::Environment("the server's settings".into()))
+        .into_iter()
+        .chain(own);
     let http = Settings::from(all).and_then(|(settings, _)| HttpConfig::new(&settings));
     let http = http.map_err(|error| error.to_string())?;
     match (is_https, http.tls.is_some()) {
         (Some(true), false) => Err("https listeners need ssl.keystore.location".to_owned()),
-        (Some(false), true) => Err("listeners must be https, since a certificate is set".to_owned()),
-        _ => Ok(HttpConfig { sql: listeners.unwrap_or_default().0, ..http }),
+        (Some(false), true) => {
+            Err("listeners must be https, since a certificate is set".to_owned())
+        }
+        _ => Ok(HttpConfig {
+            sql: listeners.unwrap_or_default().0,
+            ..http
+        }),
     }
 }
 
@@ -116,47 +132,80 @@ fn non_empty(value: &str) -> Option<String> {
 }
 
 fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
-    let (mut sql, mut bootstrap, mut addresses) = (milena_sql::Settings::default(), Vec::new(), None);
-    let (mut http, mut ignored, mut security) = (Vec::new(), Vec::new(), SecuritySettings::default());
+    let mut sql = milena_sql::Settings::default();
+    let mut bootstrap = Vec::new();
+    let mut addresses = None;
+    let mut http = Vec::new();
+    let mut ignored = Vec::new();
+    let mut security = SecuritySettings::default();
     let settings = resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())?;
-    let values = BTreeMap::from_iter(settings.iter().map(|one| (one.key.clone(), one.value.clone())));
-    let is_of_url =
-        |key: &str| [REGISTRY, CONNECT].iter().any(|it| key.strip_prefix(it).is_some_and(Url::is_key));
+    let values = BTreeMap::from_iter(
+        settings
+            .iter()
+            .map(|one| (one.key.clone(), one.value.clone())),
+    );
+    let is_of_url = |key: &str| {
+        [REGISTRY, CONNECT]
+            .iter()
+            .any(|it| key.strip_prefix(it).is_some_and(Url::is_key))
+    };
+
     let mut state_dir = None;
     let mut queries_file = None;
     for setting in settings {
         let within = |problem: &dyn std::fmt::Display| format!("{}: {problem}", setting.origin);
         match setting.key.as_str() {
             "bootstrap.servers" => {
-                bootstrap =
-                    brokers(&setting.value).map_err(|it| within(&format!("bootstrap.servers: {it}")))?;
+                bootstrap = brokers(&setting.value)
+                    .map_err(|it| within(&format!("bootstrap.servers: {it}")))?;
             }
             "ksql.streams.state.dir" | "state.dir" => state_dir = non_empty(&setting.value),
             "ksql.queries.file" | "queries.file" => queries_file = non_empty(&setting.value),
             "listeners" => addresses = Some(listeners(&setting)?),
-            key if key.starts_with("milena.http.") && child::is_key("sql", key) => http.push(setting),
+            key if key.starts_with("milena.http.") && child::is_key("sql", key) => {
+                http.push(setting)
+            }
             key if key.starts_with("config.providers") || is_of_url(key) => {}
             key if SecuritySettings::is_misspelt(key) && key != "ssl.client.authentication" => {
                 ignored.push(setting.key)
             }
-            key if security.set(key.strip_prefix("ksql.streams.").unwrap_or(key), &setting.value) => {}
-            key if sql.set(key, setting.value.trim()).map_err(|it| within(&it))? => {}
+            key if security.set(
+                key.strip_prefix("ksql.streams.").unwrap_or(key),
+                &setting.value,
+            ) => {}
+            key if sql
+                .set(key, setting.value.trim())
+                .map_err(|it| within(&it))? => {}
             key if key.starts_with("milena.") => {
                 return Err(within(&format!("{key} is not a key of the SQL server")));
             }
             _ => ignored.push(setting.key),
         }
     }
+
     security.parse().map_err(|error| error.to_string())?;
     for (url, prefix) in [(&mut sql.registry, REGISTRY), (&mut sql.connect, CONNECT)] {
-        let configured = url.take().map(|url| url.with_settings(&service_keys(&values, prefix))).transpose();
+        let configured = url
+            .take()
+            .map(|url| url.with_settings(&service_keys(&values, prefix)))
+            .transpose();
         *url = configured.map_err(|error| format!("the keys below {prefix} are wrong: {error}"))?;
     }
+
     if let Some(path) = queries_file {
         let script = crate::input::script::read(&path)?;
-        sql.queries_file = Some(QueriesFile::new(&path, &script).map_err(|error| error.to_string())?);
+        sql.queries_file =
+            Some(QueriesFile::new(&path, &script).map_err(|error| error.to_string())?);
     }
-    Ok(Config { bootstrap, security, http: http_config(http, addresses, &values)?, sql, state_dir, ignored })
+
+    Ok(Config {
+        bootstrap,
+        security,
+        http: http_config(http, addresses, &values)?,
+        sql,
+        state_dir,
+        ignored,
+    })
 }
 
 /// The server of a node: the file that `milena.sql.config` names, with the node's listeners and HTTP settings. By default it
@@ -165,25 +214,36 @@ pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Pro
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.sql_config.as_deref())?;
     settings.retain(|setting| setting.key != "listeners");
-    for (key, value, _) in node.iter().filter(|(key, ..)| key.starts_with("milena.http.")) {
-        settings.push(Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::CommandLine });
+
+    for (key, value, _) in node
+        .iter()
+        .filter(|(key, ..)| key.starts_with("milena.http."))
+    {
+        settings.push(Setting {
+            key: key.to_owned(),
+            value: value.to_owned(),
+            origin: Origin::CommandLine,
+        });
     }
+
     let mut config = config(settings)?;
     let sibling = |addresses: &[Endpoint]| {
         let mut at = addresses.iter().find(|at| at.port != 0)?.clone();
         if ["", "0.0.0.0", "::"].contains(&at.host.as_str()) {
             "127.0.0.1".clone_into(&mut at.host);
         }
+
         let url = match http.tls.clone() {
             // the certificate need not name the address at which this machine reaches itself
-            Some(tls) => format!("https://{at}").parse::<Url>().ok()?.with_tls(TlsConnector::pinned(tls)),
+            Some(tls) => format!("https://{at}")
+                .parse::<Url>()
+                .ok()?
+                .with_tls(TlsConnector::pinned(tls)),
             None => at.to_string().parse().ok()?,
         };
-        Some(
-            caller
-                .or(http.users.first())
-                .map_or(url.clone(), |user| url.with_user(&user.name, &user.password)),
-        )
+        Some(caller.or(http.users.first()).map_or(url.clone(), |user| {
+            url.with_user(&user.name, &user.password)
+        }))
     };
     config.sql.registry = config.sql.registry.or(sibling(&http.registry));
     config.sql.connect = config.sql.connect.or(sibling(&http.connect));
@@ -192,17 +252,28 @@ pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Pro
 }
 
 impl RunSqlServer {
-    async fn config(self, runtime: &Runtime) -> Result<(Config, ClusterLogin, StateDirectory), Problem> {
+    async fn config(
+        self,
+        runtime: &Runtime,
+    ) -> Result<(Config, ClusterLogin, StateDirectory), Problem> {
         let mut log_dirs = None;
         let (mut config, node) = if self.child {
             let parent = child::attach_to_parent()?;
             log_dirs = Some(parent.settings.value("log.dirs").list().to_vec());
-            (of_node(&parent.settings, parent.login.as_ref().map(|node| &node.caller))?, parent.login)
+
+            (
+                of_node(
+                    &parent.settings,
+                    parent.login.as_ref().map(|node| &node.caller),
+                )?,
+                parent.login,
+            )
         } else {
             let mut settings = read(self.config.as_deref())?;
             for text in &self.settings {
                 settings.push(parse_set(text).map_err(|error| error.to_string())?);
             }
+
             if let Some(value) = self.queries_file {
                 settings.push(Setting {
                     key: "ksql.queries.file".to_owned(),
@@ -210,21 +281,29 @@ impl RunSqlServer {
                     origin: Origin::CommandLine,
                 });
             }
+
             (config(settings)?, None)
         };
-        config.sql.authorizer = node.as_ref().and_then(|node| node.config.security.authorizer.clone());
+        config.sql.authorizer = node
+            .as_ref()
+            .and_then(|node| node.config.security.authorizer.clone());
         let own = (!config.bootstrap.is_empty()).then(|| config.bootstrap.clone());
         let login = match node {
             Some(node) => node.login(runtime, &config.security, own).await?,
             None => {
-                let bootstrap =
-                    if self.bootstrap.is_empty() { own.unwrap_or_default() } else { self.bootstrap };
+                let bootstrap = if self.bootstrap.is_empty() {
+                    own.unwrap_or_default()
+                } else {
+                    self.bootstrap
+                };
                 ClusterLogin::new(runtime, or_local(bootstrap), &config.security).await?
             }
         };
         if self.listen.is_some() || config.http.sql.is_empty() {
-            config.http.sql =
-                vec![self.listen.unwrap_or(Endpoint { host: "127.0.0.1".to_owned(), port: 8088 })];
+            config.http.sql = vec![self.listen.unwrap_or(Endpoint {
+                host: "127.0.0.1".to_owned(),
+                port: 8088,
+            })];
         }
 
         let state = match (&config.state_dir, log_dirs) {
@@ -239,27 +318,54 @@ impl RunSqlServer {
 
 /// Runs until SIGINT or SIGTERM.
 pub async fn run(host: &Host, asked: RunSqlServer) -> Result<(), Problem> {
-    let (runtime, failed) =
-        (host.runtime(), |error: &dyn std::fmt::Display| format!("the SQL server cannot start: {error}"));
-    let (Config { http, sql, ignored, .. }, login, _state) = asked.config(&runtime).await?;
-    ignored.iter().for_each(|key| tracing::warn!("{key} has no effect on the SQL server"));
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let protection =
-        login.protection(&runtime, "sql", &http, &http.sql).await.map_err(|error| failed(&error))?;
-    let (server, mut listeners) =
-        (Server::new(&runtime, login, sql).map_err(|error| failed(&error))?, Vec::new());
+    let runtime = host.runtime();
+    let failed = |error: &dyn std::fmt::Display| format!("the SQL server cannot start: {error}");
+
+    let (
+        Config {
+            http, sql, ignored, ..
+        },
+        login,
+        _state,
+    ) = asked.config(&runtime).await?;
+    ignored
+        .iter()
+        .for_each(|key| tracing::warn!("{key} has no effect on the SQL server"));
+
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let protection = login
+        .protection(&runtime, "sql", &http, &http.sql)
+        .await
+        .map_err(|error| failed(&error))?;
+    let server = Server::new(&runtime, login, sql).map_err(|error| failed(&error))?;
+
+    let mut listeners = Vec::new();
     for at in &http.sql {
-        let started =
-            milena_http::Server::start_protected(&runtime, at, &http, server.clone(), protection.clone());
+        let started = milena_http::Server::start_protected(
+            &runtime,
+            at,
+            &http,
+            server.clone(),
+            protection.clone(),
+        );
         listeners.push(started.await.map_err(|error| failed(&error))?);
     }
+
     select! {
         loaded = server.load() => loaded.map_err(|error| failed(&error))?,
         _ = signals.next() => return Ok(()),
     }
+
     for listener in &listeners {
-        output::line(format_args!("milena: sql at {}://{}", protection.scheme(), listener.address()));
+        output::line(format_args!(
+            "milena: sql at {}://{}",
+            protection.scheme(),
+            listener.address()
+        ));
     }
+
     signals.next().await;
     select! {
         () = server.stop() => Ok(()),

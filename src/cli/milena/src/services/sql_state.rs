@@ -3,7 +3,10 @@
 //! The state has the content of records, so only the server's own user may read it. It is also only a copy of the
 //! changelog topics: where the usual place cannot be used, a temporary one costs time but loses nothing.
 
-#![allow(clippy::disallowed_methods, reason = "the command line prepares directories")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the command line prepares directories"
+)]
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
@@ -25,8 +28,12 @@ pub struct StateDirectory {
 impl StateDirectory {
     /// The directory that `ksql.streams.state.dir` names. If it exists, its permissions are the operator's choice.
     pub fn configured(path: &str) -> Result<StateDirectory, Problem> {
-        create(Path::new(path)).map_err(|error| format!("ksql.streams.state.dir: {path}: {error}"))?;
-        Ok(StateDirectory { path: path.into(), is_temporary: false })
+        create(Path::new(path))
+            .map_err(|error| format!("ksql.streams.state.dir: {path}: {error}"))?;
+        Ok(StateDirectory {
+            path: path.into(),
+            is_temporary: false,
+        })
     }
 
     /// The default of a node's server: `DATA-sql-state` beside `DATA`, its first log directory.
@@ -40,20 +47,37 @@ impl StateDirectory {
         if port == 0 {
             return StateDirectory::temporary(runtime);
         }
-        let variable = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let base = variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
+
+        let variable = |name| {
+            std::env::var_os(name)
+                .map(PathBuf::from)
+                .filter(|path| path.is_absolute())
+        };
+        let base =
+            variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
         let path = base.map(|base| base.join(format!("milena/sql-{port}")));
-        StateDirectory::private_or_temporary(runtime, path.ok_or_else(|| io::Error::other("HOME is not set")))
+        StateDirectory::private_or_temporary(
+            runtime,
+            path.ok_or_else(|| io::Error::other("HOME is not set")),
+        )
     }
 
     pub fn path(&self) -> String {
         self.path.to_string_lossy().into_owned()
     }
 
-    fn private_or_temporary(runtime: &Runtime, path: io::Result<PathBuf>) -> Result<StateDirectory, Problem> {
+    fn private_or_temporary(
+        runtime: &Runtime,
+        path: io::Result<PathBuf>,
+    ) -> Result<StateDirectory, Problem> {
         let problem = match path {
             Ok(path) => match make_private(&path) {
-                Ok(()) => return Ok(StateDirectory { path, is_temporary: false }),
+                Ok(()) => {
+                    return Ok(StateDirectory {
+                        path,
+                        is_temporary: false,
+                    });
+                }
                 Err(error) => format!("{}: {error}", path.display()),
             },
             Err(error) => error.to_string(),
@@ -69,17 +93,28 @@ impl StateDirectory {
     }
 
     fn temporary(runtime: &Runtime) -> Result<StateDirectory, Problem> {
-        let name =
-            format!("milena-sql-{:016x}{:016x}", runtime.entropy.next_u64(), runtime.entropy.next_u64());
+        let name = format!(
+            "milena-sql-{:016x}{:016x}",
+            runtime.entropy.next_u64(),
+            runtime.entropy.next_u64()
+        );
         let path = std::env::temp_dir().join(name);
+
         // This fails if the name is taken.
-        DirBuilder::new().mode(OWNER_ONLY).create(&path).map_err(|error| {
-            format!(
-                "cannot create {} for the state of SQL: {error}; set ksql.streams.state.dir",
-                path.display()
-            )
-        })?;
-        Ok(StateDirectory { path, is_temporary: true })
+        DirBuilder::new()
+            .mode(OWNER_ONLY)
+            .create(&path)
+            .map_err(|error| {
+                format!(
+                    "cannot create {} for the state of SQL: {error}; set ksql.streams.state.dir",
+                    path.display()
+                )
+            })?;
+
+        Ok(StateDirectory {
+            path,
+            is_temporary: true,
+        })
     }
 }
 
@@ -92,27 +127,38 @@ impl Drop for StateDirectory {
 }
 
 fn beside(log_dirs: &[String]) -> io::Result<PathBuf> {
-    let first = log_dirs.first().ok_or_else(|| io::Error::other("the node has no log directory"))?;
+    let first = log_dirs
+        .first()
+        .ok_or_else(|| io::Error::other("the node has no log directory"))?;
     let mut first = std::path::absolute(first)?;
     if first.file_name().is_none() {
         // it ends in `..`
         first = first.canonicalize()?;
     }
-    let mut name = first.file_name().ok_or_else(|| io::Error::other("the log directory is /"))?.to_owned();
+    let mut name = first
+        .file_name()
+        .ok_or_else(|| io::Error::other("the log directory is /"))?
+        .to_owned();
     name.push("-sql-state");
     let path = first.with_file_name(name);
 
     // A broker takes every directory in a log directory for a partition.
     for log_dir in log_dirs {
         if path.starts_with(std::path::absolute(log_dir)?) {
-            return Err(io::Error::other(format!("{} is in a log directory", path.display())));
+            return Err(io::Error::other(format!(
+                "{} is in a log directory",
+                path.display()
+            )));
         }
     }
     Ok(path)
 }
 
 fn create(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(OWNER_ONLY).create(path)
+    DirBuilder::new()
+        .recursive(true)
+        .mode(OWNER_ONLY)
+        .create(path)
 }
 
 /// Creates the directory, or closes an existing one to other users.

@@ -3,7 +3,10 @@
 //! A child gets its settings on standard input, where other users cannot see passwords. It ends when that
 //! pipe closes, which also happens if the parent is killed.
 
-#![allow(clippy::disallowed_methods, reason = "the command line starts processes and threads")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the command line starts processes and threads"
+)]
 
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -108,14 +111,23 @@ impl Companions {
     /// Fails if the settings of a service are wrong, or if one of its addresses cannot be bound.
     pub async fn of(runtime: &Runtime, config: &ServerConfig) -> Result<Companions, Problem> {
         let mut companions = Companions::default();
-        for service in SERVICES.iter().filter(|service| !(service.addresses)(&config.http).is_empty()) {
+        for service in SERVICES
+            .iter()
+            .filter(|service| !(service.addresses)(&config.http).is_empty())
+        {
             if !config.roles.broker {
                 tracing::warn!("http.listeners is ignored, since this node is not a broker");
                 break;
             }
-            (service.check)(&config.settings).map_err(|error| format!("{}: {error}", service.title))?;
-            let open =
-                open_address(&config.http, services::is_protected(config), (service.addresses)(&config.http));
+
+            (service.check)(&config.settings)
+                .map_err(|error| format!("{}: {error}", service.title))?;
+            let open = open_address(
+                &config.http,
+                services::is_protected(config),
+                (service.addresses)(&config.http),
+            );
+
             if let Some(at) = open.filter(|_| !config.security.allows_open_listeners) {
                 return Err(format!(
                     "{} at {at} would be open to every client, and milena.allow.open.listeners is false: set \
@@ -123,21 +135,34 @@ impl Companions {
                     service.title
                 ));
             }
+
             for at in (service.addresses)(&config.http) {
                 let bind = || runtime.network.listen(&at.host, at.port);
                 if bind().await.is_err() {
                     // the child of a node that was just killed may still be ending
                     runtime.sleep(Duration::from_secs(1)).await;
-                    bind().await.map_err(|error| format!("http.listeners: {error}"))?;
+                    bind()
+                        .await
+                        .map_err(|error| format!("http.listeners: {error}"))?;
                 }
             }
+
             // The SQL server keeps its state beside the log directories.
             let log_dirs = config.log_dirs.join(",");
-            let of_sql = ("log.dirs", log_dirs.as_str(), &milena_config::Origin::CommandLine);
-            let settings = config.settings.iter().filter(|(key, ..)| is_key(service.command, key));
+            let of_sql = (
+                "log.dirs",
+                log_dirs.as_str(),
+                &milena_config::Origin::CommandLine,
+            );
+            let settings = config
+                .settings
+                .iter()
+                .filter(|(key, ..)| is_key(service.command, key));
+
             let settings = settings.chain((service.command == "sql-server").then_some(of_sql));
             let settings: Value = settings.map(|(key, value, _)| vec![key, value]).collect();
-            let (told, start) = (json!({ "settings": settings }), runtime.clock.now());
+            let told = json!({ "settings": settings });
+            let start = runtime.clock.now();
             companions.all.push(Companion {
                 service,
                 told,
@@ -146,20 +171,29 @@ impl Companions {
                 failures: 0,
                 is_restarting: false,
             });
-            companions.binary =
-                std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
+
+            companions.binary = std::env::current_exe()
+                .map_err(|error| format!("cannot find this program: {error}"))?;
             companions.listener = config.inter_broker_listener_name.clone();
             companions.secured = services::is_secured(config).then(|| config.clone());
         }
-        if let Some(tls) = config.http.tls.clone().filter(|_| !companions.all.is_empty()) {
+
+        if let Some(tls) = config
+            .http
+            .tls
+            .clone()
+            .filter(|_| !companions.all.is_empty())
+        {
             milena_tls::TlsAcceptor::load(runtime, tls)
                 .await
                 .map_err(|error| format!("milena.http.ssl: {error}"))?;
         }
+
         #[cfg(feature = "connect")]
         if config.roles.broker && !config.http.connect.is_empty() {
             companions.secrets = Some(NodeSecrets::of(config)?);
         }
+
         Ok(companions)
     }
 
@@ -175,8 +209,13 @@ impl Companions {
     /// at any time. A running worker then starts again, which also closes a store that a task has open.
     #[cfg(feature = "connect")]
     fn tell_own_secrets(&mut self, node: &Node) {
-        let worker = self.all.iter_mut().find(|companion| companion.service.command == "connect");
-        let Some((worker, secrets)) = worker.zip(self.secrets.as_mut()) else { return };
+        let worker = self
+            .all
+            .iter_mut()
+            .find(|companion| companion.service.command == "connect");
+        let Some((worker, secrets)) = worker.zip(self.secrets.as_mut()) else {
+            return;
+        };
         let own_secrets = json!(secrets.current(node));
         if worker.told["own_secrets"] == own_secrets {
             return;
@@ -184,7 +223,9 @@ impl Companions {
 
         worker.told["own_secrets"] = own_secrets;
         if let Some(child) = &worker.process {
-            tracing::info!("the Connect worker starts again, to keep connectors away from a new store");
+            tracing::info!(
+                "the Connect worker starts again, to keep connectors away from a new store"
+            );
             worker.is_restarting = true;
             let _ = kill_process(Pid::from_child(child), Signal::TERM);
         }
@@ -192,16 +233,25 @@ impl Companions {
 
     /// Lets the children log in to `node`, if it is secured.
     pub async fn admit(&mut self, runtime: &Runtime, node: &Node) -> Result<(), Problem> {
-        let Some(config) = &self.secured else { return Ok(()) };
+        let Some(config) = &self.secured else {
+            return Ok(());
+        };
+
         let listeners = ServiceListeners::open(runtime, node, config).await;
-        let listeners =
-            listeners.map_err(|error| format!("the services of http.listeners cannot log in: {error}"))?;
-        let advertised = node.advertised(&self.listener).map(ToString::to_string).unwrap_or_default();
+        let listeners = listeners
+            .map_err(|error| format!("the services of http.listeners cannot log in: {error}"))?;
+        let advertised = node
+            .advertised(&self.listener)
+            .map(ToString::to_string)
+            .unwrap_or_default();
+
         let caller = services::new_secret(runtime);
         for companion in &mut self.all {
             let name = companion.service.command.trim_end_matches("-server");
-            companion.told["node"] = node_login::to_json(config, &listeners, &advertised, name, &caller);
+            companion.told["node"] =
+                node_login::to_json(config, &listeners, &advertised, name, &caller);
         }
+
         self.listeners = Some(listeners);
         Ok(())
     }
@@ -209,37 +259,50 @@ impl Companions {
     /// Keeps the children running. It never returns.
     pub async fn supervise(&mut self, runtime: &Runtime, node: &Node) {
         while !self.all.is_empty() {
-            let listener = node.broker_listeners().find(|(name, _)| *name == self.listener);
+            let listener = node
+                .broker_listeners()
+                .find(|(name, _)| *name == self.listener);
             let mut address = listener.map_or(node.address(), |(_, address)| address);
             if address.ip().is_unspecified() {
                 address.set_ip(Ipv4Addr::LOCALHOST.into());
             }
+
             #[cfg(feature = "connect")]
             self.tell_own_secrets(node);
+
             for companion in &mut self.all {
                 let now = runtime.clock.now();
                 if let Err(reason) = companion.keep_running(&self.binary, address, now) {
                     companion.ended(&reason, now);
                 }
             }
+
             runtime.sleep(POLL_INTERVAL).await;
         }
+
         std::future::pending().await
     }
 
     /// Asks the children to stop, and kills those that take too long. They still need the broker for that.
     pub async fn stop(mut self, runtime: &Runtime) {
         let until = runtime.clock.now().after(STOP_TIMEOUT);
-        let mut children: Vec<&mut Child> =
-            self.all.iter_mut().filter_map(|one| one.process.as_mut()).collect();
+        let mut children: Vec<&mut Child> = self
+            .all
+            .iter_mut()
+            .filter_map(|one| one.process.as_mut())
+            .collect();
         for child in &children {
             let _ = kill_process(Pid::from_child(child), Signal::TERM);
         }
+
         while runtime.clock.now() < until
-            && children.iter_mut().any(|child| matches!(child.try_wait(), Ok(None)))
+            && children
+                .iter_mut()
+                .any(|child| matches!(child.try_wait(), Ok(None)))
         {
             runtime.sleep(STOP_POLL_INTERVAL).await;
         }
+
         self.all.clear();
         if let Some(listeners) = self.listeners {
             listeners.stop().await;
@@ -251,16 +314,28 @@ impl Companion {
     /// Fails with the reason why the child has ended or cannot start.
     fn keep_running(&mut self, binary: &Path, broker: SocketAddr, now: Instant) -> io::Result<()> {
         if let Some(child) = &mut self.process {
-            return child.try_wait()?.map_or(Ok(()), |status| Err(io::Error::other(status.to_string())));
+            return child
+                .try_wait()?
+                .map_or(Ok(()), |status| Err(io::Error::other(status.to_string())));
         }
+
         if now >= self.start {
             self.start = now;
             let mut command = Command::new(binary);
-            command.args([self.service.command, "--child", "--bootstrap", &broker.to_string()]);
+            command.args([
+                self.service.command,
+                "--child",
+                "--bootstrap",
+                &broker.to_string(),
+            ]);
+
             // its own group, so that Ctrl-C reaches only the parent
-            let child = self.process.insert(command.stdin(Stdio::piped()).process_group(0).spawn()?);
+            let child = self
+                .process
+                .insert(command.stdin(Stdio::piped()).process_group(0).spawn()?);
             writeln!(child.stdin.as_mut().expect("it is piped"), "{}", self.told)?;
         }
+
         Ok(())
     }
 
@@ -274,7 +349,10 @@ impl Companion {
         }
 
         let backoff = exponential_backoff(BACKOFF_MIN, BACKOFF_MAX, self.failures);
-        tracing::error!("{} ended ({reason}); it starts again in {backoff:?}", self.service.title);
+        tracing::error!(
+            "{} ended ({reason}); it starts again in {backoff:?}",
+            self.service.title
+        );
         self.start = now.after(backoff);
         self.failures = self.failures.saturating_add(1);
     }

@@ -1,6 +1,8 @@
 //! Administration of ACLs: creates, describes and deletes them.
 
-use milena_security::acl::{AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType};
+use milena_security::acl::{
+    AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType,
+};
 use milena_types::ErrorCode;
 use milena_wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
 use milena_wire::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsRequest};
@@ -15,6 +17,7 @@ impl Client {
     /// Creates ACLs; one that exists is no error. Fails with the first error, and the others may then exist.
     pub async fn create_acls(&self, acls: &[AclBinding]) -> Result<(), ClientError> {
         const WHAT: &str = "creating ACLs";
+
         let creation = |acl: &AclBinding| AclCreation {
             resource_type: acl.resource_type.code(),
             resource_name: Str::copy_from(&acl.name),
@@ -25,13 +28,21 @@ impl Client {
             permission_type: acl.permission.code(),
             ..Default::default()
         };
-        let request =
-            CreateAclsRequest { creations: acls.iter().map(creation).collect(), ..Default::default() };
+
+        let request = CreateAclsRequest {
+            creations: acls.iter().map(creation).collect(),
+            ..Default::default()
+        };
+
         self.ask_any(self.retry_change(WHAT), &request, |reply| {
             if reply.results.len() != acls.len() {
                 return Err(ClientError::Incomplete(WHAT.to_owned()));
             }
-            reply.results.iter().try_for_each(|one| check(WHAT, one.error_code, one.error_message.as_ref()))
+
+            reply
+                .results
+                .iter()
+                .try_for_each(|one| check(WHAT, one.error_code, one.error_message.as_ref()))
         })
         .await
     }
@@ -39,6 +50,7 @@ impl Client {
     /// The ACLs that `filter` selects, sorted.
     pub async fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<AclBinding>, ClientError> {
         const WHAT: &str = "describing ACLs";
+
         let request = DescribeAclsRequest {
             resource_type_filter: filter.resource_type.code(),
             resource_name_filter: filter.name.as_deref().map(Str::copy_from),
@@ -49,6 +61,7 @@ impl Client {
             permission_type: filter.permission.code(),
             ..Default::default()
         };
+
         self.ask_any(self.retry(WHAT), &request, |reply| {
             check(WHAT, reply.error_code, reply.error_message.as_ref())?;
             let mut found = Vec::new();
@@ -63,6 +76,7 @@ impl Client {
                     permission: Permission::from_code(acl.permission_type),
                 }));
             }
+
             found.sort();
             Ok(found)
         })
@@ -73,6 +87,7 @@ impl Client {
     /// request is repeated, and ACLs that the first attempt has deleted are missing in the result.
     pub async fn delete_acls(&self, filters: &[AclFilter]) -> Result<Vec<AclBinding>, ClientError> {
         const WHAT: &str = "deleting ACLs";
+
         let to_wire = |filter: &AclFilter| DeleteAclsFilter {
             resource_type_filter: filter.resource_type.code(),
             resource_name_filter: filter.name.as_deref().map(Str::copy_from),
@@ -83,8 +98,12 @@ impl Client {
             permission_type: filter.permission.code(),
             ..Default::default()
         };
-        let request =
-            DeleteAclsRequest { filters: filters.iter().map(to_wire).collect(), ..Default::default() };
+
+        let request = DeleteAclsRequest {
+            filters: filters.iter().map(to_wire).collect(),
+            ..Default::default()
+        };
+
         self.ask_any(self.retry_change(WHAT), &request, |reply| {
             let mut found = Vec::new();
             for result in &reply.filter_results {
@@ -94,6 +113,7 @@ impl Client {
                     found.push(deleted(acl));
                 }
             }
+
             found.sort();
             found.dedup();
             Ok(found)
@@ -134,6 +154,10 @@ fn deleted(acl: &DeleteAclsMatchingAcl) -> AclBinding {
 pub(crate) fn check(what: &str, code: i16, message: Option<&Str>) -> Result<(), ClientError> {
     match ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::None => Ok(()),
-        code => Err(ClientError::Api { what: what.to_owned(), code, message: message.map(Str::to_string) }),
+        code => Err(ClientError::Api {
+            what: what.to_owned(),
+            code,
+            message: message.map(Str::to_string),
+        }),
     }
 }

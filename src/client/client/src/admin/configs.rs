@@ -2,7 +2,9 @@
 
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
-use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use milena_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
 };
@@ -73,14 +75,24 @@ pub struct ConfigSetting {
 impl Client {
     /// Applies all of `changes` or none. Repeating this request is harmless, so it is repeated when its
     /// outcome is unknown.
-    pub async fn alter(&self, of: Configured<'_>, changes: &[ConfigChange]) -> Result<(), ClientError> {
+    pub async fn alter(
+        &self,
+        of: Configured<'_>,
+        changes: &[ConfigChange],
+    ) -> Result<(), ClientError> {
         let config = |change: &ConfigChange| {
             let (name, config_operation, value) = match change {
                 ConfigChange::Set(name, value) => (name, 0, Some(Str::copy_from(value))),
                 ConfigChange::Unset(name) => (name, 1, None),
             };
-            AlterableConfig { name: Str::copy_from(name), config_operation, value, ..Default::default() }
+            AlterableConfig {
+                name: Str::copy_from(name),
+                config_operation,
+                value,
+                ..Default::default()
+            }
         };
+
         let (resource_type, resource_name) = of.resource();
         let resource = AlterConfigsResource {
             resource_type,
@@ -88,15 +100,21 @@ impl Client {
             configs: changes.iter().map(config).collect(),
             ..Default::default()
         };
-        let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
+        let request = IncrementalAlterConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
         let what = format!("altering {of}");
+
         let mut retry = self.retry_change("altering a configuration");
         loop {
             let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
             let error = match attempt.await {
                 Ok(reply) => match reply.responses.first() {
                     Some(one) if one.error_code == 0 => return Ok(()),
-                    Some(one) => check_retriable(&what, one.error_code, one.error_message.as_ref())?,
+                    Some(one) => {
+                        check_retriable(&what, one.error_code, one.error_message.as_ref())?
+                    }
                     None => return Err(missing_result(&what)),
                 },
                 Err(error) => error,
@@ -115,8 +133,12 @@ impl Client {
             configuration_keys: None,
             ..Default::default()
         };
-        let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+        let request = DescribeConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
         let what = format!("describing {of}");
+
         let mut retry = self.retry("describing a configuration");
         loop {
             let attempt = async {
@@ -130,6 +152,7 @@ impl Client {
                 };
                 Ok(connection.call(&request).await?)
             };
+
             let error = match attempt.await {
                 Ok(reply) => match reply.results.first() {
                     Some(result) if result.error_code == 0 => {
@@ -140,7 +163,9 @@ impl Client {
                         });
                         return Ok(settings.collect());
                     }
-                    Some(result) => check_retriable(&what, result.error_code, result.error_message.as_ref())?,
+                    Some(result) => {
+                        check_retriable(&what, result.error_code, result.error_message.as_ref())?
+                    }
                     None => return Err(missing_result(&what)),
                 },
                 Err(error) => error,
@@ -151,14 +176,24 @@ impl Client {
 }
 
 /// Returns `Ok` with the error if the request should be repeated, and `Err` if the error is final.
-fn check_retriable(what: &str, code: i16, message: Option<&Str>) -> Result<ClientError, ClientError> {
+fn check_retriable(
+    what: &str,
+    code: i16,
+    message: Option<&Str>,
+) -> Result<ClientError, ClientError> {
     let code = ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError);
     let message = message.map(|text| text.to_string());
-    let error = ClientError::Api { what: what.to_owned(), code, message };
+    let error = ClientError::Api {
+        what: what.to_owned(),
+        code,
+        message,
+    };
+
     // for an existing cluster, an unknown topic does not exist
-    match code.is_retriable() && code != ErrorCode::UnknownTopicOrPartition {
-        true => Ok(error),
-        false => Err(error),
+    if code.is_retriable() && code != ErrorCode::UnknownTopicOrPartition {
+        Ok(error)
+    } else {
+        Err(error)
     }
 }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use milena_runtime::BoxFuture;
 use milena_types::{
-    ErrorCode, Isolation, LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition,
+    ErrorCode, Isolation, LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicName,
+    TopicPartition,
 };
 use milena_wire::Str;
 use milena_wire::messages::list_offsets_request::{
@@ -45,6 +46,7 @@ impl Client {
                 Ok(answers) => {
                     left.clear();
                     let may_elect = self.runtime.clock.now() < elected_until;
+
                     for (at, answer) in answers {
                         match answer {
                             Err(error) if is_transient(&error, may_elect) => {
@@ -57,6 +59,7 @@ impl Client {
                     }
                 }
             }
+
             let Some(last) = last else { break };
             if let Err(error) = retry.after(last, None).await {
                 if found.is_empty() {
@@ -66,6 +69,7 @@ impl Client {
                 break;
             }
         }
+
         Ok(found)
     }
 
@@ -82,22 +86,31 @@ impl Client {
             (_, missing) = self.ask_metadata(Some(&topics), false).await?;
             (leaders, _) = self.known_leaders(partitions).await;
         }
-        let (mut by_node, mut answers) = (BTreeMap::<NodeId, Vec<_>>::new(), Vec::new());
+
+        let mut by_node = BTreeMap::<NodeId, Vec<_>>::new();
+        let mut answers = Vec::new();
         for at in partitions {
             match leaders.get(at) {
-                Some(leader) => by_node.entry(leader.node).or_default().push((at.clone(), *leader)),
+                Some(leader) => by_node
+                    .entry(leader.node)
+                    .or_default()
+                    .push((at.clone(), *leader)),
                 None => {
                     let missing = missing.get(&at.topic).copied();
                     answers.push((at.clone(), Err(self.leaderless(at, missing).await)));
                 }
             }
         }
+
         let mut asked: Vec<BoxFuture<'_, _>> = Vec::new();
         for (node, partitions) in &by_node {
             for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
-                asked.push(Box::pin(self.ask_leader(*node, partitions, spec, isolation)));
+                asked.push(Box::pin(
+                    self.ask_leader(*node, partitions, spec, isolation),
+                ));
             }
         }
+
         answers.extend(join_all(asked).await.into_iter().flatten());
         Ok(answers)
     }
@@ -123,11 +136,18 @@ impl Client {
         isolation: Isolation,
     ) -> Vec<(TopicPartition, Result<OffsetAt, ClientError>)> {
         let request = request(partitions, spec, isolation, self.config.request_timeout);
-        let asked = async { Ok::<_, ClientError>(self.connection(node).await?.call(&request).await?) };
+        let asked =
+            async { Ok::<_, ClientError>(self.connection(node).await?.call(&request).await?) };
         let reply = match asked.await {
             Ok(reply) => reply,
-            Err(error) => return partitions.iter().map(|(at, _)| (at.clone(), Err(error.clone()))).collect(),
+            Err(error) => {
+                return partitions
+                    .iter()
+                    .map(|(at, _)| (at.clone(), Err(error.clone())))
+                    .collect();
+            }
         };
+
         let mut found: BTreeMap<(&str, i32), Result<OffsetAt, i16>> = BTreeMap::new();
         for topic in &reply.topics {
             for one in &topic.partitions {
@@ -136,17 +156,25 @@ impl Client {
                     timestamp: Timestamp(one.timestamp),
                     leader_epoch: LeaderEpoch(one.leader_epoch),
                 };
-                let answer = if one.error_code == 0 { Ok(offset) } else { Err(one.error_code) };
+                let answer = if one.error_code == 0 {
+                    Ok(offset)
+                } else {
+                    Err(one.error_code)
+                };
                 found.insert((topic.name.as_str(), one.partition_index), answer);
             }
         }
+
         let answer = |at: &TopicPartition| {
             let PartitionIndex(index) = at.partition;
             let answer = found.get(&(at.topic.as_str(), index)).copied();
             let answer = answer.ok_or_else(|| ClientError::Incomplete(what(at)))?;
             answer.map_err(|code| ClientError::api(what(at), code))
         };
-        partitions.iter().map(|(at, _)| (at.clone(), answer(at))).collect()
+        partitions
+            .iter()
+            .map(|(at, _)| (at.clone(), answer(at)))
+            .collect()
     }
 }
 
@@ -180,10 +208,14 @@ fn request(
         partitions: partitions.iter().map(partition).collect(),
         ..Default::default()
     };
+
     ListOffsetsRequest {
         replica_id: -1,
         isolation_level: isolation.code(),
-        topics: partitions.chunk_by(|(one, _), (next, _)| one.topic == next.topic).map(topic).collect(),
+        topics: partitions
+            .chunk_by(|(one, _), (next, _)| one.topic == next.topic)
+            .map(topic)
+            .collect(),
         timeout_ms: i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX),
         ..ListOffsetsRequest::default()
     }

@@ -37,20 +37,28 @@ impl Client {
     /// Starts or cancels moves, and returns an error for each one that was rejected. Accepted moves continue
     /// in the background, see [`Client::reassignments`]. Repeating this request is harmless, so it is
     /// repeated when its outcome is unknown.
-    pub async fn reassign(&self, moves: &[Move]) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
+    pub async fn reassign(
+        &self,
+        moves: &[Move],
+    ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
         let topic = |one: &Move| ReassignableTopic {
             name: Str::copy_from(one.partition.topic.as_str()),
             partitions: vec![ReassignablePartition {
                 partition_index: one.partition.partition.get(),
-                replicas: one.to.as_ref().map(|to| to.iter().map(|node| node.get()).collect()),
+                replicas: one
+                    .to
+                    .as_ref()
+                    .map(|to| to.iter().map(|node| node.get()).collect()),
                 ..Default::default()
             }],
             ..Default::default()
         };
+
         let request = AlterPartitionReassignmentsRequest {
             topics: moves.iter().map(topic).collect(),
             ..Default::default()
         };
+
         let what = "moving partitions";
         let mut retry = self.retry_change(what);
         loop {
@@ -68,7 +76,11 @@ impl Client {
 
     /// All moves in progress.
     pub async fn reassignments(&self) -> Result<Vec<Reassignment>, ClientError> {
-        let request = ListPartitionReassignmentsRequest { topics: None, ..Default::default() };
+        let request = ListPartitionReassignmentsRequest {
+            topics: None,
+            ..Default::default()
+        };
+
         let what = "asking for moves";
         let mut retry = self.retry(what);
         loop {
@@ -79,7 +91,10 @@ impl Client {
                         let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();
                         let mut all = Vec::new();
                         for topic in &reply.topics {
-                            let Ok(name) = TopicName::new(&topic.name) else { continue };
+                            let Ok(name) = TopicName::new(&topic.name) else {
+                                continue;
+                            };
+
                             all.extend(topic.partitions.iter().map(|one| Reassignment {
                                 partition: TopicPartition {
                                     topic: name.clone(),
@@ -90,6 +105,7 @@ impl Client {
                                 removing: nodes(&one.removing_replicas),
                             }));
                         }
+
                         return Ok(all);
                     }
                     Some(error) => error,
@@ -118,6 +134,7 @@ impl Client {
             topic_partitions: topics.map(|topics| topics.iter().map(named).collect()),
             ..Default::default()
         };
+
         let what = "electing leaders";
         let mut retry = self.retry_change(what);
         loop {
@@ -126,18 +143,25 @@ impl Client {
                 Ok(reply) => match to_error(what, reply.error_code, None) {
                     None => {
                         let mut elected = 0;
-                        for (topic, one) in reply.replica_election_results.iter().flat_map(|topic| {
-                            topic.partition_result.iter().map(move |one| (&topic.topic, one))
-                        }) {
+                        for (topic, one) in
+                            reply.replica_election_results.iter().flat_map(|topic| {
+                                topic
+                                    .partition_result
+                                    .iter()
+                                    .map(move |one| (&topic.topic, one))
+                            })
+                        {
                             if one.error_code == ErrorCode::ElectionNotNeeded.code() {
                                 continue;
                             }
+
                             let what = format!("electing a leader of {topic}-{}", one.partition_id);
                             match to_error(&what, one.error_code, one.error_message.as_ref()) {
                                 Some(error) => return Err(error),
                                 None => elected += 1,
                             }
                         }
+
                         return Ok(elected);
                     }
                     Some(error) => error,
@@ -150,7 +174,10 @@ impl Client {
 }
 
 /// The errors in `responses`, which may have another order than `moves`.
-fn rejected(moves: &[Move], responses: &[ReassignableTopicResponse]) -> Vec<(TopicPartition, ClientError)> {
+fn rejected(
+    moves: &[Move],
+    responses: &[ReassignableTopicResponse],
+) -> Vec<(TopicPartition, ClientError)> {
     let error = |one: &Move| {
         let TopicPartition { topic, partition } = &one.partition;
         let mut partitions = responses
@@ -169,7 +196,11 @@ fn rejected(moves: &[Move], responses: &[ReassignableTopicResponse]) -> Vec<(Top
 fn to_error(what: &str, code: i16, message: Option<&Str>) -> Option<ClientError> {
     let code = ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError);
     let message = message.map(|text| text.to_string());
-    code.is_error().then(|| ClientError::Api { what: what.to_owned(), code, message })
+    code.is_error().then(|| ClientError::Api {
+        what: what.to_owned(),
+        code,
+        message,
+    })
 }
 
 #[cfg(test)]
@@ -186,6 +217,7 @@ mod tests {
             },
             to: None,
         };
+
         let response = |topic: &str, partitions: &[(i32, ErrorCode)]| ReassignableTopicResponse {
             name: Str::copy_from(topic),
             partitions: partitions
@@ -198,11 +230,18 @@ mod tests {
                 .collect(),
             ..Default::default()
         };
+
         let moves = [one_move("a", 0), one_move("b", 0), one_move("a", 1)];
-        let (none, failed) = (ErrorCode::None, ErrorCode::NoReassignmentInProgress);
-        let responses = [response("b", &[(0, none)]), response("a", &[(1, failed), (0, none)])];
-        let rejected: Vec<String> =
-            rejected(&moves, &responses).into_iter().map(|(partition, _)| partition.to_string()).collect();
+        let none = ErrorCode::None;
+        let failed = ErrorCode::NoReassignmentInProgress;
+        let responses = [
+            response("b", &[(0, none)]),
+            response("a", &[(1, failed), (0, none)]),
+        ];
+        let rejected: Vec<String> = rejected(&moves, &responses)
+            .into_iter()
+            .map(|(partition, _)| partition.to_string())
+            .collect();
         assert_eq!(rejected, ["a-1"]);
     }
 }

@@ -28,7 +28,12 @@ pub struct NewTopic {
 impl NewTopic {
     /// A topic with the brokers' default configuration.
     pub fn new(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
-        NewTopic { name: name.to_owned(), partitions, replication_factor, configs: Vec::new() }
+        NewTopic {
+            name: name.to_owned(),
+            partitions,
+            replication_factor,
+            configs: Vec::new(),
+        }
     }
 }
 
@@ -54,27 +59,40 @@ impl Client {
     /// Creates topics and returns one result per topic. If a connection breaks, the request is repeated and
     /// may then find its own topics. So after an attempt that may have arrived, `TOPIC_ALREADY_EXISTS` counts
     /// as success, with an unknown id.
-    pub async fn create_topics(&self, topics: &[NewTopic]) -> Result<Vec<TopicCreated>, ClientError> {
+    pub async fn create_topics(
+        &self,
+        topics: &[NewTopic],
+    ) -> Result<Vec<TopicCreated>, ClientError> {
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         let request = CreateTopicsRequest {
             topics: topics.iter().map(to_wire).collect(),
             timeout_ms,
             ..CreateTopicsRequest::default()
         };
+
         let mut retry = self.retry_change("creating topics");
         let mut repeated = false;
         loop {
             let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
             let error = match attempt.await {
                 Ok(reply) => {
-                    let transient = reply.topics.iter().find(|topic| is_transient(topic.error_code));
+                    let transient = reply
+                        .topics
+                        .iter()
+                        .find(|topic| is_transient(topic.error_code));
+
                     match transient {
                         None => {
-                            return Ok(reply.topics.iter().map(|topic| created(topic, repeated)).collect());
+                            return Ok(reply
+                                .topics
+                                .iter()
+                                .map(|topic| created(topic, repeated))
+                                .collect());
                         }
-                        Some(topic) => {
-                            ClientError::api(format!("creating topic {}", topic.name), topic.error_code)
-                        }
+                        Some(topic) => ClientError::api(
+                            format!("creating topic {}", topic.name),
+                            topic.error_code,
+                        ),
                     }
                 }
                 Err(error) => error,
@@ -86,18 +104,26 @@ impl Client {
 
     /// Deletes topics and returns one result per topic. If a connection breaks, the request is repeated.
     /// After an attempt that may have arrived, an unknown topic counts as deleted.
-    pub async fn delete_topics(&self, topics: &[TopicName]) -> Result<Vec<TopicDeleted>, ClientError> {
+    pub async fn delete_topics(
+        &self,
+        topics: &[TopicName],
+    ) -> Result<Vec<TopicDeleted>, ClientError> {
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
         let by_name = |name: &TopicName| DeleteTopicState {
             name: Some(Str::copy_from(name.as_str())),
             ..DeleteTopicState::default()
         };
+
         let request = DeleteTopicsRequest {
             topics: topics.iter().map(by_name).collect(),
-            topic_names: topics.iter().map(|name| Str::copy_from(name.as_str())).collect(),
+            topic_names: topics
+                .iter()
+                .map(|name| Str::copy_from(name.as_str()))
+                .collect(),
             timeout_ms,
             ..DeleteTopicsRequest::default()
         };
+
         let mut retry = self.retry_change("deleting topics");
         let mut repeated = false;
         loop {
@@ -105,9 +131,20 @@ impl Client {
                 let connection = self.any_connection().await?;
                 Ok(connection.call(&request).await?)
             };
+
             let error = match attempt.await {
-                Ok(reply) => match reply.responses.iter().find(|one| is_transient_deletion(one.error_code)) {
-                    None => return Ok(reply.responses.iter().map(|one| deleted(one, repeated)).collect()),
+                Ok(reply) => match reply
+                    .responses
+                    .iter()
+                    .find(|one| is_transient_deletion(one.error_code))
+                {
+                    None => {
+                        return Ok(reply
+                            .responses
+                            .iter()
+                            .map(|one| deleted(one, repeated))
+                            .collect());
+                    }
                     Some(one) => ClientError::api("deleting topics".to_owned(), one.error_code),
                 },
                 Err(error) => error,
@@ -141,7 +178,9 @@ impl Client {
                         let code = ErrorCode::UnknownTopicOrPartition.code();
                         return Err(ClientError::api(format!("describing topic {topic}"), code));
                     }
-                    Some((topic, code)) => ClientError::api(format!("describing topic {topic}"), code.code()),
+                    Some((topic, code)) => {
+                        ClientError::api(format!("describing topic {topic}"), code.code())
+                    }
                     None => {
                         let mut cluster = Cluster::default();
                         cluster.learn(&reply);
@@ -161,6 +200,7 @@ fn to_wire(topic: &NewTopic) -> CreatableTopic {
         value: Some(Str::copy_from(value)),
         ..CreatableTopicConfig::default()
     };
+
     CreatableTopic {
         name: Str::copy_from(&topic.name),
         num_partitions: topic.partitions,
@@ -194,14 +234,23 @@ fn is_transient_deletion(code: i16) -> bool {
 }
 
 fn deleted(one: &DeletableTopicResult, repeated: bool) -> TopicDeleted {
-    let name = one.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
+    let name = one
+        .name
+        .as_ref()
+        .map(|name| name.to_string())
+        .unwrap_or_default();
+
     let unknown = one.error_code == ErrorCode::UnknownTopicOrPartition.code();
     let result = if one.error_code == 0 || (unknown && repeated) {
         Ok(())
     } else {
         let code = ErrorCode::from_wire(one.error_code).unwrap_or(ErrorCode::UnknownServerError);
         let message = one.error_message.as_ref().map(|text| text.to_string());
-        Err(ClientError::Api { what: format!("deleting topic {name}"), code, message })
+        Err(ClientError::Api {
+            what: format!("deleting topic {name}"),
+            code,
+            message,
+        })
     };
     TopicDeleted { name, result }
 }
@@ -213,7 +262,15 @@ fn created(topic: &CreatableTopicResult, repeated: bool) -> TopicCreated {
     } else {
         let code = ErrorCode::from_wire(topic.error_code).unwrap_or(ErrorCode::UnknownServerError);
         let message = topic.error_message.as_ref().map(|text| text.to_string());
-        Err(ClientError::Api { what: format!("creating topic {}", topic.name), code, message })
+        Err(ClientError::Api {
+            what: format!("creating topic {}", topic.name),
+            code,
+            message,
+        })
     };
-    TopicCreated { name: topic.name.to_string(), result }
+
+    TopicCreated {
+        name: topic.name.to_string(),
+        result,
+    }
 }

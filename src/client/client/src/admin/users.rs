@@ -26,8 +26,13 @@ impl Client {
         iterations: i32,
     ) -> Result<(), ClientError> {
         let salt = new_salt(&|| self.runtime.entropy.next_u64());
+
         // the broker refuses other numbers, and hashing must not take for ever before it can
-        let rounds = iterations.clamp(ScramMechanism::MIN_ITERATIONS, ScramMechanism::MAX_ITERATIONS);
+        let rounds = iterations.clamp(
+            ScramMechanism::MIN_ITERATIONS,
+            ScramMechanism::MAX_ITERATIONS,
+        );
+
         let upsertion = ScramCredentialUpsertion {
             name: Str::copy_from(name),
             mechanism: mechanism.code(),
@@ -36,8 +41,13 @@ impl Client {
             salt,
             ..Default::default()
         };
-        let request = AlterUserScramCredentialsRequest { upsertions: vec![upsertion], ..Default::default() };
-        self.alter_user(&format!("setting the password of user {name}"), &request).await
+
+        let request = AlterUserScramCredentialsRequest {
+            upsertions: vec![upsertion],
+            ..Default::default()
+        };
+        self.alter_user(&format!("setting the password of user {name}"), &request)
+            .await
     }
 
     /// Deletes the password of the user `name` for one mechanism. Fails with `RESOURCE_NOT_FOUND` if there is none.
@@ -51,23 +61,36 @@ impl Client {
             mechanism: mechanism.code(),
             ..Default::default()
         };
-        let request = AlterUserScramCredentialsRequest { deletions: vec![deletion], ..Default::default() };
-        self.alter_user(&format!("deleting user {name}"), &request).await
+        let request = AlterUserScramCredentialsRequest {
+            deletions: vec![deletion],
+            ..Default::default()
+        };
+        self.alter_user(&format!("deleting user {name}"), &request)
+            .await
     }
 
     /// All users that have a SCRAM password, by name.
     pub async fn scram_users(&self) -> Result<BTreeMap<String, ScramUser>, ClientError> {
         const WHAT: &str = "describing users";
-        let request = DescribeUserScramCredentialsRequest { users: None, ..Default::default() };
+
+        let request = DescribeUserScramCredentialsRequest {
+            users: None,
+            ..Default::default()
+        };
+
         self.ask_any(self.retry(WHAT), &request, |reply| {
             check(WHAT, reply.error_code, reply.error_message.as_ref())?;
             let mut users = BTreeMap::new();
             for user in reply.results.iter().filter(|user| user.error_code == 0) {
                 let known = user.credential_infos.iter().filter_map(|credential| {
-                    Some((ScramMechanism::from_code(credential.mechanism)?, credential.iterations))
+                    Some((
+                        ScramMechanism::from_code(credential.mechanism)?,
+                        credential.iterations,
+                    ))
                 });
                 users.insert(user.user.to_string(), known.collect());
             }
+
             Ok(users)
         })
         .await
@@ -78,9 +101,11 @@ impl Client {
         what: &str,
         request: &AlterUserScramCredentialsRequest,
     ) -> Result<(), ClientError> {
-        self.ask_any(self.retry_change(what), request, |reply| match reply.results.first() {
-            Some(result) => check(what, result.error_code, result.error_message.as_ref()),
-            None => Err(ClientError::Incomplete(what.to_owned())),
+        self.ask_any(self.retry_change(what), request, |reply| {
+            match reply.results.first() {
+                Some(result) => check(what, result.error_code, result.error_message.as_ref()),
+                None => Err(ClientError::Incomplete(what.to_owned())),
+            }
         })
         .await
     }

@@ -17,11 +17,24 @@ mod tests {
 
     #[test]
     fn the_backoff_doubles_up_to_a_maximum_and_is_randomized() {
-        let (first, most) = (Duration::from_millis(100), Duration::from_secs(1));
-        for (failures, expected) in [(0, 100), (1, 200), (2, 400), (3, 800), (4, 1000), (40, 1000)] {
+        let first = Duration::from_millis(100);
+        let most = Duration::from_secs(1);
+
+        for (failures, expected) in [
+            (0, 100),
+            (1, 200),
+            (2, 400),
+            (3, 800),
+            (4, 1000),
+            (40, 1000),
+        ] {
             let low = backoff(first, most, failures, 0).as_millis();
             let high = backoff(first, most, failures, u64::MAX).as_millis();
-            assert_eq!((low, high), (expected * 8 / 10, expected * 12 / 10), "{failures}");
+            assert_eq!(
+                (low, high),
+                (expected * 8 / 10, expected * 12 / 10),
+                "{failures}"
+            );
         }
     }
 }

@@ -27,7 +27,8 @@ pub(crate) type FoundCoordinators = BTreeMap<String, Result<Coordinator, ClientE
 impl Coordinators {
     /// The known coordinators, and the groups without one.
     pub(crate) fn look_up(&self, groups: &[String]) -> (FoundCoordinators, Vec<String>) {
-        let (mut found, mut unknown) = (BTreeMap::new(), Vec::new());
+        let mut found = BTreeMap::new();
+        let mut unknown = Vec::new();
         for group in groups {
             match self.0.get(group) {
                 Some(coordinator) => drop(found.insert(group.clone(), Ok(coordinator.clone()))),
@@ -45,8 +46,10 @@ impl Coordinators {
         if self.0.len() + asked.len() > REMEMBERED_MAX {
             self.0.clear();
         }
-        let found =
-            asked.iter().filter_map(|(group, found)| Some((group.clone(), found.as_ref().ok()?.clone())));
+
+        let found = asked
+            .iter()
+            .filter_map(|(group, found)| Some((group.clone(), found.as_ref().ok()?.clone())));
         self.0.extend(found.take(REMEMBERED_MAX));
     }
 }

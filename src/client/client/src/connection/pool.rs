@@ -44,21 +44,39 @@ struct Slot {
 
 impl Pool {
     pub(crate) fn new(runtime: &Runtime, config: Arc<ClientConfig>, security: Security) -> Pool {
-        Pool { runtime: runtime.clone(), config, security, slots: runtime.shared(BTreeMap::new()) }
+        Pool {
+            runtime: runtime.clone(),
+            config,
+            security,
+            slots: runtime.shared(BTreeMap::new()),
+        }
     }
 
     /// The connection to `address` for `purpose`, which is opened if there is no working one.
-    pub(crate) async fn get(&self, address: &HostPort, purpose: Purpose) -> Result<RpcClient, RpcError> {
+    pub(crate) async fn get(
+        &self,
+        address: &HostPort,
+        purpose: Purpose,
+    ) -> Result<RpcClient, RpcError> {
         let key = (address.clone(), purpose);
-        let slot = self.slots.with(|slots| slots.entry(key).or_default().clone()).await;
+        let slot = self
+            .slots
+            .with(|slots| slots.entry(key).or_default().clone())
+            .await;
+
         let mut slot = slot.lock().await;
-        if let Some(connection) = slot.connection.as_ref().filter(|connection| connection.broken().is_none())
+        if let Some(connection) = slot
+            .connection
+            .as_ref()
+            .filter(|connection| connection.broken().is_none())
         {
             return Ok(connection.clone());
         }
+
         if slot.connection.take().is_some() {
             self.failed(&mut slot);
         }
+
         self.runtime.sleep_until(slot.not_before).await;
         let config = RpcConfig {
             connect_timeout: self.config.connect_timeout,
@@ -66,6 +84,7 @@ impl Pool {
             lane: self.config.lane,
             ..RpcConfig::new(&self.config.client_id)
         };
+
         match self.security.connect(&self.runtime, address, config).await {
             Ok(connection) => {
                 slot.failures = 0;
@@ -80,7 +99,8 @@ impl Pool {
     }
 
     fn failed(&self, slot: &mut Slot) {
-        let (first, most) = (self.config.reconnect_backoff, self.config.reconnect_backoff_max);
+        let first = self.config.reconnect_backoff;
+        let most = self.config.reconnect_backoff_max;
         let wait = backoff(first, most, slot.failures, self.runtime.entropy.next_u64());
         slot.failures = slot.failures.saturating_add(1);
         slot.not_before = self.runtime.clock.now().after(wait);
@@ -91,9 +111,14 @@ impl Pool {
         let gone = self
             .slots
             .with(|slots| {
-                let gone: Vec<_> =
-                    slots.keys().filter(|(address, _)| !keep.contains(address)).cloned().collect();
-                gone.into_iter().filter_map(|key| slots.remove(&key)).collect::<Vec<_>>()
+                let gone: Vec<_> = slots
+                    .keys()
+                    .filter(|(address, _)| !keep.contains(address))
+                    .cloned()
+                    .collect();
+                gone.into_iter()
+                    .filter_map(|key| slots.remove(&key))
+                    .collect::<Vec<_>>()
             })
             .await;
         drop(gone);

@@ -28,7 +28,12 @@ impl PreferredReplicas {
         leader: NodeId,
         now: Instant,
     ) -> (NodeId, bool) {
-        match self.0.get(partition).filter(|known| now < known.until).map(|known| known.follower) {
+        match self
+            .0
+            .get(partition)
+            .filter(|known| now < known.until)
+            .map(|known| known.follower)
+        {
             Some(Some(follower)) if follower != leader => (follower, false),
             Some(None) => (leader, false),
             _ => {
@@ -39,16 +44,35 @@ impl PreferredReplicas {
     }
 
     /// The leader named `follower`.
-    pub(crate) fn set_follower(&mut self, partition: &TopicPartition, follower: NodeId, until: Instant) {
-        self.0.insert(partition.clone(), Known { follower: Some(follower), until });
+    pub(crate) fn set_follower(
+        &mut self,
+        partition: &TopicPartition,
+        follower: NodeId,
+        until: Instant,
+    ) {
+        self.0.insert(
+            partition.clone(),
+            Known {
+                follower: Some(follower),
+                until,
+            },
+        );
     }
 
     /// A fetch failed. Returns whether it went to a follower; if so, the leader is used for a while.
     pub(crate) fn failed(&mut self, partition: &TopicPartition, now: Instant) -> bool {
-        let Some(known) = self.0.get_mut(partition).filter(|known| known.follower.is_some()) else {
+        let Some(known) = self
+            .0
+            .get_mut(partition)
+            .filter(|known| known.follower.is_some())
+        else {
             return false;
         };
-        *known = Known { follower: None, until: now.after(LEADER_ONLY_TIME) };
+
+        *known = Known {
+            follower: None,
+            until: now.after(LEADER_ONLY_TIME),
+        };
         true
     }
 }
@@ -61,14 +85,25 @@ mod tests {
 
     #[test]
     fn a_failed_follower_is_replaced_by_the_leader_for_a_while() {
-        let at = TopicPartition { topic: TopicName::new("t").unwrap(), partition: PartitionIndex(0) };
-        let (start, leader, follower) = (Instant::default(), NodeId(1), NodeId(2));
+        let at = TopicPartition {
+            topic: TopicName::new("t").unwrap(),
+            partition: PartitionIndex(0),
+        };
+        let start = Instant::default();
+        let leader = NodeId(1);
+        let follower = NodeId(2);
         let after = |seconds| start.after(Duration::from_secs(seconds));
         let mut preferred_replica = PreferredReplicas::default();
         assert_eq!(preferred_replica.source(&at, leader, start), (leader, true));
-        assert!(!preferred_replica.failed(&at, start), "the fetch went to the leader");
+        assert!(
+            !preferred_replica.failed(&at, start),
+            "the fetch went to the leader"
+        );
         preferred_replica.set_follower(&at, follower, after(300));
-        assert_eq!(preferred_replica.source(&at, leader, after(299)), (follower, false));
+        assert_eq!(
+            preferred_replica.source(&at, leader, after(299)),
+            (follower, false)
+        );
         assert_eq!(
             preferred_replica.source(&at, follower, after(299)),
             (follower, true),
@@ -76,7 +111,13 @@ mod tests {
         );
         preferred_replica.set_follower(&at, follower, after(300));
         assert!(preferred_replica.failed(&at, after(1)));
-        assert_eq!(preferred_replica.source(&at, leader, after(5)), (leader, false));
-        assert_eq!(preferred_replica.source(&at, leader, after(6)), (leader, true));
+        assert_eq!(
+            preferred_replica.source(&at, leader, after(5)),
+            (leader, false)
+        );
+        assert_eq!(
+            preferred_replica.source(&at, leader, after(6)),
+            (leader, true)
+        );
     }
 }

@@ -32,14 +32,20 @@ pub struct OwnNode {
 
 impl From<ClientSecurity> for Security {
     fn from(brokers: ClientSecurity) -> Security {
-        Security { brokers, node: None }
+        Security {
+            brokers,
+            node: None,
+        }
     }
 }
 
 impl Security {
     /// Uses `node` for one broker, and these settings for all others.
     pub fn with_own_node(self, node: OwnNode) -> Security {
-        Security { node: Some(Arc::new(node)), ..self }
+        Security {
+            node: Some(Arc::new(node)),
+            ..self
+        }
     }
 
     /// The settings for connections to brokers.
@@ -57,14 +63,21 @@ impl Security {
         match self.node.as_deref() {
             Some(node) if node.advertised == *address => {
                 config.security = node.login.clone();
-                return RpcClient::connect_with(runtime, &node.address.host, node.address.port, &config)
-                    .await;
+                return RpcClient::connect_with(
+                    runtime,
+                    &node.address.host,
+                    node.address.port,
+                    &config,
+                )
+                .await;
             }
             Some(node) => {
-                config.client_id = format!("{SERVICE_CLIENT_ID}{}:{}", node.service, config.client_id)
+                config.client_id =
+                    format!("{SERVICE_CLIENT_ID}{}:{}", node.service, config.client_id)
             }
             None => {}
         }
+
         RpcClient::connect_with(runtime, &address.host, address.port, &config).await
     }
 }

@@ -37,7 +37,9 @@ impl SecuritySettings {
             "sasl.password",
             "sasl.oauthbearer.header.urlencode",
         ];
-        SecuritySettings::is_key(key) && broker_key(key).is_none() && !only_of_clients.contains(&key)
+        SecuritySettings::is_key(key)
+            && broker_key(key).is_none()
+            && !only_of_clients.contains(&key)
     }
 
     /// Stores `value` if `key` is a security key, and returns whether it is one.
@@ -67,9 +69,12 @@ impl SecuritySettings {
     /// Checks the values, without reading a file.
     pub fn parse(&self) -> Result<ClientSecuritySettings, InvalidSecurity> {
         // Kafka's clients would connect without the login, and say nothing
-        let has_login = self.0.contains_key("sasl.jaas.config") || self.0.contains_key("sasl.username");
+        let has_login =
+            self.0.contains_key("sasl.jaas.config") || self.0.contains_key("sasl.username");
         if has_login && !self.0.contains_key("security.protocol") {
-            return Err(invalid("a SASL login needs security.protocol=SASL_SSL or SASL_PLAINTEXT"));
+            return Err(invalid(
+                "a SASL login needs security.protocol=SASL_SSL or SASL_PLAINTEXT",
+            ));
         }
         ClientSecuritySettings::from_properties(&self.0).map_err(invalid)
     }
@@ -86,8 +91,13 @@ impl SecuritySettings {
         tokens: &Runtime,
     ) -> Result<Security, InvalidSecurity> {
         self.parse()?;
-        let security = ClientSecurity::from_properties(runtime, &self.0).await.map_err(invalid)?;
-        Ok(security.map_sasl(|sasl| milena_oauth::attach(tokens, sasl)).map_err(invalid)?.into())
+        let security = ClientSecurity::from_properties(runtime, &self.0)
+            .await
+            .map_err(invalid)?;
+        Ok(security
+            .map_sasl(|sasl| milena_oauth::attach(tokens, sasl))
+            .map_err(invalid)?
+            .into())
     }
 }
 
@@ -115,19 +125,47 @@ mod tests {
     #[test]
     fn settings_keep_security_keys_and_show_no_values() {
         let jaas = "PlainLoginModule required username=\"ann\" password=\"secret\";";
-        let settings: SecuritySettings =
-            [("sasl.jaas.config", jaas), ("linger.ms", "5")].into_iter().collect();
+        let settings: SecuritySettings = [("sasl.jaas.config", jaas), ("linger.ms", "5")]
+            .into_iter()
+            .collect();
         assert_eq!(format!("{settings:?}"), "{\"sasl.jaas.config\"}");
-        assert!(settings.parse().unwrap_err().to_string().contains("needs security.protocol"));
-        let more =
-            [("security.protocol", "SASL_PLAINTEXT"), ("sasl.mechanism", "PLAIN")].into_iter().collect();
-        assert!(settings.overridden_by(&more).parse().unwrap().sasl.is_some());
+
+        assert!(
+            settings
+                .parse()
+                .unwrap_err()
+                .to_string()
+                .contains("needs security.protocol")
+        );
+
+        let more = [
+            ("security.protocol", "SASL_PLAINTEXT"),
+            ("sasl.mechanism", "PLAIN"),
+        ]
+        .into_iter()
+        .collect();
+
+        assert!(
+            settings
+                .overridden_by(&more)
+                .parse()
+                .unwrap()
+                .sasl
+                .is_some()
+        );
     }
 
     #[test]
     fn keys_that_only_clients_have_are_not_misspelt() {
-        let keys =
-            ["sasl.oauthbearer.header.urlencode", "sasl.mechanism", "ssl.key.password", "sasl.mechanisn"];
-        assert_eq!(keys.map(SecuritySettings::is_misspelt), [false, false, false, true]);
+        let keys = [
+            "sasl.oauthbearer.header.urlencode",
+            "sasl.mechanism",
+            "ssl.key.password",
+            "sasl.mechanisn",
+        ];
+        assert_eq!(
+            keys.map(SecuritySettings::is_misspelt),
+            [false, false, false, true]
+        );
     }
 }

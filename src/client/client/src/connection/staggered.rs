@@ -13,7 +13,8 @@ pub(crate) async fn first_to_succeed<T, E>(
     attempts: impl IntoIterator<Item = BoxFuture<'_, Result<T, E>>>,
     silence: Duration,
 ) -> Option<Result<T, E>> {
-    let (mut attempts, mut running) = (attempts.into_iter(), Vec::new());
+    let mut attempts = attempts.into_iter();
+    let mut running = Vec::new();
     let mut last = None;
     loop {
         let begun = attempts.next();
@@ -23,6 +24,7 @@ pub(crate) async fn first_to_succeed<T, E>(
             None => Box::pin(std::future::pending()),
         };
         running.extend(begun);
+
         let ended = std::future::poll_fn(|cx| {
             for at in 0..running.len() {
                 if let Poll::Ready(result) = running[at].as_mut().poll(cx) {
@@ -32,6 +34,7 @@ pub(crate) async fn first_to_succeed<T, E>(
             }
             timer.as_mut().poll(cx).map(|()| None)
         });
+
         match ended.await {
             Some(Ok(value)) => return Some(Ok(value)),
             Some(error) => last = Some(error),

@@ -42,47 +42,76 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let _order = inner.commit_order.lock().await;
     let is_chosen = matches!(what, What::Chosen(_));
     let received = matches!(what, What::Received);
+
     // other consumers may commit the same partitions if no group assigns them, so nothing is left out then
-    let news = inner.standing.with(|standing| *standing != Standing::Alone).await;
+    let news = inner
+        .standing
+        .with(|standing| *standing != Standing::Alone)
+        .await;
+
     let mut left = match what {
         What::Chosen(offsets) => offsets,
-        _ => of_positions(inner.inbox.with(|inbox| inbox.processed(received, news)).await),
+        _ => of_positions(
+            inner
+                .inbox
+                .with(|inbox| inbox.processed(received, news))
+                .await,
+        ),
     };
-    let mut retry = inner.client.retry_change(format!("committing offsets of group {group:?}"));
+
+    let mut retry = inner
+        .client
+        .retry_change(format!("committing offsets of group {group:?}"));
     let mut has_waited = false;
     loop {
         let standing = inner.standing.with(|standing| standing.clone()).await;
         let ids = topic_ids(inner, &standing, &mut left, is_chosen).await?;
+
         if left.is_empty() {
             // the rebalance has taken the partitions whose offsets the application wants to have stored
             let is_lost = has_waited && received;
             return if is_lost {
-                Err(ConsumerError::MembershipLost { group: group.to_owned() })
+                Err(ConsumerError::MembershipLost {
+                    group: group.to_owned(),
+                })
             } else {
                 Ok(())
             };
         }
+
         has_waited = false;
-        let batch = left.iter().take(PARTITIONS_PER_REQUEST).map(|(at, offset)| (at.clone(), offset.clone()));
+        let batch = left
+            .iter()
+            .take(PARTITIONS_PER_REQUEST)
+            .map(|(at, offset)| (at.clone(), offset.clone()));
+
         let batch: CommittedOffsets = batch.collect();
         let error = match attempt(inner, group, &standing, &batch, &ids).await {
             Err(error) => error,
             Ok(refused) => {
                 accepted(inner, &batch, &refused).await;
                 left.retain(|at, _| !batch.contains_key(at) || refused.contains_key(at));
-                let Some((at, code)) = refused.into_iter().next() else { continue };
+                let Some((at, code)) = refused.into_iter().next() else {
+                    continue;
+                };
+
                 if is_gone(inner, &at, code).await {
                     left.remove(&at);
                     if is_chosen {
-                        return Err(
-                            ClientError::api(format!("committing an offset of {at}"), code.code()).into()
-                        );
+                        return Err(ClientError::api(
+                            format!("committing an offset of {at}"),
+                            code.code(),
+                        )
+                        .into());
                     }
+
                     continue;
                 }
+
                 ClientError::api(format!("committing an offset of {at}"), code.code())
             }
         };
+
         match fenced(inner, group, &standing, &error).await {
             Fenced::No => {}
             Fenced::Waited => {
@@ -91,6 +120,7 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
             }
             Fenced::Out(error) => return Err(error),
         }
+
         inner.client.coordinator_failed(group, &error).await;
         retry.after(error, None).await?;
     }
@@ -101,7 +131,10 @@ fn of_positions(positions: BTreeMap<TopicPartition, Position>) -> CommittedOffse
         leader_epoch: position.epoch,
         ..CommittedOffset::new(position.offset)
     };
-    positions.into_iter().map(|(at, position)| (at, offset(position))).collect()
+    positions
+        .into_iter()
+        .map(|(at, position)| (at, offset(position)))
+        .collect()
 }
 
 /// The topic ids of the partitions in `left`. A member commits only partitions that it has: the others may be
@@ -128,6 +161,7 @@ async fn topic_ids(
             });
         })
         .await;
+
     match missing.filter(|_| is_chosen) {
         Some(partition) => Err(ConsumerError::NotAssigned { partition }),
         None => Ok(ids),
@@ -142,35 +176,61 @@ async fn attempt(
     ids: &BTreeMap<TopicName, TopicId>,
 ) -> Result<Refused, ClientError> {
     let identity = match standing {
-        Standing::Alone => Identity { member_id: String::new(), generation: NO_GENERATION, instance: None },
-        Standing::Member { identity: Some(identity), .. } => identity.clone(),
+        Standing::Alone => Identity {
+            member_id: String::new(),
+            generation: NO_GENERATION,
+            instance: None,
+        },
+        Standing::Member {
+            identity: Some(identity),
+            ..
+        } => identity.clone(),
         Standing::Member { identity: None, .. } => {
-            return Err(ClientError::api("committing offsets", ErrorCode::UnknownMemberId.code()));
+            return Err(ClientError::api(
+                "committing offsets",
+                ErrorCode::UnknownMemberId.code(),
+            ));
         }
     };
+
     let connection = inner.client.coordinator(group).await?;
     let has_ids = offsets.keys().all(|at| !ids[&at.topic].is_zero());
     let newest = if has_ids { i16::MAX } else { LAST_WITH_NAMES };
-    let version = connection.versions().pick_up_to::<OffsetCommitRequest>(newest)?;
+    let version = connection
+        .versions()
+        .pick_up_to::<OffsetCommitRequest>(newest)?;
+
     let topic = |of: &[(&TopicPartition, &CommittedOffset)]| OffsetCommitRequestTopic {
         name: Str::from(&of[0].0.topic),
         topic_id: ids[&of[0].0.topic],
-        partitions: of.iter().map(|(at, offset)| partition(at, offset)).collect(),
+        partitions: of
+            .iter()
+            .map(|(at, offset)| partition(at, offset))
+            .collect(),
         ..Default::default()
     };
+
     let all: Vec<_> = offsets.iter().collect();
     let request = OffsetCommitRequest {
         group_id: Str::copy_from(group),
         generation_id_or_member_epoch: identity.generation,
         member_id: Str::from(identity.member_id),
         group_instance_id: identity.instance.map(Str::from),
-        topics: all.chunk_by(|(one, _), (next, _)| one.topic == next.topic).map(topic).collect(),
+        topics: all
+            .chunk_by(|(one, _), (next, _)| one.topic == next.topic)
+            .map(topic)
+            .collect(),
         ..OffsetCommitRequest::default()
     };
+
     let reply = connection.call_at(version, &request).await;
     if reply.is_err() {
-        inner.inbox.with(|inbox| offsets.keys().for_each(|at| inbox.commit_unanswered(at))).await;
+        inner
+            .inbox
+            .with(|inbox| offsets.keys().for_each(|at| inbox.commit_unanswered(at)))
+            .await;
     }
+
     refused(&reply?, offsets, ids, version > LAST_WITH_NAMES)
 }
 
@@ -194,13 +254,17 @@ fn refused(
     let names: BTreeMap<TopicId, &TopicName> = ids.iter().map(|(name, id)| (*id, name)).collect();
     let mut answers = BTreeMap::new();
     for topic in &reply.topics {
-        let name =
-            if by_id { names.get(&topic.topic_id).map(|name| name.as_str()) } else { Some(&*topic.name) };
+        let name = if by_id {
+            names.get(&topic.topic_id).map(|name| name.as_str())
+        } else {
+            Some(&*topic.name)
+        };
         let Some(name) = name else { continue };
         for one in &topic.partitions {
             answers.insert((name, PartitionIndex(one.partition_index)), one.error_code);
         }
     }
+
     let mut refused = Refused::new();
     for at in offsets.keys() {
         match answers.get(&(at.topic.as_str(), at.partition)) {
@@ -209,9 +273,14 @@ fn refused(
                 let code = ErrorCode::from_wire(*code).unwrap_or(ErrorCode::UnknownServerError);
                 refused.insert(at.clone(), code);
             }
-            None => return Err(ClientError::Incomplete(format!("committing an offset of {at}"))),
+            None => {
+                return Err(ClientError::Incomplete(format!(
+                    "committing an offset of {at}"
+                )));
+            }
         }
     }
+
     Ok(refused)
 }
 
@@ -220,7 +289,13 @@ async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) 
         .inbox
         .with(|inbox| {
             for (at, offset) in offsets.iter().filter(|(at, _)| !refused.contains_key(at)) {
-                inbox.committed(at, Position { offset: offset.offset, epoch: offset.leader_epoch });
+                inbox.committed(
+                    at,
+                    Position {
+                        offset: offset.offset,
+                        epoch: offset.leader_epoch,
+                    },
+                );
             }
         })
         .await;
@@ -229,13 +304,27 @@ async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) 
 /// Whether the topic of a refused partition was deleted. A new topic may only be unknown to the coordinator
 /// yet.
 async fn is_gone(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
-    if !matches!(code, ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) {
+    if !matches!(
+        code,
+        ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
+    ) {
         return false;
     }
+
     let topics = [at.topic.clone()];
-    let Ok((reply, missing)) = inner.client.ask_metadata(Some(&topics), false).await else { return false };
-    let id = inner.inbox.with(|inbox| inbox.topic_id(at)).await.filter(|id| !id.is_zero());
-    let is_another = reply.topics.iter().any(|topic| id.is_some_and(|id| id != topic.topic_id));
+    let Ok((reply, missing)) = inner.client.ask_metadata(Some(&topics), false).await else {
+        return false;
+    };
+
+    let id = inner
+        .inbox
+        .with(|inbox| inbox.topic_id(at))
+        .await
+        .filter(|id| !id.is_zero());
+    let is_another = reply
+        .topics
+        .iter()
+        .any(|topic| id.is_some_and(|id| id != topic.topic_id));
     missing.get(&at.topic) == Some(&ErrorCode::UnknownTopicOrPartition) || is_another
 }
 
@@ -259,43 +348,103 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
         Some(ErrorCode::StaleMemberEpoch) => return stale(inner, group, sent).await,
         _ => return Fenced::No,
     };
-    let Standing::Member { identity, is_settled } = sent else { return Fenced::No };
-    let has_changed = || {
-        inner
-            .standing
-            .with_now(|now| now != sent && !matches!(now, Standing::Member { is_settled: false, .. }))
+
+    let Standing::Member {
+        identity,
+        is_settled,
+    } = sent
+    else {
+        return Fenced::No;
     };
+
+    let has_changed = || {
+        inner.standing.with_now(|now| {
+            now != sent
+                && !matches!(
+                    now,
+                    Standing::Member {
+                        is_settled: false,
+                        ..
+                    }
+                )
+        })
+    };
+
     if !is_settled || has_changed() {
         sometimes!("a commit waits for the end of a rebalance", true);
-        let waited =
-            inner.client.runtime.timeout(inner.client.config.api_timeout, inner.progress.until(has_changed));
+        let waited = inner.client.runtime.timeout(
+            inner.client.config.api_timeout,
+            inner.progress.until(has_changed),
+        );
         if waited.await.is_ok() {
             return Fenced::Waited;
         }
     }
+
     if let Some(identity) = identity {
-        inner.control.with(|control| control.refused = Some((identity.generation, code))).await;
+        inner
+            .control
+            .with(|control| control.refused = Some((identity.generation, code)))
+            .await;
         inner.changed.notify_one();
     }
+
     match code {
         // the coordinator waits for the other members; this one is still in the group
         ErrorCode::RebalanceInProgress => Fenced::No,
-        _ => Fenced::Out(ConsumerError::MembershipLost { group: group.to_owned() }),
+        _ => Fenced::Out(ConsumerError::MembershipLost {
+            group: group.to_owned(),
+        }),
     }
 }
 
 /// The coordinator of a consumer group has raised the member's epoch. The next heartbeat brings the new one.
 async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
-    let Standing::Member { identity: Some(identity), .. } = sent else { return Fenced::No };
+    let Standing::Member {
+        identity: Some(identity),
+        ..
+    } = sent
+    else {
+        return Fenced::No;
+    };
+
     let refused = (identity.generation, ErrorCode::StaleMemberEpoch);
-    inner.control.with(|control| control.refused = Some(refused)).await;
+    inner
+        .control
+        .with(|control| control.refused = Some(refused))
+        .await;
     inner.changed.notify_one();
-    let changed = inner.progress.until(|| inner.standing.with_now(|now| now != sent));
-    if inner.client.runtime.timeout(inner.client.config.api_timeout, changed).await.is_err() {
+
+    let changed = inner
+        .progress
+        .until(|| inner.standing.with_now(|now| now != sent));
+    if inner
+        .client
+        .runtime
+        .timeout(inner.client.config.api_timeout, changed)
+        .await
+        .is_err()
+    {
         return Fenced::No;
     }
-    match inner.standing.with(|now| matches!(now, Standing::Member { identity: Some(_), .. })).await {
-        true => Fenced::Waited,
-        false => Fenced::Out(ConsumerError::MembershipLost { group: group.to_owned() }),
+
+    if inner
+        .standing
+        .with(|now| {
+            matches!(
+                now,
+                Standing::Member {
+                    identity: Some(_),
+                    ..
+                }
+            )
+        })
+        .await
+    {
+        Fenced::Waited
+    } else {
+        Fenced::Out(ConsumerError::MembershipLost {
+            group: group.to_owned(),
+        })
     }
 }

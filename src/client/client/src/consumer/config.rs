@@ -40,7 +40,11 @@ pub enum Assignor {
 
 impl Assignor {
     /// All assignors.
-    pub const ALL: [Assignor; 3] = [Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky];
+    pub const ALL: [Assignor; 3] = [
+        Assignor::Range,
+        Assignor::RoundRobin,
+        Assignor::CooperativeSticky,
+    ];
 
     /// Kafka's name.
     pub const fn name(self) -> &'static str {
@@ -53,7 +57,9 @@ impl Assignor {
 
     /// The assignor with this name.
     pub fn from_name(name: &str) -> Option<Assignor> {
-        Assignor::ALL.into_iter().find(|assignor| assignor.name() == name)
+        Assignor::ALL
+            .into_iter()
+            .find(|assignor| assignor.name() == name)
     }
 }
 
@@ -146,30 +152,43 @@ impl Default for ConsumerConfig {
 impl ConsumerConfig {
     /// The default settings for a member of `group`.
     pub fn new(group: &str) -> ConsumerConfig {
-        ConsumerConfig { group: Some(group.to_owned()), ..ConsumerConfig::default() }
+        ConsumerConfig {
+            group: Some(group.to_owned()),
+            ..ConsumerConfig::default()
+        }
     }
 
     /// Whether members give up only the partitions that move, because all assignors support that.
     pub(crate) fn is_cooperative(&self) -> bool {
-        self.assignors.iter().all(|assignor| *assignor == Assignor::CooperativeSticky)
+        self.assignors
+            .iter()
+            .all(|assignor| *assignor == Assignor::CooperativeSticky)
     }
 
     /// Checks the settings that a member of a group needs, and returns the group id.
     pub(crate) fn check_membership(&self) -> Result<&str, ConsumerError> {
         let group = self.check_group()?;
         let invalid = |text: &str| Err(ConsumerError::InvalidConfig(text.to_owned()));
-        if self.instance.as_ref().is_some_and(|instance| instance.is_empty() || instance.len() > NAME_MAX) {
+
+        if self
+            .instance
+            .as_ref()
+            .is_some_and(|instance| instance.is_empty() || instance.len() > NAME_MAX)
+        {
             return invalid("`instance` (group.instance.id) must have 1 to 32767 bytes");
         }
+
         if self.assignors.is_empty() {
             return invalid("`assignors` (partition.assignment.strategy) is empty");
         }
+
         if self.heartbeat_interval >= self.session_timeout {
             return invalid(
                 "`heartbeat_interval` (heartbeat.interval.ms) must be shorter than `session_timeout` \
                  (session.timeout.ms)",
             );
         }
+
         Ok(group)
     }
 
@@ -178,7 +197,9 @@ impl ConsumerConfig {
         match &self.group {
             None => Err(ConsumerError::NoGroup),
             Some(group) if group.is_empty() || group.len() > NAME_MAX => {
-                Err(ConsumerError::InvalidConfig("`group` (group.id) must have 1 to 32767 bytes".to_owned()))
+                Err(ConsumerError::InvalidConfig(
+                    "`group` (group.id) must have 1 to 32767 bytes".to_owned(),
+                ))
             }
             Some(group) => Ok(group),
         }
@@ -196,19 +217,48 @@ mod tests {
         let refused = |config: ConsumerConfig| config.check_membership().unwrap_err().to_string();
         assert!(refused(ConsumerConfig::default()).contains("group.id"));
         assert!(refused(ConsumerConfig::new("")).contains("group.id"));
-        assert!(refused(ConsumerConfig { assignors: vec![], ..good.clone() }).contains("strategy"));
+
+        assert!(
+            refused(ConsumerConfig {
+                assignors: vec![],
+                ..good.clone()
+            })
+            .contains("strategy")
+        );
+
         let slow = Duration::from_secs(45);
-        assert!(refused(ConsumerConfig { heartbeat_interval: slow, ..good.clone() }).contains("heartbeat"));
-        assert!(refused(ConsumerConfig { instance: Some(String::new()), ..good }).contains("instance"));
+        assert!(
+            refused(ConsumerConfig {
+                heartbeat_interval: slow,
+                ..good.clone()
+            })
+            .contains("heartbeat")
+        );
+
+        assert!(
+            refused(ConsumerConfig {
+                instance: Some(String::new()),
+                ..good
+            })
+            .contains("instance")
+        );
     }
 
     #[test]
     fn only_cooperative_assignors_make_a_consumer_cooperative() {
         let with = |assignors: &[Assignor]| {
-            ConsumerConfig { assignors: assignors.to_vec(), ..ConsumerConfig::default() }.is_cooperative()
+            ConsumerConfig {
+                assignors: assignors.to_vec(),
+                ..ConsumerConfig::default()
+            }
+            .is_cooperative()
         };
         assert!(with(&[Assignor::CooperativeSticky]));
         assert!(!with(&[Assignor::Range, Assignor::CooperativeSticky]));
-        assert!(Assignor::ALL.iter().all(|one| Assignor::from_name(one.name()) == Some(*one)));
+        assert!(
+            Assignor::ALL
+                .iter()
+                .all(|one| Assignor::from_name(one.name()) == Some(*one))
+        );
     }
 }

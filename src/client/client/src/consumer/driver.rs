@@ -67,6 +67,7 @@ pub(super) async fn run(inner: Arc<Inner>) {
         if driver.has_left(now).await || inner.control.with(|control| control.is_closed).await {
             break;
         }
+
         let deadline = driver.deadline(now).await;
         milena_runtime::select! {
             Some(answer) = answers.recv() => driver.take(answer).await,
@@ -74,12 +75,14 @@ pub(super) async fn run(inner: Arc<Inner>) {
             () = inner.client.runtime.sleep_until(deadline) => {}
         }
     }
+
     inner.end().await;
 }
 
 impl Driver {
     fn new(inner: Arc<Inner>, answers: mpsc::Sender<Answer>) -> Driver {
-        let (config, client) = (&inner.config, &inner.client);
+        let config = &inner.config;
+        let client = &inner.client;
         let settings = Settings {
             group: config.group.clone().unwrap_or_default(),
             instance: config.instance.clone(),
@@ -92,12 +95,15 @@ impl Driver {
             assignors: config.assignors.clone(),
             is_cooperative: config.is_cooperative(),
         };
+
         let now = client.runtime.clock.now();
         let random = client.runtime.entropy.next_u64();
         Driver {
             membership: match inner.protocol.clone() {
                 GroupProtocol::Classic => Box::new(Membership::new(settings, random)),
-                GroupProtocol::Consumer { assignor } => Box::new(Reconciler::new(settings, assignor, random)),
+                GroupProtocol::Consumer { assignor } => {
+                    Box::new(Reconciler::new(settings, assignor, random))
+                }
             },
             answers,
             line: None,
@@ -127,23 +133,32 @@ impl Driver {
         if self.leaving != Leaving::No {
             return;
         }
+
         let control = self.inner.control.with(|control| {
             let refused = control.refused.take();
-            (control.changes, control.subscription.clone(), control.close, refused)
+            (
+                control.changes,
+                control.subscription.clone(),
+                control.close,
+                refused,
+            )
         });
         let (changes, subscription, close, refused) = control.await;
         if let Some((generation, code)) = refused {
             self.feed(Event::CommitRefused(generation, code)).await;
         }
+
         let is_new = changes != self.changes;
         self.changes = changes;
         if close.is_some() || (is_new && matches!(subscription, Subscription::Nothing)) {
             return self.begin_to_leave(close, now);
         }
+
         if is_new {
             if !std::mem::replace(&mut self.has_looked, true) {
                 self.look_for_brokers();
             }
+
             self.subscription = subscription;
             match &self.subscription {
                 Subscription::Topics(topics) => self.feed(Event::Subscribed(topics.clone())).await,
@@ -153,18 +168,31 @@ impl Driver {
                 Subscription::Matching(_) => self.list_at = now,
                 Subscription::Partitions | Subscription::Nothing => self.publish_standing().await,
             }
-            self.inner.control.with(|control| control.done = changes).await;
+
+            self.inner
+                .control
+                .with(|control| control.done = changes)
+                .await;
         }
     }
 
     /// Commits, then leaves.
     fn begin_to_leave(&mut self, close: Option<Close>, now: Instant) {
         self.leaving = Leaving::Committing(now.after(self.inner.config.close_timeout));
-        let what = if close == Some(Close::Dropped) { What::Processed } else { What::Received };
+        let what = if close == Some(Close::Dropped) {
+            What::Processed
+        } else {
+            What::Received
+        };
+
         let commits = self.inner.config.auto_commit.is_some() && self.inner.config.group.is_some();
         let inner = self.inner.clone();
         self.start(async move {
-            Answer::LastCommit(if commits { commits::commit(&inner, what).await } else { Ok(()) })
+            Answer::LastCommit(if commits {
+                commits::commit(&inner, what).await
+            } else {
+                Ok(())
+            })
         });
     }
 
@@ -175,12 +203,17 @@ impl Driver {
         {
             let what = "committing before the consumer leaves".to_owned();
             let last = format!("no answer within {:?}", self.inner.config.close_timeout);
-            self.leave(Err(ClientError::TimedOut { what, last }.into())).await;
+            self.leave(Err(ClientError::TimedOut { what, last }.into()))
+                .await;
         }
-        let Leaving::Requested(until) = self.leaving else { return false };
+
+        let Leaving::Requested(until) = self.leaving else {
+            return false;
+        };
         if self.leave_requests > 0 && until > now {
             return false;
         }
+
         self.leaving = Leaving::No;
         self.subscription = Subscription::Nothing;
         let changes = self.changes;
@@ -196,15 +229,24 @@ impl Driver {
     }
 
     async fn leave(&mut self, committed: Result<(), ConsumerError>) {
-        let Leaving::Committing(until) = self.leaving else { return };
+        let Leaving::Committing(until) = self.leaving else {
+            return;
+        };
+
         if let Err(error) = committed {
             tracing::warn!("the last commit of a consumer failed: {error}");
-            self.inner.control.with(|control| control.result = Some(error)).await;
+            self.inner
+                .control
+                .with(|control| control.result = Some(error))
+                .await;
         }
+
         self.leaving = Leaving::Requested(until);
         self.inner.inbox.with(|inbox| inbox.clear()).await;
+
         if self.is_member() {
-            self.feed(Event::Leave("the consumer is being closed")).await;
+            self.feed(Event::Leave("the consumer is being closed"))
+                .await;
         }
     }
 
@@ -212,8 +254,12 @@ impl Driver {
     async fn on_time(&mut self, now: Instant) {
         if self.leaving == Leaving::No && self.is_member() {
             let max = self.inner.config.max_poll_interval;
-            let (overdue_at, is_released) =
-                self.inner.inbox.with(|inbox| (inbox.overdue_at(max), inbox.is_released())).await;
+            let (overdue_at, is_released) = self
+                .inner
+                .inbox
+                .with(|inbox| (inbox.overdue_at(max), inbox.is_released()))
+                .await;
+
             if overdue_at.is_some_and(|at| at <= now) && !self.membership.has_left() {
                 tracing::warn!(
                     "the application did not ask for records within max.poll.interval.ms ({max:?}), so the \
@@ -223,8 +269,10 @@ impl Driver {
             } else if is_released && self.membership.is_releasing() && !self.is_releasing {
                 self.release().await;
             }
+
             self.watch_topics(now).await;
         }
+
         self.commit_on_time(now).await;
         self.feed(Event::Timer).await;
     }
@@ -236,36 +284,60 @@ impl Driver {
         let has_revoked = self.inner.inbox.with(|inbox| inbox.has_revoked()).await;
         let commits = self.inner.config.auto_commit.is_some() && has_revoked;
         let inner = self.inner.clone();
+
         // the other members wait for this one
-        let max = inner.config.max_poll_interval.min(inner.client.config.api_timeout) / 2;
+        let max = inner
+            .config
+            .max_poll_interval
+            .min(inner.client.config.api_timeout)
+            / 2;
+
         self.start(async move {
             if commits {
                 let committing = commits::commit(&inner, What::Processed);
                 match inner.client.runtime.timeout(max, committing).await {
                     Ok(Ok(())) => {}
-                    Ok(Err(error)) => tracing::warn!("revoked partitions were not committed: {error}"),
-                    Err(_) => tracing::warn!("revoked partitions were not committed within {max:?}"),
+                    Ok(Err(error)) => {
+                        tracing::warn!("revoked partitions were not committed: {error}")
+                    }
+                    Err(_) => {
+                        tracing::warn!("revoked partitions were not committed within {max:?}")
+                    }
                 }
             }
+
             Answer::Released
         });
     }
 
     async fn commit_on_time(&mut self, now: Instant) {
-        let Some(interval) = self.inner.config.auto_commit.filter(|_| self.inner.config.group.is_some())
+        let Some(interval) = self
+            .inner
+            .config
+            .auto_commit
+            .filter(|_| self.inner.config.group.is_some())
         else {
             return;
         };
+
         if self.is_committing || self.leaving != Leaving::No || self.commit_at > now {
             return;
         }
+
         self.commit_at = now.after(interval);
+
         // as Kafka's consumer, commits unchanged offsets too if no group assigns the partitions: the offsets
         // of a consumer that is not a member expire
         let is_member = self.is_member();
-        if self.inner.inbox.with(|inbox| inbox.processed(false, is_member).is_empty()).await {
+        if self
+            .inner
+            .inbox
+            .with(|inbox| inbox.processed(false, is_member).is_empty())
+            .await
+        {
             return;
         }
+
         self.is_committing = true;
         let inner = self.inner.clone();
         self.start(async move {
@@ -283,23 +355,36 @@ impl Driver {
             && !self.is_listing
         {
             self.is_listing = true;
-            let (inner, matches) = (self.inner.clone(), matches.clone());
-            self.start(async move { Answer::Listed(requests::matching_topics(&inner, &*matches).await) });
+            let inner = self.inner.clone();
+            let matches = matches.clone();
+            self.start(async move {
+                Answer::Listed(requests::matching_topics(&inner, &*matches).await)
+            });
         }
+
         if self.look_at > now {
             return;
         }
+
         self.look_at = now.after(self.inner.config.heartbeat_interval);
-        let Some(topics) = self.membership.watched().cloned() else { return };
+        let Some(topics) = self.membership.watched().cloned() else {
+            return;
+        };
+
         let (counts, stale) = self.inner.client.partition_counts(&topics).await;
-        let missing: Vec<&TopicName> = topics.iter().filter(|topic| !counts.contains_key(*topic)).collect();
+        let missing: Vec<&TopicName> = topics
+            .iter()
+            .filter(|topic| !counts.contains_key(*topic))
+            .collect();
         if !missing.is_empty() {
             self.look_at = self.look_at.min(now.after(MISSING_TOPICS_INTERVAL));
         }
+
         if missing.len() != self.missing {
             self.missing = missing.len();
             tracing::warn!("topics of a subscription that do not exist: {missing:?}");
         }
+
         if stale.is_empty() {
             self.feed(Event::Counted(topics, counts)).await;
         } else if !self.is_refreshing {
@@ -316,6 +401,7 @@ impl Driver {
         let max = self.inner.config.max_poll_interval;
         let mut deadlines = vec![now.after(IDLE_MAX)];
         deadlines.extend(self.membership.next_deadline());
+
         if self.is_member() {
             deadlines.extend(self.inner.inbox.with(|inbox| inbox.overdue_at(max)).await);
             deadlines.push(self.look_at);
@@ -323,17 +409,24 @@ impl Driver {
                 deadlines.push(self.list_at);
             }
         }
+
         if self.inner.config.auto_commit.is_some()
             && !self.is_committing
             && !matches!(self.subscription, Subscription::Nothing)
         {
             deadlines.push(self.commit_at);
         }
+
         if let Leaving::Committing(until) | Leaving::Requested(until) = self.leaving {
             deadlines.push(until);
         }
+
         // what is overdue already waits for an answer
-        deadlines.into_iter().filter(|deadline| *deadline > now).min().expect("one is in the future")
+        deadlines
+            .into_iter()
+            .filter(|deadline| *deadline > now)
+            .min()
+            .expect("one is in the future")
     }
 
     async fn take(&mut self, answer: Answer) {
@@ -345,11 +438,13 @@ impl Driver {
             }
             Answer::Listed(topics) => {
                 self.is_listing = false;
-                let (now, config) = (self.inner.client.runtime.clock.now(), &self.inner.client.config);
+                let now = self.inner.client.runtime.clock.now();
+                let config = &self.inner.client.config;
                 self.list_at = now.after(match topics {
                     Some(_) => config.metadata_max_age,
                     None => config.retry_backoff_max,
                 });
+
                 let is_wanted = matches!(self.subscription, Subscription::Matching(_));
                 if let Some(topics) = topics.filter(|_| is_wanted && self.leaving == Leaving::No) {
                     self.feed(Event::Subscribed(topics)).await;
@@ -357,7 +452,9 @@ impl Driver {
             }
             Answer::Refreshed => {
                 self.is_refreshing = false;
-                let Some(topics) = self.membership.watched().cloned() else { return };
+                let Some(topics) = self.membership.watched().cloned() else {
+                    return;
+                };
                 let (counts, _) = self.inner.client.partition_counts(&topics).await;
                 self.feed(Event::Counted(topics, counts)).await;
             }
@@ -372,7 +469,10 @@ impl Driver {
             Answer::Committed => self.is_committing = false,
             Answer::Unreachable(error) => {
                 let now = self.inner.client.runtime.clock.now();
-                self.inner.inbox.with(|inbox| inbox.warn(error.into(), now)).await;
+                self.inner
+                    .inbox
+                    .with(|inbox| inbox.warn(error.into(), now))
+                    .await;
                 self.inner.wake();
                 self.look_for_brokers();
             }
@@ -384,7 +484,8 @@ impl Driver {
     /// Passes an event to the membership and does what it asks for.
     async fn feed(&mut self, event: Event) {
         let mut actions = Vec::new();
-        self.membership.on_event(event, self.inner.client.runtime.now(), &mut actions);
+        self.membership
+            .on_event(event, self.inner.client.runtime.now(), &mut actions);
         for action in actions {
             self.act(action).await;
         }
@@ -394,6 +495,7 @@ impl Driver {
     async fn act(&mut self, action: Action) {
         let inner = self.inner.clone();
         let now = inner.client.runtime.clock.now();
+
         match action {
             Action::Join(attempt, request) => {
                 self.line = None;
@@ -406,12 +508,14 @@ impl Driver {
             }
             Action::Sync(attempt, request) => {
                 let line = self.line.take();
-                self.start(
-                    async move { Answer::Event(requests::sync(&inner, line, attempt, request).await) },
-                );
+                self.start(async move {
+                    Answer::Event(requests::sync(&inner, line, attempt, request).await)
+                });
             }
             Action::Describe(attempt, group) => {
-                self.start(async move { Answer::Event(requests::describe(&inner, attempt, &group).await) });
+                self.start(async move {
+                    Answer::Event(requests::describe(&inner, attempt, &group).await)
+                });
             }
             Action::Beat(request) => {
                 self.start(async move { Answer::Event(requests::beat(&inner, request).await) });
@@ -424,7 +528,10 @@ impl Driver {
                 });
             }
             Action::ConsumerBeat(attempt, request) => self.start(async move {
-                Answer::Event(Event::ConsumerBeat(attempt, requests::consumer_beat(&inner, &request).await))
+                Answer::Event(Event::ConsumerBeat(
+                    attempt,
+                    requests::consumer_beat(&inner, &request).await,
+                ))
             }),
             Action::ConsumerLeave(request) => {
                 self.leave_requests += 1;
@@ -437,12 +544,16 @@ impl Driver {
                 self.start(async move { Answer::Event(requests::resolve(&inner, topics).await) });
             }
             Action::Assign(added) => {
-                inner.inbox.with(|inbox| inbox.assign(added, Start::Committed, now)).await
+                inner
+                    .inbox
+                    .with(|inbox| inbox.assign(added, Start::Committed, now))
+                    .await
             }
             Action::Revoke(revoked) => inner.inbox.with(|inbox| inbox.revoke(revoked, now)).await,
             Action::Lose(lost) => inner.inbox.with(|inbox| inbox.lose(lost, now)).await,
             Action::Fail(error) => inner.inbox.with(|inbox| inbox.fail(error, now)).await,
         }
+
         self.inner.wake();
     }
 
@@ -451,8 +562,10 @@ impl Driver {
             Subscription::Partitions => Standing::Alone,
             _ => self.membership.standing(),
         };
-        let has_changed =
-            self.inner.standing.with(|now| std::mem::replace(now, standing.clone()) != standing);
+        let has_changed = self
+            .inner
+            .standing
+            .with(|now| std::mem::replace(now, standing.clone()) != standing);
         if has_changed.await {
             self.inner.progress.raise();
         }
@@ -461,7 +574,8 @@ impl Driver {
     /// Until a broker was reached for the first time, the application gets an error from time to time,
     /// because the address may be wrong. Later, the consumer waits until the brokers are back.
     fn look_for_brokers(&self) {
-        let (inner, answers) = (self.inner.clone(), self.answers.clone());
+        let inner = self.inner.clone();
+        let answers = self.answers.clone();
         self.inner.spawn("consumer-call", async move {
             if let Err(error) = requests::reach(&inner).await {
                 // fails only if the driver has ended

@@ -14,14 +14,18 @@ pub enum ConsumerError {
     Client(#[from] ClientError),
     /// The group has no committed offset for the partition, and [`OffsetReset::None`](crate::OffsetReset) is
     /// set. Seek to continue.
-    #[error("the group has no committed offset for {partition}, and auto.offset.reset is `none`: seek first")]
+    #[error(
+        "the group has no committed offset for {partition}, and auto.offset.reset is `none`: seek first"
+    )]
     NoOffset {
         /// The partition.
         partition: TopicPartition,
     },
     /// The partition does not have the offset any more (or not yet), and
     /// [`OffsetReset::None`](crate::OffsetReset) is set. Seek to continue.
-    #[error("offset {offset} of {partition} does not exist, and auto.offset.reset is `none`: seek first")]
+    #[error(
+        "offset {offset} of {partition} does not exist, and auto.offset.reset is `none`: seek first"
+    )]
     OffsetOutOfRange {
         /// The partition.
         partition: TopicPartition,
@@ -30,7 +34,9 @@ pub enum ConsumerError {
     },
     /// An unclean election has removed records that this consumer had read, and
     /// [`OffsetReset::None`](crate::OffsetReset) is set. Seek to continue.
-    #[error("{partition} was truncated at offset {offset}, and auto.offset.reset is `none`: seek first")]
+    #[error(
+        "{partition} was truncated at offset {offset}, and auto.offset.reset is `none`: seek first"
+    )]
     Truncated {
         /// The partition.
         partition: TopicPartition,

@@ -20,7 +20,14 @@ impl Consumer {
     /// The membership in the group. `None` while the consumer is not a member.
     pub fn group_metadata(&self) -> Option<GroupMetadata> {
         let standing = self.inner.standing.with_now(|standing| standing.clone());
-        let Standing::Member { identity: Some(identity), .. } = standing else { return None };
+        let Standing::Member {
+            identity: Some(identity),
+            ..
+        } = standing
+        else {
+            return None;
+        };
+
         Some(GroupMetadata {
             group: self.inner.config.group.clone()?,
             member_id: identity.member_id,

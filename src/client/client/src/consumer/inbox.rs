@@ -124,16 +124,25 @@ impl Inbox {
         if let Some(current) = self.current.as_mut().filter(|_| self.notices.is_empty())
             && let Some((record, position)) = current.chunk.next()
         {
-            (current.before, current.position) = (current.position, position);
+            current.before = current.position;
+            current.position = position;
             self.busy_since = Some(now);
             return Some(Item::Records(ConsumerRecord::new(&current.at, record)));
         }
+
         match self.next_turn(now)? {
             Turn::Notice(item) => Some(item),
             Turn::Records(at, mut chunk, before) => {
-                let (record, position) = chunk.next().expect("only partitions with records get a turn");
+                let (record, position) = chunk
+                    .next()
+                    .expect("only partitions with records get a turn");
                 let item = Item::Records(ConsumerRecord::new(&at, record));
-                self.current = Some(Current { at, chunk, before, position });
+                self.current = Some(Current {
+                    at,
+                    chunk,
+                    before,
+                    position,
+                });
                 Some(item)
             }
         }
@@ -147,7 +156,10 @@ impl Inbox {
                 let (records, position) = chunk.take(most.max(1));
                 self.put_back(&at, chunk, position);
                 self.hand = Hand::Records(at.clone(), before);
-                Some(Item::Records(RecordBatch { partition: at, records }))
+                Some(Item::Records(RecordBatch {
+                    partition: at,
+                    records,
+                }))
             }
         }
     }
@@ -169,7 +181,13 @@ impl Inbox {
 
     /// Ends giving out records one by one: moves the rest back to the partition.
     fn park(&mut self) {
-        if let Some(Current { at, chunk, before, position }) = self.current.take() {
+        if let Some(Current {
+            at,
+            chunk,
+            before,
+            position,
+        }) = self.current.take()
+        {
             self.put_back(&at, chunk, position);
             self.hand = Hand::Records(at, before);
         }
@@ -177,16 +195,29 @@ impl Inbox {
 
     /// Returns the rest of a chunk that got its turn.
     fn put_back(&mut self, at: &TopicPartition, chunk: Chunk, position: Position) {
-        let partition = self.partitions.get_mut(at).expect("the application has a record of the partition");
+        let partition = self
+            .partitions
+            .get_mut(at)
+            .expect("the application has a record of the partition");
         partition.position = Some(position);
+
         let is_empty = chunk.is_empty();
         if !is_empty {
-            self.buffered += if partition.is_active() { chunk.bytes() } else { 0 };
+            self.buffered += if partition.is_active() {
+                chunk.bytes()
+            } else {
+                0
+            };
             partition.put_back(chunk);
         }
+
         if partition.is_active() && (partition.has_records() || partition.fault.is_some()) {
             // other partitions get a turn after each fetched chunk
-            if is_empty { self.queue.push_back(at.clone()) } else { self.queue.push_front(at.clone()) }
+            if is_empty {
+                self.queue.push_back(at.clone())
+            } else {
+                self.queue.push_front(at.clone())
+            }
         }
     }
 
@@ -199,6 +230,7 @@ impl Inbox {
                     _ => BTreeSet::new(),
                 });
             }
+
             let list = |all: BTreeSet<TopicPartition>| all.into_iter().collect();
             return Some(Turn::Notice(match notice {
                 Notice::Lost(none) if none.is_empty() => {
@@ -215,21 +247,32 @@ impl Inbox {
 
     fn next_chunk<R>(&mut self) -> Option<Turn<R>> {
         while let Some(at) = self.queue.pop_front() {
-            let partition = self.partitions.get_mut(&at).expect("queued partitions are assigned");
+            let partition = self
+                .partitions
+                .get_mut(&at)
+                .expect("queued partitions are assigned");
+
             let Some(chunk) = partition.pop() else {
-                let Some(error) = partition.fault.take() else { continue };
+                let Some(error) = partition.fault.take() else {
+                    continue;
+                };
                 self.has_request = true;
                 return Some(Turn::Notice(Item::Error(error)));
             };
+
             self.buffered -= chunk.bytes();
-            let before = partition.position.expect("a partition with records has a position");
+            let before = partition
+                .position
+                .expect("a partition with records has a position");
             if !chunk.is_empty() {
                 return Some(Turn::Records(at, chunk, before));
             }
+
             // only markers of transactions, or records that compaction has removed
             let end = chunk.end;
             self.put_back(&at, chunk, end);
         }
+
         None
     }
 
@@ -239,8 +282,10 @@ impl Inbox {
     pub(super) fn assign(&mut self, added: BTreeSet<TopicPartition>, start: Start, now: Instant) {
         for at in &added {
             self.stamp += 1;
-            self.partitions.insert(at.clone(), Partition::new(self.stamp, start));
+            self.partitions
+                .insert(at.clone(), Partition::new(self.stamp, start));
         }
+
         self.notices.push_back(Notice::Assigned(added));
         self.offer(now);
     }
@@ -263,14 +308,17 @@ impl Inbox {
         for at in &lost {
             self.remove(at);
         }
+
         // revocations that the application has not seen become losses; the one that it has seen stays what it
         // is
         let before = self.notices.len();
-        self.notices.retain(|notice| !matches!(notice, Notice::Revoked(_)));
+        self.notices
+            .retain(|notice| !matches!(notice, Notice::Revoked(_)));
         self.awaited -= before - self.notices.len();
         if let Hand::Notice(revoked) = &self.hand {
             lost.retain(|at| !revoked.contains(at));
         }
+
         self.tell(Notice::Lost(lost), now);
     }
 
@@ -281,7 +329,8 @@ impl Inbox {
 
     /// Shows an error to the application, for which nothing waits. It replaces an earlier one.
     pub(super) fn warn(&mut self, error: ConsumerError, now: Instant) {
-        self.notices.retain(|notice| !matches!(notice, Notice::Trouble(_)));
+        self.notices
+            .retain(|notice| !matches!(notice, Notice::Trouble(_)));
         self.notices.push_back(Notice::Trouble(error));
         self.offer(now);
     }
@@ -299,7 +348,9 @@ impl Inbox {
 
     /// Whether there are revoked partitions that the application has finished with.
     pub(super) fn has_revoked(&self) -> bool {
-        self.partitions.values().any(|partition| partition.is_revoked)
+        self.partitions
+            .values()
+            .any(|partition| partition.is_revoked)
     }
 
     /// Removes the revoked partitions, after their last commit.
@@ -323,7 +374,8 @@ impl Inbox {
         self.clear();
         for (at, start) in starts {
             self.stamp += 1;
-            self.partitions.insert(at, Partition::new(self.stamp, start));
+            self.partitions
+                .insert(at, Partition::new(self.stamp, start));
         }
     }
 
@@ -334,7 +386,9 @@ impl Inbox {
         self.partitions.clear();
         self.queue.clear();
         self.notices.clear();
-        (self.awaited, self.buffered, self.busy_since) = (0, 0, None);
+        self.awaited = 0;
+        self.buffered = 0;
+        self.busy_since = None;
     }
 
     fn remove(&mut self, at: &TopicPartition) {
@@ -347,10 +401,14 @@ impl Inbox {
 
     /// Drops the buffered records of a partition.
     fn silence(&mut self, at: &TopicPartition) {
-        let Some(partition) = self.partitions.get_mut(at) else { return };
+        let Some(partition) = self.partitions.get_mut(at) else {
+            return;
+        };
+
         if partition.is_active() {
             self.buffered -= partition.bytes();
         }
+
         partition.clear();
         partition.fault = None;
         self.queue.retain(|queued| queued != at);
@@ -362,7 +420,9 @@ impl Inbox {
     }
 
     fn partition(&mut self, at: &TopicPartition) -> Result<&mut Partition, ConsumerError> {
-        let missing = || ConsumerError::NotAssigned { partition: at.clone() };
+        let missing = || ConsumerError::NotAssigned {
+            partition: at.clone(),
+        };
         self.partitions.get_mut(at).ok_or_else(missing)
     }
 
@@ -374,6 +434,7 @@ impl Inbox {
         if matches!(&self.hand, Hand::Records(hand, _) if hand == at) {
             self.hand = Hand::Nothing;
         }
+
         self.stamp += 1;
         let stamp = self.stamp;
         self.partition(at)?.seek(stamp, start);
@@ -387,8 +448,11 @@ impl Inbox {
         if partition.is_paused == pause || partition.is_revoked {
             return Ok(());
         }
+
         partition.is_paused = pause;
-        let (bytes, has_some) = (partition.bytes(), partition.has_records() || partition.fault.is_some());
+        let bytes = partition.bytes();
+        let has_some = partition.has_records() || partition.fault.is_some();
+
         if pause {
             self.buffered -= bytes;
             self.queue.retain(|queued| queued != at);
@@ -398,17 +462,24 @@ impl Inbox {
                 self.queue.push_back(at.clone());
             }
         }
+
         Ok(())
     }
 
     /// The paused partitions.
     pub(super) fn paused(&self) -> Vec<TopicPartition> {
-        let paused = self.partitions.iter().filter(|(_, partition)| partition.is_paused);
+        let paused = self
+            .partitions
+            .iter()
+            .filter(|(_, partition)| partition.is_paused);
         paused.map(|(at, _)| at.clone()).collect()
     }
 
     /// The position after the last record that the application got. `None`: not known yet.
-    pub(super) fn position(&mut self, at: &TopicPartition) -> Result<Option<Position>, ConsumerError> {
+    pub(super) fn position(
+        &mut self,
+        at: &TopicPartition,
+    ) -> Result<Option<Position>, ConsumerError> {
         self.park();
         let partition = self.partition(at)?;
         match (&partition.fault, partition.position) {
@@ -425,14 +496,25 @@ impl Inbox {
     ) -> Result<Option<i64>, ConsumerError> {
         self.park();
         let partition = self.partition(at)?;
-        let end =
-            partition.ends.map(|ends| if is_committed { ends.last_stable } else { ends.high_watermark });
-        Ok(end.zip(partition.position).map(|(end, position)| end.since(position.offset).max(0)))
+        let end = partition.ends.map(|ends| {
+            if is_committed {
+                ends.last_stable
+            } else {
+                ends.high_watermark
+            }
+        });
+        Ok(end
+            .zip(partition.position)
+            .map(|(end, position)| end.since(position.offset).max(0)))
     }
 
     /// The positions to commit: after the records that the application has finished with, or with `received`
     /// after those that it has. With `news`, those that are sure to be committed already are left out.
-    pub(super) fn processed(&mut self, received: bool, news: bool) -> BTreeMap<TopicPartition, Position> {
+    pub(super) fn processed(
+        &mut self,
+        received: bool,
+        news: bool,
+    ) -> BTreeMap<TopicPartition, Position> {
         self.park();
         let mut processed = BTreeMap::new();
         for (at, partition) in &self.partitions {
@@ -447,6 +529,7 @@ impl Inbox {
                 processed.insert(at.clone(), position);
             }
         }
+
         processed
     }
 
@@ -486,7 +569,11 @@ impl Inbox {
         let unknown = |(at, partition): (&TopicPartition, &Partition)| {
             let is_known = matches!(partition.start, Start::At(_));
             let is_wanted = !is_known && !partition.is_revoked && partition.fault.is_none();
-            is_wanted.then(|| Unknown { at: at.clone(), stamp: partition.stamp, start: partition.start })
+            is_wanted.then(|| Unknown {
+                at: at.clone(),
+                stamp: partition.stamp,
+                start: partition.start,
+            })
         };
         self.partitions.iter().filter_map(unknown).collect()
     }
@@ -494,7 +581,10 @@ impl Inbox {
     /// The partitions to fetch from.
     pub(super) fn wanted(&self) -> Vec<Wanted> {
         let wanted = |(at, partition): (&TopicPartition, &Partition)| {
-            let Start::At(from) = partition.start else { return None };
+            let Start::At(from) = partition.start else {
+                return None;
+            };
+
             let is_wanted = partition.is_active() && partition.fault.is_none();
             is_wanted.then(|| Wanted {
                 at: at.clone(),
@@ -508,7 +598,9 @@ impl Inbox {
     }
 
     fn with_stamp(&mut self, at: &TopicPartition, stamp: u64) -> Option<&mut Partition> {
-        self.partitions.get_mut(at).filter(|partition| partition.stamp == stamp)
+        self.partitions
+            .get_mut(at)
+            .filter(|partition| partition.stamp == stamp)
     }
 
     /// Looks for another start of the next fetch.
@@ -537,8 +629,14 @@ impl Inbox {
     /// the position if the application has not come so far.
     pub(super) fn truncated(&mut self, at: &TopicPartition, stamp: u64, end: Position) {
         self.park();
-        let Some(partition) = self.with_stamp(at, stamp) else { return };
-        let position = partition.position.filter(|position| position.offset < end.offset).unwrap_or(end);
+        let Some(partition) = self.with_stamp(at, stamp) else {
+            return;
+        };
+
+        let position = partition
+            .position
+            .filter(|position| position.offset < end.offset)
+            .unwrap_or(end);
         let sought = self.seek(at, Start::At(position));
         always!(sought.is_ok(), "the partition is assigned");
     }
@@ -546,7 +644,10 @@ impl Inbox {
     /// The partition belongs to the topic with this id. If it was another one before, the topic was deleted
     /// and created again, and the application gets all records of the new one.
     pub(super) fn identify(&mut self, at: &TopicPartition, topic_id: TopicId) {
-        let Some(partition) = self.partitions.get_mut(at) else { return };
+        let Some(partition) = self.partitions.get_mut(at) else {
+            return;
+        };
+
         if partition.topic_id.is_zero() {
             partition.topic_id = topic_id;
         } else if partition.topic_id != topic_id && !partition.is_revoked {
@@ -558,11 +659,21 @@ impl Inbox {
     }
 
     /// The application gets an error from this partition, after the buffered records.
-    pub(super) fn fault(&mut self, at: &TopicPartition, stamp: u64, error: ConsumerError, now: Instant) {
+    pub(super) fn fault(
+        &mut self,
+        at: &TopicPartition,
+        stamp: u64,
+        error: ConsumerError,
+        now: Instant,
+    ) {
         self.park();
-        let Some(partition) = self.with_stamp(at, stamp).filter(|partition| !partition.is_revoked) else {
+        let Some(partition) = self
+            .with_stamp(at, stamp)
+            .filter(|partition| !partition.is_revoked)
+        else {
             return;
         };
+
         partition.fault = Some(error);
         if partition.is_active() && !partition.has_records() {
             self.queue.push_back(at.clone());
@@ -571,11 +682,20 @@ impl Inbox {
     }
 
     /// Adds fetched records. Returns false if they are no longer wanted.
-    pub(super) fn store(&mut self, wanted: &Wanted, fetched: Fetched, epochs: Epochs, now: Instant) -> bool {
-        let Some(partition) = self.with_stamp(&wanted.at, wanted.stamp) else { return false };
+    pub(super) fn store(
+        &mut self,
+        wanted: &Wanted,
+        fetched: Fetched,
+        epochs: Epochs,
+        now: Instant,
+    ) -> bool {
+        let Some(partition) = self.with_stamp(&wanted.at, wanted.stamp) else {
+            return false;
+        };
         if partition.start != Start::At(wanted.from) || partition.is_revoked {
             return false;
         }
+
         partition.ends = Some(Ends {
             high_watermark: fetched.high_watermark.offset(),
             last_stable: fetched.last_stable_offset.offset(),
@@ -583,9 +703,12 @@ impl Inbox {
         if fetched.next_offset == wanted.from.offset {
             return true;
         }
+
         let chunk = Chunk::new(fetched, epochs, wanted.from);
-        let (bytes, is_first) = (chunk.bytes(), !partition.has_records());
+        let bytes = chunk.bytes();
+        let is_first = !partition.has_records();
         partition.push(chunk);
+
         if partition.is_active() {
             self.buffered += bytes;
             if is_first && !self.is_current(&wanted.at) {
@@ -593,11 +716,14 @@ impl Inbox {
             }
             self.offer(now);
         }
+
         true
     }
 
     fn is_current(&self, at: &TopicPartition) -> bool {
-        self.current.as_ref().is_some_and(|current| current.at == *at)
+        self.current
+            .as_ref()
+            .is_some_and(|current| current.at == *at)
     }
 }
 

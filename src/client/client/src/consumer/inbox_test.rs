@@ -11,7 +11,10 @@ use super::*;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn at(index: i32) -> TopicPartition {
-    TopicPartition { topic: TopicName::new("t").unwrap(), partition: PartitionIndex(index) }
+    TopicPartition {
+        topic: TopicName::new("t").unwrap(),
+        partition: PartitionIndex(index),
+    }
 }
 
 fn set(indexes: &[i32]) -> BTreeSet<TopicPartition> {
@@ -19,7 +22,10 @@ fn set(indexes: &[i32]) -> BTreeSet<TopicPartition> {
 }
 
 fn position(offset: i64) -> Position {
-    Position { offset: Offset(offset), epoch: LeaderEpoch(3) }
+    Position {
+        offset: Offset(offset),
+        epoch: LeaderEpoch(3),
+    }
 }
 
 /// The records `from..to`, of which compaction has removed those in `removed`.
@@ -31,8 +37,12 @@ fn fetched(from: i64, to: i64, removed: &[i64]) -> Fetched {
         value: None,
         headers: Vec::new(),
     };
+
     Fetched {
-        records: (from..to).filter(|offset| !removed.contains(offset)).map(record).collect(),
+        records: (from..to)
+            .filter(|offset| !removed.contains(offset))
+            .map(record)
+            .collect(),
         next_offset: Offset(to),
         high_watermark: HighWatermark(Offset(100)),
         last_stable_offset: LastStableOffset(Offset(90)),
@@ -48,7 +58,10 @@ struct Test {
 impl Test {
     /// Partitions that start at offset 0, and an application that has seen that.
     fn new(partitions: &[i32]) -> Test {
-        let mut test = Test { inbox: Inbox::new(1 << 20), now: Instant(0) };
+        let mut test = Test {
+            inbox: Inbox::new(1 << 20),
+            now: Instant(0),
+        };
         test.assign(partitions);
         assert!(matches!(test.event(), ConsumerEvent::Assigned(_)));
         assert!(test.inbox.next_batch(1, test.now).is_none());
@@ -56,7 +69,8 @@ impl Test {
     }
 
     fn assign(&mut self, partitions: &[i32]) {
-        self.inbox.assign(set(partitions), Start::Committed, self.now);
+        self.inbox
+            .assign(set(partitions), Start::Committed, self.now);
         for one in self.inbox.unknown() {
             self.inbox.found(&one.at, one.stamp, position(0));
         }
@@ -71,10 +85,20 @@ impl Test {
 
     /// Fetches `count` records for partition `index`.
     fn fetch(&mut self, index: i32, count: i64, removed: &[i64]) {
-        let wanted = self.inbox.wanted().into_iter().find(|one| one.at == at(index)).unwrap();
+        let wanted = self
+            .inbox
+            .wanted()
+            .into_iter()
+            .find(|one| one.at == at(index))
+            .unwrap();
         let from = wanted.from.offset.get();
         let epochs = vec![(wanted.from.offset, LeaderEpoch(3))];
-        assert!(self.inbox.store(&wanted, fetched(from, from + count, removed), epochs, self.now));
+        assert!(self.inbox.store(
+            &wanted,
+            fetched(from, from + count, removed),
+            epochs,
+            self.now
+        ));
     }
 
     fn record(&mut self) -> Option<(i32, i64)> {
@@ -85,7 +109,10 @@ impl Test {
     }
 
     fn processed(&mut self, index: i32) -> Option<i64> {
-        self.inbox.processed(false, true).get(&at(index)).map(|position| position.offset.get())
+        self.inbox
+            .processed(false, true)
+            .get(&at(index))
+            .map(|position| position.offset.get())
     }
 }
 
@@ -95,7 +122,11 @@ fn a_record_counts_as_processed_when_the_application_asks_for_the_next_one() {
     test.fetch(0, 2, &[]);
     assert_eq!((test.record(), test.processed(0)), (Some((0, 0)), Some(0)));
     assert_eq!((test.record(), test.processed(0)), (Some((0, 1)), Some(1)));
-    assert_eq!(test.inbox.processed(true, true)[&at(0)], position(2), "`commit` includes the last record");
+    assert_eq!(
+        test.inbox.processed(true, true)[&at(0)],
+        position(2),
+        "`commit` includes the last record"
+    );
     assert_eq!((test.record(), test.processed(0)), (None, Some(2)));
     test.inbox.committed(&at(0), position(2));
     assert_eq!(test.processed(0), None, "nothing new");
@@ -117,7 +148,14 @@ fn a_position_is_committed_again_if_an_older_commit_may_still_arrive() {
     for (at, position) in test.inbox.processed(true, true) {
         test.inbox.committed(&at, position);
     }
-    assert_eq!(test.inbox.processed(true, true).into_keys().collect::<Vec<_>>(), [at(1)]);
+
+    assert_eq!(
+        test.inbox
+            .processed(true, true)
+            .into_keys()
+            .collect::<Vec<_>>(),
+        [at(1)]
+    );
 }
 
 #[test]
@@ -137,7 +175,11 @@ fn a_seek_drops_what_was_fetched_and_what_is_being_fetched() {
     test.record();
     let late = test.inbox.wanted().remove(0);
     test.inbox.seek(&at(0), Start::At(position(50))).unwrap();
-    assert!(!test.inbox.store(&late, fetched(5, 9, &[]), Vec::new(), test.now));
+    assert!(
+        !test
+            .inbox
+            .store(&late, fetched(5, 9, &[]), Vec::new(), test.now)
+    );
     assert_eq!((test.record(), test.processed(0)), (None, Some(50)));
     test.fetch(0, 1, &[]);
     assert_eq!(test.record(), Some((0, 50)));
@@ -157,7 +199,10 @@ fn paused_partitions_keep_their_records_and_leave_room_for_others() {
     assert!(!test.inbox.has_room());
     assert_eq!((test.record(), test.record()), (Some((1, 0)), None));
     test.inbox.pause(&at(0), false).unwrap();
-    assert_eq!((test.record(), test.record(), test.record()), (Some((0, 1)), Some((0, 2)), None));
+    assert_eq!(
+        (test.record(), test.record(), test.record()),
+        (Some((0, 1)), Some((0, 2)), None)
+    );
     assert!(test.inbox.has_room());
 }
 
@@ -169,8 +214,14 @@ fn revoked_partitions_can_be_committed_until_the_application_goes_on() {
     test.inbox.revoke(set(&[0]), test.now);
     assert!(!test.inbox.is_released());
     assert_eq!(test.event(), ConsumerEvent::Revoked(vec![at(0)]));
-    assert_eq!((test.processed(0), test.inbox.is_released()), (Some(1), false));
-    assert!(test.inbox.next_batch(1, test.now).is_none(), "no more records of the revoked partition");
+    assert_eq!(
+        (test.processed(0), test.inbox.is_released()),
+        (Some(1), false)
+    );
+    assert!(
+        test.inbox.next_batch(1, test.now).is_none(),
+        "no more records of the revoked partition"
+    );
     assert!(test.inbox.is_released());
     test.inbox.remove_revoked();
     assert_eq!(test.inbox.assigned(), [at(1)]);
@@ -195,10 +246,18 @@ fn an_error_of_a_partition_comes_after_its_records() {
     let mut test = Test::new(&[0, 1]);
     test.fetch(0, 1, &[]);
     let wanted = test.inbox.wanted().remove(0);
-    test.inbox.fault(&at(0), wanted.stamp, ConsumerError::Closed, test.now);
-    assert_eq!(test.inbox.wanted().len(), 1, "the partition waits for the application");
+    test.inbox
+        .fault(&at(0), wanted.stamp, ConsumerError::Closed, test.now);
+    assert_eq!(
+        test.inbox.wanted().len(),
+        1,
+        "the partition waits for the application"
+    );
     assert_eq!(test.record(), Some((0, 0)));
-    assert!(matches!(test.inbox.next_record(test.now), Some(Item::Error(_))));
+    assert!(matches!(
+        test.inbox.next_record(test.now),
+        Some(Item::Error(_))
+    ));
     assert!(test.inbox.take_request());
     assert_eq!(test.inbox.wanted().len(), 2, "the next call tries again");
 }
@@ -206,14 +265,22 @@ fn an_error_of_a_partition_comes_after_its_records() {
 #[test]
 fn a_recreated_topic_is_read_from_its_beginning() {
     let mut test = Test::new(&[0]);
-    let (old, new) = (TopicId::from_entropy(1, 1), TopicId::from_entropy(2, 2));
+    let old = TopicId::from_entropy(1, 1);
+    let new = TopicId::from_entropy(2, 2);
     test.inbox.identify(&at(0), old);
     test.fetch(0, 3, &[]);
     test.inbox.identify(&at(0), old);
     assert_eq!(test.record(), Some((0, 0)));
     test.inbox.identify(&at(0), new);
-    assert_eq!((test.record(), test.processed(0)), (None, None), "the old position means nothing now");
-    assert_eq!(test.inbox.unknown()[0].start, Start::Find(OffsetSpec::Earliest));
+    assert_eq!(
+        (test.record(), test.processed(0)),
+        (None, None),
+        "the old position means nothing now"
+    );
+    assert_eq!(
+        test.inbox.unknown()[0].start,
+        Start::Find(OffsetSpec::Earliest)
+    );
 }
 
 #[test]

@@ -25,7 +25,9 @@ use milena_wire::{EncodeError, Str};
 
 use super::assignor::{self, Member, Members, PartitionCounts};
 use super::config::Assignor;
-use super::protocol::{NO_GENERATION, PROTOCOL_TYPE, Subscription, decode_assignment, encode_assignment};
+use super::protocol::{
+    NO_GENERATION, PROTOCOL_TYPE, Subscription, decode_assignment, encode_assignment,
+};
 use crate::connection::backoff::backoff;
 use crate::{ClientError, ConsumerError};
 
@@ -52,15 +54,20 @@ pub(super) struct Settings {
 impl Settings {
     /// The wait after `failures` earlier failures. `random` spreads the retries of many members.
     pub(super) fn backoff(&self, failures: u32, random: &mut SplitMix64) -> Duration {
-        backoff(self.retry_backoff, self.retry_backoff_max, failures, random.next_half_mixed())
+        backoff(
+            self.retry_backoff,
+            self.retry_backoff_max,
+            failures,
+            random.next_half_mixed(),
+        )
     }
 
     /// The error for the application.
     pub(super) fn name(&self, error: ClientError) -> ConsumerError {
         match (error.code(), &self.instance) {
-            (Some(ErrorCode::FencedInstanceId), Some(instance)) => {
-                ConsumerError::Fenced { instance: instance.clone() }
-            }
+            (Some(ErrorCode::FencedInstanceId), Some(instance)) => ConsumerError::Fenced {
+                instance: instance.clone(),
+            },
             _ => error.into(),
         }
     }
@@ -242,11 +249,15 @@ impl React for Membership {
             },
             Event::Synced(attempt, answer) if attempt == self.attempt => match answer {
                 Ok(answer) if answer.error_code == 0 => self.synced(answer, now, actions),
-                Ok(answer) => self.refused(ClientError::api(SYNCING, answer.error_code), now, actions),
+                Ok(answer) => {
+                    self.refused(ClientError::api(SYNCING, answer.error_code), now, actions)
+                }
                 Err(error) => self.refused(error, now, actions),
             },
             Event::Joined(_, answer) => self.leave_again(answer, actions),
-            Event::Described(attempt, owned) if attempt == self.attempt => self.described(owned, actions),
+            Event::Described(attempt, owned) if attempt == self.attempt => {
+                self.described(owned, actions)
+            }
             Event::Synced(..) | Event::Described(..) => {}
             Event::Counted(topics, counts) => self.counted(&topics, counts, now, actions),
             Event::Beat(generation, answer) => self.beat(generation, answer, now, actions),
@@ -257,15 +268,26 @@ impl React for Membership {
             Event::CommitRefused(..) => {}
             Event::Overdue => self.overdue(actions),
             Event::Leave(reason) => self.leave(reason, actions),
-            Event::Timer | Event::SubscribedToPattern(_) | Event::ConsumerBeat(..) | Event::Resolved(_) => {}
+            Event::Timer
+            | Event::SubscribedToPattern(_)
+            | Event::ConsumerBeat(..)
+            | Event::Resolved(_) => {}
         }
+
         self.on_time(now, actions);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
         let beat = (self.is_member() && !self.is_beating).then_some(self.beat_at);
-        let join = if let Phase::Waiting(until) = &self.phase { Some(*until) } else { None };
-        beat.into_iter().chain(join).chain(self.second_round_at()).min()
+        let join = if let Phase::Waiting(until) = &self.phase {
+            Some(*until)
+        } else {
+            None
+        };
+        beat.into_iter()
+            .chain(join)
+            .chain(self.second_round_at())
+            .min()
     }
 }
 
@@ -276,9 +298,13 @@ impl Protocol for Membership {
             generation: self.generation,
             instance: self.settings.instance.clone(),
         };
+
         Standing::Member {
             identity: (self.generation >= 0).then(identity),
-            is_settled: matches!(self.phase, Phase::Stable | Phase::Releasing | Phase::Outside),
+            is_settled: matches!(
+                self.phase,
+                Phase::Stable | Phase::Releasing | Phase::Outside
+            ),
         }
     }
 
@@ -337,9 +363,11 @@ impl Membership {
         if self.second_round_at().is_some_and(|at| at <= now) {
             self.rejoin(PARTITIONS_WITHOUT_OWNER, actions);
         }
+
         if matches!(self.phase, Phase::Waiting(until) if until <= now) {
             self.join(actions);
         }
+
         if self.is_member() && !self.is_beating && self.beat_at <= now {
             self.is_beating = true;
             actions.push(Action::Beat(HeartbeatRequest {
@@ -376,7 +404,8 @@ impl Membership {
     fn rejoin(&mut self, reason: &'static str, actions: &mut Vec<Action>) {
         self.reason = reason;
         let wanted = &self.wanted;
-        let keeps = |at: &TopicPartition| self.settings.is_cooperative && wanted.contains(&at.topic);
+        let keeps =
+            |at: &TopicPartition| self.settings.is_cooperative && wanted.contains(&at.topic);
         let (kept, revoked) = std::mem::take(&mut self.owned).into_iter().partition(keeps);
         self.owned = kept;
         self.release(revoked, actions);
@@ -394,8 +423,12 @@ impl Membership {
     }
 
     fn join(&mut self, actions: &mut Vec<Action>) {
-        always!(self.releasing.is_empty(), "a member joins only after it has given up its partitions");
+        always!(
+            self.releasing.is_empty(),
+            "a member joins only after it has given up its partitions"
+        );
         self.joined_with.clone_from(&self.wanted);
+
         match self.join_request() {
             Ok(request) => {
                 self.attempt += 1;
@@ -413,10 +446,17 @@ impl Membership {
             generation: self.generation,
             rack: self.settings.rack.clone(),
         };
+
         let protocol = |assignor: &Assignor| {
-            let (name, metadata) = (Str::from_static(assignor.name()), subscription.encode(*assignor)?);
-            Ok(JoinGroupRequestProtocol { name, metadata, ..Default::default() })
+            let name = Str::from_static(assignor.name());
+            let metadata = subscription.encode(*assignor)?;
+            Ok(JoinGroupRequestProtocol {
+                name,
+                metadata,
+                ..Default::default()
+            })
         };
+
         Ok(JoinGroupRequest {
             group_id: Str::copy_from(&self.settings.group),
             session_timeout_ms: millis(self.settings.session_timeout),
@@ -424,7 +464,12 @@ impl Membership {
             member_id: Str::copy_from(&self.member_id),
             group_instance_id: self.instance(),
             protocol_type: Str::from_static(PROTOCOL_TYPE),
-            protocols: self.settings.assignors.iter().map(protocol).collect::<Result<_, EncodeError>>()?,
+            protocols: self
+                .settings
+                .assignors
+                .iter()
+                .map(protocol)
+                .collect::<Result<_, EncodeError>>()?,
             reason: Some(Str::from_static(self.reason)),
             ..JoinGroupRequest::default()
         })
@@ -441,12 +486,16 @@ impl Membership {
 
     fn joined(&mut self, answer: JoinGroupResponse, now: Instant, actions: &mut Vec<Action>) {
         let name = answer.protocol_name.unwrap_or_default();
-        let assignor = Assignor::from_name(&name).filter(|found| self.settings.assignors.contains(found));
+        let assignor =
+            Assignor::from_name(&name).filter(|found| self.settings.assignors.contains(found));
         let Some(assignor) = assignor else {
             let code = ErrorCode::InconsistentGroupProtocol.code();
-            return self
-                .fail(ClientError::api(format!("joining with the assignor {name:?}"), code).into(), actions);
+            return self.fail(
+                ClientError::api(format!("joining with the assignor {name:?}"), code).into(),
+                actions,
+            );
         };
+
         self.member_id = answer.member_id.to_string();
         self.generation = answer.generation_id;
         self.protocol_name = name.detached();
@@ -457,12 +506,16 @@ impl Membership {
         if answer.leader != answer.member_id {
             return self.sync(Vec::new(), actions);
         }
+
         let member = |one: milena_wire::messages::join_group_response::JoinGroupResponseMember| {
             // a member with an unreadable subscription gets no partitions, and the others are not affected
             let subscription = Subscription::decode(one.metadata).unwrap_or_default();
             (
                 one.member_id.to_string(),
-                Member { instance: one.group_instance_id.map(|id| id.to_string()), subscription },
+                Member {
+                    instance: one.group_instance_id.map(|id| id.to_string()),
+                    subscription,
+                },
             )
         };
         let members: Members = answer.members.into_iter().map(member).collect();
@@ -479,30 +532,43 @@ impl Membership {
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        let Some((_, before)) = self.watched.as_mut().filter(|(watched, _)| watched == topics) else {
+        let Some((_, before)) = self
+            .watched
+            .as_mut()
+            .filter(|(watched, _)| watched == topics)
+        else {
             return;
         };
+
         if let Phase::Assigning(assignor, members, is_skipped) = &self.phase {
             let encode = |(id, assigned): (String, BTreeSet<TopicPartition>)| {
                 let assignment = encode_assignment(&assigned)?;
-                Ok(SyncGroupRequestAssignment { member_id: id.into(), assignment, ..Default::default() })
+                Ok(SyncGroupRequestAssignment {
+                    member_id: id.into(),
+                    assignment,
+                    ..Default::default()
+                })
             };
+
             let assigned = if *is_skipped {
                 self.coverage = Coverage::Unknown;
                 Ok(Vec::new())
             } else {
                 let shares = assignor::assign(*assignor, members, &counts);
                 if !assignor::covers(&shares.values().flatten().cloned().collect(), &counts) {
-                    self.coverage = Coverage::PartialUntil(now.after(self.settings.session_timeout));
+                    self.coverage =
+                        Coverage::PartialUntil(now.after(self.settings.session_timeout));
                 }
                 shares.into_iter().map(encode).collect()
             };
+
             *before = Some(counts);
             return match assigned {
                 Ok(assigned) => self.sync(assigned, actions),
                 Err(error) => self.refused(ClientError::Rpc(RpcError::Encode(error)), now, actions),
             };
         }
+
         if before.as_ref() != Some(&counts) && matches!(self.phase, Phase::Stable) {
             self.rejoin("cached metadata has changed", actions);
         }
@@ -511,6 +577,7 @@ impl Membership {
     fn sync(&mut self, assignments: Vec<SyncGroupRequestAssignment>, actions: &mut Vec<Action>) {
         self.phase = Phase::Syncing;
         self.attempt += 1;
+
         let request = SyncGroupRequest {
             group_id: Str::copy_from(&self.settings.group),
             generation_id: self.generation,
@@ -529,21 +596,30 @@ impl Membership {
             let what = format!("the assignment for member {}", self.member_id);
             return self.refused(ClientError::Incomplete(what), now, actions);
         };
+
         self.phase = Phase::Stable;
         self.failures = 0;
         if assigned.iter().any(|at| !self.wanted.contains(&at.topic)) {
-            return self.rejoin("received assignment does not match the current subscription", actions);
+            return self.rejoin(
+                "received assignment does not match the current subscription",
+                actions,
+            );
         }
+
         let before = std::mem::replace(&mut self.owned, assigned);
         let revoked: BTreeSet<TopicPartition> = before.difference(&self.owned).cloned().collect();
         let added = self.owned.difference(&before).cloned().collect();
-        sometimes!("a member gives up partitions that move to another member", !revoked.is_empty());
+        sometimes!(
+            "a member gives up partitions that move to another member",
+            !revoked.is_empty()
+        );
         self.reason = "need to revoke partitions and re-join";
         self.release(revoked, actions);
         actions.push(Action::Assign(added));
         if self.coverage == Coverage::Unknown {
             actions.push(Action::Describe(self.attempt, self.settings.group.clone()));
         }
+
         if matches!(self.phase, Phase::Stable) {
             self.follow_subscription(actions);
         }
@@ -551,7 +627,10 @@ impl Membership {
 
     /// Without an answer it joins again too: a needless rebalance does less harm than an unread partition.
     fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
-        let (Phase::Stable, Some((_, Some(counts)))) = (&self.phase, &self.watched) else { return };
+        let (Phase::Stable, Some((_, Some(counts)))) = (&self.phase, &self.watched) else {
+            return;
+        };
+
         if owned.is_some_and(|owned| assignor::covers(&owned, counts)) {
             self.coverage = Coverage::Complete;
         } else {
@@ -572,6 +651,7 @@ impl Membership {
             _ if error.is_retriable() => {}
             _ => return self.fail(self.settings.name(error), actions),
         }
+
         if !matches!(self.phase, Phase::Releasing) {
             let is_first = self.failures == 0 && !error.is_retriable();
             let wait = if is_first {
@@ -581,6 +661,7 @@ impl Membership {
             };
             self.phase = Phase::Waiting(now.after(wait));
         }
+
         self.failures = self.failures.saturating_add(1);
     }
 
@@ -589,6 +670,7 @@ impl Membership {
         self.generation = NO_GENERATION;
         self.watched = None;
         self.releasing.append(&mut self.owned);
+
         if !self.releasing.is_empty() {
             self.phase = Phase::Releasing;
             actions.push(Action::Lose(self.releasing.clone()));
@@ -610,6 +692,7 @@ impl Membership {
     ) {
         self.is_beating = false;
         self.beat_at = now.after(self.settings.heartbeat_interval);
+
         match answer {
             _ if generation != self.generation => {}
             Ok(()) => self.beat_failures = 0,
@@ -623,6 +706,7 @@ impl Membership {
             // the answer to JoinGroup is newer
             return;
         }
+
         match error.code() {
             Some(ErrorCode::RebalanceInProgress) => {
                 self.beat_failures = 0;
@@ -635,6 +719,7 @@ impl Membership {
                 if code == ErrorCode::UnknownMemberId {
                     self.member_id.clear();
                 }
+
                 self.reason = "the membership was lost";
                 self.lose(actions);
                 if !matches!(self.phase, Phase::Releasing) {
@@ -642,7 +727,8 @@ impl Membership {
                 }
             }
             _ if error.is_retriable() => {
-                self.beat_at = now.after(self.settings.backoff(self.beat_failures, &mut self.random));
+                self.beat_at =
+                    now.after(self.settings.backoff(self.beat_failures, &mut self.random));
                 self.beat_failures = self.beat_failures.saturating_add(1);
             }
             _ => self.fail(self.settings.name(error.clone()), actions),
@@ -655,6 +741,7 @@ impl Membership {
         if self.has_left() {
             return;
         }
+
         self.send_leave("consumer poll timeout has expired.", actions);
         self.reason = "the application continued";
         self.attempt += 1;
@@ -692,25 +779,40 @@ impl Membership {
         let reason = Some(Str::from_static(reason));
         LeaveGroupRequest {
             group_id: Str::copy_from(&self.settings.group),
-            members: vec![MemberIdentity { member_id, reason, ..Default::default() }],
+            members: vec![MemberIdentity {
+                member_id,
+                reason,
+                ..Default::default()
+            }],
             ..LeaveGroupRequest::default()
         }
     }
 
     /// An answer to JoinGroup arrived after this consumer had left. If it made the consumer a member, it
     /// leaves again, so that the group does not wait for it.
-    fn leave_again(&self, answer: Result<JoinGroupResponse, ClientError>, actions: &mut Vec<Action>) {
-        let joined =
-            answer.ok().filter(|answer| answer.error_code == 0 && *answer.member_id != *self.member_id);
+    fn leave_again(
+        &self,
+        answer: Result<JoinGroupResponse, ClientError>,
+        actions: &mut Vec<Action>,
+    ) {
+        let joined = answer
+            .ok()
+            .filter(|answer| answer.error_code == 0 && *answer.member_id != *self.member_id);
         if let Some(answer) = joined.filter(|_| self.settings.instance.is_none()) {
-            actions.push(Action::Leave(self.leave_request(&answer.member_id, "the consumer has left")));
+            actions.push(Action::Leave(
+                self.leave_request(&answer.member_id, "the consumer has left"),
+            ));
         }
     }
 }
 
 /// No bytes mean that the leader did not assign anything to this member.
 fn read_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>> {
-    if bytes.is_empty() { Some(BTreeSet::new()) } else { decode_assignment(bytes) }
+    if bytes.is_empty() {
+        Some(BTreeSet::new())
+    } else {
+        decode_assignment(bytes)
+    }
 }
 
 pub(super) fn millis(span: Duration) -> i32 {

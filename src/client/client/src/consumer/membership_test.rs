@@ -18,7 +18,10 @@ fn topic(name: &str) -> TopicName {
 }
 
 fn at(name: &str, index: i32) -> TopicPartition {
-    TopicPartition { topic: topic(name), partition: PartitionIndex(index) }
+    TopicPartition {
+        topic: topic(name),
+        partition: PartitionIndex(index),
+    }
 }
 
 struct Test {
@@ -40,7 +43,11 @@ impl Test {
             assignors: assignors.to_vec(),
             is_cooperative: assignors == [Assignor::CooperativeSticky],
         };
-        Test { member: Membership::new(settings, 7), now: Instant(1_000_000_000) }
+
+        Test {
+            member: Membership::new(settings, 7),
+            now: Instant(1_000_000_000),
+        }
     }
 
     fn eager() -> Test {
@@ -53,7 +60,10 @@ impl Test {
 
     fn feed(&mut self, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();
-        let now = Now { monotonic: self.now, wall: Timestamp(0) };
+        let now = Now {
+            monotonic: self.now,
+            wall: Timestamp(0),
+        };
         self.member.on_event(event, now, &mut actions);
         actions
     }
@@ -93,16 +103,27 @@ impl Test {
 
     fn synced(&mut self, attempt: u64, assigned: &[TopicPartition]) -> Vec<Action> {
         let assignment = encode_assignment(&assigned.iter().cloned().collect()).unwrap();
-        self.feed(Event::Synced(attempt, Ok(SyncGroupResponse { assignment, ..Default::default() })))
+        self.feed(Event::Synced(
+            attempt,
+            Ok(SyncGroupResponse {
+                assignment,
+                ..Default::default()
+            }),
+        ))
     }
 
     /// A member of generation 1 with these partitions of topic `t`.
     fn stable(mut self, partitions: &[i32]) -> Test {
-        let assigned: Vec<TopicPartition> = partitions.iter().map(|index| at("t", *index)).collect();
+        let assigned: Vec<TopicPartition> =
+            partitions.iter().map(|index| at("t", *index)).collect();
         let (attempt, request) = Test::join(self.feed(Event::Subscribed([topic("t")].into())));
         assert_eq!((&*request.group_id, &*request.member_id), (GROUP, ""));
+
         let (attempt, _) = self.joined(attempt, 1);
-        assert_eq!(self.synced(attempt, &assigned), [Action::Assign(assigned.into_iter().collect())]);
+        assert_eq!(
+            self.synced(attempt, &assigned),
+            [Action::Assign(assigned.into_iter().collect())]
+        );
         self
     }
 
@@ -121,7 +142,11 @@ fn a_member_joins_again_with_the_id_that_the_coordinator_chose() {
     let mut test = Test::eager();
     let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
     let code = ErrorCode::MemberIdRequired.code();
-    let answer = JoinGroupResponse { error_code: code, member_id: "chosen".into(), ..Default::default() };
+    let answer = JoinGroupResponse {
+        error_code: code,
+        member_id: "chosen".into(),
+        ..Default::default()
+    };
     let (_, request) = Test::join(test.feed(Event::Joined(attempt, Ok(answer))));
     assert_eq!(&*request.member_id, "chosen");
 }
@@ -129,15 +154,31 @@ fn a_member_joins_again_with_the_id_that_the_coordinator_chose() {
 #[test]
 fn an_eager_member_joins_only_after_the_application_has_finished_with_all_partitions() {
     let mut test = Test::eager().stable(&[0, 1]);
-    assert_eq!(test.refuse_beat(ErrorCode::RebalanceInProgress), [Action::Revoke(partitions(&[0, 1]))]);
+    assert_eq!(
+        test.refuse_beat(ErrorCode::RebalanceInProgress),
+        [Action::Revoke(partitions(&[0, 1]))]
+    );
     assert!(test.member.is_releasing());
-    let can_commit =
-        matches!(test.member.standing(), Standing::Member { identity: Some(_), is_settled: true });
+
+    let can_commit = matches!(
+        test.member.standing(),
+        Standing::Member {
+            identity: Some(_),
+            is_settled: true
+        }
+    );
     assert!(can_commit, "the application commits the revoked partitions");
-    assert!(matches!(test.wait()[..], [Action::Beat(_)]), "heartbeats go on while the application works");
+    assert!(
+        matches!(test.wait()[..], [Action::Beat(_)]),
+        "heartbeats go on while the application works"
+    );
+
     let (_, request) = Test::join(test.feed(Event::Released));
     let subscription = Subscription::decode(request.protocols[0].metadata.clone()).unwrap();
-    assert_eq!((&*request.member_id, subscription.owned), ("me", BTreeSet::new()));
+    assert_eq!(
+        (&*request.member_id, subscription.owned),
+        ("me", BTreeSet::new())
+    );
 }
 
 #[test]
@@ -145,13 +186,27 @@ fn a_cooperative_member_gives_up_only_what_moves() {
     let mut test = Test::cooperative().stable(&[0, 1]);
     let (attempt, request) = Test::join(test.refuse_beat(ErrorCode::RebalanceInProgress));
     let subscription = Subscription::decode(request.protocols[0].metadata.clone()).unwrap();
-    assert_eq!((subscription.owned, subscription.generation), (partitions(&[0, 1]), 1));
+    assert_eq!(
+        (subscription.owned, subscription.generation),
+        (partitions(&[0, 1]), 1)
+    );
+
     let (attempt, _) = test.joined(attempt, 2);
     let actions = test.synced(attempt, &[at("t", 0), at("t", 2)]);
-    assert_eq!(actions, [Action::Revoke(partitions(&[1])), Action::Assign(partitions(&[2]))]);
+    assert_eq!(
+        actions,
+        [
+            Action::Revoke(partitions(&[1])),
+            Action::Assign(partitions(&[2]))
+        ]
+    );
+
     let (_, request) = Test::join(test.feed(Event::Released));
     let subscription = Subscription::decode(request.protocols[0].metadata.clone()).unwrap();
-    assert_eq!((subscription.owned, subscription.generation), (partitions(&[0, 2]), 2));
+    assert_eq!(
+        (subscription.owned, subscription.generation),
+        (partitions(&[0, 2]), 2)
+    );
 }
 
 #[test]
@@ -163,6 +218,7 @@ fn the_leader_assigns_the_partitions_of_all_members_and_watches_their_topics() {
         metadata,
         ..Default::default()
     };
+
     let mine = request.protocols[0].metadata.clone();
     let answer = JoinGroupResponse {
         generation_id: 1,
@@ -176,47 +232,100 @@ fn the_leader_assigns_the_partitions_of_all_members_and_watches_their_topics() {
         ],
         ..Default::default()
     };
+
     let asked: BTreeSet<TopicName> = [topic("t")].into();
-    assert_eq!(test.feed(Event::Joined(attempt, Ok(answer))), [Action::Count(asked.clone())]);
+    assert_eq!(
+        test.feed(Event::Joined(attempt, Ok(answer))),
+        [Action::Count(asked.clone())]
+    );
+
     let counts = |count| PartitionCounts::from([(topic("t"), count)]);
-    assert!(test.feed(Event::Counted([topic("older")].into(), counts(9))).is_empty(), "an answer for others");
+    assert!(
+        test.feed(Event::Counted([topic("older")].into(), counts(9)))
+            .is_empty(),
+        "an answer for others"
+    );
+
     let (attempt, request) = Test::sync(test.feed(Event::Counted(asked.clone(), counts(3))));
     let assigned: Vec<(String, BTreeSet<TopicPartition>)> = request
         .assignments
         .into_iter()
-        .map(|one| (one.member_id.to_string(), decode_assignment(one.assignment).unwrap()))
+        .map(|one| {
+            (
+                one.member_id.to_string(),
+                decode_assignment(one.assignment).unwrap(),
+            )
+        })
         .collect();
-    let expected = [("me", partitions(&[0, 1])), ("odd", partitions(&[])), ("other", partitions(&[2]))];
-    assert_eq!(assigned, expected.map(|(id, assigned)| (id.to_owned(), assigned)));
+
+    let expected = [
+        ("me", partitions(&[0, 1])),
+        ("odd", partitions(&[])),
+        ("other", partitions(&[2])),
+    ];
+    assert_eq!(
+        assigned,
+        expected.map(|(id, assigned)| (id.to_owned(), assigned))
+    );
     test.synced(attempt, &[at("t", 0), at("t", 1)]);
-    assert!(test.feed(Event::Counted(asked.clone(), counts(3))).is_empty());
+    assert!(
+        test.feed(Event::Counted(asked.clone(), counts(3)))
+            .is_empty()
+    );
+
     let actions = test.feed(Event::Counted(asked, counts(4)));
-    assert_eq!(actions, [Action::Revoke(partitions(&[0, 1]))], "new partitions need a new assignment");
+    assert_eq!(
+        actions,
+        [Action::Revoke(partitions(&[0, 1]))],
+        "new partitions need a new assignment"
+    );
 }
 
 #[test]
 fn an_expired_member_loses_its_partitions_and_joins_when_the_application_goes_on() {
     for mut test in [Test::eager(), Test::cooperative()].map(|test| test.stable(&[0])) {
-        assert_eq!(test.refuse_beat(ErrorCode::UnknownMemberId), [Action::Lose(partitions(&[0]))]);
-        assert_eq!(test.member.standing(), Standing::Member { identity: None, is_settled: true });
+        assert_eq!(
+            test.refuse_beat(ErrorCode::UnknownMemberId),
+            [Action::Lose(partitions(&[0]))]
+        );
+
+        assert_eq!(
+            test.member.standing(),
+            Standing::Member {
+                identity: None,
+                is_settled: true
+            }
+        );
+
         let (_, request) = Test::join(test.feed(Event::Released));
         assert_eq!(&*request.member_id, "");
     }
+
     let mut idle = Test::eager().stable(&[]);
     let (_, request) = Test::join(idle.refuse_beat(ErrorCode::IllegalGeneration));
-    assert_eq!(&*request.member_id, "me", "the member is still known, so the group need not wait");
+    assert_eq!(
+        &*request.member_id, "me",
+        "the member is still known, so the group need not wait"
+    );
 }
 
 #[test]
 fn a_stuck_application_leaves_the_group_until_it_goes_on() {
     let mut test = Test::eager().stable(&[0]);
     let actions = test.feed(Event::Overdue);
-    assert!(matches!(&actions[..], [Action::Leave(_), Action::Lose(lost)] if *lost == partitions(&[0])));
+    assert!(
+        matches!(&actions[..], [Action::Leave(_), Action::Lose(lost)] if *lost == partitions(&[0]))
+    );
     assert!(test.feed(Event::Overdue).is_empty(), "it has left already");
     assert_eq!(test.member.next_deadline(), None);
     Test::join(test.feed(Event::Released));
+
     let mut fixed = Test::new(&[Assignor::Range], Some("i")).stable(&[0]);
-    assert_eq!(fixed.feed(Event::Overdue), [Action::Lose(partitions(&[0]))], "static members do not leave");
+    assert_eq!(
+        fixed.feed(Event::Overdue),
+        [Action::Lose(partitions(&[0]))],
+        "static members do not leave"
+    );
 }
 
 #[test]
@@ -231,18 +340,27 @@ fn an_unavailable_coordinator_is_tried_again_with_a_growing_pause() {
         (attempt, _) = Test::join(test.wait());
         pauses.push(test.now.since(before).as_millis());
     }
-    assert!(pauses[0] <= 120 && (800..=1200).contains(&pauses[5]), "{pauses:?}");
+
+    assert!(
+        pauses[0] <= 120 && (800..=1200).contains(&pauses[5]),
+        "{pauses:?}"
+    );
 }
 
 #[test]
 fn a_permanent_error_is_shown_and_the_next_call_tries_again() {
     let mut test = Test::new(&[Assignor::Range], Some("i"));
     let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
-    let answer = JoinGroupResponse { error_code: ErrorCode::FencedInstanceId.code(), ..Default::default() };
+    let answer = JoinGroupResponse {
+        error_code: ErrorCode::FencedInstanceId.code(),
+        ..Default::default()
+    };
     let actions = test.feed(Event::Joined(attempt, Ok(answer)));
-    let is_fenced =
-        |error: &ConsumerError| matches!(error, ConsumerError::Fenced { instance } if instance == "i");
-    assert!(matches!(&actions[..], [Action::Fail(error)] if is_fenced(error)), "{actions:?}");
+    let is_fenced = |error: &ConsumerError| matches!(error, ConsumerError::Fenced { instance } if instance == "i");
+    assert!(
+        matches!(&actions[..], [Action::Fail(error)] if is_fenced(error)),
+        "{actions:?}"
+    );
     assert_eq!(test.member.next_deadline(), None);
     Test::join(test.feed(Event::Released));
 }
@@ -251,11 +369,19 @@ fn a_permanent_error_is_shown_and_the_next_call_tries_again() {
 fn a_changed_subscription_starts_a_rebalance() {
     let mut test = Test::cooperative().stable(&[0]);
     let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t"), topic("u")].into())));
-    assert!(test.feed(Event::Subscribed([topic("u")].into())).is_empty(), "one rebalance after the other");
+    assert!(
+        test.feed(Event::Subscribed([topic("u")].into())).is_empty(),
+        "one rebalance after the other"
+    );
+
     let (attempt, _) = test.joined(attempt, 2);
     let (_, request) = {
         let actions = test.synced(attempt, &[at("t", 0), at("u", 0)]);
-        assert_eq!(actions, [Action::Revoke(partitions(&[0]))], "it does not read `t` any more");
+        assert_eq!(
+            actions,
+            [Action::Revoke(partitions(&[0]))],
+            "it does not read `t` any more"
+        );
         Test::join(test.feed(Event::Released))
     };
     let subscription = Subscription::decode(request.protocols[0].metadata.clone()).unwrap();
@@ -266,19 +392,36 @@ fn a_changed_subscription_starts_a_rebalance() {
 fn answers_after_leaving_change_nothing_but_remove_a_new_membership() {
     let mut test = Test::eager();
     let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
-    assert!(test.feed(Event::Leave("closed")).is_empty(), "it has no member id yet");
-    let answer = JoinGroupResponse { generation_id: 1, member_id: "late".into(), ..Default::default() };
+    assert!(
+        test.feed(Event::Leave("closed")).is_empty(),
+        "it has no member id yet"
+    );
+
+    let answer = JoinGroupResponse {
+        generation_id: 1,
+        member_id: "late".into(),
+        ..Default::default()
+    };
     let actions = test.feed(Event::Joined(attempt, Ok(answer)));
-    assert!(matches!(&actions[..], [Action::Leave(request)] if &*request.members[0].member_id == "late"));
+    assert!(
+        matches!(&actions[..], [Action::Leave(request)] if &*request.members[0].member_id == "late")
+    );
+
     let mut test = Test::eager().stable(&[0]);
-    assert!(matches!(test.feed(Event::Leave("closed"))[..], [Action::Leave(_)]));
+    assert!(matches!(
+        test.feed(Event::Leave("closed"))[..],
+        [Action::Leave(_)]
+    ));
     assert_eq!(test.member.next_deadline(), None);
 }
 
 #[test]
 fn a_refused_commit_ends_only_the_generation_that_sent_it() {
     let mut test = Test::eager().stable(&[0]);
-    assert!(test.feed(Event::CommitRefused(0, ErrorCode::IllegalGeneration)).is_empty());
+    assert!(
+        test.feed(Event::CommitRefused(0, ErrorCode::IllegalGeneration))
+            .is_empty()
+    );
     let lost = test.feed(Event::CommitRefused(1, ErrorCode::IllegalGeneration));
     assert_eq!(lost, [Action::Lose(partitions(&[0]))]);
 }
@@ -288,22 +431,39 @@ fn a_refused_commit_ends_only_the_generation_that_sent_it() {
 fn lead(test: &mut Test, others: &[i32], skip_assignment: bool) -> (u64, SyncGroupRequest) {
     let assignor = test.member.settings.assignors[0];
     let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));
+
     let member = |id: &'static str, owned| {
-        let subscription = Subscription { topics: [topic("t")].into(), owned, generation: 1, rack: None };
+        let subscription = Subscription {
+            topics: [topic("t")].into(),
+            owned,
+            generation: 1,
+            rack: None,
+        };
         let metadata = subscription.encode(assignor).unwrap();
-        JoinGroupResponseMember { member_id: id.into(), metadata, ..Default::default() }
+        JoinGroupResponseMember {
+            member_id: id.into(),
+            metadata,
+            ..Default::default()
+        }
     };
+
     let answer = JoinGroupResponse {
         generation_id: 2,
         protocol_name: Some(assignor.name().into()),
         leader: "me".into(),
         member_id: "me".into(),
-        members: vec![member("me", partitions(&[])), member("other", partitions(others))],
+        members: vec![
+            member("me", partitions(&[])),
+            member("other", partitions(others)),
+        ],
         skip_assignment,
         ..Default::default()
     };
     test.feed(Event::Joined(attempt, Ok(answer)));
-    Test::sync(test.feed(Event::Counted([topic("t")].into(), PartitionCounts::from([(topic("t"), 3)]))))
+    Test::sync(test.feed(Event::Counted(
+        [topic("t")].into(),
+        PartitionCounts::from([(topic("t"), 3)]),
+    )))
 }
 
 #[test]
@@ -312,7 +472,10 @@ fn a_static_leader_that_returns_joins_again_unless_each_partition_has_an_owner()
         let mut test = Test::new(&[Assignor::CooperativeSticky], Some("i"));
         let (attempt, request) = lead(&mut test, &[], true);
         assert!(request.assignments.is_empty());
-        let expected = [Action::Assign(partitions(&[2])), Action::Describe(attempt, GROUP.to_owned())];
+        let expected = [
+            Action::Assign(partitions(&[2])),
+            Action::Describe(attempt, GROUP.to_owned()),
+        ];
         assert_eq!(test.synced(attempt, &[at("t", 2)]), expected);
         assert!(test.feed(Event::Described(attempt - 1, None)).is_empty());
         test.feed(Event::Described(attempt, owned.map(partitions)))
@@ -329,6 +492,7 @@ fn a_leader_starts_the_second_round_if_no_former_owner_does_within_the_session_t
         let start = test.now;
         let (attempt, _) = lead(&mut test, others, false);
         test.synced(attempt, &[]);
+
         for _ in 0..30 {
             if matches!(test.wait()[..], [Action::Join(..)]) {
                 return Some(test.now == start.after(test.member.settings.session_timeout));

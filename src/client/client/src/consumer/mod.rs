@@ -28,7 +28,8 @@ use milena_batch::{Header, Record};
 use milena_runtime::sync::{Mutex, Notify, oneshot};
 use milena_runtime::{Shared, Signal};
 use milena_types::{
-    ErrorCode, Instant, Isolation, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition,
+    ErrorCode, Instant, Isolation, LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicName,
+    TopicPartition,
 };
 
 use crate::{Client, ClientError, CommittedOffsets, OffsetSpec};
@@ -64,14 +65,32 @@ pub struct ConsumerRecord {
 
 impl ConsumerRecord {
     fn new(at: &TopicPartition, record: Record) -> ConsumerRecord {
-        let Record { offset, timestamp, key, value, headers } = record;
+        let Record {
+            offset,
+            timestamp,
+            key,
+            value,
+            headers,
+        } = record;
+
         let TopicPartition { topic, partition } = at.clone();
-        ConsumerRecord { topic, partition, offset, timestamp, key, value, headers }
+        ConsumerRecord {
+            topic,
+            partition,
+            offset,
+            timestamp,
+            key,
+            value,
+            headers,
+        }
     }
 
     /// The topic and partition.
     pub fn topic_partition(&self) -> TopicPartition {
-        TopicPartition { topic: self.topic.clone(), partition: self.partition }
+        TopicPartition {
+            topic: self.topic.clone(),
+            partition: self.partition,
+        }
     }
 }
 
@@ -115,7 +134,10 @@ enum Subscription {
 impl Subscription {
     /// Whether a group assigns the partitions.
     fn is_shared(&self) -> bool {
-        matches!(self, Subscription::Topics(_) | Subscription::Matching(_) | Subscription::Pattern(_))
+        matches!(
+            self,
+            Subscription::Topics(_) | Subscription::Matching(_) | Subscription::Pattern(_)
+        )
     }
 }
 
@@ -201,7 +223,11 @@ impl Consumer {
     }
 
     /// Creates a consumer that reads nothing yet, and uses `protocol` when it subscribes.
-    pub fn with_protocol(client: &Client, config: ConsumerConfig, protocol: GroupProtocol) -> Consumer {
+    pub fn with_protocol(
+        client: &Client,
+        config: ConsumerConfig,
+        protocol: GroupProtocol,
+    ) -> Consumer {
         let runtime = client.runtime.clone();
         let inner = Arc::new(Inner {
             client: client.clone(),
@@ -223,16 +249,24 @@ impl Consumer {
 
     /// Reads these topics together with the other members of the group. Replaces an earlier subscription.
     /// Topics that do not exist are read once they are created.
-    pub fn subscribe(&self, topics: impl IntoIterator<Item = impl AsRef<str>>) -> Result<(), ConsumerError> {
+    pub fn subscribe(
+        &self,
+        topics: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Result<(), ConsumerError> {
         self.inner.config.check_membership()?;
         let name = |name: &str| {
             TopicName::new(name).map_err(|error| ConsumerError::InvalidConfig(error.to_string()))
         };
-        let topics =
-            topics.into_iter().map(|topic| name(topic.as_ref())).collect::<Result<BTreeSet<_>, _>>()?;
+        let topics = topics
+            .into_iter()
+            .map(|topic| name(topic.as_ref()))
+            .collect::<Result<BTreeSet<_>, _>>()?;
         if topics.is_empty() {
-            return Err(ConsumerError::InvalidConfig("a subscription needs a topic".to_owned()));
+            return Err(ConsumerError::InvalidConfig(
+                "a subscription needs a topic".to_owned(),
+            ));
         }
+
         self.inner.subscribe(Subscription::Topics(topics))
     }
 
@@ -243,7 +277,8 @@ impl Consumer {
         matches: impl Fn(&TopicName) -> bool + Send + Sync + 'static,
     ) -> Result<(), ConsumerError> {
         self.inner.config.check_membership()?;
-        self.inner.subscribe(Subscription::Matching(Arc::new(matches)))
+        self.inner
+            .subscribe(Subscription::Matching(Arc::new(matches)))
     }
 
     /// Reads all topics whose whole name matches `pattern`, a regular expression in RE2's syntax, together
@@ -261,21 +296,34 @@ impl Consumer {
         if pattern.is_empty() {
             return invalid("the pattern of a subscription is empty");
         }
-        self.inner.subscribe(Subscription::Pattern(pattern.to_owned()))
+
+        self.inner
+            .subscribe(Subscription::Pattern(pattern.to_owned()))
     }
 
     /// Reads these partitions without sharing them with a group. Replaces all partitions from before; commit
     /// those first. Starts at the committed offsets if the consumer has a group, and can commit to it.
-    pub fn assign(&self, partitions: impl IntoIterator<Item = TopicPartition>) -> Result<(), ConsumerError> {
+    pub fn assign(
+        &self,
+        partitions: impl IntoIterator<Item = TopicPartition>,
+    ) -> Result<(), ConsumerError> {
         let start = match self.inner.config.group {
             None => Start::Reset,
             Some(_) => self.inner.config.check_group().map(|_| Start::Committed)?,
         };
         let starts = partitions.into_iter().map(|at| (at, start)).collect();
-        if self.inner.control.with_now(|control| control.subscription.is_shared()) {
+
+        if self
+            .inner
+            .control
+            .with_now(|control| control.subscription.is_shared())
+        {
             return Err(ConsumerError::InvalidConfig(UNSUBSCRIBE_FIRST.to_owned()));
         }
-        self.inner.standing.with_now(|standing| *standing = Standing::Alone);
+
+        self.inner
+            .standing
+            .with_now(|standing| *standing = Standing::Alone);
         self.inner.inbox.with_now(|inbox| inbox.replace(starts));
         self.inner.set_subscription(Subscription::Partitions);
         Ok(())
@@ -285,7 +333,11 @@ impl Consumer {
     pub async fn unsubscribe(&mut self) -> Result<(), ConsumerError> {
         let change = self.inner.set_subscription(Subscription::Nothing);
         let inner = &self.inner;
-        let is_done = || inner.control.with_now(|control| control.done >= change || control.is_closed);
+        let is_done = || {
+            inner
+                .control
+                .with_now(|control| control.done >= change || control.is_closed)
+        };
         inner.progress.until(is_done).await;
         Ok(())
     }
@@ -319,7 +371,11 @@ impl Consumer {
     pub async fn next_event(&mut self) -> Result<ConsumerEvent, ConsumerError> {
         let most = self.inner.config.max_batch_records;
         loop {
-            match self.inner.take(|inbox, now| inbox.next_batch(most, now)).await {
+            match self
+                .inner
+                .take(|inbox, now| inbox.next_batch(most, now))
+                .await
+            {
                 Some(Item::Records(batch)) => return Ok(ConsumerEvent::Records(batch)),
                 Some(Item::Event(event)) => return Ok(event),
                 Some(Item::Error(error)) => return Err(error),
@@ -346,7 +402,9 @@ impl Consumer {
 
     /// A handle for tasks that process records and commit them themselves.
     pub fn committer(&self) -> Committer {
-        Committer { inner: self.inner.clone() }
+        Committer {
+            inner: self.inner.clone(),
+        }
     }
 
     /// The offsets that the group has committed for these partitions. Those without one are left out.
@@ -374,34 +432,49 @@ impl Consumer {
     /// known.
     pub async fn position(&self, partition: &TopicPartition) -> Result<Offset, ConsumerError> {
         let inner = &self.inner;
-        let find = || match inner.control.with_now(|control| control.is_closed) {
-            true => Err(ConsumerError::Closed),
-            false => inner.inbox.with_now(|inbox| inbox.position(partition)),
+        let find = || {
+            if inner.control.with_now(|control| control.is_closed) {
+                Err(ConsumerError::Closed)
+            } else {
+                inner.inbox.with_now(|inbox| inbox.position(partition))
+            }
         };
         inner.progress.until(|| !matches!(find(), Ok(None))).await;
-        find()?.map(|position| position.offset).ok_or(ConsumerError::Closed)
+        find()?
+            .map(|position| position.offset)
+            .ok_or(ConsumerError::Closed)
     }
 
     /// How many records of `partition` the application has not got yet, according to the last fetch. `None`:
     /// nothing was fetched yet.
     pub fn lag(&self, partition: &TopicPartition) -> Result<Option<i64>, ConsumerError> {
         let is_committed = self.inner.config.isolation == Isolation::ReadCommitted;
-        self.inner.inbox.with_now(|inbox| inbox.lag(partition, is_committed))
+        self.inner
+            .inbox
+            .with_now(|inbox| inbox.lag(partition, is_committed))
     }
 
     /// Continues `partition` with the record at `offset`.
     pub fn seek(&self, partition: &TopicPartition, offset: Offset) -> Result<(), ConsumerError> {
         if offset < Offset::ZERO {
-            return Err(ConsumerError::InvalidConfig(format!("cannot seek to the negative offset {offset}")));
+            return Err(ConsumerError::InvalidConfig(format!(
+                "cannot seek to the negative offset {offset}"
+            )));
         }
-        let position = Position { offset, epoch: LeaderEpoch(-1) };
-        self.inner.change(|inbox| inbox.seek(partition, Start::At(position)))
+
+        let position = Position {
+            offset,
+            epoch: LeaderEpoch(-1),
+        };
+        self.inner
+            .change(|inbox| inbox.seek(partition, Start::At(position)))
     }
 
     /// Continues `partition` at the offset that `to` selects: its beginning, its end, or the first record
     /// with at least some timestamp. If there is no such record, continues at the end.
     pub fn seek_to(&self, partition: &TopicPartition, to: OffsetSpec) -> Result<(), ConsumerError> {
-        self.inner.change(|inbox| inbox.seek(partition, Start::Find(to)))
+        self.inner
+            .change(|inbox| inbox.seek(partition, Start::Find(to)))
     }
 
     /// Stops returning records of these partitions. They stay assigned, unless a rebalance takes them away.
@@ -409,7 +482,11 @@ impl Consumer {
         &self,
         partitions: impl IntoIterator<Item = &'p TopicPartition>,
     ) -> Result<(), ConsumerError> {
-        self.inner.change(|inbox| partitions.into_iter().try_for_each(|at| inbox.pause(at, true)))
+        self.inner.change(|inbox| {
+            partitions
+                .into_iter()
+                .try_for_each(|at| inbox.pause(at, true))
+        })
     }
 
     /// Returns records of these partitions again.
@@ -417,7 +494,11 @@ impl Consumer {
         &self,
         partitions: impl IntoIterator<Item = &'p TopicPartition>,
     ) -> Result<(), ConsumerError> {
-        self.inner.change(|inbox| partitions.into_iter().try_for_each(|at| inbox.pause(at, false)))
+        self.inner.change(|inbox| {
+            partitions
+                .into_iter()
+                .try_for_each(|at| inbox.pause(at, false))
+        })
     }
 
     /// The paused partitions.
@@ -432,7 +513,11 @@ impl Consumer {
     pub async fn close(self) -> Result<(), ConsumerError> {
         let inner = self.inner.clone();
         inner.close(Close::Finished);
-        inner.progress.until(|| inner.control.with_now(|control| control.is_closed)).await;
+        inner
+            .progress
+            .until(|| inner.control.with_now(|control| control.is_closed))
+            .await;
+
         match inner.control.with_now(|control| control.result.take()) {
             None => Ok(()),
             Some(error) => Err(error),
@@ -466,20 +551,31 @@ impl Inner {
     fn report_denial(&self, error: &ClientError) {
         if error.is_denied() {
             let now = self.client.runtime.clock.now();
-            self.inbox.with_now(|inbox| inbox.warn(error.clone().into(), now));
+            self.inbox
+                .with_now(|inbox| inbox.warn(error.clone().into(), now));
             self.wake();
         }
     }
 
     /// Starts a task. If it panics, or the runtime ends, the consumer is closed instead of waiting for it
     /// forever.
-    fn spawn(self: &Arc<Self>, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let guard = TaskGuard { inner: self.clone(), has_ended: false };
-        self.client.runtime.spawn(self.client.config.lane, name, async move {
-            let mut guard = guard;
-            task.await;
-            guard.has_ended = true;
-        });
+    fn spawn(
+        self: &Arc<Self>,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let guard = TaskGuard {
+            inner: self.clone(),
+            has_ended: false,
+        };
+
+        self.client
+            .runtime
+            .spawn(self.client.config.lane, name, async move {
+                let mut guard = guard;
+                task.await;
+                guard.has_ended = true;
+            });
     }
 
     /// Marks the consumer as closed.
@@ -497,9 +593,13 @@ impl Inner {
     }
 
     fn subscribe(&self, subscription: Subscription) -> Result<(), ConsumerError> {
-        if self.control.with_now(|control| matches!(control.subscription, Subscription::Partitions)) {
+        if self
+            .control
+            .with_now(|control| matches!(control.subscription, Subscription::Partitions))
+        {
             return Err(ConsumerError::InvalidConfig(UNSUBSCRIBE_FIRST.to_owned()));
         }
+
         self.set_subscription(subscription);
         Ok(())
     }
@@ -516,7 +616,8 @@ impl Inner {
     }
 
     fn close(&self, how: Close) {
-        self.control.with_now(|control| control.close = control.close.or(Some(how)));
+        self.control
+            .with_now(|control| control.close = control.close.or(Some(how)));
         self.changed.notify_one();
     }
 
@@ -533,13 +634,18 @@ impl Inner {
 
     /// Takes the next item for the application.
     async fn take<T>(&self, take: impl FnOnce(&mut Inbox, Instant) -> Option<T>) -> Option<T> {
-        let taken = self.inbox.with(taking(take, self.client.runtime.clock.now())).await;
+        let taken = self
+            .inbox
+            .with(taking(take, self.client.runtime.clock.now()))
+            .await;
         self.wake_after(taken)
     }
 
     /// Like [`Inner::take`], for poll functions.
     fn take_now<T>(&self, take: impl FnOnce(&mut Inbox, Instant) -> Option<T>) -> Option<T> {
-        let taken = self.inbox.with_now(taking(take, self.client.runtime.clock.now()));
+        let taken = self
+            .inbox
+            .with_now(taking(take, self.client.runtime.clock.now()));
         self.wake_after(taken)
     }
 
@@ -548,6 +654,7 @@ impl Inner {
         if taken.is_released {
             self.changed.notify_one();
         }
+
         if taken.wants_records {
             self.wanted.notify_one();
             self.progress.raise();
@@ -592,7 +699,9 @@ struct TaskGuard {
 impl Drop for TaskGuard {
     fn drop(&mut self) {
         if !self.has_ended {
-            self.inner.control.with_now(|control| control.is_closed = true);
+            self.inner
+                .control
+                .with_now(|control| control.is_closed = true);
             self.inner.wake();
             self.inner.changed.notify_one();
         }
@@ -612,9 +721,14 @@ fn taking<T>(
     now: Instant,
 ) -> impl FnOnce(&mut Inbox) -> Taken<T> {
     move |inbox| {
-        let (was_released, had_room) = (inbox.is_released(), inbox.has_room());
+        let was_released = inbox.is_released();
+        let had_room = inbox.has_room();
         let item = take(inbox, now);
         let wants_records = inbox.take_request() || (!had_room && inbox.has_room());
-        Taken { item, is_released: !was_released && inbox.is_released(), wants_records }
+        Taken {
+            item,
+            is_released: !was_released && inbox.is_released(),
+            wants_records,
+        }
     }
 }

@@ -61,12 +61,16 @@ impl Chunk {
             let headers: usize = record.headers.iter().map(header).sum();
             RECORD_OVERHEAD + size(&record.key) + size(&record.value) + headers
         };
+
         let epoch = epochs.last().map_or(from.epoch, |(_, epoch)| *epoch);
         Chunk {
             bytes: fetched.records.iter().map(record).sum(),
             records: fetched.records.into_iter(),
             epochs,
-            end: Position { offset: fetched.next_offset, epoch },
+            end: Position {
+                offset: fetched.next_offset,
+                epoch,
+            },
         }
     }
 
@@ -84,6 +88,7 @@ impl Chunk {
             // this reuses the memory if no record was taken before
             return (all.collect(), self.end);
         }
+
         let some: Vec<Record> = self.records.by_ref().take(most).collect();
         let position = some.last().map_or(self.end, |last| self.after(last.offset));
         (some, position)
@@ -102,8 +107,12 @@ impl Chunk {
         if self.is_empty() {
             return self.end;
         }
+
         let epoch = self.epochs.iter().rev().find(|(from, _)| *from <= offset);
-        Position { offset: offset.next(), epoch: epoch.map_or(LeaderEpoch(-1), |(_, epoch)| *epoch) }
+        Position {
+            offset: offset.next(),
+            epoch: epoch.map_or(LeaderEpoch(-1), |(_, epoch)| *epoch),
+        }
     }
 }
 

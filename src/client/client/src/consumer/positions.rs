@@ -5,7 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use milena_probe::sometimes;
-use milena_types::{LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
+use milena_types::{
+    LeaderEpoch, NodeId, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition,
+};
 use milena_wire::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
@@ -34,8 +36,12 @@ const EPOCHS_SINCE: i16 = 3;
 /// Looks up the starts of these partitions, as far as possible. Returns an error if it should be tried again
 /// after a pause.
 pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), ClientError> {
-    let asked: BTreeSet<TopicPartition> =
-        unknown.iter().filter(|one| one.start == Start::Committed).map(|one| one.at.clone()).collect();
+    let asked: BTreeSet<TopicPartition> = unknown
+        .iter()
+        .filter(|one| one.start == Start::Committed)
+        .map(|one| one.at.clone())
+        .collect();
+
     let mut committed = CommittedOffsets::new();
     if !asked.is_empty() {
         match self::committed(inner, &asked).await {
@@ -49,23 +55,30 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
             }
         }
     }
+
     let mut to_find: Vec<(Unknown, OffsetSpec)> = Vec::new();
     for one in unknown {
         match (one.start, committed.get(&one.at)) {
             (Start::Committed, Some(found)) => {
-                let position = Position { offset: found.offset, epoch: found.leader_epoch };
+                let position = Position {
+                    offset: found.offset,
+                    epoch: found.leader_epoch,
+                };
                 found_at(inner, &one, position, true).await;
             }
             (Start::Find(spec), _) => to_find.push((one, spec)),
             _ => match reset(inner) {
                 Some(spec) => to_find.push((one, spec)),
                 None => {
-                    let error = ConsumerError::NoOffset { partition: one.at.clone() };
+                    let error = ConsumerError::NoOffset {
+                        partition: one.at.clone(),
+                    };
                     fault(inner, &one, error).await;
                 }
             },
         }
     }
+
     find_offsets(inner, to_find).await
 }
 
@@ -83,13 +96,21 @@ pub(super) fn reset(inner: &Inner) -> Option<OffsetSpec> {
     }
 }
 
-async fn find_offsets(inner: &Inner, mut to_find: Vec<(Unknown, OffsetSpec)>) -> Result<(), ClientError> {
+async fn find_offsets(
+    inner: &Inner,
+    mut to_find: Vec<(Unknown, OffsetSpec)>,
+) -> Result<(), ClientError> {
     let mut failed = None;
     while let Some((_, spec)) = to_find.first().cloned() {
-        let (same, others): (Vec<_>, Vec<_>) = to_find.into_iter().partition(|(_, other)| *other == spec);
+        let (same, others): (Vec<_>, Vec<_>) =
+            to_find.into_iter().partition(|(_, other)| *other == spec);
         to_find = others;
         let asked: Vec<TopicPartition> = same.iter().map(|(one, _)| one.at.clone()).collect();
-        let found = inner.client.partition_offsets_once(&asked, spec, inner.config.isolation).await?;
+        let found = inner
+            .client
+            .partition_offsets_once(&asked, spec, inner.config.isolation)
+            .await?;
+
         let mut found: BTreeMap<_, _> = found.into_iter().collect();
         for (one, _) in same {
             match found.remove(&one.at) {
@@ -98,7 +119,10 @@ async fn find_offsets(inner: &Inner, mut to_find: Vec<(Unknown, OffsetSpec)>) ->
                     to_find.push((one, OffsetSpec::Latest));
                 }
                 Some(Ok(found)) => {
-                    let position = Position { offset: found.offset, epoch: found.leader_epoch };
+                    let position = Position {
+                        offset: found.offset,
+                        epoch: found.leader_epoch,
+                    };
                     found_at(inner, &one, position, false).await;
                 }
                 Some(Err(error)) if error.is_retriable() => {
@@ -108,10 +132,16 @@ async fn find_offsets(inner: &Inner, mut to_find: Vec<(Unknown, OffsetSpec)>) ->
                     failed = Some(error);
                 }
                 Some(Err(error)) => fault(inner, &one, error.into()).await,
-                None => failed = Some(ClientError::Incomplete(format!("listing offsets of {}", one.at))),
+                None => {
+                    failed = Some(ClientError::Incomplete(format!(
+                        "listing offsets of {}",
+                        one.at
+                    )))
+                }
             }
         }
     }
+
     failed.map_or(Ok(()), Err)
 }
 
@@ -125,12 +155,16 @@ async fn found_at(inner: &Inner, one: &Unknown, position: Position, is_committed
             inbox.found(&one.at, one.stamp, position);
         })
         .await;
+
     inner.progress.raise();
 }
 
 async fn fault(inner: &Inner, one: &Unknown, error: ConsumerError) {
     let now = inner.client.runtime.clock.now();
-    inner.inbox.with(|inbox| inbox.fault(&one.at, one.stamp, error, now)).await;
+    inner
+        .inbox
+        .with(|inbox| inbox.fault(&one.at, one.stamp, error, now))
+        .await;
     inner.available.notify_one();
 }
 
@@ -150,22 +184,31 @@ pub(crate) async fn ask_committed(
 ) -> Result<CommittedOffsets, ClientError> {
     let answer = async {
         let connection = client.coordinator(group).await?;
-        let version = connection.versions().pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
-        let reply = connection.call_at(version, &request(group, partitions, version)).await?;
+        let version = connection
+            .versions()
+            .pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
+        let reply = connection
+            .call_at(version, &request(group, partitions, version))
+            .await?;
         read(group, &reply, version)
     };
     let answer = answer.await;
     if let Err(error) = &answer {
         client.coordinator_failed(group, error).await;
     }
+
     answer
 }
 
 fn request(group: &str, partitions: &BTreeSet<TopicPartition>, version: i16) -> OffsetFetchRequest {
     let mut topics: BTreeMap<Str, Vec<i32>> = BTreeMap::new();
     for at in partitions {
-        topics.entry(Str::from(&at.topic)).or_default().push(at.partition.get());
+        topics
+            .entry(Str::from(&at.topic))
+            .or_default()
+            .push(at.partition.get());
     }
+
     let require_stable = version >= STABLE_SINCE;
     if version < SEVERAL_GROUPS_SINCE {
         let topic = |(name, partition_indexes)| OffsetFetchRequestTopic {
@@ -181,13 +224,18 @@ fn request(group: &str, partitions: &BTreeSet<TopicPartition>, version: i16) -> 
             ..OffsetFetchRequest::default()
         };
     }
+
     let topic = |(name, partition_indexes)| OffsetFetchRequestTopics {
         name,
         partition_indexes,
         ..OffsetFetchRequestTopics::default()
     };
     let topics = Some(topics.into_iter().map(topic).collect());
-    let group = OffsetFetchRequestGroup { group_id: Str::copy_from(group), topics, ..Default::default() };
+    let group = OffsetFetchRequestGroup {
+        group_id: Str::copy_from(group),
+        topics,
+        ..Default::default()
+    };
     OffsetFetchRequest {
         topics: Some(Vec::new()),
         groups: vec![group],
@@ -196,23 +244,48 @@ fn request(group: &str, partitions: &BTreeSet<TopicPartition>, version: i16) -> 
     }
 }
 
-fn read(group: &str, reply: &OffsetFetchResponse, version: i16) -> Result<CommittedOffsets, ClientError> {
+fn read(
+    group: &str,
+    reply: &OffsetFetchResponse,
+    version: i16,
+) -> Result<CommittedOffsets, ClientError> {
     let what = || format!("fetching the committed offsets of group {group:?}");
     let mut found = CommittedOffsets::new();
-    let mut add = |topic: &str, index: i32, offset: i64, epoch: i32, metadata: &Option<Str>, code: i16| {
-        if code != 0 {
-            return Err(ClientError::api(what(), code));
-        }
-        let Some(topic) = TopicName::new(topic).ok().filter(|_| offset >= 0) else { return Ok(()) };
-        let metadata = metadata.as_ref().map(|text| text.to_string()).unwrap_or_default();
-        let offset = CommittedOffset { offset: Offset(offset), leader_epoch: LeaderEpoch(epoch), metadata };
-        found.insert(TopicPartition { topic, partition: PartitionIndex(index) }, offset);
-        Ok(())
-    };
+    let mut add =
+        |topic: &str, index: i32, offset: i64, epoch: i32, metadata: &Option<Str>, code: i16| {
+            if code != 0 {
+                return Err(ClientError::api(what(), code));
+            }
+            let Some(topic) = TopicName::new(topic).ok().filter(|_| offset >= 0) else {
+                return Ok(());
+            };
+
+            let metadata = metadata
+                .as_ref()
+                .map(|text| text.to_string())
+                .unwrap_or_default();
+            let offset = CommittedOffset {
+                offset: Offset(offset),
+                leader_epoch: LeaderEpoch(epoch),
+                metadata,
+            };
+
+            found.insert(
+                TopicPartition {
+                    topic,
+                    partition: PartitionIndex(index),
+                },
+                offset,
+            );
+
+            Ok(())
+        };
+
     if version < SEVERAL_GROUPS_SINCE {
         if reply.error_code != 0 {
             return Err(ClientError::api(what(), reply.error_code));
         }
+
         for topic in &reply.topics {
             for one in &topic.partitions {
                 let epoch = one.committed_leader_epoch;
@@ -226,13 +299,19 @@ fn read(group: &str, reply: &OffsetFetchResponse, version: i16) -> Result<Commit
                 )?;
             }
         }
+
         return Ok(found);
     }
-    let answer = reply.groups.iter().find(|answer| *answer.group_id == *group);
+
+    let answer = reply
+        .groups
+        .iter()
+        .find(|answer| *answer.group_id == *group);
     let answer = answer.ok_or_else(|| ClientError::Incomplete(what()))?;
     if answer.error_code != 0 {
         return Err(ClientError::api(what(), answer.error_code));
     }
+
     for topic in &answer.topics {
         for one in &topic.partitions {
             let epoch = one.committed_leader_epoch;
@@ -246,6 +325,7 @@ fn read(group: &str, reply: &OffsetFetchResponse, version: i16) -> Result<Commit
             )?;
         }
     }
+
     Ok(found)
 }
 
@@ -261,12 +341,17 @@ pub(super) async fn check(
         .versions()
         .of_peer(ApiKey::OffsetForLeaderEpoch)
         .is_some_and(|versions| *versions.end() >= EPOCHS_SINCE);
+
     if !is_supported {
         for (one, leader) in wanted {
-            inner.inbox.with(|inbox| inbox.checked(&one.at, one.stamp, leader.epoch)).await;
+            inner
+                .inbox
+                .with(|inbox| inbox.checked(&one.at, one.stamp, leader.epoch))
+                .await;
         }
         return Ok(());
     }
+
     let partition = |(one, leader): &(Wanted, Leader)| OffsetForLeaderPartition {
         partition: one.at.partition.get(),
         current_leader_epoch: leader.epoch.get(),
@@ -278,29 +363,57 @@ pub(super) async fn check(
         partitions: of.iter().map(partition).collect(),
         ..Default::default()
     };
-    let topics = wanted.chunk_by(|(one, _), (next, _)| one.at.topic == next.at.topic).map(topic).collect();
-    let request = OffsetForLeaderEpochRequest { replica_id: -1, topics, ..Default::default() };
+    let topics = wanted
+        .chunk_by(|(one, _), (next, _)| one.at.topic == next.at.topic)
+        .map(topic)
+        .collect();
+    let request = OffsetForLeaderEpochRequest {
+        replica_id: -1,
+        topics,
+        ..Default::default()
+    };
     let reply = connection.call(&request).await?;
+
     let mut failed = None;
     for (one, leader) in wanted {
-        let topic = reply.topics.iter().find(|topic| *topic.topic == *one.at.topic.as_str());
-        let end = topic
-            .and_then(|topic| topic.partitions.iter().find(|end| end.partition == one.at.partition.get()));
+        let topic = reply
+            .topics
+            .iter()
+            .find(|topic| *topic.topic == *one.at.topic.as_str());
+        let end = topic.and_then(|topic| {
+            topic
+                .partitions
+                .iter()
+                .find(|end| end.partition == one.at.partition.get())
+        });
+
         match end {
             Some(end) if end.error_code == 0 => {
-                let end = Position { offset: Offset(end.end_offset), epoch: LeaderEpoch(end.leader_epoch) };
+                let end = Position {
+                    offset: Offset(end.end_offset),
+                    epoch: LeaderEpoch(end.leader_epoch),
+                };
                 judge(inner, one, leader.epoch, end).await;
             }
             Some(end) => {
-                let error = ClientError::api(format!("checking the position in {}", one.at), end.error_code);
+                let error = ClientError::api(
+                    format!("checking the position in {}", one.at),
+                    end.error_code,
+                );
                 if error.is_stale_metadata() {
                     inner.client.mark_stale(&one.at.topic).await;
                 }
                 failed = Some(error);
             }
-            None => failed = Some(ClientError::Incomplete(format!("checking the position in {}", one.at))),
+            None => {
+                failed = Some(ClientError::Incomplete(format!(
+                    "checking the position in {}",
+                    one.at
+                )))
+            }
         }
     }
+
     failed.map_or(Ok(()), Err)
 }
 
@@ -309,15 +422,23 @@ async fn judge(inner: &Inner, one: &Wanted, leader_epoch: LeaderEpoch, end: Posi
     // a broker that knows no epochs, because the records are old, does not know of a truncation either
     let is_known = end.offset >= Offset::ZERO && end.epoch.get() >= 0;
     if !is_known || (end.offset >= one.from.offset && end.epoch >= one.from.epoch) {
-        return inner.inbox.with(|inbox| inbox.checked(&one.at, one.stamp, leader_epoch)).await;
+        return inner
+            .inbox
+            .with(|inbox| inbox.checked(&one.at, one.stamp, leader_epoch))
+            .await;
     }
-    sometimes!("a consumer finds that records that it has read were truncated", true);
+
+    sometimes!(
+        "a consumer finds that records that it has read were truncated",
+        true
+    );
     tracing::warn!(
         "{} was truncated at offset {}, and this consumer has read up to {}",
         one.at,
         end.offset,
         one.from.offset
     );
+
     let now = inner.client.runtime.clock.now();
     let is_none = inner.config.offset_reset == OffsetReset::None;
     inner
@@ -325,13 +446,24 @@ async fn judge(inner: &Inner, one: &Wanted, leader_epoch: LeaderEpoch, end: Posi
         .with(|inbox| {
             let offset = end.offset.min(one.from.offset);
             if is_none {
-                let error = ConsumerError::Truncated { partition: one.at.clone(), offset };
+                let error = ConsumerError::Truncated {
+                    partition: one.at.clone(),
+                    offset,
+                };
                 inbox.fault(&one.at, one.stamp, error, now);
             } else {
-                inbox.truncated(&one.at, one.stamp, Position { offset, epoch: end.epoch });
+                inbox.truncated(
+                    &one.at,
+                    one.stamp,
+                    Position {
+                        offset,
+                        epoch: end.epoch,
+                    },
+                );
             }
         })
         .await;
+
     inner.available.notify_one();
     inner.progress.raise();
 }

@@ -36,14 +36,19 @@ impl Subscription {
     pub(super) fn encode(&self, assignor: Assignor) -> Result<Bytes, EncodeError> {
         let user_data = match assignor {
             // for members that read only old versions of the subscription
-            Assignor::CooperativeSticky => Some(Bytes::copy_from_slice(&self.generation.to_be_bytes())),
+            Assignor::CooperativeSticky => {
+                Some(Bytes::copy_from_slice(&self.generation.to_be_bytes()))
+            }
             Assignor::Range | Assignor::RoundRobin => None,
         };
+
         let owned = by_topic(&self.owned).into_iter();
         let message = ConsumerProtocolSubscription {
             topics: self.topics.iter().map(Str::from).collect(),
             user_data,
-            owned_partitions: owned.map(|(topic, partitions)| OwnedTopic { topic, partitions }).collect(),
+            owned_partitions: owned
+                .map(|(topic, partitions)| OwnedTopic { topic, partitions })
+                .collect(),
             generation_id: self.generation,
             rack_id: self.rack.as_deref().map(Str::copy_from),
         };
@@ -53,14 +58,32 @@ impl Subscription {
     /// Reads the bytes of any member. `None` if they are not a subscription.
     pub(super) fn decode(bytes: Bytes) -> Option<Subscription> {
         let message: ConsumerProtocolSubscription = without_version(bytes)?;
-        let user_data = message.user_data.filter(|data| data.len() >= 4).map(|mut data| data.get_i32());
-        let generation = if message.generation_id >= 0 { Some(message.generation_id) } else { user_data };
-        let owned = message.owned_partitions.iter().map(|one| (&one.topic, &one.partitions));
+        let user_data = message
+            .user_data
+            .filter(|data| data.len() >= 4)
+            .map(|mut data| data.get_i32());
+        let generation = if message.generation_id >= 0 {
+            Some(message.generation_id)
+        } else {
+            user_data
+        };
+        let owned = message
+            .owned_partitions
+            .iter()
+            .map(|one| (&one.topic, &one.partitions));
+
         Some(Subscription {
-            topics: message.topics.iter().filter_map(|topic| TopicName::new(topic).ok()).collect(),
+            topics: message
+                .topics
+                .iter()
+                .filter_map(|topic| TopicName::new(topic).ok())
+                .collect(),
             owned: partitions(owned),
             generation: generation.unwrap_or(NO_GENERATION).max(NO_GENERATION),
-            rack: message.rack_id.filter(|rack| !rack.is_empty()).map(|rack| rack.to_string()),
+            rack: message
+                .rack_id
+                .filter(|rack| !rack.is_empty())
+                .map(|rack| rack.to_string()),
         })
     }
 }
@@ -69,7 +92,9 @@ impl Subscription {
 pub(super) fn encode_assignment(assigned: &BTreeSet<TopicPartition>) -> Result<Bytes, EncodeError> {
     let topics = by_topic(assigned).into_iter();
     with_version(&ConsumerProtocolAssignment {
-        assigned_partitions: topics.map(|(topic, partitions)| AssignedTopic { topic, partitions }).collect(),
+        assigned_partitions: topics
+            .map(|(topic, partitions)| AssignedTopic { topic, partitions })
+            .collect(),
         user_data: None,
     })
 }
@@ -78,24 +103,41 @@ pub(super) fn encode_assignment(assigned: &BTreeSet<TopicPartition>) -> Result<B
 /// this member.
 pub(super) fn decode_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>> {
     let message: ConsumerProtocolAssignment = without_version(bytes)?;
-    Some(partitions(message.assigned_partitions.iter().map(|one| (&one.topic, &one.partitions))))
+    Some(partitions(
+        message
+            .assigned_partitions
+            .iter()
+            .map(|one| (&one.topic, &one.partitions)),
+    ))
 }
 
 fn by_topic(all: &BTreeSet<TopicPartition>) -> BTreeMap<Str, Vec<i32>> {
     let mut topics: BTreeMap<Str, Vec<i32>> = BTreeMap::new();
     for at in all {
-        topics.entry(Str::from(&at.topic)).or_default().push(at.partition.get());
+        topics
+            .entry(Str::from(&at.topic))
+            .or_default()
+            .push(at.partition.get());
     }
     topics
 }
 
-fn partitions<'a>(topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>) -> BTreeSet<TopicPartition> {
+fn partitions<'a>(
+    topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>,
+) -> BTreeSet<TopicPartition> {
     let mut all = BTreeSet::new();
     for (topic, partitions) in topics {
-        let Ok(topic) = TopicName::new(topic) else { continue };
-        let at = |index: &i32| TopicPartition { topic: topic.clone(), partition: PartitionIndex(*index) };
+        let Ok(topic) = TopicName::new(topic) else {
+            continue;
+        };
+
+        let at = |index: &i32| TopicPartition {
+            topic: topic.clone(),
+            partition: PartitionIndex(*index),
+        };
         all.extend(partitions.iter().filter(|index| **index >= 0).map(at));
     }
+
     all
 }
 
@@ -116,7 +158,10 @@ mod tests {
     use super::*;
 
     fn at(topic: &str, partition: i32) -> TopicPartition {
-        TopicPartition { topic: TopicName::new(topic).unwrap(), partition: PartitionIndex(partition) }
+        TopicPartition {
+            topic: TopicName::new(topic).unwrap(),
+            partition: PartitionIndex(partition),
+        }
     }
 
     fn subscription() -> Subscription {
@@ -132,7 +177,11 @@ mod tests {
     fn subscriptions_survive_a_round_trip() {
         for assignor in Assignor::ALL {
             let bytes = subscription().encode(assignor).unwrap();
-            assert_eq!(Subscription::decode(bytes), Some(subscription()), "{assignor}");
+            assert_eq!(
+                Subscription::decode(bytes),
+                Some(subscription()),
+                "{assignor}"
+            );
         }
     }
 
@@ -143,10 +192,12 @@ mod tests {
         assert_eq!((read.topics.len(), read.generation), (1, NO_GENERATION));
         let with_user_data = Bytes::from_static(b"\0\x01\0\0\0\0\0\0\0\x04\0\0\0\x09\0\0\0\0");
         assert_eq!(Subscription::decode(with_user_data).unwrap().generation, 9);
+
         let mut newer = subscription().encode(Assignor::Range).unwrap().to_vec();
         newer[1] = 9;
         newer.extend(b"a field of the future");
         assert_eq!(Subscription::decode(newer.into()), Some(subscription()));
+
         for broken in [&b""[..], b"\0", b"\xff\xff\0\0\0\0", b"\0\x03\0\0\x7f\xff"] {
             assert_eq!(Subscription::decode(Bytes::copy_from_slice(broken)), None);
             assert_eq!(decode_assignment(Bytes::copy_from_slice(broken)), None);
@@ -158,12 +209,22 @@ mod tests {
     fn the_bytes_are_those_of_kafkas_consumer() {
         let golden = include_str!("../../tests/golden/assignors.txt");
         let expected = |name: &str| {
-            let line = golden.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+            let line = golden
+                .lines()
+                .find_map(|line| line.strip_prefix(name))
+                .unwrap();
             line.trim().to_owned()
         };
-        let hex = |bytes: Bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+
+        let hex = |bytes: Bytes| {
+            bytes
+                .iter()
+                .map(|byte| format!("{byte:02x}"))
+                .collect::<String>()
+        };
         let bytes = subscription().encode(Assignor::CooperativeSticky).unwrap();
         assert_eq!(hex(bytes), expected("subscription"));
+
         let assigned = encode_assignment(&subscription().owned).unwrap();
         assert_eq!(hex(assigned.clone()), expected("assignment"));
         assert_eq!(decode_assignment(assigned), Some(subscription().owned));

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use milena_probe::sometimes;
 use milena_runtime::sync::mpsc;
-use milena_types::{ErrorCode, Instant, NodeId, PartitionIndex, TopicId, TopicName, TopicPartition};
+use milena_types::{
+    ErrorCode, Instant, NodeId, PartitionIndex, TopicId, TopicName, TopicPartition,
+};
 use milena_wire::messages::fetch_response::PartitionData;
 
 use super::inbox::Wanted;
@@ -69,14 +71,28 @@ pub(super) async fn run(inner: Arc<Inner>) {
         sessions: BTreeMap::new(),
         ended: sender,
     };
-    while !inner.control.with(|control| control.close.is_some() || control.is_closed).await {
+
+    while !inner
+        .control
+        .with(|control| control.close.is_some() || control.is_closed)
+        .await
+    {
         let now = inner.client.runtime.clock.now();
         reader.start_jobs(now).await;
-        let rested = reader.rests.iter().filter(|(job, _)| !reader.running.contains(job));
-        let timer = match rested.map(|(_, rest)| rest.until).filter(|until| *until > now).min() {
+        let rested = reader
+            .rests
+            .iter()
+            .filter(|(job, _)| !reader.running.contains(job));
+
+        let timer = match rested
+            .map(|(_, rest)| rest.until)
+            .filter(|until| *until > now)
+            .min()
+        {
             Some(until) => inner.client.runtime.sleep_until(until),
             None => Box::pin(std::future::pending()),
         };
+
         milena_runtime::select! {
             Some(ended) = ended.recv() => reader.end(ended),
             () = inner.wanted.notified() => {}
@@ -89,17 +105,27 @@ impl Reader {
     /// Starts everything that can be done now.
     async fn start_jobs(&mut self, now: Instant) {
         let inner = self.inner.clone();
-        let (unknown, wanted, has_room) =
-            inner.inbox.with(|inbox| (inbox.unknown(), inbox.wanted(), inbox.has_room())).await;
+        let (unknown, wanted, has_room) = inner
+            .inbox
+            .with(|inbox| (inbox.unknown(), inbox.wanted(), inbox.has_room()))
+            .await;
+
         if !unknown.is_empty() && self.may_start(Job::FindPositions, now) {
             let inner = inner.clone();
-            self.start(Job::FindPositions, async move { positions::find(&inner, unknown).await });
+            self.start(Job::FindPositions, async move {
+                positions::find(&inner, unknown).await
+            });
         }
+
         let partitions: Vec<TopicPartition> = wanted.iter().map(|one| one.at.clone()).collect();
         let (leaders, stale) = inner.client.known_leaders(&partitions).await;
         if !stale.is_empty() && self.may_start(Job::RefreshMetadata, now) {
-            self.start(Job::RefreshMetadata, refresh(inner.clone(), stale.into_iter().collect()));
+            self.start(
+                Job::RefreshMetadata,
+                refresh(inner.clone(), stale.into_iter().collect()),
+            );
         }
+
         let (to_fetch, to_check) = self.by_leader(wanted, &leaders).await;
         for (node, asked) in to_check {
             if self.may_start(Job::CheckPositions(node), now) {
@@ -108,6 +134,7 @@ impl Reader {
                 self.start(Job::CheckPositions(node), check);
             }
         }
+
         for (node, asked) in to_fetch {
             if has_room && self.may_start(Job::Fetch(node), now) {
                 self.start_fetch(node, asked).await;
@@ -121,16 +148,21 @@ impl Reader {
         wanted: Vec<Wanted>,
         leaders: &BTreeMap<TopicPartition, Leader>,
     ) -> (BTreeMap<NodeId, Asked>, BTreeMap<NodeId, Asked>) {
-        let (mut to_fetch, mut to_check) = (BTreeMap::<_, Asked>::new(), BTreeMap::<_, Asked>::new());
+        let mut to_fetch = BTreeMap::<_, Asked>::new();
+        let mut to_check = BTreeMap::<_, Asked>::new();
         let mut changed = Vec::new();
         for one in wanted {
-            let Some(leader) = leaders.get(&one.at).copied() else { continue };
+            let Some(leader) = leaders.get(&one.at).copied() else {
+                continue;
+            };
+
             if one.topic_id != leader.topic_id {
                 changed.push((one.at.clone(), leader.topic_id));
                 if !one.topic_id.is_zero() {
                     continue;
                 }
             }
+
             let is_checked = leader.epoch <= one.checked || one.from.epoch.get() < 0;
             if is_checked || one.from.epoch >= leader.epoch {
                 let (source, _) = self.inner.client.source(&one.at, leader.node).await;
@@ -139,24 +171,39 @@ impl Reader {
                 to_check.entry(leader.node).or_default().push((one, leader));
             }
         }
+
         if !changed.is_empty() {
-            let identify =
-                |(at, id): (TopicPartition, TopicId), inbox: &mut super::Inbox| inbox.identify(&at, id);
-            self.inner.inbox.with(|inbox| changed.into_iter().for_each(|one| identify(one, inbox))).await;
+            let identify = |(at, id): (TopicPartition, TopicId), inbox: &mut super::Inbox| {
+                inbox.identify(&at, id)
+            };
+            self.inner
+                .inbox
+                .with(|inbox| changed.into_iter().for_each(|one| identify(one, inbox)))
+                .await;
             self.inner.wanted.notify_one();
         }
+
         (to_fetch, to_check)
     }
 
     async fn start_fetch(&mut self, node: NodeId, asked: Asked) {
-        let (inner, ended) = (self.inner.clone(), self.ended.clone());
+        let inner = self.inner.clone();
+        let ended = self.ended.clone();
         let mut session = self.sessions.remove(&node).unwrap_or_default();
         let job = Job::Fetch(node);
         self.running.insert(job);
+
         self.inner.spawn("consumer-fetch", async move {
             let result = fetch(&inner, node, &mut session, asked).await;
+
             // fails only if the reader has ended
-            let _ = ended.send(Ended { job, result, session: Some(session) }).await;
+            let _ = ended
+                .send(Ended {
+                    job,
+                    result,
+                    session: Some(session),
+                })
+                .await;
         });
     }
 
@@ -164,34 +211,65 @@ impl Reader {
         !self.running.contains(&job) && self.rests.get(&job).is_none_or(|rest| rest.until <= now)
     }
 
-    fn start(&mut self, job: Job, work: impl Future<Output = Result<(), ClientError>> + Send + 'static) {
+    fn start(
+        &mut self,
+        job: Job,
+        work: impl Future<Output = Result<(), ClientError>> + Send + 'static,
+    ) {
         let ended = self.ended.clone();
         self.running.insert(job);
+
         self.inner.spawn("consumer-job", async move {
             let result = work.await;
+
             // fails only if the reader has ended
-            let _ = ended.send(Ended { job, result, session: None }).await;
+            let _ = ended
+                .send(Ended {
+                    job,
+                    result,
+                    session: None,
+                })
+                .await;
         });
     }
 
     fn end(&mut self, ended: Ended) {
-        let Ended { job, result, session } = ended;
+        let Ended {
+            job,
+            result,
+            session,
+        } = ended;
         self.running.remove(&job);
         if let (Job::Fetch(node), Some(session)) = (job, session) {
             self.sessions.insert(node, session);
         }
+
         let Err(error) = result else {
             self.rests.remove(&job);
             return;
         };
+
         self.inner.report_denial(&error);
         let runtime = &self.inner.client.runtime;
         let config = &self.inner.client.config;
         let failures = self.rests.get(&job).map_or(0, |rest| rest.failures);
         let random = runtime.entropy.next_u64();
-        let wait = backoff(config.retry_backoff, config.retry_backoff_max, failures, random);
+        let wait = backoff(
+            config.retry_backoff,
+            config.retry_backoff_max,
+            failures,
+            random,
+        );
+
         let until = runtime.clock.now().after(wait);
-        self.rests.insert(job, Rest { failures: failures.saturating_add(1), until });
+        self.rests.insert(
+            job,
+            Rest {
+                failures: failures.saturating_add(1),
+                until,
+            },
+        );
+
         tracing::debug!("{job:?} of a consumer failed, and is tried again in {wait:?}: {error}");
     }
 }
@@ -200,54 +278,84 @@ async fn refresh(inner: Arc<Inner>, topics: Vec<TopicName>) -> Result<(), Client
     let create = inner.client.config.allow_auto_create_topics;
     let (_, missing) = inner.client.ask_metadata(Some(&topics), create).await?;
     forbidden_topic(&missing)?;
+
     match missing.into_iter().next() {
-        Some((topic, code)) => Err(ClientError::api(format!("asking about topic {topic}"), code.code())),
+        Some((topic, code)) => Err(ClientError::api(
+            format!("asking about topic {topic}"),
+            code.code(),
+        )),
         None => Ok(()),
     }
 }
 
 /// Fetches once from broker `node` and stores the records.
-async fn fetch(inner: &Inner, node: NodeId, session: &mut Session, asked: Asked) -> Result<(), ClientError> {
+async fn fetch(
+    inner: &Inner,
+    node: NodeId,
+    session: &mut Session,
+    asked: Asked,
+) -> Result<(), ClientError> {
     let positions: BTreeMap<Key, FetchPosition> = asked
         .iter()
         .map(|(one, leader)| {
-            let position = FetchPosition { from: one.from.offset, leader_epoch: leader.epoch };
+            let position = FetchPosition {
+                from: one.from.offset,
+                leader_epoch: leader.epoch,
+            };
             ((leader.topic_id, one.at.clone()), position)
         })
         .collect();
+
     let limits = limits(inner, node, &asked).await;
     let fetched = async {
         let connection = inner.client.connection_for(node, Purpose::Fetch).await?;
         session_fetch::fetch(&connection, session, &positions, &limits).await
     };
+
     let reply = match fetched.await {
         Ok(reply) => reply,
         Err(error) => {
             for (one, leader) in &asked {
-                let is_follower = leader.node != node && inner.client.read_from_leader(&one.at).await;
+                let is_follower =
+                    leader.node != node && inner.client.read_from_leader(&one.at).await;
                 if !is_follower && error.is_stale_metadata() {
                     inner.client.mark_stale(&one.at.topic).await;
                 }
             }
+
             return Err(error);
         }
     };
-    let names: BTreeMap<TopicId, TopicName> =
-        asked.iter().map(|(one, leader)| (leader.topic_id, one.at.topic.clone())).collect();
-    let mut asked: BTreeMap<TopicPartition, (Wanted, Leader)> =
-        asked.into_iter().map(|one| (one.0.at.clone(), one)).collect();
+
+    let names: BTreeMap<TopicId, TopicName> = asked
+        .iter()
+        .map(|(one, leader)| (leader.topic_id, one.at.topic.clone()))
+        .collect();
+    let mut asked: BTreeMap<TopicPartition, (Wanted, Leader)> = asked
+        .into_iter()
+        .map(|one| (one.0.at.clone(), one))
+        .collect();
+
     let mut failed = None;
     for topic in reply.responses {
-        let name = match topic.topic_id.is_zero() {
-            true => TopicName::new(&topic.topic).ok(),
-            false => names.get(&topic.topic_id).cloned(),
+        let name = if topic.topic_id.is_zero() {
+            TopicName::new(&topic.topic).ok()
+        } else {
+            names.get(&topic.topic_id).cloned()
         };
         let Some(topic_name) = name else { continue };
+
         for data in topic.partitions {
-            let at =
-                TopicPartition { topic: topic_name.clone(), partition: PartitionIndex(data.partition_index) };
+            let at = TopicPartition {
+                topic: topic_name.clone(),
+                partition: PartitionIndex(data.partition_index),
+            };
+
             // ignore partitions that were not requested
-            let Some((wanted, leader)) = asked.remove(&at) else { continue };
+            let Some((wanted, leader)) = asked.remove(&at) else {
+                continue;
+            };
+
             let taken = match data.error_code {
                 0 => take(inner, &wanted, data).await,
                 code => refused(inner, &wanted, leader, code).await,
@@ -257,6 +365,7 @@ async fn fetch(inner: &Inner, node: NodeId, session: &mut Session, asked: Asked)
             }
         }
     }
+
     failed.map_or(Ok(()), Err)
 }
 
@@ -265,6 +374,7 @@ async fn limits(inner: &Inner, node: NodeId, asked: &Asked) -> FetchLimits {
     for (one, leader) in asked.iter().filter(|(_, leader)| leader.node == node) {
         may_redirect = may_redirect && inner.client.source(&one.at, leader.node).await.1;
     }
+
     let config = &inner.config;
     FetchLimits {
         max_wait: config.fetch_max_wait,
@@ -272,17 +382,31 @@ async fn limits(inner: &Inner, node: NodeId, asked: &Asked) -> FetchLimits {
         max_bytes: config.fetch_max_bytes,
         partition_max_bytes: config.partition_max_bytes,
         isolation: config.isolation,
-        rack: inner.client.config.rack.clone().filter(|_| may_redirect).unwrap_or_default(),
+        rack: inner
+            .client
+            .config
+            .rack
+            .clone()
+            .filter(|_| may_redirect)
+            .unwrap_or_default(),
     }
 }
 
 /// Stores the records of a partition. An error means that the broker should rest.
 async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(), ClientError> {
     if data.preferred_read_replica >= 0 {
-        inner.client.set_read_replica(&wanted.at, NodeId(data.preferred_read_replica)).await;
+        inner
+            .client
+            .set_read_replica(&wanted.at, NodeId(data.preferred_read_replica))
+            .await;
         return Ok(());
     }
-    let has_records = data.records.as_ref().is_some_and(|records| !records.is_empty());
+
+    let has_records = data
+        .records
+        .as_ref()
+        .is_some_and(|records| !records.is_empty());
+
     if has_records {
         // the response may be much larger when it is decompressed
         let is_ready = || {
@@ -291,6 +415,7 @@ async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(),
         };
         inner.progress.until(is_ready).await;
     }
+
     let decoded = read_with_epochs(data, wanted.from.offset, inner.config.isolation);
     let now = inner.client.runtime.clock.now();
     inner
@@ -300,20 +425,30 @@ async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(),
             Err(error) => inbox.fault(&wanted.at, wanted.stamp, error.into(), now),
         })
         .await;
+
     inner.available.notify_one();
     if has_records {
         inner.client.runtime.tasks.yield_now().await;
     }
+
     Ok(())
 }
 
-async fn refused(inner: &Inner, wanted: &Wanted, leader: Leader, code: i16) -> Result<(), ClientError> {
-    let Wanted { at, stamp, from, .. } = wanted;
+async fn refused(
+    inner: &Inner,
+    wanted: &Wanted,
+    leader: Leader,
+    code: i16,
+) -> Result<(), ClientError> {
+    let Wanted {
+        at, stamp, from, ..
+    } = wanted;
     let error = ClientError::api(format!("fetching {at} from offset {}", from.offset), code);
     if inner.client.read_from_leader(at).await {
         // the follower may only be behind
         return Ok(());
     }
+
     if error.code() == Some(ErrorCode::OffsetOutOfRange) {
         if from.is_newer_than(leader.epoch) {
             // a reset would repeat or skip records
@@ -325,34 +460,49 @@ async fn refused(inner: &Inner, wanted: &Wanted, leader: Leader, code: i16) -> R
                 leader.node,
                 leader.epoch
             );
+
             inner.client.mark_stale(&at.topic).await;
             return Err(error);
         }
+
         let now = inner.client.runtime.clock.now();
         let reset = positions::reset(inner);
-        tracing::info!("offset {} of {at} does not exist; the next one is chosen by {reset:?}", from.offset);
+        tracing::info!(
+            "offset {} of {at} does not exist; the next one is chosen by {reset:?}",
+            from.offset
+        );
+
         inner
             .inbox
             .with(|inbox| match reset {
                 Some(spec) => inbox.restart(at, *stamp, Start::Find(spec)),
                 None => {
-                    let error =
-                        ConsumerError::OffsetOutOfRange { partition: at.clone(), offset: from.offset };
+                    let error = ConsumerError::OffsetOutOfRange {
+                        partition: at.clone(),
+                        offset: from.offset,
+                    };
                     inbox.fault(at, *stamp, error, now);
                 }
             })
             .await;
+
         inner.available.notify_one();
         return Ok(());
     }
+
     if error.is_stale_metadata() {
         inner.client.mark_stale(&at.topic).await;
     }
+
     if error.is_retriable() || error.code() == Some(ErrorCode::UnknownServerError) {
         return Err(error);
     }
+
     let now = inner.client.runtime.clock.now();
-    inner.inbox.with(|inbox| inbox.fault(at, *stamp, error.into(), now)).await;
+    inner
+        .inbox
+        .with(|inbox| inbox.fault(at, *stamp, error.into(), now))
+        .await;
     inner.available.notify_one();
     Ok(())
 }

@@ -82,7 +82,9 @@ impl React for Reconciler {
                 let pattern = self.pattern.as_ref().map(|_| String::new());
                 self.subscribe(topics, pattern, actions);
             }
-            Event::SubscribedToPattern(pattern) => self.subscribe(BTreeSet::new(), Some(pattern), actions),
+            Event::SubscribedToPattern(pattern) => {
+                self.subscribe(BTreeSet::new(), Some(pattern), actions)
+            }
             Event::Released => self.released(actions),
             Event::ConsumerBeat(attempt, answer) if attempt == self.attempt => match answer {
                 Ok(answer) => self.accepted(answer, now, actions),
@@ -109,12 +111,17 @@ impl React for Reconciler {
             | Event::Described(..)
             | Event::Beat(..) => {}
         }
+
         self.on_time(now, actions);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
         let resolve = self.resolve_at.filter(|_| self.unnamed().next().is_some());
-        self.beat_at.into_iter().chain(resolve).min().filter(|_| self.phase == Phase::Active)
+        self.beat_at
+            .into_iter()
+            .chain(resolve)
+            .min()
+            .filter(|_| self.phase == Phase::Active)
     }
 }
 
@@ -126,7 +133,10 @@ impl Protocol for Reconciler {
             instance: self.settings.instance.clone(),
         };
         let is_member = self.epoch > JOIN;
-        Standing::Member { identity: is_member.then(identity), is_settled: is_member || self.has_left() }
+        Standing::Member {
+            identity: is_member.then(identity),
+            is_settled: is_member || self.has_left(),
+        }
     }
 
     fn is_releasing(&self) -> bool {
@@ -174,16 +184,19 @@ impl Reconciler {
         if self.phase != Phase::Active {
             return;
         }
+
         // other members may wait for the news
         let is_urgent = self.has_news && self.beat_failures == 0;
         if self.beat_at.take_if(|at| *at <= now || is_urgent).is_some() {
             self.attempt += 1;
-            let request = match std::mem::take(&mut self.has_news) {
-                true => self.full_request(),
-                false => self.request(&self.member_id, self.epoch),
+            let request = if std::mem::take(&mut self.has_news) {
+                self.full_request()
+            } else {
+                self.request(&self.member_id, self.epoch)
             };
             actions.push(Action::ConsumerBeat(self.attempt, request));
         }
+
         if self.unnamed().next().is_some() && self.resolve_at.take_if(|at| *at <= now).is_some() {
             actions.push(Action::Resolve(self.unnamed().collect()));
         }
@@ -191,7 +204,10 @@ impl Reconciler {
 
     /// The assigned topics whose names are not known.
     fn unnamed(&self) -> impl Iterator<Item = TopicId> {
-        self.assigned.iter().map(|(topic, _)| *topic).filter(|topic| !self.names.contains_key(topic))
+        self.assigned
+            .iter()
+            .map(|(topic, _)| *topic)
+            .filter(|topic| !self.names.contains_key(topic))
     }
 
     fn request(&self, member_id: &str, member_epoch: i32) -> ConsumerGroupHeartbeatRequest {
@@ -209,16 +225,28 @@ impl Reconciler {
         // Assigned partitions count even if they are not read yet. Reading may begin while this request is on
         // its way, and the coordinator gives away at once what a member does not report.
         let mut held: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
-        for (topic, index) in self.assigned.iter().chain(self.owned.keys()).chain(self.releasing.keys()) {
+        for (topic, index) in self
+            .assigned
+            .iter()
+            .chain(self.owned.keys())
+            .chain(self.releasing.keys())
+        {
             held.entry(*topic).or_default().insert(index.get());
         }
+
         let topic = |(topic_id, indexes)| TopicPartitions {
             topic_id,
             partitions: Vec::from_iter(indexes),
             ..Default::default()
         };
+
         ConsumerGroupHeartbeatRequest {
-            rack_id: self.settings.rack.as_deref().filter(|rack| !rack.is_empty()).map(Str::copy_from),
+            rack_id: self
+                .settings
+                .rack
+                .as_deref()
+                .filter(|rack| !rack.is_empty())
+                .map(Str::copy_from),
             rebalance_timeout_ms: millis(self.settings.rebalance_timeout),
             subscribed_topic_names: Some(self.topics.iter().map(Str::from).collect()),
             subscribed_topic_regex: self.pattern.as_deref().map(Str::copy_from),
@@ -228,14 +256,22 @@ impl Reconciler {
         }
     }
 
-    fn subscribe(&mut self, topics: BTreeSet<TopicName>, pattern: Option<String>, actions: &mut Vec<Action>) {
+    fn subscribe(
+        &mut self,
+        topics: BTreeSet<TopicName>,
+        pattern: Option<String>,
+        actions: &mut Vec<Action>,
+    ) {
         if self.phase == Phase::Outside {
             self.phase = Phase::Active;
         }
+
         if (&topics, &pattern) != (&self.topics, &self.pattern) {
             // a request for metadata creates missing topics where that is allowed; a heartbeat does not
             actions.push(Action::Count(topics.clone()));
-            (self.topics, self.pattern, self.has_news) = (topics, pattern, true);
+            self.topics = topics;
+            self.pattern = pattern;
+            self.has_news = true;
             self.reconcile(actions);
         }
     }
@@ -249,32 +285,63 @@ impl Reconciler {
         self.reconcile(actions);
     }
 
-    fn accepted(&mut self, answer: ConsumerGroupHeartbeatResponse, now: Instant, actions: &mut Vec<Action>) {
-        let interval = Duration::from_millis(answer.heartbeat_interval_ms.max(1).unsigned_abs().into());
+    fn accepted(
+        &mut self,
+        answer: ConsumerGroupHeartbeatResponse,
+        now: Instant,
+        actions: &mut Vec<Action>,
+    ) {
+        let interval =
+            Duration::from_millis(answer.heartbeat_interval_ms.max(1).unsigned_abs().into());
         self.beat_at = Some(now.after(interval));
         self.beat_failures = 0;
         self.epoch = answer.member_epoch;
-        let Some(assignment) = answer.assignment else { return };
+
+        let Some(assignment) = answer.assignment else {
+            return;
+        };
+
         let assigned: BTreeSet<PartitionId> = (assignment.topic_partitions.iter())
-            .flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic_id, PartitionIndex(*index))))
+            .flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|index| (topic.topic_id, PartitionIndex(*index)))
+            })
             .collect();
+
         if assigned != self.assigned {
             let topics: BTreeSet<TopicId> = assigned.iter().map(|(topic, _)| *topic).collect();
             self.names.retain(|topic, _| topics.contains(topic));
-            (self.assigned, self.is_announced, self.has_news) = (assigned, false, true);
+            self.assigned = assigned;
+            self.is_announced = false;
+            self.has_news = true;
         }
+
         self.reconcile(actions);
     }
 
-    fn resolved(&mut self, names: BTreeMap<TopicId, TopicName>, now: Instant, actions: &mut Vec<Action>) {
+    fn resolved(
+        &mut self,
+        names: BTreeMap<TopicId, TopicName>,
+        now: Instant,
+        actions: &mut Vec<Action>,
+    ) {
         self.names.extend(names);
         if self.unnamed().next().is_none() {
-            (self.resolve_at, self.resolve_failures) = (Some(now), 0);
+            self.resolve_at = Some(now);
+            self.resolve_failures = 0;
         } else {
             // the broker that was asked may not know a new topic yet
-            self.resolve_at = Some(now.after(self.settings.backoff(self.resolve_failures, &mut self.random)));
+            self.resolve_at = Some(
+                now.after(
+                    self.settings
+                        .backoff(self.resolve_failures, &mut self.random),
+                ),
+            );
             self.resolve_failures = self.resolve_failures.saturating_add(1);
         }
+
         self.reconcile(actions);
     }
 
@@ -283,15 +350,32 @@ impl Reconciler {
         if self.epoch == JOIN || !self.releasing.is_empty() {
             return;
         }
-        let has_pattern = self.pattern.as_ref().is_some_and(|pattern| !pattern.is_empty());
+
+        let has_pattern = self
+            .pattern
+            .as_ref()
+            .is_some_and(|pattern| !pattern.is_empty());
+
         let named = |id: &PartitionId| {
-            let topic = self.names.get(&id.0).filter(|name| has_pattern || self.topics.contains(*name))?;
-            Some((*id, TopicPartition { topic: topic.clone(), partition: id.1 }))
+            let topic = self
+                .names
+                .get(&id.0)
+                .filter(|name| has_pattern || self.topics.contains(*name))?;
+
+            Some((
+                *id,
+                TopicPartition {
+                    topic: topic.clone(),
+                    partition: id.1,
+                },
+            ))
         };
         let mut wanted: BTreeMap<PartitionId, TopicPartition> =
             self.assigned.iter().filter_map(named).collect();
-        (self.owned, self.releasing) =
-            std::mem::take(&mut self.owned).into_iter().partition(|(id, _)| wanted.remove(id).is_some());
+        (self.owned, self.releasing) = std::mem::take(&mut self.owned)
+            .into_iter()
+            .partition(|(id, _)| wanted.remove(id).is_some());
+
         if !self.releasing.is_empty() {
             actions.push(Action::Revoke(self.releasing.values().cloned().collect()));
         } else if !wanted.is_empty() || (!self.is_announced && self.unnamed().next().is_none()) {
@@ -304,6 +388,7 @@ impl Reconciler {
     fn refused(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
         self.beat_at = Some(now.after(self.settings.backoff(self.beat_failures, &mut self.random)));
         self.beat_failures = self.beat_failures.saturating_add(1);
+
         // the request or its answer may be lost
         self.has_news = true;
         let is_fenced = match error.code() {
@@ -313,11 +398,13 @@ impl Reconciler {
             _ if error.is_retriable() => return,
             _ => false,
         };
+
         let lost = self.reset();
         if !lost.is_empty() {
             self.phase = Phase::Paused;
             actions.push(Action::Lose(lost));
         }
+
         if !is_fenced {
             self.phase = Phase::Paused;
             actions.push(Action::Fail(self.settings.name(error)));
@@ -326,7 +413,9 @@ impl Reconciler {
 
     /// Makes the next heartbeat a request to join. Returns the partitions that the application still has.
     fn reset(&mut self) -> BTreeSet<TopicPartition> {
-        (self.epoch, self.has_news, self.is_announced) = (JOIN, true, false);
+        self.epoch = JOIN;
+        self.has_news = true;
+        self.is_announced = false;
         self.assigned.clear();
         self.releasing.append(&mut self.owned);
         std::mem::take(&mut self.releasing).into_values().collect()
@@ -336,18 +425,28 @@ impl Reconciler {
         let is_static = self.settings.instance.is_some();
         let epoch = if is_static { LEAVE_STATIC } else { LEAVE };
         actions.push(Action::ConsumerLeave(self.request(&self.member_id, epoch)));
+
         if !is_static {
             // if the request is late, it must not end the next membership
             self.member_id = new_member_id(&mut self.random);
         }
+
         self.attempt += 1;
-        (self.beat_at, self.beat_failures) = (Some(now), 0);
+        self.beat_at = Some(now);
+        self.beat_failures = 0;
     }
 
     /// An answer arrived after this consumer had left. Its request may have joined the group after that, so
     /// the consumer leaves again.
-    fn leave_again(&self, answer: Option<ConsumerGroupHeartbeatResponse>, actions: &mut Vec<Action>) {
-        if let Some(id) = answer.and_then(|answer| answer.member_id).filter(|id| **id != *self.member_id) {
+    fn leave_again(
+        &self,
+        answer: Option<ConsumerGroupHeartbeatResponse>,
+        actions: &mut Vec<Action>,
+    ) {
+        if let Some(id) = answer
+            .and_then(|answer| answer.member_id)
+            .filter(|id| **id != *self.member_id)
+        {
             actions.push(Action::ConsumerLeave(self.request(&id, LEAVE)));
         }
     }

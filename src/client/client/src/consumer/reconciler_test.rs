@@ -16,8 +16,9 @@ fn topic() -> TopicName {
 }
 
 fn show(action: &Action) -> Option<String> {
-    let indexes =
-        |all: &BTreeSet<TopicPartition>| all.iter().map(|at| at.partition.get()).collect::<Vec<_>>();
+    let indexes = |all: &BTreeSet<TopicPartition>| {
+        all.iter().map(|at| at.partition.get()).collect::<Vec<_>>()
+    };
     Some(match action {
         Action::ConsumerBeat(_, request) => match &request.topic_partitions {
             None => format!("beat {}", request.member_epoch),
@@ -52,7 +53,11 @@ impl Test {
             is_cooperative: true,
         };
         let member = Reconciler::new(settings, None, 7);
-        let mut test = Test { member, now: Instant(1_000_000_000), topic_id: TopicId::from_entropy(1, 1) };
+        let mut test = Test {
+            member,
+            now: Instant(1_000_000_000),
+            topic_id: TopicId::from_entropy(1, 1),
+        };
         assert_eq!(test.feed(Event::Subscribed([topic()].into())), "beat 0 []");
         assert_eq!(test.answer(1, &[0, 1]), "beat 1 [0, 1], resolve");
         assert_eq!(test.resolve(), "assign [0, 1]");
@@ -61,8 +66,20 @@ impl Test {
 
     fn feed(&mut self, event: Event) -> String {
         let mut actions = Vec::new();
-        self.member.on_event(event, Now { monotonic: self.now, wall: Timestamp(0) }, &mut actions);
-        actions.iter().filter_map(show).collect::<Vec<_>>().join(", ")
+        self.member.on_event(
+            event,
+            Now {
+                monotonic: self.now,
+                wall: Timestamp(0),
+            },
+            &mut actions,
+        );
+
+        actions
+            .iter()
+            .filter_map(show)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     fn wait(&mut self) -> String {
@@ -75,19 +92,31 @@ impl Test {
     }
 
     fn answer(&mut self, member_epoch: i32, partitions: &[i32]) -> String {
-        let (topic_id, partitions) = (self.topic_id, partitions.to_vec());
-        let topic_partitions = vec![response::TopicPartitions { topic_id, partitions, ..Default::default() }];
+        let topic_id = self.topic_id;
+        let partitions = partitions.to_vec();
+        let topic_partitions = vec![response::TopicPartitions {
+            topic_id,
+            partitions,
+            ..Default::default()
+        }];
+
         let answer = ConsumerGroupHeartbeatResponse {
             member_epoch,
             heartbeat_interval_ms: 5000,
-            assignment: Some(response::Assignment { topic_partitions, ..Default::default() }),
+            assignment: Some(response::Assignment {
+                topic_partitions,
+                ..Default::default()
+            }),
             ..Default::default()
         };
         self.feed(Event::ConsumerBeat(self.member.attempt, Ok(answer)))
     }
 
     fn refuse(&mut self, code: ErrorCode) -> String {
-        self.feed(Event::ConsumerBeat(self.member.attempt, Err(ClientError::api("", code.code()))))
+        self.feed(Event::ConsumerBeat(
+            self.member.attempt,
+            Err(ClientError::api("", code.code())),
+        ))
     }
 }
 
@@ -108,18 +137,28 @@ fn a_heartbeat_has_all_fields_only_after_a_change_or_an_error() {
     assert_eq!(test.refuse(ErrorCode::NotCoordinator), "");
     assert_eq!(test.wait(), "beat 1 [0, 1]");
     assert_eq!(test.answer(1, &[0, 1]), "");
-    assert_eq!(test.feed(Event::CommitRefused(1, ErrorCode::StaleMemberEpoch)), "beat 1 [0, 1]");
+    assert_eq!(
+        test.feed(Event::CommitRefused(1, ErrorCode::StaleMemberEpoch)),
+        "beat 1 [0, 1]"
+    );
 }
 
 #[test]
 fn a_fenced_member_joins_again_after_the_application_has_seen_the_loss() {
-    for code in [ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound] {
+    for code in [
+        ErrorCode::FencedMemberEpoch,
+        ErrorCode::UnknownMemberId,
+        ErrorCode::GroupIdNotFound,
+    ] {
         let mut test = Test::reading(None);
         assert_eq!(test.refuse(code), "lose [0, 1]");
         assert_eq!(test.member.next_deadline(), None);
         assert_eq!(test.feed(Event::Released), "");
         assert_eq!(test.wait(), "beat 0 []");
-        assert_eq!(test.refuse(ErrorCode::GroupIdNotFound), "fail GroupIdNotFound");
+        assert_eq!(
+            test.refuse(ErrorCode::GroupIdNotFound),
+            "fail GroupIdNotFound"
+        );
     }
 }
 
@@ -127,7 +166,10 @@ fn a_fenced_member_joins_again_after_the_application_has_seen_the_loss() {
 fn partitions_of_a_recreated_topic_are_revoked_before_the_new_ones_are_read() {
     let mut test = Test::reading(None);
     test.topic_id = TopicId::from_entropy(2, 2);
-    assert_eq!(test.answer(1, &[0]), "revoke [0, 1], beat 1 [0, 1, 0], resolve");
+    assert_eq!(
+        test.answer(1, &[0]),
+        "revoke [0, 1], beat 1 [0, 1, 0], resolve"
+    );
     assert_eq!(test.feed(Event::Resolved(BTreeMap::new())), "");
     assert_eq!(test.wait(), "resolve");
     assert_eq!(test.resolve(), "");
@@ -136,7 +178,10 @@ fn partitions_of_a_recreated_topic_are_revoked_before_the_new_ones_are_read() {
 
 #[test]
 fn a_slow_application_leaves_and_only_a_static_member_keeps_its_id() {
-    for (instance, left) in [(None, "leave -1, lose [0, 1]"), (Some("i"), "leave -2, lose [0, 1]")] {
+    for (instance, left) in [
+        (None, "leave -1, lose [0, 1]"),
+        (Some("i"), "leave -2, lose [0, 1]"),
+    ] {
         let mut test = Test::reading(instance);
         let id = test.member.member_id.clone();
         assert_eq!(test.feed(Event::Overdue), left);
@@ -149,7 +194,16 @@ fn a_slow_application_leaves_and_only_a_static_member_keeps_its_id() {
 fn topics_replace_a_pattern() {
     let mut test = Test::reading(None);
     assert_eq!(test.feed(Event::SubscribedToPattern("t.*".to_owned())), "");
-    assert_eq!(test.member.full_request().subscribed_topic_regex.as_deref(), Some("t.*"));
-    assert_eq!(test.feed(Event::Subscribed([TopicName::new("u").unwrap()].into())), "revoke [0, 1]");
-    assert_eq!(test.member.full_request().subscribed_topic_regex.as_deref(), Some(""));
+    assert_eq!(
+        test.member.full_request().subscribed_topic_regex.as_deref(),
+        Some("t.*")
+    );
+    assert_eq!(
+        test.feed(Event::Subscribed([TopicName::new("u").unwrap()].into())),
+        "revoke [0, 1]"
+    );
+    assert_eq!(
+        test.member.full_request().subscribed_topic_regex.as_deref(),
+        Some("")
+    );
 }

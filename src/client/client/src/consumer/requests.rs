@@ -67,7 +67,9 @@ pub(super) async fn sync(
     let group = request.group_id.to_string();
     let answer = match line {
         Some(line) => wait(inner, &group, &line, &request).await,
-        None => Err(ClientError::Incomplete("the connection to the coordinator".to_owned())),
+        None => Err(ClientError::Incomplete(
+            "the connection to the coordinator".to_owned(),
+        )),
     };
     let code = answer.as_ref().map_or(0, |answer| answer.error_code);
     forget_coordinator(&inner.client, &group, answer.as_ref().err(), code).await;
@@ -77,17 +79,29 @@ pub(super) async fn sync(
 /// Finds the partitions that the members of `group` own.
 pub(super) async fn describe(inner: &Inner, attempt: u64, group: &str) -> Event {
     let described = inner.client.describe_groups(&[group]).await;
-    let members = described.ok().and_then(|mut all| all.remove(group)?.ok()).map(|found| found.members);
-    let owned = members.map(|all| all.into_iter().filter_map(|member| member.assignment).flatten().collect());
+    let members = described
+        .ok()
+        .and_then(|mut all| all.remove(group)?.ok())
+        .map(|found| found.members);
+    let owned = members.map(|all| {
+        all.into_iter()
+            .filter_map(|member| member.assignment)
+            .flatten()
+            .collect()
+    });
     Event::Described(attempt, owned)
 }
 
 async fn connect(inner: &Inner, group: &str) -> Result<RpcClient, ClientError> {
     let client = &inner.client;
     let address = client.find_coordinator(group).await?.address;
+
     let config = RpcConfig {
         connect_timeout: client.config.connect_timeout,
-        request_timeout: client.config.request_timeout.max(inner.config.max_poll_interval + JOIN_GRACE),
+        request_timeout: client
+            .config
+            .request_timeout
+            .max(inner.config.max_poll_interval + JOIN_GRACE),
         lane: client.config.lane,
         ..RpcConfig::new(&client.config.client_id)
     };
@@ -110,7 +124,13 @@ async fn wait<R: Request>(
         }
         let moved = ClientError::api("waiting for the group", ErrorCode::NotCoordinator.code());
         inner.client.coordinator_failed(group, &moved).await;
-        if inner.client.find_coordinator(group).await.is_ok_and(|now| now != before) {
+
+        if inner
+            .client
+            .find_coordinator(group)
+            .await
+            .is_ok_and(|now| now != before)
+        {
             return Err(moved);
         }
     }
@@ -120,7 +140,11 @@ async fn wait<R: Request>(
 async fn forget_coordinator(client: &Client, group: &str, error: Option<&ClientError>, code: i16) {
     match error {
         Some(error) => client.coordinator_failed(group, error).await,
-        None if code != 0 => client.coordinator_failed(group, &ClientError::api("", code)).await,
+        None if code != 0 => {
+            client
+                .coordinator_failed(group, &ClientError::api("", code))
+                .await
+        }
         None => {}
     }
 }
@@ -129,10 +153,25 @@ async fn forget_coordinator(client: &Client, group: &str, error: Option<&ClientE
 pub(super) async fn beat(inner: &Inner, request: HeartbeatRequest) -> Event {
     let group = request.group_id.to_string();
     let answer = async {
-        let code = inner.client.coordinator(&group).await?.call(&request).await?.error_code;
-        if code == 0 { Ok(()) } else { Err(ClientError::api("sending a heartbeat", code)) }
+        let code = inner
+            .client
+            .coordinator(&group)
+            .await?
+            .call(&request)
+            .await?
+            .error_code;
+
+        if code == 0 {
+            Ok(())
+        } else {
+            Err(ClientError::api("sending a heartbeat", code))
+        }
     };
-    Event::Beat(request.generation_id, wait_for_beat(inner, &group, answer).await)
+
+    Event::Beat(
+        request.generation_id,
+        wait_for_beat(inner, &group, answer).await,
+    )
 }
 
 /// Sends a heartbeat to a consumer group.
@@ -158,24 +197,34 @@ async fn wait_for_beat<T>(
     let max = inner.config.session_timeout / 3;
     let answer = match inner.client.runtime.timeout(max, answer).await {
         Ok(answer) => answer,
-        Err(_) => Err(RpcError::TimedOut { what: format!("no answer to a heartbeat within {max:?}") }.into()),
+        Err(_) => Err(RpcError::TimedOut {
+            what: format!("no answer to a heartbeat within {max:?}"),
+        }
+        .into()),
     };
     if let Err(error) = &answer {
         inner.client.coordinator_failed(group, error).await;
     }
+
     answer
 }
 
 /// Leaves a consumer group.
 pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbeatRequest) {
-    let mut retry = inner.client.retry_change(format!("leaving group {:?}", &*request.group_id));
+    let mut retry = inner
+        .client
+        .retry_change(format!("leaving group {:?}", &*request.group_id));
     while let Err(error) = consumer_beat(inner, &request).await {
         if let Err(error) = retry.after(error, None).await {
             tracing::debug!("{error}");
             return;
         }
+
         // a static member joins again with the same id, and a late request would end that membership
-        let outside = Standing::Member { identity: None, is_settled: true };
+        let outside = Standing::Member {
+            identity: None,
+            is_settled: true,
+        };
         if request.instance_id.is_some() && inner.standing.with(|now| *now != outside).await {
             return;
         }
@@ -184,31 +233,51 @@ pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbea
 
 /// Looks up the names of `topics`. Those that the broker does not know are left out.
 pub(super) async fn resolve(inner: &Inner, topics: BTreeSet<TopicId>) -> Event {
-    let by_id = |topic_id| MetadataRequestTopic { topic_id, name: None, ..Default::default() };
+    let by_id = |topic_id| MetadataRequestTopic {
+        topic_id,
+        name: None,
+        ..Default::default()
+    };
     let request = MetadataRequest {
         topics: Some(topics.into_iter().map(by_id).collect()),
         allow_auto_topic_creation: false,
         ..MetadataRequest::default()
     };
-    let found = async { Ok(inner.client.any_connection().await?.call(&request).await?.topics) };
+
+    let found = async {
+        Ok(inner
+            .client
+            .any_connection()
+            .await?
+            .call(&request)
+            .await?
+            .topics)
+    };
+
     let found = found.await.unwrap_or_else(|error: ClientError| {
         tracing::debug!("a consumer cannot look up the names of its topics: {error}");
         Vec::new()
     });
+
     let mut names = BTreeMap::new();
     for topic in found {
-        let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new) else { continue };
+        let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new) else {
+            continue;
+        };
         // the client may know an earlier topic of this name
         inner.client.mark_stale(&name).await;
         names.insert(topic.topic_id, name);
     }
+
     Event::Resolved(names)
 }
 
 /// Leaves the group, so that the others need not wait for the session timeout.
 pub(super) async fn leave(inner: &Inner, request: LeaveGroupRequest) {
     let group = request.group_id.to_string();
-    let mut retry = inner.client.retry_change(format!("leaving group {group:?}"));
+    let mut retry = inner
+        .client
+        .retry_change(format!("leaving group {group:?}"));
     loop {
         let answer = async {
             let connection = inner.client.coordinator(&group).await?;
@@ -218,8 +287,13 @@ pub(super) async fn leave(inner: &Inner, request: LeaveGroupRequest) {
                 let member = request.members.pop();
                 request.member_id = member.map(|member| member.member_id).unwrap_or_default();
             }
+
             let code = connection.call_at(version, &request).await?.error_code;
-            if code == 0 { Ok(()) } else { Err(ClientError::api("leaving the group", code)) }
+            if code == 0 {
+                Ok(())
+            } else {
+                Err(ClientError::api("leaving the group", code))
+            }
         };
         let Err(error) = answer.await else { return };
         inner.client.coordinator_failed(&group, &error).await;
@@ -232,13 +306,18 @@ pub(super) async fn leave(inner: &Inner, request: LeaveGroupRequest) {
 
 /// Counts the partitions of `topics`. Tries until it succeeds, because the whole group waits for its leader.
 pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
-    let (client, mut failures) = (&inner.client, 0);
+    let client = &inner.client;
+    let mut failures = 0;
     loop {
         let (counts, stale) = client.partition_counts(&topics).await;
         if stale.is_empty() {
             return Event::Counted(topics, counts);
         }
-        match client.ask_metadata(Some(&stale), client.config.allow_auto_create_topics).await {
+
+        match client
+            .ask_metadata(Some(&stale), client.config.allow_auto_create_topics)
+            .await
+        {
             // those that are still unknown do not exist
             Ok(_) => {
                 let (counts, _) = client.partition_counts(&topics).await;
@@ -249,12 +328,18 @@ pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
                 tracing::debug!("the leader of a group cannot count partitions: {error}");
             }
         }
+
         if inner.control.with(|control| control.is_closed).await {
             return Event::Timer;
         }
+
         let random = client.runtime.entropy.next_u64();
-        let (first, most) = (client.config.retry_backoff, client.config.retry_backoff_max);
-        client.runtime.sleep(backoff(first, most, failures, random)).await;
+        let first = client.config.retry_backoff;
+        let most = client.config.retry_backoff_max;
+        client
+            .runtime
+            .sleep(backoff(first, most, failures, random))
+            .await;
         failures += 1;
     }
 }
@@ -276,7 +361,10 @@ pub(super) async fn matching_topics(
 ) -> Option<BTreeSet<TopicName>> {
     match inner.client.ask_metadata(None, false).await {
         Ok((reply, _)) => {
-            let existing = reply.topics.iter().filter(|topic| !topic.is_internal && topic.error_code == 0);
+            let existing = reply
+                .topics
+                .iter()
+                .filter(|topic| !topic.is_internal && topic.error_code == 0);
             let names = existing.filter_map(|topic| TopicName::new(topic.name.as_deref()?).ok());
             Some(names.filter(|name| matches(name)).collect())
         }

@@ -19,7 +19,10 @@ pub struct RecordStream<'c> {
 
 impl<'c> RecordStream<'c> {
     pub(super) fn new(consumer: &'c mut Consumer) -> RecordStream<'c> {
-        RecordStream { consumer, waiting: None }
+        RecordStream {
+            consumer,
+            waiting: None,
+        }
     }
 }
 
@@ -32,13 +35,16 @@ impl Stream for RecordStream<'_> {
                 ready!(waiting.as_mut().poll(cx));
                 self.waiting = None;
             }
+
             let inner = self.consumer.inner.clone();
             match inner.take_now(Inbox::next_record) {
                 Some(Item::Records(record)) => return Poll::Ready(Some(Ok(record))),
                 Some(Item::Event(_)) => {}
                 Some(Item::Error(error)) => return Poll::Ready(Some(Err(error))),
                 None if inner.check_open().is_err() => return Poll::Ready(None),
-                None => self.waiting = Some(Box::pin(async move { inner.available.notified().await })),
+                None => {
+                    self.waiting = Some(Box::pin(async move { inner.available.notified().await }))
+                }
             }
         }
     }

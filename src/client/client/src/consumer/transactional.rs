@@ -29,8 +29,12 @@ impl Source {
     pub(crate) fn new(consumer: &Consumer) -> Result<Source, ConsumerError> {
         let config = &consumer.inner.config;
         config.check_group()?;
+
         if config.auto_commit.is_some()
-            || !matches!(config.offset_reset, OffsetReset::Earliest | OffsetReset::None)
+            || !matches!(
+                config.offset_reset,
+                OffsetReset::Earliest | OffsetReset::None
+            )
         {
             return Err(ConsumerError::InvalidConfig(
                 "with `auto_commit`, or an `offset_reset` that skips records, the records of an aborted \
@@ -38,6 +42,7 @@ impl Source {
                     .to_owned(),
             ));
         }
+
         Ok(Source(consumer.inner.clone()))
     }
 
@@ -60,15 +65,28 @@ impl Consumer {
     /// The leader epoch of the record before its position in `at`; -1: unknown.
     pub(crate) fn epoch_at_position(&self, at: &TopicPartition) -> LeaderEpoch {
         let position = self.inner.inbox.with_now(|inbox| inbox.position(at));
-        position.ok().flatten().map_or(LeaderEpoch(-1), |position| position.epoch)
+        position
+            .ok()
+            .flatten()
+            .map_or(LeaderEpoch(-1), |position| position.epoch)
     }
 
     /// The membership under which its offsets are committed now. `None` if it was lost.
     pub(crate) fn committing_member(&self) -> Option<GroupMetadata> {
-        if self.inner.control.with_now(|control| control.subscription.is_shared()) {
+        if self
+            .inner
+            .control
+            .with_now(|control| control.subscription.is_shared())
+        {
             return self.group_metadata();
         }
+
         let group = self.inner.config.group.clone()?;
-        Some(GroupMetadata { group, member_id: String::new(), generation: -1, instance: None })
+        Some(GroupMetadata {
+            group,
+            member_id: String::new(),
+            generation: -1,
+            instance: None,
+        })
     }
 }

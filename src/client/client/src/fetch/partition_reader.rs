@@ -8,8 +8,8 @@ use bytes::Bytes;
 use milena_batch::{Batch, Codecs, Limits, Record, read_end_marker};
 use milena_probe::always;
 use milena_types::{
-    HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId, Offset, PartitionIndex,
-    ProducerId, Timestamp, TopicName, TopicPartition,
+    HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId, Offset,
+    PartitionIndex, ProducerId, Timestamp, TopicName, TopicPartition,
 };
 use milena_wire::Str;
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -104,7 +104,11 @@ impl Client {
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<OffsetAt, ClientError> {
-        let at = TopicPartition { topic: topic.clone(), partition };
+        let at = TopicPartition {
+            topic: topic.clone(),
+            partition,
+        };
+
         let mut retry = self.retry(format!("listing offsets of {at}"));
         loop {
             match self.list_offsets_once(&at, spec, isolation).await {
@@ -128,7 +132,12 @@ impl Client {
             ..ListOffsetsPartition::default()
         };
         let partitions = vec![partition];
-        let topic = ListOffsetsTopic { name: Str::from(&at.topic), partitions, ..Default::default() };
+        let topic = ListOffsetsTopic {
+            name: Str::from(&at.topic),
+            partitions,
+            ..Default::default()
+        };
+
         let request = ListOffsetsRequest {
             replica_id: -1,
             isolation_level: isolation.code(),
@@ -139,11 +148,14 @@ impl Client {
         let reply = connection.call(&request).await?;
         let what = || format!("listing offsets of {at}");
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
-        let found = partitions.into_iter().find(|found| found.partition_index == at.partition.get());
+        let found = partitions
+            .into_iter()
+            .find(|found| found.partition_index == at.partition.get());
         let found = found.ok_or_else(|| ClientError::Incomplete(what()))?;
         if found.error_code != 0 {
             return Err(ClientError::api(what(), found.error_code));
         }
+
         Ok(OffsetAt {
             offset: Offset(found.offset),
             timestamp: Timestamp(found.timestamp),
@@ -160,7 +172,11 @@ impl Client {
         offset: Offset,
         options: &FetchOptions,
     ) -> Result<Fetched, ClientError> {
-        let at = TopicPartition { topic: topic.clone(), partition };
+        let at = TopicPartition {
+            topic: topic.clone(),
+            partition,
+        };
+
         let mut retry = self.retry(format!("fetching {at} from offset {offset}"));
         loop {
             match self.fetch_once(&at, offset, options).await {
@@ -183,7 +199,13 @@ impl Client {
         let leader = self.known_leader(at).await?;
         let (source, may_redirect) = self.source(at, leader.node).await;
         let connection = self.connection(source).await?;
-        let rack = self.config.rack.as_deref().filter(|_| may_redirect).unwrap_or_default();
+        let rack = self
+            .config
+            .rack
+            .as_deref()
+            .filter(|_| may_redirect)
+            .unwrap_or_default();
+
         let partition = FetchPartition {
             partition: at.partition.get(),
             current_leader_epoch: leader.epoch.get(),
@@ -191,12 +213,14 @@ impl Client {
             partition_max_bytes: options.max_bytes,
             ..FetchPartition::default()
         };
+
         let topic = FetchTopic {
             topic: Str::from(&at.topic),
             topic_id: leader.topic_id,
             partitions: vec![partition],
             ..FetchTopic::default()
         };
+
         let request = FetchRequest {
             max_wait_ms: i32::try_from(options.max_wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: options.min_bytes,
@@ -207,35 +231,63 @@ impl Client {
             topics: vec![topic],
             ..FetchRequest::default()
         };
+
         // topics are identified by name up to version 12, later by id
-        let newest = if leader.topic_id.is_zero() { 12 } else { i16::MAX };
+        let newest = if leader.topic_id.is_zero() {
+            12
+        } else {
+            i16::MAX
+        };
         let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
         let reply = connection.call_at(version, &request).await?;
         let what = || format!("fetching {at} from offset {offset}");
         if reply.error_code != 0 {
             return Err(ClientError::api(what(), reply.error_code));
         }
+
         // a broker withholds the whole response from a consumer that is above its quota
         if reply.responses.is_empty() && reply.throttle_time_ms > 0 {
-            self.runtime().sleep(Duration::from_millis(reply.throttle_time_ms.unsigned_abs().into())).await;
+            self.runtime()
+                .sleep(Duration::from_millis(
+                    reply.throttle_time_ms.unsigned_abs().into(),
+                ))
+                .await;
             return Ok(None);
         }
-        let partitions = reply.responses.into_iter().flat_map(|topic| topic.partitions);
-        let found = partitions.into_iter().find(|found| found.partition_index == at.partition.get());
+
+        let partitions = reply
+            .responses
+            .into_iter()
+            .flat_map(|topic| topic.partitions);
+        let found = partitions
+            .into_iter()
+            .find(|found| found.partition_index == at.partition.get());
         let found = found.ok_or_else(|| ClientError::Incomplete(what()))?;
         if found.error_code != 0 {
             return Err(ClientError::api(what(), found.error_code));
         }
         if found.preferred_read_replica >= 0 {
-            self.set_read_replica(at, NodeId(found.preferred_read_replica)).await;
+            self.set_read_replica(at, NodeId(found.preferred_read_replica))
+                .await;
             return Ok(None);
         }
+
         read(found, offset, options.isolation).map(Some)
     }
 
     /// A reader of `partition` that starts at `offset`.
-    pub fn reader(&self, topic: &TopicName, partition: PartitionIndex, offset: Offset) -> PartitionReader {
-        PartitionReader { client: self.clone(), topic: topic.clone(), partition, next_offset: offset }
+    pub fn reader(
+        &self,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        offset: Offset,
+    ) -> PartitionReader {
+        PartitionReader {
+            client: self.clone(),
+            topic: topic.clone(),
+            partition,
+            next_offset: offset,
+        }
     }
 }
 
@@ -250,8 +302,14 @@ pub struct PartitionReader {
 impl PartitionReader {
     /// Fetches the next records and advances the position past them.
     pub async fn next(&mut self, options: &FetchOptions) -> Result<Fetched, ClientError> {
-        let fetched = self.client.fetch(&self.topic, self.partition, self.next_offset, options).await?;
-        always!(fetched.next_offset >= self.next_offset, "the position never falls");
+        let fetched = self
+            .client
+            .fetch(&self.topic, self.partition, self.next_offset, options)
+            .await?;
+        always!(
+            fetched.next_offset >= self.next_offset,
+            "the position never falls"
+        );
         self.next_offset = fetched.next_offset;
         Ok(fetched)
     }
@@ -280,11 +338,15 @@ pub(crate) fn read_with_epochs(
     offset: Offset,
     isolation: Isolation,
 ) -> Result<(Fetched, Epochs), ClientError> {
-    let bytes = data.records.and_then(|records| records.into_bytes()).unwrap_or_default();
+    let bytes = data
+        .records
+        .and_then(|records| records.into_bytes())
+        .unwrap_or_default();
     let aborted = match isolation {
         Isolation::ReadUncommitted => Vec::new(),
         Isolation::ReadCommitted => data.aborted_transactions.unwrap_or_default(),
     };
+
     let mut epochs = Epochs::new();
     let (records, next_offset) = read_batches(bytes, offset, aborted, &mut epochs)?;
     let fetched = Fetched {
@@ -303,7 +365,8 @@ fn read_batches(
     aborted: Vec<AbortedTransaction>,
     epochs: &mut Epochs,
 ) -> Result<(Vec<Record>, Offset), ClientError> {
-    let (mut records, mut codecs) = (Vec::new(), Codecs::default());
+    let mut records = Vec::new();
+    let mut codecs = Codecs::default();
     let next = visit_batches(bytes, offset, aborted, epochs, |batch| {
         for record in codecs.records(&batch, &Limits::default())? {
             let record = record?;
@@ -327,20 +390,30 @@ pub(crate) fn visit_batches(
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
     let mut open_aborted = BTreeSet::new();
     let mut next = offset;
+
     // The broker may return part of the last batch. `split_first` ignores that part, and it is fetched again.
     while let Some(batch) = Batch::split_first(&mut bytes)? {
         batch.check_crc()?;
         let header = batch.header;
-        while aborted.last().is_some_and(|transaction| transaction.first_offset <= header.last_offset().get())
+        while aborted
+            .last()
+            .is_some_and(|transaction| transaction.first_offset <= header.last_offset().get())
         {
             let transaction = aborted.pop().expect("the list is not empty");
             open_aborted.insert(ProducerId(transaction.producer_id));
         }
+
         if header.next_offset() > next {
-            if epochs.last().is_none_or(|(_, epoch)| *epoch != header.partition_leader_epoch) {
+            if epochs
+                .last()
+                .is_none_or(|(_, epoch)| *epoch != header.partition_leader_epoch)
+            {
                 epochs.push((header.base_offset, header.partition_leader_epoch));
             }
-            let skipped = header.attributes.is_transactional() && open_aborted.contains(&header.producer_id);
+
+            let skipped =
+                header.attributes.is_transactional() && open_aborted.contains(&header.producer_id);
+
             if header.attributes.is_control() {
                 if is_abort(&batch)? {
                     open_aborted.remove(&header.producer_id);
@@ -348,9 +421,11 @@ pub(crate) fn visit_batches(
             } else if !skipped {
                 visit(batch)?;
             }
+
             next = header.next_offset();
         }
     }
+
     always!(next >= offset, "the next offset never falls");
     Ok(next)
 }

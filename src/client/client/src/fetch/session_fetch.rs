@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_rpc::{FetchSession, RpcClient, SessionRequest, forgotten_topics};
-use milena_types::{ErrorCode, Isolation, LeaderEpoch, Offset, TopicId, TopicIdPartition, TopicPartition};
+use milena_types::{
+    ErrorCode, Isolation, LeaderEpoch, Offset, TopicId, TopicIdPartition, TopicPartition,
+};
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::fetch_response::FetchResponse;
 use milena_wire::{Str, TOPIC_IDS_SINCE};
@@ -56,23 +58,39 @@ pub(crate) async fn fetch(
     asked: &BTreeMap<Key, FetchPosition>,
     limits: &FetchLimits,
 ) -> Result<FetchResponse, ClientError> {
-    let newest = if asked.keys().any(|(id, _)| id.is_zero()) { TOPIC_IDS_SINCE - 1 } else { i16::MAX };
+    let newest = if asked.keys().any(|(id, _)| id.is_zero()) {
+        TOPIC_IDS_SINCE - 1
+    } else {
+        i16::MAX
+    };
     let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
-    let wanted = asked.iter().map(|(key, wanted)| (key.clone(), *wanted)).collect();
+    let wanted = asked
+        .iter()
+        .map(|(key, wanted)| (key.clone(), *wanted))
+        .collect();
     let by_id = version >= TOPIC_IDS_SINCE;
-    let news = if by_id { session.next_request(wanted) } else { SessionRequest::without_session(wanted) };
+    let news = if by_id {
+        session.next_request(wanted)
+    } else {
+        SessionRequest::without_session(wanted)
+    };
     let reply = connection.call_at(version, &request(&news, limits)).await?;
     let error = ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError);
     if by_id && !session.handle_response(reply.session_id, error) {
         return Ok(FetchResponse::default());
     }
-    match error.is_error() {
-        true => Err(ClientError::api("fetching partitions", error.code())),
-        false => Ok(reply),
+
+    if error.is_error() {
+        Err(ClientError::api("fetching partitions", error.code()))
+    } else {
+        Ok(reply)
     }
 }
 
-pub(crate) fn request(news: &SessionRequest<Key, FetchPosition>, limits: &FetchLimits) -> FetchRequest {
+pub(crate) fn request(
+    news: &SessionRequest<Key, FetchPosition>,
+    limits: &FetchLimits,
+) -> FetchRequest {
     let partition = |((_, at), wanted): &(Key, FetchPosition)| FetchPartition {
         partition: at.partition.get(),
         current_leader_epoch: wanted.leader_epoch.get(),
@@ -80,19 +98,26 @@ pub(crate) fn request(news: &SessionRequest<Key, FetchPosition>, limits: &FetchL
         partition_max_bytes: limits.partition_max_bytes,
         ..Default::default()
     };
+
     let topic = |of: &[(Key, FetchPosition)]| FetchTopic {
         topic: (&of[0].0.1.topic).into(),
         topic_id: of[0].0.0,
         partitions: of.iter().map(partition).collect(),
         ..Default::default()
     };
-    let is_same =
-        |((_, one), _): &(Key, FetchPosition), ((_, next), _): &(Key, FetchPosition)| one.topic == next.topic;
+    let is_same = |((_, one), _): &(Key, FetchPosition), ((_, next), _): &(Key, FetchPosition)| {
+        one.topic == next.topic
+    };
+
     let forgotten: Vec<TopicIdPartition> = news
         .forgotten
         .iter()
-        .map(|(topic_id, at)| TopicIdPartition { topic_id: *topic_id, partition: at.partition })
+        .map(|(topic_id, at)| TopicIdPartition {
+            topic_id: *topic_id,
+            partition: at.partition,
+        })
         .collect();
+
     FetchRequest {
         max_wait_ms: i32::try_from(limits.max_wait.as_millis()).unwrap_or(i32::MAX),
         min_bytes: limits.min_bytes,

@@ -35,7 +35,12 @@ pub struct FetchedPart {
 impl Client {
     /// A reader of the given partitions, each starting at its offset.
     pub fn session_reader(&self, positions: BTreeMap<TopicPartition, Offset>) -> SessionReader {
-        SessionReader { client: self.clone(), positions, sessions: BTreeMap::new(), last: NodeId::NONE }
+        SessionReader {
+            client: self.clone(),
+            positions,
+            sessions: BTreeMap::new(),
+            last: NodeId::NONE,
+        }
     }
 }
 
@@ -51,17 +56,29 @@ impl SessionReader {
     pub async fn next(&mut self, options: &FetchOptions) -> Result<Vec<FetchedPart>, ClientError> {
         let mut by_broker = self.by_broker().await?;
         let later = by_broker.range((Excluded(self.last), Unbounded)).next();
-        let Some(node) = later.or_else(|| by_broker.first_key_value()).map(|(node, _)| *node) else {
-            return Err(ClientError::api("fetching partitions", ErrorCode::LeaderNotAvailable.code()));
+        let Some(node) = later
+            .or_else(|| by_broker.first_key_value())
+            .map(|(node, _)| *node)
+        else {
+            return Err(ClientError::api(
+                "fetching partitions",
+                ErrorCode::LeaderNotAvailable.code(),
+            ));
         };
+
         self.last = node;
-        let asked = by_broker.remove(&node).expect("the broker was found in the map");
+        let asked = by_broker
+            .remove(&node)
+            .expect("the broker was found in the map");
         let connection = self.client.connection(node).await;
         let session = self.sessions.entry(node).or_default();
         let fetched = match connection {
-            Ok(connection) => session_fetch::fetch(&connection, session, &asked, &options.into()).await,
+            Ok(connection) => {
+                session_fetch::fetch(&connection, session, &asked, &options.into()).await
+            }
             Err(error) => Err(error),
         };
+
         match fetched {
             Ok(reply) => Ok(self.take(&asked, reply, options).await),
             Err(error) => {
@@ -83,36 +100,61 @@ impl SessionReader {
         reply: FetchResponse,
         options: &FetchOptions,
     ) -> Vec<FetchedPart> {
-        let names: BTreeMap<TopicId, &TopicName> = asked.keys().map(|(id, at)| (*id, &at.topic)).collect();
+        let names: BTreeMap<TopicId, &TopicName> =
+            asked.keys().map(|(id, at)| (*id, &at.topic)).collect();
+
         let mut parts = Vec::new();
         for topic in reply.responses {
-            let named = match topic.topic_id.is_zero() {
-                true => TopicName::new(&topic.topic).ok(),
-                false => names.get(&topic.topic_id).map(|name| (*name).clone()),
+            let named = if topic.topic_id.is_zero() {
+                TopicName::new(&topic.topic).ok()
+            } else {
+                names.get(&topic.topic_id).map(|name| (*name).clone())
             };
             let Some(name) = named else { continue };
+
             for data in topic.partitions {
                 let partition = PartitionIndex(data.partition_index);
-                let at = TopicPartition { topic: name.clone(), partition };
+                let at = TopicPartition {
+                    topic: name.clone(),
+                    partition,
+                };
+
                 // ignore partitions that were not requested
-                let Some(from) = self.positions.get(&at).copied() else { continue };
+                let Some(from) = self.positions.get(&at).copied() else {
+                    continue;
+                };
+
                 let fetched = match data.error_code {
                     0 => read(data, from, options.isolation),
-                    code => Err(ClientError::api(format!("fetching {at} from offset {from}"), code)),
+                    code => Err(ClientError::api(
+                        format!("fetching {at} from offset {from}"),
+                        code,
+                    )),
                 };
+
                 match &fetched {
                     Ok(fetched) => drop(self.positions.insert(at.clone(), fetched.next_offset)),
-                    Err(error) if error.is_stale_metadata() => self.client.mark_stale(&at.topic).await,
+                    Err(error) if error.is_stale_metadata() => {
+                        self.client.mark_stale(&at.topic).await
+                    }
                     Err(_) => {}
                 }
-                parts.push(FetchedPart { partition: at, from, fetched });
+
+                parts.push(FetchedPart {
+                    partition: at,
+                    from,
+                    fetched,
+                });
             }
         }
+
         parts
     }
 
     /// The partitions to fetch, grouped by leader.
-    async fn by_broker(&self) -> Result<BTreeMap<NodeId, BTreeMap<Key, FetchPosition>>, ClientError> {
+    async fn by_broker(
+        &self,
+    ) -> Result<BTreeMap<NodeId, BTreeMap<Key, FetchPosition>>, ClientError> {
         let all: Vec<TopicPartition> = self.positions.keys().cloned().collect();
         let (mut leaders, ask) = self.client.known_leaders(&all).await;
         if !ask.is_empty() {
@@ -120,11 +162,19 @@ impl SessionReader {
             forbidden_topic(&self.client.ask_metadata(Some(&ask), false).await?.1)?;
             leaders = self.client.known_leaders(&all).await.0;
         }
+
         let mut by_broker: BTreeMap<NodeId, BTreeMap<Key, FetchPosition>> = BTreeMap::new();
         for (at, leader) in leaders {
-            let wanted = FetchPosition { from: self.positions[&at], leader_epoch: leader.epoch };
-            by_broker.entry(leader.node).or_default().insert((leader.topic_id, at), wanted);
+            let wanted = FetchPosition {
+                from: self.positions[&at],
+                leader_epoch: leader.epoch,
+            };
+            by_broker
+                .entry(leader.node)
+                .or_default()
+                .insert((leader.topic_id, at), wanted);
         }
+
         Ok(by_broker)
     }
 }

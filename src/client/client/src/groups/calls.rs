@@ -31,7 +31,10 @@ pub(crate) struct GroupBatch {
 impl GroupBatch {
     /// The group ids for a request.
     pub(crate) fn ids(&self) -> Vec<Str> {
-        self.groups.iter().map(|group| Str::copy_from(group)).collect()
+        self.groups
+            .iter()
+            .map(|group| Str::copy_from(group))
+            .collect()
     }
 }
 
@@ -54,8 +57,15 @@ impl Client {
         groups: &[impl AsRef<str>],
         ask: impl Fn(GroupBatch) -> Asked<T> + Send + Sync,
     ) -> Result<Answers<T>, ClientError> {
-        let mut left: BTreeSet<String> = groups.iter().map(|group| group.as_ref().to_owned()).collect();
-        let mut answers = Answers { by_group: BTreeMap::new(), repeated: BTreeSet::new() };
+        let mut left: BTreeSet<String> = groups
+            .iter()
+            .map(|group| group.as_ref().to_owned())
+            .collect();
+        let mut answers = Answers {
+            by_group: BTreeMap::new(),
+            repeated: BTreeSet::new(),
+        };
+
         while !left.is_empty() {
             let asked: Vec<String> = left.iter().cloned().collect();
             let mut failed = None;
@@ -64,8 +74,13 @@ impl Client {
                 Ok(found) => {
                     let (coordinators, unknown) = by_coordinator(found);
                     let answered = self.ask_batches(&coordinators, &ask).await;
-                    let uncertain = answered.iter().filter(|(_, answer)| may_have_taken_effect(answer));
-                    answers.repeated.extend(uncertain.map(|(group, _)| group.clone()));
+                    let uncertain = answered
+                        .iter()
+                        .filter(|(_, answer)| may_have_taken_effect(answer));
+                    answers
+                        .repeated
+                        .extend(uncertain.map(|(group, _)| group.clone()));
+
                     for (group, answer) in answered.into_iter().chain(unknown) {
                         match answer {
                             Err(error) if is_retriable(&error) => {
@@ -80,15 +95,20 @@ impl Client {
                     }
                 }
             }
+
             let Some(failed) = failed else { break };
             if let Err(error) = retry.after(failed, None).await {
                 if answers.by_group.is_empty() {
                     return Err(error);
                 }
-                answers.by_group.extend(left.into_iter().map(|group| (group, Err(error.clone()))));
+
+                answers
+                    .by_group
+                    .extend(left.into_iter().map(|group| (group, Err(error.clone()))));
                 break;
             }
         }
+
         Ok(answers)
     }
 
@@ -135,16 +155,31 @@ impl Client {
     ) -> PerGroup<T> {
         let asked = async {
             let connection = self.coordinator_connection(coordinator).await?;
-            ask(GroupBatch { coordinator: coordinator.node, connection, groups: groups.to_vec() }).await
+            ask(GroupBatch {
+                coordinator: coordinator.node,
+                connection,
+                groups: groups.to_vec(),
+            })
+            .await
         };
+
         let mut answers = match asked.await {
             Ok(answers) => answers,
-            Err(error) => groups.iter().map(|group| (group.clone(), Err(error.clone()))).collect(),
+            Err(error) => groups
+                .iter()
+                .map(|group| (group.clone(), Err(error.clone())))
+                .collect(),
         };
+
         for group in groups {
-            let missing = || Err(ClientError::Incomplete(format!("a request about group {group:?}")));
+            let missing = || {
+                Err(ClientError::Incomplete(format!(
+                    "a request about group {group:?}"
+                )))
+            };
             answers.entry(group.clone()).or_insert_with(missing);
         }
+
         answers
     }
 }
@@ -156,13 +191,19 @@ type Coordinators = BTreeMap<HostPort, (Coordinator, Vec<String>)>;
 fn by_coordinator<T>(
     found: BTreeMap<String, Result<Coordinator, ClientError>>,
 ) -> (Coordinators, PerGroup<T>) {
-    let (mut coordinators, mut unknown) = (Coordinators::new(), PerGroup::new());
+    let mut coordinators = Coordinators::new();
+    let mut unknown = PerGroup::new();
     for (group, found) in found {
         match found {
-            Ok(at) => coordinators.entry(at.address.clone()).or_insert((at, Vec::new())).1.push(group),
+            Ok(at) => coordinators
+                .entry(at.address.clone())
+                .or_insert((at, Vec::new()))
+                .1
+                .push(group),
             Err(error) => drop(unknown.insert(group, Err(error))),
         }
     }
+
     (coordinators, unknown)
 }
 
@@ -178,7 +219,10 @@ fn may_have_taken_effect<T>(answer: &Result<T, ClientError>) -> bool {
     match answer {
         Err(ClientError::Rpc(error)) => !error.is_unsent(),
         Err(error) => {
-            matches!(error.code(), Some(ErrorCode::RequestTimedOut | ErrorCode::CoordinatorNotAvailable))
+            matches!(
+                error.code(),
+                Some(ErrorCode::RequestTimedOut | ErrorCode::CoordinatorNotAvailable)
+            )
         }
         Ok(_) => false,
     }

@@ -63,7 +63,10 @@ impl Client {
         let retry = self.retry("describing groups");
         let answers = self.ask_coordinators(retry, groups, |batch| {
             Box::pin(async move {
-                let request = DescribeGroupsRequest { groups: batch.ids(), ..Default::default() };
+                let request = DescribeGroupsRequest {
+                    groups: batch.ids(),
+                    ..Default::default()
+                };
                 let reply = batch.connection.call(&request).await?;
                 let described = reply.groups.iter();
                 Ok(described
@@ -74,8 +77,13 @@ impl Client {
         let mut all = answers.await?.by_group;
         let consumers = self.describe_consumer_groups(&missing(&all)).await?;
         all.extend(consumers);
+
         let streams = self.describe_streams_groups(&missing(&all)).await?;
-        all.extend(streams.into_iter().map(|(id, found)| (id, found.map(|found| found.group))));
+        all.extend(
+            streams
+                .into_iter()
+                .map(|(id, found)| (id, found.map(|found| found.group))),
+        );
         Ok(all)
     }
 
@@ -87,18 +95,31 @@ impl Client {
         let retry = self.retry("describing groups");
         let answers = self.ask_coordinators(retry, groups, |batch| {
             Box::pin(async move {
-                let request = ConsumerGroupDescribeRequest { group_ids: batch.ids(), ..Default::default() };
+                let request = ConsumerGroupDescribeRequest {
+                    group_ids: batch.ids(),
+                    ..Default::default()
+                };
+
                 let reply = match batch.connection.call(&request).await {
                     // this broker has no groups of this type, so the groups do not exist
                     Err(RpcError::Unsupported { .. }) => {
-                        let missing = batch.groups.iter().map(|group| (group.clone(), Err(not_found(group))));
+                        let missing = batch
+                            .groups
+                            .iter()
+                            .map(|group| (group.clone(), Err(not_found(group))));
                         return Ok(missing.collect());
                     }
                     reply => reply?,
                 };
+
                 let described = reply.groups.iter();
                 Ok(described
-                    .map(|one| (one.group_id.to_string(), of_consumer(one, batch.coordinator)))
+                    .map(|one| {
+                        (
+                            one.group_id.to_string(),
+                            of_consumer(one, batch.coordinator),
+                        )
+                    })
                     .collect())
             })
         });
@@ -108,8 +129,13 @@ impl Client {
 
 /// The groups that were not found. They may have another type.
 fn missing(all: &PerGroup<GroupDescription>) -> Vec<String> {
-    let errors = all.iter().filter_map(|(group, found)| Some((group, found.as_ref().err()?.code()?)));
-    errors.filter(|(_, code)| *code == ErrorCode::GroupIdNotFound).map(|(group, _)| group.clone()).collect()
+    let errors = all
+        .iter()
+        .filter_map(|(group, found)| Some((group, found.as_ref().err()?.code()?)));
+    errors
+        .filter(|(_, code)| *code == ErrorCode::GroupIdNotFound)
+        .map(|(group, _)| group.clone())
+        .collect()
 }
 
 pub(crate) fn what(group: &str) -> String {
@@ -120,13 +146,22 @@ pub(crate) fn not_found(group: &str) -> ClientError {
     ClientError::api(what(group), ErrorCode::GroupIdNotFound.code())
 }
 
-fn of_classic(group: &classic::DescribedGroup, coordinator: NodeId) -> Result<GroupDescription, ClientError> {
-    check(|| what(&group.group_id), group.error_code, group.error_message.as_ref())?;
+fn of_classic(
+    group: &classic::DescribedGroup,
+    coordinator: NodeId,
+) -> Result<GroupDescription, ClientError> {
+    check(
+        || what(&group.group_id),
+        group.error_code,
+        group.error_message.as_ref(),
+    )?;
+
     let state = GroupState::from_wire(&group.group_state);
     if state == GroupState::Dead {
         // up to version 5 there is no error for a missing group
         return Err(not_found(&group.group_id));
     }
+
     let is_consumer = *group.protocol_type == *CONSUMER;
     let member = |member: &classic::DescribedGroupMember| GroupMember {
         id: member.member_id.to_string(),
@@ -134,8 +169,11 @@ fn of_classic(group: &classic::DescribedGroup, coordinator: NodeId) -> Result<Gr
         client_id: member.client_id.to_string(),
         host: address(&member.client_host),
         epoch: None,
-        assignment: is_consumer.then(|| read_assignment(member.member_assignment.clone())).flatten(),
+        assignment: is_consumer
+            .then(|| read_assignment(member.member_assignment.clone()))
+            .flatten(),
     };
+
     Ok(GroupDescription {
         group_type: GroupType::Classic,
         protocol_type: group.protocol_type.to_string(),
@@ -155,7 +193,13 @@ fn of_consumer(
         // the cluster has switched consumer groups off
         return Err(not_found(&group.group_id));
     }
-    check(|| what(&group.group_id), group.error_code, group.error_message.as_ref())?;
+
+    check(
+        || what(&group.group_id),
+        group.error_code,
+        group.error_message.as_ref(),
+    )?;
+
     let member = |member: &consumer::Member| GroupMember {
         id: member.member_id.to_string(),
         instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
@@ -163,9 +207,14 @@ fn of_consumer(
         host: address(&member.client_host),
         epoch: Some(member.member_epoch),
         assignment: Some(partitions(
-            member.assignment.topic_partitions.iter().map(|topic| (&topic.topic_name, &topic.partitions)),
+            member
+                .assignment
+                .topic_partitions
+                .iter()
+                .map(|topic| (&topic.topic_name, &topic.partitions)),
         )),
     };
+
     Ok(GroupDescription {
         group_type: GroupType::Consumer,
         protocol_type: CONSUMER.to_owned(),
@@ -194,23 +243,38 @@ fn read_assignment(mut bytes: Bytes) -> Option<Vec<TopicPartition>> {
     if bytes.is_empty() {
         return Some(Vec::new());
     }
+
     let version = i16::from_be_bytes(bytes.get(..2)?.try_into().ok()?);
     let (oldest, newest) = ConsumerProtocolAssignment::VERSIONS.into_inner();
     let mut fields = bytes.split_off(2);
-    let assignment: ConsumerProtocolAssignment =
-        decode_prefix(&mut fields, Some(version.min(newest)).filter(|version| *version >= oldest)?).ok()?;
-    Some(partitions(assignment.assigned_partitions.iter().map(|topic| (&topic.topic, &topic.partitions))))
+    let assignment: ConsumerProtocolAssignment = decode_prefix(
+        &mut fields,
+        Some(version.min(newest)).filter(|version| *version >= oldest)?,
+    )
+    .ok()?;
+    Some(partitions(
+        assignment
+            .assigned_partitions
+            .iter()
+            .map(|topic| (&topic.topic, &topic.partitions)),
+    ))
 }
 
 /// The partitions in order.
 fn partitions<'a>(topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>) -> Vec<TopicPartition> {
     let mut all = Vec::new();
     for (topic, indexes) in topics {
-        let Ok(topic) = TopicName::new(topic) else { continue };
-        let partition =
-            |index: &i32| TopicPartition { topic: topic.clone(), partition: PartitionIndex(*index) };
+        let Ok(topic) = TopicName::new(topic) else {
+            continue;
+        };
+
+        let partition = |index: &i32| TopicPartition {
+            topic: topic.clone(),
+            partition: PartitionIndex(*index),
+        };
         all.extend(indexes.iter().map(partition));
     }
+
     all.sort();
     all
 }
@@ -222,9 +286,15 @@ mod tests {
     use milena_wire::messages::consumer_protocol_assignment::TopicPartition as Assigned;
 
     fn assignment(version: i16) -> Bytes {
-        let topic = |name: &'static str, partitions| Assigned { topic: name.into(), partitions };
+        let topic = |name: &'static str, partitions| Assigned {
+            topic: name.into(),
+            partitions,
+        };
         let assigned_partitions = vec![topic("b", vec![1, 0]), topic("a", vec![2])];
-        let message = ConsumerProtocolAssignment { assigned_partitions, user_data: None };
+        let message = ConsumerProtocolAssignment {
+            assigned_partitions,
+            user_data: None,
+        };
         let fields = encode(&message, version.min(3)).unwrap();
         [&version.to_be_bytes()[..], &fields].concat().into()
     }
@@ -243,15 +313,30 @@ mod tests {
     fn unreadable_assignments_are_unknown() {
         let whole = assignment(0);
         for length in 1..whole.len() {
-            assert_eq!(read_assignment(whole.slice(..length)), None, "{length} bytes");
+            assert_eq!(
+                read_assignment(whole.slice(..length)),
+                None,
+                "{length} bytes"
+            );
         }
-        assert_eq!(read_assignment(Bytes::from_static(&[0xff, 0xff, 0, 0, 0, 0])), None);
+
+        assert_eq!(
+            read_assignment(Bytes::from_static(&[0xff, 0xff, 0, 0, 0, 0])),
+            None
+        );
     }
 
     #[test]
     fn missing_groups_are_errors_in_all_versions() {
-        let dead = classic::DescribedGroup { group_state: "Dead".into(), ..Default::default() };
-        let missing = classic::DescribedGroup { error_code: 69, ..Default::default() };
+        let dead = classic::DescribedGroup {
+            group_state: "Dead".into(),
+            ..Default::default()
+        };
+        let missing = classic::DescribedGroup {
+            error_code: 69,
+            ..Default::default()
+        };
+
         for group in [dead, missing] {
             let error = of_classic(&group, NodeId(1)).unwrap_err();
             assert_eq!(error.code(), Some(ErrorCode::GroupIdNotFound));
@@ -271,7 +356,10 @@ mod tests {
             ..Default::default()
         };
         let consumers = of_classic(&group("consumer"), NodeId(1)).unwrap();
-        assert_eq!(consumers.members[0].assignment.as_ref().map(Vec::len), Some(3));
+        assert_eq!(
+            consumers.members[0].assignment.as_ref().map(Vec::len),
+            Some(3)
+        );
         assert_eq!(consumers.members[0].host, "10.0.0.1");
         let connect = of_classic(&group("connect"), NodeId(1)).unwrap();
         assert_eq!(connect.members[0].assignment, None);

@@ -56,22 +56,40 @@ impl Client {
         isolation: Isolation,
     ) -> Result<PerGroup<GroupLag>, ClientError> {
         let groups = self.describe_groups(groups).await?;
-        let found: Vec<&String> =
-            groups.iter().filter(|(_, group)| group.is_ok()).map(|(id, _)| id).collect();
+        let found: Vec<&String> = groups
+            .iter()
+            .filter(|(_, group)| group.is_ok())
+            .map(|(id, _)| id)
+            .collect();
+
         // the offsets must be known before the ends of the logs, or a busy group would seem to be past the
         // end
         let mut offsets = self.committed_offsets(&found).await?;
         let mut read = BTreeSet::new();
         for (id, group) in &groups {
             let committed = offsets.get(id).and_then(|offsets| offsets.as_ref().ok());
-            read.extend(committed.into_iter().flat_map(|offsets| offsets.keys().cloned()));
+            read.extend(
+                committed
+                    .into_iter()
+                    .flat_map(|offsets| offsets.keys().cloned()),
+            );
             read.extend(group.iter().flat_map(assigned).cloned());
         }
-        let starts = self.partition_offsets(&read, OffsetSpec::Earliest, isolation).await?;
-        let ends = self.partition_offsets(&read, OffsetSpec::Latest, isolation).await?;
+
+        let starts = self
+            .partition_offsets(&read, OffsetSpec::Earliest, isolation)
+            .await?;
+        let ends = self
+            .partition_offsets(&read, OffsetSpec::Latest, isolation)
+            .await?;
+
         let mut all = PerGroup::new();
         for (id, group) in groups {
-            let missing = || Err(ClientError::Incomplete(format!("a request about group {id:?}")));
+            let missing = || {
+                Err(ClientError::Incomplete(format!(
+                    "a request about group {id:?}"
+                )))
+            };
             let lag = group.and_then(|group| {
                 let committed = offsets.remove(&id).unwrap_or_else(missing)?;
                 let partitions = of_partitions(&group, committed, (&starts, &ends), isolation);
@@ -79,13 +97,17 @@ impl Client {
             });
             all.insert(id, lag);
         }
+
         Ok(all)
     }
 }
 
 /// The partitions that the members of `group` read.
 fn assigned(group: &GroupDescription) -> impl Iterator<Item = &TopicPartition> {
-    group.members.iter().flat_map(|member| member.assignment.iter().flatten())
+    group
+        .members
+        .iter()
+        .flat_map(|member| member.assignment.iter().flatten())
 }
 
 fn of_partitions(
@@ -94,23 +116,42 @@ fn of_partitions(
     (starts, ends): (&PerPartition<OffsetAt>, &PerPartition<OffsetAt>),
     isolation: Isolation,
 ) -> BTreeMap<TopicPartition, PartitionLag> {
-    let partitions: BTreeSet<TopicPartition> = committed.keys().chain(assigned(group)).cloned().collect();
-    let offset =
-        |found: Option<&Result<OffsetAt, ClientError>>| found?.as_ref().ok().map(|found| found.offset);
+    let partitions: BTreeSet<TopicPartition> =
+        committed.keys().chain(assigned(group)).cloned().collect();
+
+    let offset = |found: Option<&Result<OffsetAt, ClientError>>| {
+        found?.as_ref().ok().map(|found| found.offset)
+    };
     let lag = |at: TopicPartition| {
         let committed = committed.remove(&at);
-        let (start, end) = (starts.get(&at), ends.get(&at));
-        let (log_start, log_end) = (offset(start), offset(end));
+        let start = starts.get(&at);
+        let end = ends.get(&at);
+        let log_start = offset(start);
+        let log_end = offset(end);
         let lag = match (&committed, log_start, log_end) {
             (None, ..) => Lag::NoCommit,
-            (Some(committed), Some(start), Some(end)) => compare(committed.offset, start, end, isolation),
+            (Some(committed), Some(start), Some(end)) => {
+                compare(committed.offset, start, end, isolation)
+            }
             _ => {
-                let mut errors = [start, end].into_iter().flatten().filter_map(|found| found.as_ref().err());
+                let mut errors = [start, end]
+                    .into_iter()
+                    .flatten()
+                    .filter_map(|found| found.as_ref().err());
                 let incomplete = || ClientError::Incomplete(format!("listing offsets of {at}"));
                 Lag::Unknown(errors.next().cloned().unwrap_or_else(incomplete))
             }
         };
-        (at, PartitionLag { committed, log_start, log_end, lag })
+
+        (
+            at,
+            PartitionLag {
+                committed,
+                log_start,
+                log_end,
+                lag,
+            },
+        )
     };
     partitions.into_iter().map(lag).collect()
 }
@@ -131,10 +172,16 @@ mod tests {
 
     #[test]
     fn lag_and_offsets_out_of_range_are_told_apart() {
-        let lag = |committed, isolation| match compare(Offset(committed), Offset(10), Offset(20), isolation) {
+        let lag = |committed, isolation| match compare(
+            Offset(committed),
+            Offset(10),
+            Offset(20),
+            isolation,
+        ) {
             Lag::Records(lag) => Some(lag),
             _ => None,
         };
+
         for (committed, uncommitted, read_committed) in [
             (9, None, None),
             (10, Some(10), Some(10)),
@@ -142,8 +189,16 @@ mod tests {
             // an open transaction may hold back the last stable offset
             (21, None, Some(0)),
         ] {
-            assert_eq!(lag(committed, Isolation::ReadUncommitted), uncommitted, "{committed}");
-            assert_eq!(lag(committed, Isolation::ReadCommitted), read_committed, "{committed}");
+            assert_eq!(
+                lag(committed, Isolation::ReadUncommitted),
+                uncommitted,
+                "{committed}"
+            );
+            assert_eq!(
+                lag(committed, Isolation::ReadCommitted),
+                read_committed,
+                "{committed}"
+            );
         }
     }
 }

@@ -157,12 +157,24 @@ pub enum MemberRef {
 
 impl Client {
     /// Lists the groups of all brokers, sorted by id.
-    pub async fn list_groups(&self, filter: &GroupFilter) -> Result<Vec<GroupListing>, ClientError> {
+    pub async fn list_groups(
+        &self,
+        filter: &GroupFilter,
+    ) -> Result<Vec<GroupListing>, ClientError> {
         let request = ListGroupsRequest {
-            states_filter: filter.states.iter().map(|state| Str::from(state.name())).collect(),
-            types_filter: filter.types.iter().map(|kind| Str::from(kind.name())).collect(),
+            states_filter: filter
+                .states
+                .iter()
+                .map(|state| Str::from(state.name()))
+                .collect(),
+            types_filter: filter
+                .types
+                .iter()
+                .map(|kind| Str::from(kind.name()))
+                .collect(),
             ..ListGroupsRequest::default()
         };
+
         let mut retry = self.retry("listing groups");
         loop {
             match self.list_groups_once(&request).await {
@@ -172,12 +184,23 @@ impl Client {
         }
     }
 
-    async fn list_groups_once(&self, request: &ListGroupsRequest) -> Result<Vec<GroupListing>, ClientError> {
+    async fn list_groups_once(
+        &self,
+        request: &ListGroupsRequest,
+    ) -> Result<Vec<GroupListing>, ClientError> {
         let (reply, _) = self.ask_metadata(Some(&[]), false).await?;
-        let ask = |node: NodeId| -> BoxFuture<'_, Result<(NodeId, ListGroupsResponse), ClientError>> {
-            Box::pin(async move { Ok((node, self.connection(node).await?.call(request).await?)) })
-        };
-        let asked: Vec<_> = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
+        let ask =
+            |node: NodeId| -> BoxFuture<'_, Result<(NodeId, ListGroupsResponse), ClientError>> {
+                Box::pin(
+                    async move { Ok((node, self.connection(node).await?.call(request).await?)) },
+                )
+            };
+        let asked: Vec<_> = reply
+            .brokers
+            .iter()
+            .map(|broker| ask(NodeId(broker.node_id)))
+            .collect();
+
         // a group that moves in the meantime may be listed twice
         let mut groups = BTreeMap::new();
         for answer in join_all(asked).await {
@@ -188,34 +211,50 @@ impl Client {
                     answer.error_code,
                 ));
             }
+
             let listed = answer.groups.iter().map(|group| listing(group, node));
             groups.extend(listed.map(|group| (group.id.clone(), group)));
         }
+
         Ok(groups.into_values().collect())
     }
 
     /// Deletes groups with their committed offsets. Each group has its own result: `NON_EMPTY_GROUP` if it
     /// has members, `GROUP_ID_NOT_FOUND` if it does not exist. If the outcome of a request is unknown, it is
     /// repeated; then a missing group counts as deleted.
-    pub async fn delete_groups(&self, groups: &[impl AsRef<str>]) -> Result<PerGroup<()>, ClientError> {
-        let answers = self.ask_coordinators(self.retry_change("deleting groups"), groups, |batch| {
-            Box::pin(async move {
-                let request = DeleteGroupsRequest { groups_names: batch.ids(), ..Default::default() };
-                let reply = batch.connection.call(&request).await?;
-                let results = reply.results.iter().map(|one| {
-                    let what = || format!("deleting group {:?}", &*one.group_id);
-                    (one.group_id.to_string(), check(what, one.error_code, one.error_message.as_ref()))
-                });
-                Ok(results.collect())
-            })
-        });
+    pub async fn delete_groups(
+        &self,
+        groups: &[impl AsRef<str>],
+    ) -> Result<PerGroup<()>, ClientError> {
+        let answers =
+            self.ask_coordinators(self.retry_change("deleting groups"), groups, |batch| {
+                Box::pin(async move {
+                    let request = DeleteGroupsRequest {
+                        groups_names: batch.ids(),
+                        ..Default::default()
+                    };
+
+                    let reply = batch.connection.call(&request).await?;
+                    let results = reply.results.iter().map(|one| {
+                        let what = || format!("deleting group {:?}", &*one.group_id);
+                        (
+                            one.group_id.to_string(),
+                            check(what, one.error_code, one.error_message.as_ref()),
+                        )
+                    });
+                    Ok(results.collect())
+                })
+            });
+
         let mut answers = answers.await?;
         for (group, result) in &mut answers.by_group {
-            let is_missing = matches!(result, Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound));
+            let is_missing =
+                matches!(result, Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound));
             if is_missing && answers.repeated.contains(group) {
                 *result = Ok(());
             }
         }
+
         Ok(answers.by_group)
     }
 
@@ -229,10 +268,16 @@ impl Client {
         reason: &str,
     ) -> Result<Vec<(MemberRef, ClientError)>, ClientError> {
         let what = format!("removing members of group {group:?}");
-        let leave = Leave { group: group.to_owned(), members: members.to_vec(), reason: reason.to_owned() };
+        let leave = Leave {
+            group: group.to_owned(),
+            members: members.to_vec(),
+            reason: reason.to_owned(),
+        };
+
         let asked = [group];
         let answers = self.ask_coordinators(self.retry_change(what.clone()), &asked, |batch| {
-            let (leave, what) = (leave.clone(), what.clone());
+            let leave = leave.clone();
+            let what = what.clone();
             Box::pin(async move {
                 let refused = leave.send(&batch.connection, &what).await;
                 Ok(batch.groups.into_iter().zip([refused]).collect())
@@ -244,6 +289,7 @@ impl Client {
         if answers.repeated.contains(group) {
             refused.retain(|(_, error)| error.code() != Some(ErrorCode::UnknownMemberId));
         }
+
         Ok(refused)
     }
 }
@@ -270,8 +316,14 @@ impl Leave {
                 MemberRef::Instance(id) => (Str::new(), Some(Str::copy_from(id))),
             };
             let reason = (version >= REASON_SINCE).then(|| Str::copy_from(&self.reason));
-            MemberIdentity { member_id, group_instance_id, reason, ..Default::default() }
+            MemberIdentity {
+                member_id,
+                group_instance_id,
+                reason,
+                ..Default::default()
+            }
         };
+
         let request = LeaveGroupRequest {
             group_id: Str::copy_from(&self.group),
             members: self.members.iter().map(identity).collect(),
@@ -279,6 +331,7 @@ impl Leave {
         };
         let reply = connection.call_at(version, &request).await?;
         check(|| what.to_owned(), reply.error_code, None)?;
+
         let mut refused = Vec::new();
         for member in &self.members {
             let answer = reply.members.iter().find(|answer| match member {
@@ -290,6 +343,7 @@ impl Leave {
                 refused.push((member.clone(), error));
             }
         }
+
         Ok(refused)
     }
 }
@@ -305,13 +359,24 @@ fn listing(group: &ListedGroup, coordinator: NodeId) -> GroupListing {
 }
 
 /// The error for `code`, if it is one.
-pub(crate) fn check(what: impl Fn() -> String, code: i16, message: Option<&Str>) -> Result<(), ClientError> {
+pub(crate) fn check(
+    what: impl Fn() -> String,
+    code: i16,
+    message: Option<&Str>,
+) -> Result<(), ClientError> {
     if code == 0 {
         return Ok(());
     }
+
     let code = ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError);
-    let message = message.filter(|text| !text.is_empty()).map(|text| text.to_string());
-    Err(ClientError::Api { what: what(), code, message })
+    let message = message
+        .filter(|text| !text.is_empty())
+        .map(|text| text.to_string());
+    Err(ClientError::Api {
+        what: what(),
+        code,
+        message,
+    })
 }
 
 #[cfg(test)]
@@ -320,10 +385,17 @@ mod tests {
 
     #[test]
     fn names_are_parsed_in_any_case() {
-        assert_eq!("preparingrebalance".parse(), Ok(GroupState::PreparingRebalance));
+        assert_eq!(
+            "preparingrebalance".parse(),
+            Ok(GroupState::PreparingRebalance)
+        );
         assert_eq!(GroupType::from_wire("consumer"), GroupType::Consumer);
         assert_eq!(GroupType::from_wire("share2"), GroupType::Unknown);
+
         let error = "steady".parse::<GroupType>().unwrap_err();
-        assert_eq!(error.to_string(), "\"steady\" is none of Classic, Consumer, Share, Streams");
+        assert_eq!(
+            error.to_string(),
+            "\"steady\" is none of Classic, Consumer, Share, Streams"
+        );
     }
 }

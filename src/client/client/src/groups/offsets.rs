@@ -40,7 +40,11 @@ pub struct CommittedOffset {
 impl CommittedOffset {
     /// `offset` without a leader epoch and metadata.
     pub fn new(offset: Offset) -> CommittedOffset {
-        CommittedOffset { offset, leader_epoch: LeaderEpoch(-1), metadata: String::new() }
+        CommittedOffset {
+            offset,
+            leader_epoch: LeaderEpoch(-1),
+            metadata: String::new(),
+        }
     }
 }
 
@@ -85,18 +89,25 @@ impl Client {
             let request = commit_request(group, member, offsets);
             let what = format!("committing offsets of group {group:?}");
             let answer = self.ask_coordinator(group, &what, |connection| {
-                let (request, what) = (request.clone(), what.clone());
+                let request = request.clone();
+                let what = what.clone();
                 Box::pin(async move {
-                    let version = connection.versions().pick_up_to::<OffsetCommitRequest>(LAST_WITH_NAMES)?;
+                    let version = connection
+                        .versions()
+                        .pick_up_to::<OffsetCommitRequest>(LAST_WITH_NAMES)?;
                     let reply = connection.call_at(version, &request).await?;
                     let codes = reply.topics.iter().flat_map(|topic| {
-                        topic.partitions.iter().map(|one| (&topic.name, one.partition_index, one.error_code))
+                        topic
+                            .partitions
+                            .iter()
+                            .map(|one| (&topic.name, one.partition_index, one.error_code))
                     });
                     refused_partitions(codes, &what)
                 })
             });
             refused.extend(answer.await?);
         }
+
         Ok(refused)
     }
 
@@ -114,18 +125,23 @@ impl Client {
             let request = delete_request(group, partitions);
             let what = format!("deleting offsets of group {group:?}");
             let answer = self.ask_coordinator(group, &what, |connection| {
-                let (request, what) = (request.clone(), what.clone());
+                let request = request.clone();
+                let what = what.clone();
                 Box::pin(async move {
                     let reply = connection.call(&request).await?;
                     check(|| what.clone(), reply.error_code, None)?;
                     let codes = reply.topics.iter().flat_map(|topic| {
-                        topic.partitions.iter().map(|one| (&topic.name, one.partition_index, one.error_code))
+                        topic
+                            .partitions
+                            .iter()
+                            .map(|one| (&topic.name, one.partition_index, one.error_code))
                     });
                     refused_partitions(codes, &what)
                 })
             });
             refused.extend(answer.await?);
         }
+
         Ok(refused)
     }
 }
@@ -133,40 +149,78 @@ impl Client {
 /// Fetches all committed offsets of the groups in a batch, with one request if the broker supports that.
 async fn fetch_batch(batch: GroupBatch) -> Result<PerGroup<CommittedOffsets>, ClientError> {
     let connection = &batch.connection;
-    let version = connection.versions().pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
+    let version = connection
+        .versions()
+        .pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
     if version >= SEVERAL_GROUPS_SINCE {
-        let group = |group_id| OffsetFetchRequestGroup { group_id, topics: None, ..Default::default() };
+        let group = |group_id| OffsetFetchRequestGroup {
+            group_id,
+            topics: None,
+            ..Default::default()
+        };
+
         let groups = batch.ids().into_iter().map(group).collect();
-        let reply = connection.call_at(version, &OffsetFetchRequest { groups, ..Default::default() }).await?;
-        return Ok(reply.groups.iter().map(|one| (one.group_id.to_string(), of_group(one))).collect());
+        let reply = connection
+            .call_at(
+                version,
+                &OffsetFetchRequest {
+                    groups,
+                    ..Default::default()
+                },
+            )
+            .await?;
+
+        return Ok(reply
+            .groups
+            .iter()
+            .map(|one| (one.group_id.to_string(), of_group(one)))
+            .collect());
     }
+
     let mut pending = Vec::with_capacity(batch.groups.len());
     for group in &batch.groups {
         let group_id = Str::copy_from(group);
-        let request = OffsetFetchRequest { group_id, topics: None, ..Default::default() };
+        let request = OffsetFetchRequest {
+            group_id,
+            topics: None,
+            ..Default::default()
+        };
         pending.push((group, connection.start(version, &request).await?));
     }
+
     let mut found = PerGroup::new();
     for (group, reply) in pending {
         found.insert(group.clone(), of_single_group(group, &reply.await?));
     }
+
     Ok(found)
 }
 
 fn of_group(group: &OffsetFetchResponseGroup) -> Result<CommittedOffsets, ClientError> {
     let offsets = group.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|one| {
-            let committed = (one.committed_offset, one.committed_leader_epoch, one.metadata.as_ref());
+            let committed = (
+                one.committed_offset,
+                one.committed_leader_epoch,
+                one.metadata.as_ref(),
+            );
             (&topic.name, one.partition_index, one.error_code, committed)
         })
     });
     committed(&group.group_id, group.error_code, offsets)
 }
 
-fn of_single_group(group: &str, reply: &OffsetFetchResponse) -> Result<CommittedOffsets, ClientError> {
+fn of_single_group(
+    group: &str,
+    reply: &OffsetFetchResponse,
+) -> Result<CommittedOffsets, ClientError> {
     let offsets = reply.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|one| {
-            let committed = (one.committed_offset, one.committed_leader_epoch, one.metadata.as_ref());
+            let committed = (
+                one.committed_offset,
+                one.committed_leader_epoch,
+                one.metadata.as_ref(),
+            );
             (&topic.name, one.partition_index, one.error_code, committed)
         })
     });
@@ -185,8 +239,10 @@ fn committed<'a>(
     if error_code == ErrorCode::GroupIdNotFound.code() {
         return Ok(CommittedOffsets::new());
     }
+
     check(what, error_code, None)?;
     let mut found = CommittedOffsets::new();
+
     // the partitions of a topic share its name
     let mut topic: Option<TopicName> = None;
     for (name, partition, error_code, (offset, leader_epoch, metadata)) in offsets {
@@ -194,12 +250,28 @@ fn committed<'a>(
         if topic.as_ref().is_none_or(|topic| *topic.as_str() != **name) {
             topic = TopicName::new(name).ok();
         }
-        let Some(topic) = topic.clone().filter(|_| offset >= 0) else { continue };
+
+        let Some(topic) = topic.clone().filter(|_| offset >= 0) else {
+            continue;
+        };
+
         let metadata = metadata.map(|text| text.to_string()).unwrap_or_default();
         let leader_epoch = LeaderEpoch(leader_epoch);
-        let offset = CommittedOffset { offset: Offset(offset), leader_epoch, metadata };
-        found.insert(TopicPartition { topic, partition: PartitionIndex(partition) }, offset);
+        let offset = CommittedOffset {
+            offset: Offset(offset),
+            leader_epoch,
+            metadata,
+        };
+
+        found.insert(
+            TopicPartition {
+                topic,
+                partition: PartitionIndex(partition),
+            },
+            offset,
+        );
     }
+
     Ok(found)
 }
 
@@ -208,19 +280,22 @@ fn commit_request(
     (member_id, epoch): (&str, i32),
     offsets: &[(&TopicPartition, &CommittedOffset)],
 ) -> OffsetCommitRequest {
-    let partition = |(at, committed): &(&TopicPartition, &CommittedOffset)| OffsetCommitRequestPartition {
-        partition_index: at.partition.get(),
-        committed_offset: committed.offset.get(),
-        committed_leader_epoch: committed.leader_epoch.get(),
-        committed_metadata: Some(Str::copy_from(&committed.metadata)),
-        ..Default::default()
-    };
+    let partition =
+        |(at, committed): &(&TopicPartition, &CommittedOffset)| OffsetCommitRequestPartition {
+            partition_index: at.partition.get(),
+            committed_offset: committed.offset.get(),
+            committed_leader_epoch: committed.leader_epoch.get(),
+            committed_metadata: Some(Str::copy_from(&committed.metadata)),
+            ..Default::default()
+        };
+
     let topics = offsets.chunk_by(|(one, _), (next, _)| one.topic == next.topic);
     let topic = |offsets: &[(&TopicPartition, &CommittedOffset)]| OffsetCommitRequestTopic {
         name: Str::from(&offsets[0].0.topic),
         partitions: offsets.iter().map(partition).collect(),
         ..Default::default()
     };
+
     OffsetCommitRequest {
         group_id: Str::copy_from(group),
         member_id: Str::copy_from(member_id),
@@ -235,11 +310,17 @@ fn delete_request(group: &str, partitions: &[&TopicPartition]) -> OffsetDeleteRe
         name: Str::from(&partitions[0].topic),
         partitions: partitions
             .iter()
-            .map(|at| OffsetDeleteRequestPartition { partition_index: at.partition.get() })
+            .map(|at| OffsetDeleteRequestPartition {
+                partition_index: at.partition.get(),
+            })
             .collect(),
     };
+
     let topics = partitions.chunk_by(|one, next| one.topic == next.topic);
-    OffsetDeleteRequest { group_id: Str::copy_from(group), topics: topics.map(topic).collect() }
+    OffsetDeleteRequest {
+        group_id: Str::copy_from(group),
+        topics: topics.map(topic).collect(),
+    }
 }
 
 /// The partitions with an error of their own. An error that concerns the group fails the whole request.
@@ -259,13 +340,21 @@ fn refused_partitions<'a>(
                     | ErrorCode::GroupSubscribedToTopic
             )
         );
+
         match TopicName::new(topic) {
             Ok(topic) if concerns_partition => {
-                refused.push((TopicPartition { topic, partition: PartitionIndex(partition) }, error));
+                refused.push((
+                    TopicPartition {
+                        topic,
+                        partition: PartitionIndex(partition),
+                    },
+                    error,
+                ));
             }
             _ => return Err(error),
         }
     }
+
     Ok(refused)
 }
 
@@ -275,13 +364,19 @@ mod tests {
 
     #[test]
     fn errors_of_partitions_and_of_the_group_are_told_apart() {
-        let (orders, unknown) = (Str::from("orders"), ErrorCode::UnknownTopicOrPartition.code());
+        let orders = Str::from("orders");
+        let unknown = ErrorCode::UnknownTopicOrPartition.code();
         let refused = |codes: &[i16]| {
-            let codes = (0..).zip(codes).map(|(partition, code)| (&orders, partition, *code));
+            let codes = (0..)
+                .zip(codes)
+                .map(|(partition, code)| (&orders, partition, *code));
             refused_partitions(codes, "committing")
         };
-        let partitions: Vec<String> =
-            refused(&[0, unknown, 0, unknown]).unwrap().iter().map(|(at, _)| at.to_string()).collect();
+        let partitions: Vec<String> = refused(&[0, unknown, 0, unknown])
+            .unwrap()
+            .iter()
+            .map(|(at, _)| at.to_string())
+            .collect();
         assert_eq!(partitions, ["orders-1", "orders-3"]);
         let error = refused(&[unknown, ErrorCode::UnknownMemberId.code()]).unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::UnknownMemberId));
@@ -289,11 +384,18 @@ mod tests {
 
     #[test]
     fn partitions_without_a_commit_are_left_out() {
-        let (orders, metadata) = (Str::from("orders"), Str::from("mine"));
-        let offsets = [(&orders, 0, 0, (7, 2, Some(&metadata))), (&orders, 1, 0, (-1, -1, None))];
+        let orders = Str::from("orders");
+        let metadata = Str::from("mine");
+        let offsets = [
+            (&orders, 0, 0, (7, 2, Some(&metadata))),
+            (&orders, 1, 0, (-1, -1, None)),
+        ];
         let found = committed("g", 0, offsets.into_iter()).unwrap();
-        let expected =
-            CommittedOffset { offset: Offset(7), leader_epoch: LeaderEpoch(2), metadata: "mine".to_owned() };
+        let expected = CommittedOffset {
+            offset: Offset(7),
+            leader_epoch: LeaderEpoch(2),
+            metadata: "mine".to_owned(),
+        };
         assert_eq!(found.into_values().collect::<Vec<_>>(), [expected]);
         let error = committed("g", 0, [(&orders, 0, 88, (-1, -1, None))].into_iter()).unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::UnstableOffsetCommit));

@@ -29,8 +29,11 @@ impl Payload {
     /// The maximum size in a batch, before compression.
     pub fn size_max(&self) -> usize {
         let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        let headers =
-            self.headers.iter().map(|h| HEADER_OVERHEAD + h.key.len() + of(&h.value)).sum::<usize>();
+        let headers = self
+            .headers
+            .iter()
+            .map(|h| HEADER_OVERHEAD + h.key.len() + of(&h.value))
+            .sum::<usize>();
         RECORD_OVERHEAD + of(&self.key) + of(&self.value) + headers
     }
 }
@@ -87,8 +90,8 @@ impl<T> Batch<T> {
 
     pub(super) fn push(&mut self, payload: Payload, token: T) {
         self.bytes += payload.size_max();
-        let records =
-            Arc::get_mut(&mut self.records).expect("records are only added to a batch that was never sent");
+        let records = Arc::get_mut(&mut self.records)
+            .expect("records are only added to a batch that was never sent");
         records.push(payload);
         self.tokens.push(token);
     }
@@ -111,9 +114,11 @@ impl<T> Batch<T> {
         always!(self.records.len() > 1 && self.tokens.len() == self.records.len());
         let at = self.records.len() / 2;
         let second_tokens = self.tokens.split_off(at);
+
         let half = |number, records: &[Payload], tokens, stamp| {
             let bytes = BATCH_OVERHEAD + records.iter().map(Payload::size_max).sum::<usize>();
-            let (records, created) = (Arc::new(records.to_vec()), self.created);
+            let records = Arc::new(records.to_vec());
+            let created = self.created;
             Batch {
                 number,
                 records,
@@ -125,17 +130,29 @@ impl<T> Batch<T> {
                 ..Batch::new(number, created)
             }
         };
-        let later = |stamp: Stamp| Stamp { base: stamp.base.plus(at as i32), ..stamp };
+
+        let later = |stamp: Stamp| Stamp {
+            base: stamp.base.plus(at as i32),
+            ..stamp
+        };
+
         let mut halves = [
             half(self.number, &self.records[..at], self.tokens, self.stamp),
-            half(self.number + at as u64, &self.records[at..], second_tokens, self.stamp.map(later)),
+            half(
+                self.number + at as u64,
+                &self.records[at..],
+                second_tokens,
+                self.stamp.map(later),
+            ),
         ];
+
         for half in &mut halves {
             half.attempts = self.attempts;
             half.not_before = self.not_before;
             half.ambiguous = self.ambiguous;
             half.refusal = self.refusal;
         }
+
         halves
     }
 }
@@ -149,11 +166,16 @@ pub(super) fn encode(
 ) -> Bytes {
     let mut builder = BatchBuilder::new(compression);
     if let Some(stamp) = stamp {
-        builder = builder.producer(stamp.id, stamp.epoch, stamp.base).transactional(is_transactional);
+        builder = builder
+            .producer(stamp.id, stamp.epoch, stamp.base)
+            .transactional(is_transactional);
     }
+
     for record in records {
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
         builder.append(record.timestamp, key, value, &record.headers);
     }
+
     builder.build(Offset::ZERO)
 }

@@ -17,33 +17,58 @@ impl Producer {
     ) -> Result<Option<Delivery>, ProduceError> {
         let inner = &self.0.0;
         let max = inner.config.max_request_bytes;
-        if let Some(size) = records.iter().map(Payload::size_max).find(|size| *size > max) {
+        if let Some(size) = records
+            .iter()
+            .map(Payload::size_max)
+            .find(|size| *size > max)
+        {
             return Err(ProduceError::TooLarge { size, max });
         }
-        let Some(timestamp) = records.last().map(|last| last.timestamp) else { return Ok(None) };
+
+        let Some(timestamp) = records.last().map(|last| last.timestamp) else {
+            return Ok(None);
+        };
+
         let (sender, receiver) = oneshot::channel();
-        let mut token = Some(Token { partition: at.clone(), timestamp, sender });
+        let mut token = Some(Token {
+            partition: at.clone(),
+            timestamp,
+            sender,
+        });
+
         let mut records = records.into_iter();
         loop {
             let now = inner.client.runtime.clock.now();
             if inner.status.with(|status| status.closed).await {
                 return Err(ProduceError::Closed);
             }
+
             let append = |core: &mut Core<Option<Token>>| {
                 while !core.has_ended()
-                    && records.as_slice().first().is_some_and(|next| core.has_room(next.size_max()))
+                    && records
+                        .as_slice()
+                        .first()
+                        .is_some_and(|next| core.has_room(next.size_max()))
                     && let Some(record) = records.next()
                 {
-                    core.append(at.clone(), record, token.take_if(|_| records.len() == 0), now);
+                    core.append(
+                        at.clone(),
+                        record,
+                        token.take_if(|_| records.len() == 0),
+                        now,
+                    );
                 }
             };
             inner.core.with(append).await;
             inner.changed.notify_one();
+
             let Some(size) = records.as_slice().first().map(Payload::size_max) else {
                 return Ok(Some(Delivery(receiver)));
             };
+
             let room = inner.ended.until(|| {
-                inner.core.with_now(|core| core.has_room(size)) || inner.status.with_now(|s| s.closed)
+                inner.core.with_now(|core| core.has_room(size))
+                    || inner.status.with_now(|s| s.closed)
             });
             let limit = inner.config.max_block;
             let waited = inner.client.runtime.timeout(limit, room).await;

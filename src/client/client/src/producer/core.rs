@@ -22,7 +22,9 @@ use std::time::Duration;
 
 use milena_machine::exponential_backoff;
 use milena_probe::{always, buggify, sometimes};
-use milena_types::{ErrorCode, Instant, NodeId, ProducerEpoch, ProducerId, TopicName, TopicPartition};
+use milena_types::{
+    ErrorCode, Instant, NodeId, ProducerEpoch, ProducerId, TopicName, TopicPartition,
+};
 
 use super::batch::{Batch, Payload, Stamp};
 use super::partition::{Identity, Partition};
@@ -112,10 +114,22 @@ pub struct Core<T> {
 impl<T> Core<T> {
     /// Creates the state of a new producer.
     pub fn new(config: ProducerConfig) -> Core<T> {
-        always!(!config.idempotent || config.acks == Acks::All, "idempotence needs acks=all");
-        always!(!config.idempotent || config.max_in_flight <= 5, "idempotence needs at most 5 in flight");
+        always!(
+            !config.idempotent || config.acks == Acks::All,
+            "idempotence needs acks=all"
+        );
+        always!(
+            !config.idempotent || config.max_in_flight <= 5,
+            "idempotence needs at most 5 in flight"
+        );
         always!(config.max_in_flight > 0, "something must be in flight");
-        let identity = if config.idempotent { IdentityState::Missing } else { IdentityState::NotNeeded };
+
+        let identity = if config.idempotent {
+            IdentityState::Missing
+        } else {
+            IdentityState::NotNeeded
+        };
+
         Core {
             config,
             partitions: BTreeMap::new(),
@@ -134,12 +148,19 @@ impl<T> Core<T> {
 
     /// Creates the state for the records of one transaction.
     pub fn transactional(config: ProducerConfig, identity: Identity) -> Core<T> {
-        Core { identity: IdentityState::Ready(identity), is_transactional: true, ..Core::new(config) }
+        Core {
+            identity: IdentityState::Ready(identity),
+            is_transactional: true,
+            ..Core::new(config)
+        }
     }
 
     /// Whether all records so far were acknowledged. `None` while some are pending and none has failed.
     pub fn outcome(&self) -> Option<Result<(), ProduceError>> {
-        self.failure.clone().map(Err).or_else(|| self.is_idle().then_some(Ok(())))
+        self.failure
+            .clone()
+            .map(Err)
+            .or_else(|| self.is_idle().then_some(Ok(())))
     }
 
     /// Fails the queued batches, and does not retry those in flight.
@@ -172,7 +193,10 @@ impl<T> Core<T> {
 
     /// The partitions with queued batches.
     pub fn waiting(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.partitions.iter().filter(|(_, partition)| !partition.queue.is_empty()).map(|(at, _)| at)
+        self.partitions
+            .iter()
+            .filter(|(_, partition)| !partition.queue.is_empty())
+            .map(|(at, _)| at)
     }
 
     /// Sends batches without waiting until they are full, until `flush_ends` was called as often.
@@ -188,18 +212,24 @@ impl<T> Core<T> {
 
     /// Adds a record to the queue.
     pub fn append(&mut self, at: TopicPartition, payload: Payload, token: T, now: Instant) {
-        always!(!self.has_ended, "a producer that has ended accepts no records");
+        always!(
+            !self.has_ended,
+            "a producer that has ended accepts no records"
+        );
+
         let size = payload.size_max();
         let number = self.next_record;
         self.next_record += 1;
         self.buffered += size;
         let partition = self.partitions.entry(at).or_default();
+
         // batches may end anywhere, because order and sequences do not depend on it
         let fits = |batch: &&mut Batch<T>| {
             batch.is_open()
                 && batch.bytes + size <= self.config.batch_bytes
                 && !buggify!("producer: a batch is closed early")
         };
+
         match partition.queue.back_mut().filter(fits) {
             Some(batch) => batch.push(payload, token),
             None => {
@@ -221,7 +251,10 @@ impl<T> Core<T> {
 
     /// The answer to that request; `None` if it must be repeated.
     pub fn identified(&mut self, identity: Option<(ProducerId, ProducerEpoch)>) {
-        always!(self.identity == IdentityState::Requested, "the producer id was requested");
+        always!(
+            self.identity == IdentityState::Requested,
+            "the producer id was requested"
+        );
         self.identity = identity.map_or(IdentityState::Missing, IdentityState::Ready);
     }
 
@@ -232,8 +265,10 @@ impl<T> Core<T> {
         leader: impl Fn(&TopicPartition) -> Option<NodeId>,
     ) -> Vec<Outgoing> {
         let mut order: Vec<TopicPartition> = self.waiting().cloned().collect();
-        let start = order.partition_point(|at| self.cursor.as_ref().is_some_and(|cursor| at <= cursor));
+        let start =
+            order.partition_point(|at| self.cursor.as_ref().is_some_and(|cursor| at <= cursor));
         order.rotate_left(start);
+
         let mut by_node: BTreeMap<NodeId, (bool, Vec<TopicPartition>)> = BTreeMap::new();
         for at in order {
             if let (Some(node), Some(ready)) = (leader(&at), self.sendable(&at, now)) {
@@ -242,6 +277,7 @@ impl<T> Core<T> {
                 all.push(at);
             }
         }
+
         let mut outgoing = Vec::new();
         for (node, (ready, partitions)) in by_node {
             let in_flight = self.requests.values().filter(|(to, _)| *to == node).count();
@@ -249,6 +285,7 @@ impl<T> Core<T> {
                 outgoing.push(self.send(node, partitions, now));
             }
         }
+
         outgoing
     }
 
@@ -276,32 +313,54 @@ impl<T> Core<T> {
     }
 
     fn send(&mut self, node: NodeId, partitions: Vec<TopicPartition>, now: Instant) -> Outgoing {
-        let (idempotence, ordered) = (self.idempotence(), self.sends_one_at_a_time());
-        let (mut batches, mut in_flight, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let idempotence = self.idempotence();
+        let ordered = self.sends_one_at_a_time();
+
+        let mut batches = Vec::new();
+        let mut in_flight = Vec::new();
+        let mut bytes = 0;
         for at in partitions {
-            let partition = self.partitions.get_mut(&at).expect("the partition has a queued batch");
-            let found = partition.sendable(now, idempotence, ordered).expect("the batch is still sendable");
+            let partition = self
+                .partitions
+                .get_mut(&at)
+                .expect("the partition has a queued batch");
+            let found = partition
+                .sendable(now, idempotence, ordered)
+                .expect("the batch is still sendable");
             if bytes > 0 && bytes + partition.queue[found].bytes > self.config.max_request_bytes {
                 break;
             }
+
             let mut batch = partition.queue.remove(found).expect("the index is valid");
             if let (Some(Some(identity)), None) = (idempotence, batch.stamp) {
                 partition.stamp(&mut batch, identity);
             }
+
             batch.attempts += 1;
             bytes += batch.bytes;
             in_flight.push((at.clone(), batch.number));
-            let (stamp, records) = (batch.stamp, batch.records.clone());
-            batches.push(OutgoingBatch { partition: at.clone(), stamp, records });
+            let stamp = batch.stamp;
+            let records = batch.records.clone();
+            batches.push(OutgoingBatch {
+                partition: at.clone(),
+                stamp,
+                records,
+            });
+
             let other = partition.in_flight.insert(batch.number, batch);
             always!(other.is_none(), "a batch is in flight once");
             self.cursor = Some(at);
         }
+
         always!(!batches.is_empty(), "a request has at least one batch");
         let request = self.next_request;
         self.next_request += 1;
         self.requests.insert(request, (node, in_flight));
-        Outgoing { request, node, batches }
+        Outgoing {
+            request,
+            node,
+            batches,
+        }
     }
 
     /// A request was answered. Batches that the answer does not mention may or may not have been appended.
@@ -316,12 +375,14 @@ impl<T> Core<T> {
             match answers.get(&at) {
                 Some(answer) => self.handle_answer(at, batch, answer, now, &mut done),
                 None => {
-                    let error =
-                        ProduceError::Disconnected("the response does not contain the partition".to_owned());
+                    let error = ProduceError::Disconnected(
+                        "the response does not contain the partition".to_owned(),
+                    );
                     self.retry_or_fail(at, batch, error, true, now, &mut done);
                 }
             }
         }
+
         self.forget_idle();
         done
     }
@@ -343,14 +404,24 @@ impl<T> Core<T> {
     }
 
     fn end_request(&mut self, request: u64) -> Vec<(TopicPartition, Batch<T>)> {
-        let (_, in_flight) = self.requests.remove(&request).expect("each request ends once");
+        let (_, in_flight) = self
+            .requests
+            .remove(&request)
+            .expect("each request ends once");
+
         let mut ended = Vec::new();
         for (at, number) in in_flight {
-            let partition = self.partitions.get_mut(&at).expect("a partition with a batch in flight is kept");
-            let batch =
-                partition.in_flight.remove(&number).expect("a batch is in flight until its request ends");
+            let partition = self
+                .partitions
+                .get_mut(&at)
+                .expect("a partition with a batch in flight is kept");
+            let batch = partition
+                .in_flight
+                .remove(&number)
+                .expect("a batch is in flight until its request ends");
             ended.push((at, batch));
         }
+
         ended
     }
 
@@ -367,6 +438,7 @@ impl<T> Core<T> {
             message: answer.message.clone(),
             maybe_appended,
         };
+
         match answer.code {
             ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
                 let (base, append_time) = match answer.code {
@@ -378,10 +450,18 @@ impl<T> Core<T> {
             ErrorCode::MessageTooLarge if batch.records.len() > 1 && !batch.is_expired() => {
                 sometimes!("a batch is split because it is too large");
                 batch.not_before = now;
-                let partition = self.partitions.get_mut(&at).expect("the partition had a batch in flight");
-                batch.split().into_iter().for_each(|half| partition.enqueue(half));
+                let partition = self
+                    .partitions
+                    .get_mut(&at)
+                    .expect("the partition had a batch in flight");
+                batch
+                    .split()
+                    .into_iter()
+                    .for_each(|half| partition.enqueue(half));
             }
-            ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId if batch.stamp.is_some() => {
+            ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId
+                if batch.stamp.is_some() =>
+            {
                 self.out_of_order(at, batch, refused(true), now, done);
             }
             code if code.is_retriable() => {
@@ -389,14 +469,17 @@ impl<T> Core<T> {
                 // as for a rejection. Only these codes guarantee that nothing was appended.
                 let appended = !matches!(
                     code,
-                    ErrorCode::NotEnoughReplicas | ErrorCode::CorruptMessage | ErrorCode::LeaderNotAvailable
+                    ErrorCode::NotEnoughReplicas
+                        | ErrorCode::CorruptMessage
+                        | ErrorCode::LeaderNotAvailable
                 );
                 let error = refused(batch.ambiguous || appended);
                 batch.refusal = Some(code);
                 self.retry_or_fail(at, batch, error, appended, now, done);
             }
             _ => {
-                let error = refused(batch.ambiguous || answer.code == ErrorCode::UnknownServerError);
+                let error =
+                    refused(batch.ambiguous || answer.code == ErrorCode::UnknownServerError);
                 self.fail(at, batch, error, done);
             }
         }
@@ -410,13 +493,24 @@ impl<T> Core<T> {
         append_time: i64,
         done: &mut Vec<Completion<T>>,
     ) {
-        let partition = self.partitions.get_mut(&at).expect("the partition had a batch in flight");
+        let partition = self
+            .partitions
+            .get_mut(&at)
+            .expect("the partition had a batch in flight");
         partition.accepted(&batch);
         self.release(&batch);
+
         for (index, token) in batch.tokens.into_iter().enumerate() {
             let offset = if base < 0 { -1 } else { base + index as i64 };
-            done.push((token, Ok(Acknowledged { offset, append_time })));
+            done.push((
+                token,
+                Ok(Acknowledged {
+                    offset,
+                    append_time,
+                }),
+            ));
         }
+
         self.close_gap(&at);
     }
 
@@ -430,18 +524,27 @@ impl<T> Core<T> {
         done: &mut Vec<Completion<T>>,
     ) {
         let again = now.after(self.wait(batch.attempts));
-        let partition = self.partitions.get_mut(&at).expect("the partition had a batch in flight");
-        if partition.first_unresolved().is_some_and(|first| first < batch.number) {
+        let partition = self
+            .partitions
+            .get_mut(&at)
+            .expect("the partition had a batch in flight");
+
+        if partition
+            .first_unresolved()
+            .is_some_and(|first| first < batch.number)
+        {
             // an earlier batch is still unresolved
             batch.not_before = again;
             if !batch.is_expired() {
                 return partition.enqueue(batch);
             }
         }
+
         sometimes!("a broker lacks sequences that come before a batch");
         if batch.ambiguous || batch.is_expired() || self.is_transactional {
             return self.fail(at, batch, error, done);
         }
+
         partition.gap = true;
         batch.held = true;
         partition.enqueue(batch);
@@ -463,8 +566,12 @@ impl<T> Core<T> {
         if batch.is_expired() || out_of_time || batch.attempts > self.config.retries {
             return self.fail(at, batch, error, done);
         }
+
         batch.not_before = now.after(self.wait(batch.attempts));
-        let partition = self.partitions.get_mut(&at).expect("the partition had a batch in flight");
+        let partition = self
+            .partitions
+            .get_mut(&at)
+            .expect("the partition had a batch in flight");
         partition.enqueue(batch);
     }
 
@@ -483,11 +590,19 @@ impl<T> Core<T> {
         error: ProduceError,
         done: &mut Vec<Completion<T>>,
     ) {
-        let partition = self.partitions.get_mut(&at).expect("a batch belongs to a partition");
+        let partition = self
+            .partitions
+            .get_mut(&at)
+            .expect("a batch belongs to a partition");
         partition.gap |= batch.stamp.is_some();
         self.failure.get_or_insert_with(|| error.clone());
         self.release(&batch);
-        done.extend(batch.tokens.into_iter().map(|token| (token, Err(error.clone()))));
+        done.extend(
+            batch
+                .tokens
+                .into_iter()
+                .map(|token| (token, Err(error.clone()))),
+        );
         self.close_gap(&at);
     }
 
@@ -503,17 +618,25 @@ impl<T> Core<T> {
             // the gap stays: the transaction can only be aborted
             return;
         }
-        let partition = self.partitions.get_mut(at).expect("the partition had a batch");
+
+        let partition = self
+            .partitions
+            .get_mut(at)
+            .expect("the partition had a batch");
+
         if partition.resolve() == Some(true) {
             sometimes!("an idempotent producer raises its epoch");
             if let IdentityState::Ready((id, epoch)) = self.identity
                 && partition.uses((id, epoch))
             {
                 self.identity = match epoch.get().checked_add(1) {
-                    Some(next) if next < i16::MAX => IdentityState::Ready((id, ProducerEpoch(next))),
+                    Some(next) if next < i16::MAX => {
+                        IdentityState::Ready((id, ProducerEpoch(next)))
+                    }
                     _ => IdentityState::Missing,
                 };
             }
+
             partition.reset_sequences();
         }
     }
@@ -530,26 +653,45 @@ impl<T> Core<T> {
     pub fn expire(&mut self, now: Instant) -> Vec<Completion<T>> {
         let timeout = self.config.delivery_timeout;
         let due = |batch: &Batch<T>| now >= batch.created.after(timeout);
+
         let mut done = Vec::new();
         let mut failed = Vec::new();
         for (at, partition) in &mut self.partitions {
             for batch in partition.in_flight.values_mut().filter(|batch| due(batch)) {
-                let error = ProduceError::TimedOut { maybe_appended: true, refusal: batch.refusal };
+                let error = ProduceError::TimedOut {
+                    maybe_appended: true,
+                    refusal: batch.refusal,
+                };
                 self.failure.get_or_insert_with(|| error.clone());
-                done.extend(batch.tokens.drain(..).map(|token| (token, Err(error.clone()))));
+                done.extend(
+                    batch
+                        .tokens
+                        .drain(..)
+                        .map(|token| (token, Err(error.clone()))),
+                );
             }
+
             while let Some(at_queue) = partition.queue.iter().position(due) {
-                let batch = partition.queue.remove(at_queue).expect("the index is valid");
+                let batch = partition
+                    .queue
+                    .remove(at_queue)
+                    .expect("the index is valid");
                 failed.push((at.clone(), batch));
             }
         }
+
         for (at, batch) in failed {
-            let error = ProduceError::TimedOut { maybe_appended: batch.ambiguous, refusal: batch.refusal };
+            let error = ProduceError::TimedOut {
+                maybe_appended: batch.ambiguous,
+                refusal: batch.refusal,
+            };
             self.fail(at, batch, error, &mut done);
         }
+
         if self.is_transactional && self.failure.is_some() {
             done.extend(self.abandon());
         }
+
         self.forget_idle();
         done
     }
@@ -577,16 +719,20 @@ impl<T> Core<T> {
             .filter(|(at, _)| at.topic == *topic)
             .flat_map(|(at, partition)| partition.queue.drain(..).map(|batch| (at.clone(), batch)))
             .collect();
+
         for (at, batch) in queued {
             let error = denial.to_refusal(batch.ambiguous);
             self.fail(at, batch, error, &mut done);
         }
+
         done
     }
 
     /// Fails the queued batches of a partition that does not exist.
     pub fn refuse_missing(&mut self, at: &TopicPartition, message: &str) -> Vec<Completion<T>> {
-        let Some(partition) = self.partitions.get_mut(at) else { return Vec::new() };
+        let Some(partition) = self.partitions.get_mut(at) else {
+            return Vec::new();
+        };
         let queued = std::mem::take(&mut partition.queue);
 
         let mut done = Vec::new();
@@ -605,21 +751,30 @@ impl<T> Core<T> {
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
         let timeout = self.config.delivery_timeout;
         let mut first: Option<Instant> = None;
-        let mut at = |instant: Instant| first = Some(first.map_or(instant, |first| first.min(instant)));
+        let mut at =
+            |instant: Instant| first = Some(first.map_or(instant, |first| first.min(instant)));
         for partition in self.partitions.values() {
-            let in_flight = partition.in_flight.values().filter(|batch| !batch.is_expired());
+            let in_flight = partition
+                .in_flight
+                .values()
+                .filter(|batch| !batch.is_expired());
             in_flight.for_each(|batch| at(batch.created.after(timeout)));
+
             for batch in &partition.queue {
                 at(batch.created.after(timeout));
-                let sent = batch.not_before.max(batch.created.after(self.config.linger));
+                let sent = batch
+                    .not_before
+                    .max(batch.created.after(self.config.linger));
                 if sent > now {
                     at(sent);
                 }
+
                 if batch.not_before > now {
                     at(batch.not_before);
                 }
             }
         }
+
         first
     }
 }

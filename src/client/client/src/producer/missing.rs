@@ -15,7 +15,11 @@ pub(super) struct MissingPartitions(BTreeMap<TopicPartition, Instant>);
 
 impl MissingPartitions {
     /// Takes the partitions that the newest answer lacks. Returns those that count as not existing.
-    pub(super) fn observe(&mut self, missing: Vec<TopicPartition>, now: Instant) -> Vec<TopicPartition> {
+    pub(super) fn observe(
+        &mut self,
+        missing: Vec<TopicPartition>,
+        now: Instant,
+    ) -> Vec<TopicPartition> {
         let earlier = std::mem::take(&mut self.0);
 
         let mut given_up = Vec::new();

@@ -50,7 +50,14 @@ impl ProducerRecord {
     /// A record with a value and no key.
     pub fn new(topic: TopicName, value: impl Into<Bytes>) -> ProducerRecord {
         let value = Some(value.into());
-        ProducerRecord { topic, partition: None, timestamp: None, key: None, value, headers: Vec::new() }
+        ProducerRecord {
+            topic,
+            partition: None,
+            timestamp: None,
+            key: None,
+            value,
+            headers: Vec::new(),
+        }
     }
 
     /// Sets the key.
@@ -86,7 +93,9 @@ impl Future for Delivery {
     type Output = Result<Delivered, ProduceError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(cx).map(|receiver| receiver.unwrap_or(Err(ProduceError::Closed)))
+        Pin::new(&mut self.0)
+            .poll(cx)
+            .map(|receiver| receiver.unwrap_or(Err(ProduceError::Closed)))
     }
 }
 
@@ -149,6 +158,7 @@ impl Producer {
             Some(transaction) => Core::transactional(config.clone(), transaction.identity),
             None => Core::new(config.clone()),
         };
+
         let runtime = client.runtime.clone();
         let inner = Arc::new(Inner {
             client: client.clone(),
@@ -170,24 +180,55 @@ impl Producer {
     /// do not know for five seconds.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, ProduceError> {
         let inner = &self.0.0;
-        let timestamp = record.timestamp.unwrap_or_else(|| inner.client.runtime.clock.wall());
-        let ProducerRecord { topic, partition, key, value, headers, .. } = record;
-        let payload = Payload { timestamp, key, value, headers };
-        let (size, max) = (payload.size_max(), inner.config.max_request_bytes);
+        let timestamp = record
+            .timestamp
+            .unwrap_or_else(|| inner.client.runtime.clock.wall());
+
+        let ProducerRecord {
+            topic,
+            partition,
+            key,
+            value,
+            headers,
+            ..
+        } = record;
+
+        let payload = Payload {
+            timestamp,
+            key,
+            value,
+            headers,
+        };
+        let size = payload.size_max();
+        let max = inner.config.max_request_bytes;
         if size > max {
             return Err(ProduceError::TooLarge { size, max });
         }
+
         let queued = async {
             let partition = inner.select_partition(&topic, partition, &payload).await?;
             let (sender, receiver) = oneshot::channel();
             let at = TopicPartition { topic, partition };
-            let token = Token { partition: at.clone(), timestamp, sender };
+            let token = Token {
+                partition: at.clone(),
+                timestamp,
+                sender,
+            };
             inner.enqueue(at, payload, token).await?;
             Ok(Delivery(receiver))
         };
-        match inner.client.runtime.timeout(inner.config.max_block, queued).await {
+
+        match inner
+            .client
+            .runtime
+            .timeout(inner.config.max_block, queued)
+            .await
+        {
             Ok(result) => result,
-            Err(_) => Err(ProduceError::Blocked(format!("max_block ({:?}) passed", inner.config.max_block))),
+            Err(_) => Err(ProduceError::Blocked(format!(
+                "max_block ({:?}) passed",
+                inner.config.max_block
+            ))),
         }
     }
 
@@ -197,7 +238,10 @@ impl Producer {
         let inner = &self.0.0;
         inner.core.with(Core::flush_begins).await;
         inner.changed.notify_one();
-        inner.ended.until(|| inner.core.with_now(|core| core.is_idle())).await;
+        inner
+            .ended
+            .until(|| inner.core.with_now(|core| core.is_idle()))
+            .await;
         inner.core.with(Core::flush_ends).await;
     }
 
@@ -205,13 +249,18 @@ impl Producer {
     pub async fn close(&self) {
         let inner = &self.0.0;
         inner.close();
-        inner.ended.until(|| inner.status.with_now(|status| status.finished)).await;
+        inner
+            .ended
+            .until(|| inner.status.with_now(|status| status.finished))
+            .await;
     }
 }
 
 impl Inner {
     fn close(&self) {
-        let first = self.status.with_now(|status| !std::mem::replace(&mut status.closed, true));
+        let first = self
+            .status
+            .with_now(|status| !std::mem::replace(&mut status.closed, true));
         if first {
             self.core.with_now(Core::flush_begins);
         }
@@ -226,31 +275,42 @@ impl Inner {
         payload: &Payload,
     ) -> Result<PartitionIndex, ProduceError> {
         if let Some(partition) = partition {
-            self.status.with_now(|status| status.has_named_partitions = true);
+            self.status
+                .with_now(|status| status.has_named_partitions = true);
             return Ok(partition);
         }
+
         let mut retry = self.client.retry(format!("asking about topic {topic}"));
         while let Err(error) = self.client.ensure_topic(topic).await {
             let waited = retry.after(error, Some(topic)).await;
-            waited.map_err(|error: ClientError| match error.is_denied() {
-                true => error.to_refusal(false),
-                false => ProduceError::Blocked(error.to_string()),
+            waited.map_err(|error: ClientError| {
+                if error.is_denied() {
+                    error.to_refusal(false)
+                } else {
+                    ProduceError::Blocked(error.to_string())
+                }
             })?;
         }
+
         let cluster = self.client.partitions(topic).await;
         let all = i32::try_from(cluster.len()).unwrap_or(i32::MAX);
         if all == 0 {
-            return Err(ProduceError::Blocked(format!("topic {topic} has no partitions")));
+            return Err(ProduceError::Blocked(format!(
+                "topic {topic} has no partitions"
+            )));
         }
         if let Some(key) = &payload.key {
             return Ok(partition_of_key(key, all));
         }
+
         let led = cluster.iter().filter(|(_, led)| *led).map(|(at, _)| *at);
         let mut available: Vec<PartitionIndex> = led.collect();
         if available.is_empty() {
             available = cluster.iter().map(|(at, _)| *at).collect();
         }
-        let (size, batch_bytes) = (payload.size_max(), self.config.batch_bytes);
+
+        let size = payload.size_max();
+        let batch_bytes = self.config.batch_bytes;
         let random = |bound| self.client.runtime.random_below(bound);
         let select_partition = |sticky: &mut BTreeMap<TopicName, Sticky>| {
             let sticky = sticky.entry(topic.clone()).or_default();
@@ -259,7 +319,12 @@ impl Inner {
         Ok(self.sticky.with(select_partition).await)
     }
 
-    async fn enqueue(&self, at: TopicPartition, payload: Payload, token: Token) -> Result<(), ProduceError> {
+    async fn enqueue(
+        &self,
+        at: TopicPartition,
+        payload: Payload,
+        token: Token,
+    ) -> Result<(), ProduceError> {
         let size = payload.size_max();
         let mut record = Some((at, payload, token));
         loop {
@@ -267,6 +332,7 @@ impl Inner {
             if self.status.with(|status| status.closed).await {
                 return Err(ProduceError::Closed);
             }
+
             let has_ended = self
                 .core
                 .with(|core| {
@@ -280,13 +346,16 @@ impl Inner {
             if has_ended {
                 return Err(ProduceError::Closed);
             }
+
             self.changed.notify_one();
             if record.is_none() {
                 return Ok(());
             }
+
             self.ended
                 .until(|| {
-                    self.core.with_now(|core| core.has_room(size)) || self.status.with_now(|s| s.closed)
+                    self.core.with_now(|core| core.has_room(size))
+                        || self.status.with_now(|s| s.closed)
                 })
                 .await;
         }
@@ -304,9 +373,11 @@ impl Inner {
                     appended => Timestamp(appended),
                 },
             });
+
             // fails only if the caller dropped its `Delivery`
             let _ = token.sender.send(delivered);
         }
+
         self.ended.raise();
         self.changed.notify_one();
     }

@@ -54,9 +54,14 @@ impl<T> Partition<T> {
 
     /// Inserts a batch at the position of its number.
     pub(super) fn enqueue(&mut self, batch: Batch<T>) {
-        let at = self.queue.partition_point(|other| other.number < batch.number);
+        let at = self
+            .queue
+            .partition_point(|other| other.number < batch.number);
         self.queue.insert(at, batch);
-        expensive!(self.queue.iter().is_sorted_by_key(|batch| batch.number), "the queue is sorted");
+        expensive!(
+            self.queue.iter().is_sorted_by_key(|batch| batch.number),
+            "the queue is sorted"
+        );
     }
 
     /// The number of unresolved batches with sequences.
@@ -84,37 +89,55 @@ impl<T> Partition<T> {
         if ordered && !self.in_flight.is_empty() {
             return None;
         }
+
         let at = self.queue.iter().position(|batch| !batch.held)?;
         let batch = &self.queue[at];
         if batch.not_before > now {
             return None;
         }
-        let Some(identity) = idempotent else { return Some(at) };
+        let Some(identity) = idempotent else {
+            return Some(at);
+        };
         if batch.stamp.is_some() {
             return (self.first_unresolved() == Some(batch.number)).then_some(at);
         }
+
         let may_start = identity.is_some() && !self.gap && self.unresolved() < UNRESOLVED_MAX;
+
         // Sequences of two identities must not be unresolved at the same time. And if the first batch under
         // an identity got lost, the leader would accept the second as the first.
-        let may_follow = (self.identity == identity && self.is_known_to_leader) || self.unresolved() == 0;
+        let may_follow =
+            (self.identity == identity && self.is_known_to_leader) || self.unresolved() == 0;
         (may_start && may_follow).then_some(at)
     }
 
     /// Assigns sequences to `batch` under `identity`.
     pub(super) fn stamp(&mut self, batch: &mut Batch<T>, identity: Identity) {
-        always!(batch.stamp.is_none() && !self.gap, "sequences are assigned once, and never after a gap");
+        always!(
+            batch.stamp.is_none() && !self.gap,
+            "sequences are assigned once, and never after a gap"
+        );
+
         if self.identity != Some(identity) {
-            always!(self.unresolved() == 0, "sequences of two identities are never unresolved at once");
+            always!(
+                self.unresolved() == 0,
+                "sequences of two identities are never unresolved at once"
+            );
             self.identity = Some(identity);
             self.next = Sequence(0);
             self.acked = Sequence(0);
             self.is_known_to_leader = false;
         }
+
         always!(
             self.is_known_to_leader || self.unresolved() == 0,
             "the first batch under an identity is sent alone"
         );
-        batch.stamp = Some(Stamp { id: identity.0, epoch: identity.1, base: self.next });
+        batch.stamp = Some(Stamp {
+            id: identity.0,
+            epoch: identity.1,
+            base: self.next,
+        });
         self.next = self.next.plus(batch.count());
     }
 
@@ -124,8 +147,10 @@ impl<T> Partition<T> {
         if Some((stamp.id, stamp.epoch)) != self.identity {
             return;
         }
+
         self.is_known_to_leader = true;
         let end = stamp.base.plus(batch.count());
+
         // sequences wrap around, so compare their distance
         let ahead = (i64::from(end.get()) - i64::from(self.acked.get())).rem_euclid(1 << 31);
         if ahead < 1 << 30 {
@@ -139,10 +164,12 @@ impl<T> Partition<T> {
         if !self.gap || !self.in_flight.is_empty() || self.first_unresolved().is_some() {
             return None;
         }
+
         let held = self.queue.iter().any(|batch| batch.held);
         if held || self.acked != self.next {
             return Some(true);
         }
+
         self.gap = false;
         Some(false)
     }
@@ -156,10 +183,14 @@ impl<T> Partition<T> {
     pub(super) fn reset_sequences(&mut self) {
         always!(self.in_flight.is_empty() && self.first_unresolved().is_none());
         for batch in self.queue.iter_mut().filter(|batch| batch.held) {
-            always!(!batch.ambiguous, "a batch that may have been appended never gets new sequences");
+            always!(
+                !batch.ambiguous,
+                "a batch that may have been appended never gets new sequences"
+            );
             batch.held = false;
             batch.stamp = None;
         }
+
         self.gap = false;
         self.identity = None;
     }

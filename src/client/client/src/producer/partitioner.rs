@@ -7,6 +7,7 @@ use milena_types::PartitionIndex;
 /// Kafka's variant of the 32-bit MurmurHash2.
 pub fn murmur2(data: &[u8]) -> i32 {
     const M: u32 = 0x5bd1_e995;
+
     let mut hash = 0x9747_b28c ^ data.len() as u32;
     let (words, tail) = data.as_chunks::<4>();
     for word in words {
@@ -14,12 +15,14 @@ pub fn murmur2(data: &[u8]) -> i32 {
         k = (k ^ (k >> 24)).wrapping_mul(M);
         hash = hash.wrapping_mul(M) ^ k;
     }
+
     if !tail.is_empty() {
         for (i, byte) in tail.iter().enumerate() {
             hash ^= u32::from(*byte) << (8 * i);
         }
         hash = hash.wrapping_mul(M);
     }
+
     hash = (hash ^ (hash >> 13)).wrapping_mul(M);
     (hash ^ (hash >> 15)) as i32
 }
@@ -48,7 +51,9 @@ impl Sticky {
         random_below: impl FnOnce(u64) -> u64,
     ) -> PartitionIndex {
         always!(!available.is_empty(), "a topic has partitions");
-        let usable = self.current.filter(|current| self.bytes < batch_bytes && available.contains(current));
+        let usable = self
+            .current
+            .filter(|current| self.bytes < batch_bytes && available.contains(current));
         let partition = usable.unwrap_or_else(|| {
             self.bytes = 0;
             available[random_below(available.len() as u64) as usize]
@@ -71,12 +76,19 @@ mod tests {
             ("foobar", -790_332_482),
             ("a-little-bit-long-string", -985_981_536),
             ("a-little-bit-longer-string", -1_486_304_829),
-            ("lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8", -58_897_971),
+            (
+                "lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8",
+                -58_897_971,
+            ),
             ("abc", 479_470_107),
         ] {
             assert_eq!(murmur2(text.as_bytes()), hash, "{text}");
         }
-        assert_eq!(partition_of_key(b"foobar", 10), PartitionIndex((-790_332_482i32 & i32::MAX) % 10));
+
+        assert_eq!(
+            partition_of_key(b"foobar", 10),
+            PartitionIndex((-790_332_482i32 & i32::MAX) % 10)
+        );
     }
 
     #[test]
@@ -85,7 +97,9 @@ mod tests {
         let all = [PartitionIndex(0), PartitionIndex(1), PartitionIndex(2)];
         let mut next = [2, 0].into_iter();
         let mut place = |available: &[PartitionIndex]| {
-            sticky.select_partition(60, 100, available, |_| next.next().unwrap()).get()
+            sticky
+                .select_partition(60, 100, available, |_| next.next().unwrap())
+                .get()
         };
         assert_eq!([place(&all), place(&all), place(&all)], [2, 2, 0]);
         assert_eq!(place(&all), 0);

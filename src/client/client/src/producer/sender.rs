@@ -11,7 +11,9 @@ use milena_types::{
     ErrorCode, Instant, NodeId, ProducerEpoch, ProducerId, TopicId, TopicName, TopicPartition,
 };
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
-use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use milena_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
+};
 use milena_wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
 use milena_wire::{Records, Str};
 
@@ -46,34 +48,63 @@ pub(super) async fn run(inner: Arc<Inner>) {
         if !expired.is_empty() {
             inner.complete(expired);
         }
+
         if inner.core.with(Core::ask_identity).await {
             spawn(&inner, "producer-id", request_producer_id(inner.clone()));
         }
-        let waiting: Vec<TopicPartition> = inner.core.with(|core| core.waiting().cloned().collect()).await;
+
+        let waiting: Vec<TopicPartition> = inner
+            .core
+            .with(|core| core.waiting().cloned().collect())
+            .await;
+
         let (leaders, ask) = inner.client.known_leaders(&waiting).await;
-        if !ask.is_empty() && inner.status.with(|s| !std::mem::replace(&mut s.refreshing, true)).await {
+        if !ask.is_empty()
+            && inner
+                .status
+                .with(|s| !std::mem::replace(&mut s.refreshing, true))
+                .await
+        {
             spawn(&inner, "producer-metadata", refresh(inner.clone(), ask));
         }
+
         let node = |at: &TopicPartition| leaders.get(at).map(|leader| leader.node);
         for outgoing in inner.core.with(|core| core.drain(now, node)).await {
             let topic_ids = topic_ids(&outgoing, &leaders);
-            let lane =
-                brokers.entry(outgoing.node).or_insert_with(|| start_broker_tasks(&inner, outgoing.node));
-            let sent = lane.send(Ready { outgoing, topic_ids }).await;
-            milena_probe::always!(sent.is_ok(), "the sending task lives as long as its channel");
+            let lane = brokers
+                .entry(outgoing.node)
+                .or_insert_with(|| start_broker_tasks(&inner, outgoing.node));
+            let sent = lane
+                .send(Ready {
+                    outgoing,
+                    topic_ids,
+                })
+                .await;
+            milena_probe::always!(
+                sent.is_ok(),
+                "the sending task lives as long as its channel"
+            );
         }
+
         // check `closed` first, so that records queued before the close are still sent
-        if inner.status.with(|status| status.closed).await && inner.core.with(Core::end_if_idle).await {
+        if inner.status.with(|status| status.closed).await
+            && inner.core.with(Core::end_if_idle).await
+        {
             break;
         }
+
         wait(&inner, now).await;
     }
+
     inner.status.with(|status| status.finished = true).await;
     inner.ended.raise();
 }
 
 fn spawn(inner: &Arc<Inner>, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-    inner.client.runtime.spawn(inner.client.config.lane, name, task);
+    inner
+        .client
+        .runtime
+        .spawn(inner.client.config.lane, name, task);
 }
 
 async fn wait(inner: &Inner, now: Instant) {
@@ -90,7 +121,11 @@ fn topic_ids(
     outgoing: &Outgoing,
     leaders: &BTreeMap<TopicPartition, Leader>,
 ) -> BTreeMap<TopicName, TopicId> {
-    let id = |at: &TopicPartition| leaders.get(at).map_or(TopicId::ZERO, |leader| leader.topic_id);
+    let id = |at: &TopicPartition| {
+        leaders
+            .get(at)
+            .map_or(TopicId::ZERO, |leader| leader.topic_id)
+    };
     let partitions = outgoing.batches.iter().map(|batch| &batch.partition);
     partitions.map(|at| (at.topic.clone(), id(at))).collect()
 }
@@ -105,17 +140,29 @@ async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
         Ok((_, errors)) => {
             for (topic, code) in &errors {
                 if is_forbidden(*code) {
-                    let error = ClientError::api(format!("asking about topic {topic}"), code.code());
-                    inner.complete(inner.core.with(|core| core.deny_queued(topic, &error)).await);
+                    let error =
+                        ClientError::api(format!("asking about topic {topic}"), code.code());
+                    inner.complete(
+                        inner
+                            .core
+                            .with(|core| core.deny_queued(topic, &error))
+                            .await,
+                    );
                 }
             }
+
             if has_named_partitions {
                 refuse_missing_partitions(&inner, &topics, &errors).await;
             }
         }
         Err(error) if error.is_denied() => {
             for topic in &topics {
-                inner.complete(inner.core.with(|core| core.deny_queued(topic, &error)).await);
+                inner.complete(
+                    inner
+                        .core
+                        .with(|core| core.deny_queued(topic, &error))
+                        .await,
+                );
             }
         }
         Err(error) => tracing::debug!("metadata of {topics:?}: {error}"),
@@ -134,7 +181,9 @@ async fn refuse_missing_partitions(
     asked: &[TopicName],
     errors: &BTreeMap<TopicName, ErrorCode>,
 ) {
-    let waiting: Vec<TopicPartition> = inner.core.with_now(|core| core.waiting().cloned().collect());
+    let waiting: Vec<TopicPartition> = inner
+        .core
+        .with_now(|core| core.waiting().cloned().collect());
 
     let mut missing = Vec::new();
     for at in waiting {
@@ -148,13 +197,26 @@ async fn refuse_missing_partitions(
     }
 
     let now = inner.client.runtime.clock.now();
-    for at in inner.status.with_now(|status| status.missing.observe(missing, now)) {
+    for at in inner
+        .status
+        .with_now(|status| status.missing.observe(missing, now))
+    {
         let topic = &at.topic;
         let message = match inner.client.partitions(topic).await.len() {
             0 => format!("topic {topic} does not exist"),
-            count => format!("topic {topic} has no partition {}; its last is {}", at.partition, count - 1),
+            count => format!(
+                "topic {topic} has no partition {}; its last is {}",
+                at.partition,
+                count - 1
+            ),
         };
-        inner.complete(inner.core.with(|core| core.refuse_missing(&at, &message)).await);
+
+        inner.complete(
+            inner
+                .core
+                .with(|core| core.refuse_missing(&at, &message))
+                .await,
+        );
     }
 }
 
@@ -167,27 +229,44 @@ async fn request_producer_id(inner: Arc<Inner>) {
         producer_epoch: -1,
         ..InitProducerIdRequest::default()
     };
+
     loop {
         let attempt = async {
-            let reply = inner.client.connection_to_ask(Question::ProducerId).await?.call(&request).await?;
+            let reply = inner
+                .client
+                .connection_to_ask(Question::ProducerId)
+                .await?
+                .call(&request)
+                .await?;
+
             match reply.error_code {
-                0 => Ok((ProducerId(reply.producer_id), ProducerEpoch(reply.producer_epoch))),
+                0 => Ok((
+                    ProducerId(reply.producer_id),
+                    ProducerEpoch(reply.producer_epoch),
+                )),
                 // the code names the cluster, although Write on any topic is enough
-                code if code == ErrorCode::ClusterAuthorizationFailed.code() => Err(ClientError::Api {
-                    what: "asking for a producer id".to_owned(),
-                    code: ErrorCode::ClusterAuthorizationFailed,
-                    message: Some("the ACLs let the user write to no topic".to_owned()),
-                }),
+                code if code == ErrorCode::ClusterAuthorizationFailed.code() => {
+                    Err(ClientError::Api {
+                        what: "asking for a producer id".to_owned(),
+                        code: ErrorCode::ClusterAuthorizationFailed,
+                        message: Some("the ACLs let the user write to no topic".to_owned()),
+                    })
+                }
                 code => Err(ClientError::api("asking for a producer id", code)),
             }
         };
+
         match attempt.await {
             Ok(identity) => {
-                inner.core.with(|core| core.identified(Some(identity))).await;
+                inner
+                    .core
+                    .with(|core| core.identified(Some(identity)))
+                    .await;
                 return inner.changed.notify_one();
             }
             Err(error) if error.is_retriable() => {
-                if inner.status.with(|status| status.closed).await && inner.core.with(Core::end_if_idle).await
+                if inner.status.with(|status| status.closed).await
+                    && inner.core.with(Core::end_if_idle).await
                 {
                     return;
                 }
@@ -211,8 +290,16 @@ async fn request_producer_id(inner: Arc<Inner>) {
 fn start_broker_tasks(inner: &Arc<Inner>, node: NodeId) -> mpsc::Sender<Ready> {
     let (ready, to_send) = mpsc::channel(inner.config.max_in_flight);
     let (sent, to_receive) = mpsc::channel(inner.config.max_in_flight);
-    spawn(inner, "producer-send", send_all(inner.clone(), node, to_send, sent));
-    spawn(inner, "producer-receive", receive_all(inner.clone(), to_receive));
+    spawn(
+        inner,
+        "producer-send",
+        send_all(inner.clone(), node, to_send, sent),
+    );
+    spawn(
+        inner,
+        "producer-receive",
+        receive_all(inner.clone(), to_receive),
+    );
     ready
 }
 
@@ -239,34 +326,54 @@ async fn send(
         Ok(connection) => connection,
         Err(error) => return Err((ready, error.to_string(), false)),
     };
+
     // topics are identified by name up to version 12, later by id
     let named = ready.topic_ids.values().any(|id| id.is_zero());
     let failed = |error: RpcError| (error.to_string(), !error.is_unsent());
-    let newest = inner.transaction.as_ref().map_or(i16::MAX, |transaction| transaction.newest_produce);
-    let version =
-        match connection.versions().pick_up_to::<ProduceRequest>(if named { newest.min(12) } else { newest })
-        {
-            Ok(version) => version,
-            Err(error) => return Err((ready, error.to_string(), false)),
-        };
+    let newest = inner
+        .transaction
+        .as_ref()
+        .map_or(i16::MAX, |transaction| transaction.newest_produce);
+
+    let version = match connection
+        .versions()
+        .pick_up_to::<ProduceRequest>(if named { newest.min(12) } else { newest })
+    {
+        Ok(version) => version,
+        Err(error) => return Err((ready, error.to_string(), false)),
+    };
+
     let request = to_wire(inner, &ready);
     if inner.config.acks == Acks::None {
         return match connection.send(version, &request).await.map_err(failed) {
             Err((error, ambiguous)) => Err((ready, error, ambiguous)),
             Ok(()) => {
-                let taken = Answer { code: ErrorCode::None, message: None, base_offset: -1, append_time: -1 };
-                let partitions = ready.outgoing.batches.iter().map(|batch| batch.partition.clone());
+                let taken = Answer {
+                    code: ErrorCode::None,
+                    message: None,
+                    base_offset: -1,
+                    append_time: -1,
+                };
+                let partitions = ready
+                    .outgoing
+                    .batches
+                    .iter()
+                    .map(|batch| batch.partition.clone());
                 let answers = partitions.map(|at| (at, taken.clone())).collect();
                 request_answered(inner, ready.outgoing.request, &answers).await;
                 Ok(())
             }
         };
     }
+
     match connection.start(version, &request).await.map_err(failed) {
         Err((error, ambiguous)) => Err((ready, error, ambiguous)),
         Ok(pending) => {
             let handed = sent.send(Sent { ready, pending }).await;
-            milena_probe::always!(handed.is_ok(), "the receiving task outlives the sending one");
+            milena_probe::always!(
+                handed.is_ok(),
+                "the receiving task outlives the sending one"
+            );
             Ok(())
         }
     }
@@ -275,20 +382,33 @@ async fn send(
 fn to_wire(inner: &Inner, ready: &Ready) -> ProduceRequest {
     let mut topics: BTreeMap<&TopicName, Vec<PartitionProduceData>> = BTreeMap::new();
     for batch in &ready.outgoing.batches {
-        let bytes =
-            encode(&batch.records, batch.stamp, inner.config.compression, inner.transaction.is_some());
+        let bytes = encode(
+            &batch.records,
+            batch.stamp,
+            inner.config.compression,
+            inner.transaction.is_some(),
+        );
         let index = batch.partition.partition.get();
-        let data = PartitionProduceData { index, records: Some(Records::from(bytes)), ..Default::default() };
+        let data = PartitionProduceData {
+            index,
+            records: Some(Records::from(bytes)),
+            ..Default::default()
+        };
         topics.entry(&batch.partition.topic).or_default().push(data);
     }
+
     let topic = |(name, partition_data): (&TopicName, _)| TopicProduceData {
         name: Str::from(name),
         topic_id: ready.topic_ids[name],
         partition_data,
         ..TopicProduceData::default()
     };
+
     ProduceRequest {
-        transactional_id: inner.transaction.as_ref().map(|transaction| transaction.id.clone()),
+        transactional_id: inner
+            .transaction
+            .as_ref()
+            .map(|transaction| transaction.id.clone()),
         acks: inner.config.acks.to_wire(),
         timeout_ms: i32::try_from(inner.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
         topic_data: topics.into_iter().map(topic).collect(),
@@ -319,16 +439,25 @@ fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, A
         let mut names = ready.topic_ids.iter();
         let by_id = !topic.topic_id.is_zero();
         let same = |(name, id): &(&TopicName, &TopicId)| {
-            if by_id { **id == topic.topic_id } else { topic.name == name.as_str() }
+            if by_id {
+                **id == topic.topic_id
+            } else {
+                topic.name == name.as_str()
+            }
         };
-        let Some((name, _)) = names.find(same) else { continue };
+        let Some((name, _)) = names.find(same) else {
+            continue;
+        };
+
         for partition in &topic.partition_responses {
             let at = TopicPartition {
                 topic: name.clone(),
                 partition: milena_types::PartitionIndex(partition.index),
             };
+
             let answer = Answer {
-                code: ErrorCode::from_wire(partition.error_code).unwrap_or(ErrorCode::UnknownServerError),
+                code: ErrorCode::from_wire(partition.error_code)
+                    .unwrap_or(ErrorCode::UnknownServerError),
                 message: explanation(partition),
                 base_offset: partition.base_offset,
                 append_time: partition.log_append_time_ms,
@@ -336,25 +465,38 @@ fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, A
             answers.insert(at, answer);
         }
     }
+
     answers
 }
 
 /// The broker's error message, with the first rejected records (KIP-467).
 fn explanation(partition: &PartitionProduceResponse) -> Option<String> {
-    let mut parts: Vec<String> = partition.error_message.iter().map(|text| text.to_string()).collect();
+    let mut parts: Vec<String> = partition
+        .error_message
+        .iter()
+        .map(|text| text.to_string())
+        .collect();
+
     for error in partition.record_errors.iter().take(MAX_RECORD_ERRORS) {
-        let reason = error.batch_index_error_message.as_deref().unwrap_or("refused");
+        let reason = error
+            .batch_index_error_message
+            .as_deref()
+            .unwrap_or("refused");
         let record = format!("record {}: {reason}", error.batch_index);
         if !parts.iter().any(|text| text.contains(&record)) {
             parts.push(record);
         }
     }
+
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
 async fn request_answered(inner: &Inner, request: u64, answers: &BTreeMap<TopicPartition, Answer>) {
     let now = inner.client.runtime.clock.now();
-    let done = inner.core.with(|core| core.answered(request, answers, now)).await;
+    let done = inner
+        .core
+        .with(|core| core.answered(request, answers, now))
+        .await;
     inner.complete(done);
 }
 
@@ -362,9 +504,13 @@ async fn request_failed(inner: &Inner, ready: Ready, error: &str, ambiguous: boo
     for topic in ready.topic_ids.keys() {
         inner.client.mark_stale(topic).await;
     }
+
     let now = inner.client.runtime.clock.now();
     let error = ProduceError::Disconnected(error.to_owned());
-    let done = inner.core.with(|core| core.lost(ready.outgoing.request, &error, ambiguous, now)).await;
+    let done = inner
+        .core
+        .with(|core| core.lost(ready.outgoing.request, &error, ambiguous, now))
+        .await;
     inner.complete(done);
 }
 
@@ -384,9 +530,16 @@ mod tests {
         let mut partition = PartitionProduceResponse::default();
         assert_eq!(explanation(&partition), None);
         partition.record_errors = vec![record(4, Some("no key")), record(9, None)];
-        assert_eq!(explanation(&partition).unwrap(), "record 4: no key; record 9: refused");
-        partition.error_message = Some(Str::from("four are wrong, the first of them record 4: no key"));
-        partition.record_errors.extend([record(10, Some("late")), record(11, Some("late"))]);
+        assert_eq!(
+            explanation(&partition).unwrap(),
+            "record 4: no key; record 9: refused"
+        );
+        partition.error_message = Some(Str::from(
+            "four are wrong, the first of them record 4: no key",
+        ));
+        partition
+            .record_errors
+            .extend([record(10, Some("late")), record(11, Some("late"))]);
         assert_eq!(
             explanation(&partition).unwrap(),
             "four are wrong, the first of them record 4: no key; record 9: refused; record 10: late"

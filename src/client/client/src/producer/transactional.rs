@@ -17,10 +17,30 @@ pub(crate) struct InTransaction {
 
 impl Producer {
     /// Selects the partition of `record` now, and sets it there.
-    pub(crate) async fn place(&self, record: &mut ProducerRecord) -> Result<TopicPartition, ProduceError> {
-        let ProducerRecord { topic, partition, key, value, headers, .. } = record.clone();
-        let payload = Payload { timestamp: Timestamp::NONE, key, value, headers };
-        let partition = self.0.0.select_partition(&topic, partition, &payload).await?;
+    pub(crate) async fn place(
+        &self,
+        record: &mut ProducerRecord,
+    ) -> Result<TopicPartition, ProduceError> {
+        let ProducerRecord {
+            topic,
+            partition,
+            key,
+            value,
+            headers,
+            ..
+        } = record.clone();
+
+        let payload = Payload {
+            timestamp: Timestamp::NONE,
+            key,
+            value,
+            headers,
+        };
+        let partition = self
+            .0
+            .0
+            .select_partition(&topic, partition, &payload)
+            .await?;
         record.partition = Some(partition);
         Ok(TopicPartition { topic, partition })
     }

@@ -25,6 +25,7 @@ impl<T: Clone + Send> Cache<T> {
         if let Some(known) = self.0.with_now(|entries| entries.get(&id).cloned()) {
             return Ok(known);
         }
+
         let loaded = load.await?;
         self.0.with_now(|entries| {
             if entries.len() >= ENTRIES_MAX {
@@ -33,6 +34,7 @@ impl<T: Clone + Send> Cache<T> {
             }
             entries.insert(id, loaded.clone());
         });
+
         Ok(loaded)
     }
 }

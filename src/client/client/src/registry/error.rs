@@ -35,8 +35,16 @@ impl RegistryError {
     /// Whether the same call may succeed later.
     pub fn is_retriable(&self) -> bool {
         match self {
-            RegistryError::Unavailable(error) => !matches!(error, milena_http::HttpError::Insecure(..)),
-            other => matches!(other, RegistryError::Refused { status: 408 | 429 | 500.., .. }),
+            RegistryError::Unavailable(error) => {
+                !matches!(error, milena_http::HttpError::Insecure(..))
+            }
+            other => matches!(
+                other,
+                RegistryError::Refused {
+                    status: 408 | 429 | 500..,
+                    ..
+                }
+            ),
         }
     }
 

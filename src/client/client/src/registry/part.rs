@@ -16,9 +16,22 @@ pub enum RecordPart {
 
 impl RecordPart {
     /// The schema id and the payload of `data`, which is this part of a record. An id in `headers` comes first.
-    pub fn split<'a>(self, data: &'a [u8], headers: &[Header]) -> Option<(SchemaId, Cow<'a, [u8]>)> {
-        let name = if self == RecordPart::Key { "__key_schema_id" } else { "__value_schema_id" };
-        match headers.iter().rfind(|header| header.key == name).and_then(|header| header.value.as_deref()) {
+    pub fn split<'a>(
+        self,
+        data: &'a [u8],
+        headers: &[Header],
+    ) -> Option<(SchemaId, Cow<'a, [u8]>)> {
+        let name = if self == RecordPart::Key {
+            "__key_schema_id"
+        } else {
+            "__value_schema_id"
+        };
+
+        match headers
+            .iter()
+            .rfind(|header| header.key == name)
+            .and_then(|header| header.value.as_deref())
+        {
             // Protobuf's message indexes follow the id, wherever that is
             Some(header) => {
                 SchemaId::split(header).map(|(id, indexes)| (id, [indexes, data].concat().into()))

@@ -37,7 +37,11 @@ pub struct SchemaSource {
 impl SchemaSource {
     /// A schema without references.
     pub fn new(format: Format, text: impl Into<String>) -> SchemaSource {
-        SchemaSource { format, text: text.into(), references: Vec::new() }
+        SchemaSource {
+            format,
+            text: text.into(),
+            references: Vec::new(),
+        }
     }
 }
 
@@ -101,7 +105,12 @@ impl Registry {
     /// A client of the registry at `url`, which may contain a user and a password. It connects on first use.
     pub fn new(runtime: &Runtime, url: Url) -> Registry {
         let http = HttpClient::new(runtime, url, TIMEOUT);
-        Registry { runtime: runtime.clone(), http, normalize: false, schemas: Cache::new(runtime) }
+        Registry {
+            runtime: runtime.clone(),
+            http,
+            normalize: false,
+            schemas: Cache::new(runtime),
+        }
     }
 
     /// Sets whether the registry normalises the schemas that this client registers, looks up and checks.
@@ -111,13 +120,21 @@ impl Registry {
 
     /// The latest version of each subject.
     pub async fn latest_versions(&self) -> Result<Vec<SubjectVersion>, RegistryError> {
-        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut all = Vec::new();
+        let mut seen = BTreeSet::new();
+
         // a registry may return fewer than asked for, so only a page without a new subject is the last
         loop {
             let offset = all.len();
-            let page: Vec<SubjectVersion> =
-                self.get(&format!("/schemas?latestOnly=true&limit=1000&offset={offset}")).await?;
-            all.extend(page.into_iter().filter(|found| seen.insert(found.subject.clone())));
+            let page: Vec<SubjectVersion> = self
+                .get(&format!(
+                    "/schemas?latestOnly=true&limit=1000&offset={offset}"
+                ))
+                .await?;
+            all.extend(
+                page.into_iter()
+                    .filter(|found| seen.insert(found.subject.clone())),
+            );
             if all.len() == offset {
                 return Ok(all);
             }
@@ -126,12 +143,18 @@ impl Registry {
 
     /// The versions of `subject` that are not deleted, in ascending order.
     pub async fn versions(&self, subject: &str) -> Result<Vec<i32>, RegistryError> {
-        self.get(&format!("/subjects/{}/versions", encode(subject))).await
+        self.get(&format!("/subjects/{}/versions", encode(subject)))
+            .await
     }
 
     /// One version of `subject`.
-    pub async fn version(&self, subject: &str, version: Version) -> Result<SubjectVersion, RegistryError> {
-        self.get(&format!("/subjects/{}/versions/{version}", encode(subject))).await
+    pub async fn version(
+        &self,
+        subject: &str,
+        version: Version,
+    ) -> Result<SubjectVersion, RegistryError> {
+        self.get(&format!("/subjects/{}/versions/{version}", encode(subject)))
+            .await
     }
 
     /// A reference for a schema of the subject `user`. It names the number that `version` of `subject` has now.
@@ -142,17 +165,31 @@ impl Registry {
         subject: &str,
         version: Version,
     ) -> Result<Reference, RegistryError> {
-        let version = self.version(&in_context_of(user, subject), version).await?.version;
-        Ok(Reference { name: name.into(), subject: subject.into(), version })
+        let version = self
+            .version(&in_context_of(user, subject), version)
+            .await?
+            .version;
+        Ok(Reference {
+            name: name.into(),
+            subject: subject.into(),
+            version,
+        })
     }
 
     /// Adds `source` as the next version of `subject`, unless it has it already. Returns the schema's id.
-    pub async fn register(&self, subject: &str, source: &SchemaSource) -> Result<i32, RegistryError> {
+    pub async fn register(
+        &self,
+        subject: &str,
+        source: &SchemaSource,
+    ) -> Result<i32, RegistryError> {
         #[derive(Deserialize)]
         struct Answer {
             id: i32,
         }
-        let answer: Answer = self.post(&format!("/subjects/{}/versions?", encode(subject)), source).await?;
+
+        let answer: Answer = self
+            .post(&format!("/subjects/{}/versions?", encode(subject)), source)
+            .await?;
         Ok(answer.id)
     }
 
@@ -162,23 +199,41 @@ impl Registry {
         subject: &str,
         source: &SchemaSource,
     ) -> Result<SubjectVersion, RegistryError> {
-        self.post(&format!("/subjects/{}?", encode(subject)), source).await
+        self.post(&format!("/subjects/{}?", encode(subject)), source)
+            .await
     }
 
     /// The registry's reasons against `source` as the next version of `subject`. Empty if it is compatible.
-    pub async fn check(&self, subject: &str, source: &SchemaSource) -> Result<Vec<String>, RegistryError> {
+    pub async fn check(
+        &self,
+        subject: &str,
+        source: &SchemaSource,
+    ) -> Result<Vec<String>, RegistryError> {
         #[derive(Deserialize)]
         struct Answer {
             is_compatible: bool,
             #[serde(default)]
             messages: Vec<String>,
         }
+
         match self
-            .post(&format!("/compatibility/subjects/{}/versions?verbose=true&", encode(subject)), source)
+            .post(
+                &format!(
+                    "/compatibility/subjects/{}/versions?verbose=true&",
+                    encode(subject)
+                ),
+                source,
+            )
             .await
         {
-            Ok(Answer { is_compatible: true, .. })
-            | Err(RegistryError::Refused { code: SUBJECT_NOT_FOUND, .. }) => Ok(Vec::new()),
+            Ok(Answer {
+                is_compatible: true,
+                ..
+            })
+            | Err(RegistryError::Refused {
+                code: SUBJECT_NOT_FOUND,
+                ..
+            }) => Ok(Vec::new()),
             Ok(Answer { messages, .. }) if messages.is_empty() => {
                 Ok(vec!["the registry gives no reason".into()])
             }
@@ -194,7 +249,9 @@ impl Registry {
         version: Option<Version>,
         permanent: bool,
     ) -> Result<Vec<i32>, RegistryError> {
-        let one = version.map(|version| format!("/versions/{version}")).unwrap_or_default();
+        let one = version
+            .map(|version| format!("/versions/{version}"))
+            .unwrap_or_default();
         let target = format!("/subjects/{}{one}?permanent={permanent}", encode(subject));
         match version {
             Some(_) => Ok(vec![self.send(Method::DELETE, &target, None).await?]),
@@ -204,7 +261,11 @@ impl Registry {
 
     /// The schema that has this id or GUID.
     pub async fn source(&self, id: SchemaId) -> Result<SchemaSource, RegistryError> {
-        let kind = if matches!(id, SchemaId::Id(_)) { "ids" } else { "guids" };
+        let kind = if matches!(id, SchemaId::Id(_)) {
+            "ids"
+        } else {
+            "guids"
+        };
         self.get(&format!("/schemas/{kind}/{id}")).await
     }
 
@@ -215,46 +276,85 @@ impl Registry {
             context: String,
             id: i32,
         }
+
         let places = match id {
-            SchemaId::Id(id) => vec![Place { context: ".".to_owned(), id }],
+            SchemaId::Id(id) => vec![Place {
+                context: ".".to_owned(),
+                id,
+            }],
             guid => self.get(&format!("/schemas/guids/{guid}/ids")).await?,
         };
+
         let mut subjects = Vec::new();
         for Place { context, id } in places {
             let scope = encode(&format!(":{context}:"));
             let target = format!("/schemas/ids/{id}/subjects?deleted=true&subject={scope}");
             subjects.extend(self.get::<Vec<String>>(&target).await?);
         }
+
         Ok(subjects)
     }
 
     /// The schema that has this id or GUID, parsed with its references and cached.
     pub async fn schema(&self, id: SchemaId) -> Result<Schema, RegistryError> {
-        self.schemas.get_or(id, async { self.parse("", &self.source(id).await?).await }).await
+        self.schemas
+            .get_or(id, async { self.parse("", &self.source(id).await?).await })
+            .await
     }
 
     /// Fetches what `source` refers to, in the context of `subject`, and parses it.
-    pub async fn parse(&self, subject: &str, source: &SchemaSource) -> Result<Schema, RegistryError> {
-        let (mut dependencies, mut seen, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+    pub async fn parse(
+        &self,
+        subject: &str,
+        source: &SchemaSource,
+    ) -> Result<Schema, RegistryError> {
+        let mut dependencies = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut bytes = 0;
+
         // each entry waits for the references that it has left
-        let mut open = vec![(subject.to_owned(), source.references.clone().into_iter(), None)];
+        let mut open = vec![(
+            subject.to_owned(),
+            source.references.clone().into_iter(),
+            None,
+        )];
+
         while let Some((user, references, _)) = open.last_mut() {
-            let Some(Reference { name, subject, version }) =
-                references.find(|next| seen.insert(next.name.clone()))
+            let Some(Reference {
+                name,
+                subject,
+                version,
+            }) = references.find(|next| seen.insert(next.name.clone()))
             else {
                 dependencies.extend(open.pop().and_then(|(.., finished)| finished));
                 continue;
             };
+
             let subject = in_context_of(user, &subject);
-            let found: SchemaSource =
-                self.get(&format!("/subjects/{}/versions/{version}?deleted=true", encode(&subject))).await?;
+            let found: SchemaSource = self
+                .get(&format!(
+                    "/subjects/{}/versions/{version}?deleted=true",
+                    encode(&subject)
+                ))
+                .await?;
             bytes += found.text.len();
             if seen.len() > MAX_DEPENDENCIES || bytes > MAX_TOTAL_BYTES {
                 let limit = format!("{MAX_DEPENDENCIES} schemas or {MAX_TOTAL_BYTES} bytes");
-                return Err(RegistryError::Schema(format!("its references exceed the limit of {limit}")));
+                return Err(RegistryError::Schema(format!(
+                    "its references exceed the limit of {limit}"
+                )));
             }
-            open.push((subject, found.references.into_iter(), Some(Dependency { name, text: found.text })));
+
+            open.push((
+                subject,
+                found.references.into_iter(),
+                Some(Dependency {
+                    name,
+                    text: found.text,
+                }),
+            ));
         }
+
         Schema::parse(source.format, &source.text, &dependencies).map_err(RegistryError::schema)
     }
 
@@ -269,7 +369,12 @@ impl Registry {
         source: &SchemaSource,
     ) -> Result<T, RegistryError> {
         let body = serde_json::to_vec(source).map_err(RegistryError::schema)?;
-        self.retry(Method::POST, &format!("{target}normalize={}", self.normalize), Some(body.into())).await
+        self.retry(
+            Method::POST,
+            &format!("{target}normalize={}", self.normalize),
+            Some(body.into()),
+        )
+        .await
     }
 
     async fn retry<T: DeserializeOwned>(
@@ -285,6 +390,7 @@ impl Registry {
             }
             self.runtime.sleep(Duration::from_millis(pause)).await;
         }
+
         self.send(method, target, body).await
     }
 
@@ -299,23 +405,35 @@ impl Registry {
             error_code: i32,
             message: String,
         }
-        let response = self.http.send(method, target, body.map(|body| (MEDIA_TYPE, body))).await?;
+
+        let response = self
+            .http
+            .send(method, target, body.map(|body| (MEDIA_TYPE, body)))
+            .await?;
         if response.status().is_success() {
             return serde_json::from_slice(response.body())
                 .map_err(|error| RegistryError::Answer(error.to_string()));
         }
+
         let status = response.status().as_u16();
         let refusal = serde_json::from_slice(response.body()).unwrap_or_else(|_| Refusal {
             error_code: status.into(),
             message: format!("{} answers {}", self.http.url(), response.status()),
         });
-        Err(RegistryError::Refused { status, code: refusal.error_code, message: refusal.message })
+        Err(RegistryError::Refused {
+            status,
+            code: refusal.error_code,
+            message: refusal.message,
+        })
     }
 }
 
 /// A subject without `:.context:` is in the context of the subject that refers to it.
 fn in_context_of(user: &str, subject: &str) -> String {
-    match user.strip_prefix(":.").and_then(|rest| rest.split_once(':')) {
+    match user
+        .strip_prefix(":.")
+        .and_then(|rest| rest.split_once(':'))
+    {
         Some((context, _)) if !subject.starts_with(":.") => format!(":.{context}:{subject}"),
         _ => subject.to_owned(),
     }

@@ -20,13 +20,13 @@ enum Codec {
 impl Codec {
     fn new(schema: Schema) -> Result<Codec, RegistryError> {
         match schema.format() {
-            Format::Avro => {
-                Ok(Codec::Avro(Arc::new(AvroCodec::new(&schema).map_err(RegistryError::schema)?)))
-            }
+            Format::Avro => Ok(Codec::Avro(Arc::new(
+                AvroCodec::new(&schema).map_err(RegistryError::schema)?,
+            ))),
             Format::Json => Ok(Codec::Json(schema)),
-            Format::Protobuf => {
-                Err(RegistryError::schema("serde types need Avro or JSON Schema, not Protobuf"))
-            }
+            Format::Protobuf => Err(RegistryError::schema(
+                "serde types need Avro or JSON Schema, not Protobuf",
+            )),
         }
     }
 }
@@ -48,7 +48,10 @@ impl Serializer {
         source: &SchemaSource,
     ) -> Result<Serializer, RegistryError> {
         let codec = Codec::new(registry.parse(subject, source).await?)?;
-        Ok(Serializer { id: registry.register(subject, source).await?, codec })
+        Ok(Serializer {
+            id: registry.register(subject, source).await?,
+            codec,
+        })
     }
 
     /// Uses a version that is already registered; [`Registry::look_up`] finds that of a given schema.
@@ -58,7 +61,10 @@ impl Serializer {
         version: Version,
     ) -> Result<Serializer, RegistryError> {
         let found = registry.version(subject, version).await?;
-        Ok(Serializer { id: found.id, codec: Codec::new(registry.parse(subject, &found.source).await?)? })
+        Ok(Serializer {
+            id: found.id,
+            codec: Codec::new(registry.parse(subject, &found.source).await?)?,
+        })
     }
 
     /// The id that it writes.
@@ -94,12 +100,19 @@ pub struct Deserializer {
 impl Deserializer {
     /// Reads each record as it was written. Fields that some versions lack need `Option` or `#[serde(default)]`.
     pub fn new(registry: &Registry) -> Deserializer {
-        Deserializer { registry: registry.clone(), writers: Cache::new(&registry.runtime), reader: None }
+        Deserializer {
+            registry: registry.clone(),
+            writers: Cache::new(&registry.runtime),
+            reader: None,
+        }
     }
 
     /// Reads each record with the schema `reader`: Avro is converted to it, and JSON is checked against it.
     pub fn with_reader(registry: &Registry, reader: Schema) -> Result<Deserializer, RegistryError> {
-        Ok(Deserializer { reader: Some(Codec::new(reader)?), ..Deserializer::new(registry) })
+        Ok(Deserializer {
+            reader: Some(Codec::new(reader)?),
+            ..Deserializer::new(registry)
+        })
     }
 
     /// Reads a key or value that starts with its schema id.
@@ -115,18 +128,28 @@ impl Deserializer {
         headers: &[Header],
     ) -> Result<T, RegistryError> {
         let (id, payload) = part.split(data, headers).ok_or(RegistryError::NoSchemaId)?;
-        let writer = self.writers.get_or(id, async { Codec::new(self.registry.schema(id).await?) }).await?;
+        let writer = self
+            .writers
+            .get_or(id, async { Codec::new(self.registry.schema(id).await?) })
+            .await?;
+
         match (writer, &self.reader) {
-            (Codec::Avro(writer), None) => writer.decode(&payload, None).map_err(RegistryError::data),
-            (Codec::Avro(writer), Some(Codec::Avro(reader))) => {
-                writer.decode(&payload, Some(reader)).map_err(RegistryError::data)
+            (Codec::Avro(writer), None) => {
+                writer.decode(&payload, None).map_err(RegistryError::data)
             }
+            (Codec::Avro(writer), Some(Codec::Avro(reader))) => writer
+                .decode(&payload, Some(reader))
+                .map_err(RegistryError::data),
             (Codec::Json(_), None) => serde_json::from_slice(&payload).map_err(RegistryError::data),
             (Codec::Json(_), Some(Codec::Json(reader))) => {
-                reader.check_json(&String::from_utf8_lossy(&payload)).map_err(RegistryError::data)?;
+                reader
+                    .check_json(&String::from_utf8_lossy(&payload))
+                    .map_err(RegistryError::data)?;
                 serde_json::from_slice(&payload).map_err(RegistryError::data)
             }
-            _ => Err(RegistryError::Data(format!("schema {id} has another schema type than the reader's"))),
+            _ => Err(RegistryError::Data(format!(
+                "schema {id} has another schema type than the reader's"
+            ))),
         }
     }
 }

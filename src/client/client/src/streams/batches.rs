@@ -31,15 +31,26 @@ pub struct FetchedBatches {
 impl Client {
     /// The leaders of those of `partitions` that have one according to the current metadata. The flag says
     /// whether [`Client::refresh_metadata`] is due for them.
-    pub async fn leaders(&self, partitions: &[TopicPartition]) -> (BTreeMap<TopicPartition, NodeId>, bool) {
+    pub async fn leaders(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> (BTreeMap<TopicPartition, NodeId>, bool) {
         let (leaders, ask) = self.known_leaders(partitions).await;
-        (leaders.into_iter().map(|(at, leader)| (at, leader.node)).collect(), !ask.is_empty())
+        (
+            leaders
+                .into_iter()
+                .map(|(at, leader)| (at, leader.node))
+                .collect(),
+            !ask.is_empty(),
+        )
     }
 
     /// Asks a broker once for the metadata of `partitions`.
     pub async fn refresh_metadata(&self, partitions: &[TopicPartition]) -> Result<(), ClientError> {
         let topics: BTreeSet<_> = partitions.iter().map(|at| at.topic.clone()).collect();
-        self.ask_metadata(Some(&Vec::from_iter(topics)), false).await.map(drop)
+        self.ask_metadata(Some(&Vec::from_iter(topics)), false)
+            .await
+            .map(drop)
     }
 
     /// Sends one fetch to broker `node`, for each partition from its offset on. `options.max_bytes` holds for
@@ -53,11 +64,14 @@ impl Client {
     ) -> Result<PerPartition<FetchedBatches>, ClientError> {
         let fetched = self.fetch_batches_once(node, wanted, options).await;
         for (at, _) in wanted {
-            let error = fetched.as_ref().map_or_else(Some, |all| all.get(at)?.as_ref().err());
+            let error = fetched
+                .as_ref()
+                .map_or_else(Some, |all| all.get(at)?.as_ref().err());
             if error.is_some_and(ClientError::is_stale_metadata) {
                 self.mark_stale(&at.topic).await;
             }
         }
+
         fetched
     }
 
@@ -70,37 +84,70 @@ impl Client {
         let connection = self.connection_for(node, Purpose::Fetch).await?;
         let mut news = SessionRequest::without_session(Vec::new());
         for (at, from) in wanted {
-            let Ok(leader) = self.known_leader(at).await else { continue };
-            let position = FetchPosition { from: *from, leader_epoch: leader.epoch };
+            let Ok(leader) = self.known_leader(at).await else {
+                continue;
+            };
+
+            let position = FetchPosition {
+                from: *from,
+                leader_epoch: leader.epoch,
+            };
             news.wanted.push(((leader.topic_id, at.clone()), position));
         }
+
         let by_name = news.wanted.iter().any(|((id, _), _)| id.is_zero());
-        let newest = if by_name { TOPIC_IDS_SINCE - 1 } else { i16::MAX };
+        let newest = if by_name {
+            TOPIC_IDS_SINCE - 1
+        } else {
+            i16::MAX
+        };
         let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
-        let max_bytes = options.max_bytes.saturating_mul(i32::try_from(wanted.len()).unwrap_or(i32::MAX));
-        let request = session_fetch::request(&news, &FetchLimits { max_bytes, ..options.into() });
+
+        let max_bytes = options
+            .max_bytes
+            .saturating_mul(i32::try_from(wanted.len()).unwrap_or(i32::MAX));
+        let request = session_fetch::request(
+            &news,
+            &FetchLimits {
+                max_bytes,
+                ..options.into()
+            },
+        );
         let reply = connection.call_at(version, &request).await?;
         if reply.error_code != ErrorCode::None.code() {
             return Err(ClientError::api("fetching partitions", reply.error_code));
         }
+
         let mut found = PerPartition::new();
         for topic in reply.responses {
-            let is_topic = |(id, at): &session_fetch::Key| match topic.topic_id.is_zero() {
-                true => *at.topic.as_str() == *topic.topic,
-                false => *id == topic.topic_id,
+            let is_topic = |(id, at): &session_fetch::Key| {
+                if topic.topic_id.is_zero() {
+                    *at.topic.as_str() == *topic.topic
+                } else {
+                    *id == topic.topic_id
+                }
             };
             let asked = news.wanted.iter().filter(|(key, _)| is_topic(key));
-            let asked: BTreeMap<_, _> =
-                asked.map(|((_, at), position)| (at.partition.get(), (at, position.from))).collect();
+            let asked: BTreeMap<_, _> = asked
+                .map(|((_, at), position)| (at.partition.get(), (at, position.from)))
+                .collect();
+
             for data in topic.partitions {
-                let Some(&(at, from)) = asked.get(&data.partition_index) else { continue };
+                let Some(&(at, from)) = asked.get(&data.partition_index) else {
+                    continue;
+                };
+
                 let read = match data.error_code {
                     0 => read(data, from, options.isolation, wanted.len() > 1),
-                    code => Err(ClientError::api(format!("fetching {at} from offset {from}"), code)),
+                    code => Err(ClientError::api(
+                        format!("fetching {at} from offset {from}"),
+                        code,
+                    )),
                 };
                 found.insert(at.clone(), read);
             }
         }
+
         Ok(found)
     }
 }
@@ -111,11 +158,19 @@ fn read(
     isolation: Isolation,
     copy: bool,
 ) -> Result<FetchedBatches, ClientError> {
-    let bytes = data.records.and_then(|records| records.into_bytes()).unwrap_or_default();
+    let bytes = data
+        .records
+        .and_then(|records| records.into_bytes())
+        .unwrap_or_default();
+
     let (aborted, end) = match isolation {
         Isolation::ReadUncommitted => (Vec::new(), data.high_watermark),
-        Isolation::ReadCommitted => (data.aborted_transactions.unwrap_or_default(), data.last_stable_offset),
+        Isolation::ReadCommitted => (
+            data.aborted_transactions.unwrap_or_default(),
+            data.last_stable_offset,
+        ),
     };
+
     let mut batches = Vec::new();
     let next_offset = visit_batches(bytes, from, aborted, &mut Vec::new(), |mut batch| {
         if copy {
@@ -124,5 +179,10 @@ fn read(
         batches.push(batch);
         Ok(())
     })?;
-    Ok(FetchedBatches { batches, next_offset, end_offset: Offset(end) })
+
+    Ok(FetchedBatches {
+        batches,
+        next_offset,
+        end_offset: Offset(end),
+    })
 }

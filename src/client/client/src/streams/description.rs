@@ -10,7 +10,9 @@ use milena_wire::messages::streams_group_describe_response::{self as described, 
 use super::{InternalTopic, StreamsTopology, Subtopology, TaskId, Tasks};
 use crate::groups::check;
 use crate::groups::description::{address, not_found, sorted, what};
-use crate::{Client, ClientError, GroupDescription, GroupMember, GroupState, GroupType, HostPort, PerGroup};
+use crate::{
+    Client, ClientError, GroupDescription, GroupMember, GroupState, GroupType, HostPort, PerGroup,
+};
 
 /// A streams group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,14 +49,23 @@ impl Client {
     ) -> Result<PerGroup<StreamsGroupDescription>, ClientError> {
         let answers = self.ask_coordinators(self.retry("describing groups"), groups, |batch| {
             Box::pin(async move {
-                let request = StreamsGroupDescribeRequest { group_ids: batch.ids(), ..Default::default() };
+                let request = StreamsGroupDescribeRequest {
+                    group_ids: batch.ids(),
+                    ..Default::default()
+                };
+
                 let reply = match batch.connection.call(&request).await {
                     // this broker has no groups of this type
                     Err(RpcError::Unsupported { .. }) => {
-                        return Ok(batch.groups.iter().map(|id| (id.clone(), Err(not_found(id)))).collect());
+                        return Ok(batch
+                            .groups
+                            .iter()
+                            .map(|id| (id.clone(), Err(not_found(id))))
+                            .collect());
                     }
                     reply => reply?,
                 };
+
                 Ok(reply
                     .groups
                     .iter()
@@ -63,16 +74,24 @@ impl Client {
             })
         });
         let mut all = answers.await?.by_group;
-        let parts = all.values().flatten().flat_map(|group| group.topology.values());
+        let parts = all
+            .values()
+            .flatten()
+            .flat_map(|group| group.topology.values());
+
         let topics: BTreeSet<TopicName> = parts.flat_map(inputs).collect();
         if !topics.is_empty() {
-            let (mut retry, names) = (self.retry("describing groups"), Vec::from_iter(topics.clone()));
+            let mut retry = self.retry("describing groups");
+            let names = Vec::from_iter(topics.clone());
             while let Err(error) = self.ask_metadata(Some(&names), false).await {
                 retry.after(error, None).await?;
             }
         }
+
         let (counts, _) = self.partition_counts(&topics).await;
-        all.values_mut().flatten().for_each(|group| group.add_partitions(&counts));
+        all.values_mut()
+            .flatten()
+            .for_each(|group| group.add_partitions(&counts));
         Ok(all)
     }
 }
@@ -82,12 +101,23 @@ impl StreamsGroupDescription {
     fn add_partitions(&mut self, counts: &BTreeMap<TopicName, i32>) {
         for member in &mut self.group.members {
             let mut read = BTreeSet::new();
-            for TaskId { subtopology, partition } in &self.members[&member.id].tasks.active {
+            for TaskId {
+                subtopology,
+                partition,
+            } in &self.members[&member.id].tasks.active
+            {
                 let topics = self.topology.get(subtopology).into_iter().flat_map(inputs);
-                let topics =
-                    topics.filter(|topic| counts.get(topic).is_some_and(|count| partition.get() < *count));
-                read.extend(topics.map(|topic| TopicPartition { topic, partition: *partition }));
+                let topics = topics.filter(|topic| {
+                    counts
+                        .get(topic)
+                        .is_some_and(|count| partition.get() < *count)
+                });
+                read.extend(topics.map(|topic| TopicPartition {
+                    topic,
+                    partition: *partition,
+                }));
             }
+
             member.assignment = Some(Vec::from_iter(read));
         }
     }
@@ -101,12 +131,21 @@ fn inputs(part: &Subtopology) -> Vec<TopicName> {
         .collect()
 }
 
-fn read(group: &DescribedGroup, coordinator: NodeId) -> Result<StreamsGroupDescription, ClientError> {
+fn read(
+    group: &DescribedGroup,
+    coordinator: NodeId,
+) -> Result<StreamsGroupDescription, ClientError> {
     if group.error_code == ErrorCode::UnsupportedVersion.code() {
         // the cluster has switched streams groups off
         return Err(not_found(&group.group_id));
     }
-    check(|| what(&group.group_id), group.error_code, group.error_message.as_ref())?;
+
+    check(
+        || what(&group.group_id),
+        group.error_code,
+        group.error_message.as_ref(),
+    )?;
+
     let common = |member: &described::Member| GroupMember {
         id: member.member_id.to_string(),
         instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
@@ -115,32 +154,49 @@ fn read(group: &DescribedGroup, coordinator: NodeId) -> Result<StreamsGroupDescr
         epoch: Some(member.member_epoch),
         assignment: None,
     };
+
     let tasks = |of: &described::Assignment| {
         let lists = [&of.active_tasks[..], &of.standby_tasks, &of.warmup_tasks];
         Tasks::from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions))
     };
+
     let special = |member: &described::Member| StreamsGroupMember {
         process: member.process_id.to_string(),
-        endpoint: member
-            .user_endpoint
-            .as_ref()
-            .map(|at| HostPort { host: at.host.to_string(), port: at.port }),
+        endpoint: member.user_endpoint.as_ref().map(|at| HostPort {
+            host: at.host.to_string(),
+            port: at.port,
+        }),
         tasks: tasks(&member.assignment),
         target: tasks(&member.target_assignment),
     };
-    let parts = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+
+    let parts = group
+        .topology
+        .iter()
+        .flat_map(|topology| topology.subtopologies.iter().flatten());
+
     Ok(StreamsGroupDescription {
         group: GroupDescription {
             group_type: GroupType::Streams,
             protocol_type: "streams".to_owned(),
             state: GroupState::from_wire(&group.group_state),
-            assignor: group.assignor_name.as_deref().unwrap_or_default().to_owned(),
+            assignor: group
+                .assignor_name
+                .as_deref()
+                .unwrap_or_default()
+                .to_owned(),
             epoch: Some(group.group_epoch),
             coordinator,
             members: sorted(group.members.iter().map(common)),
         },
-        topology: parts.map(|part| (part.subtopology_id.to_string(), subtopology(part))).collect(),
-        members: group.members.iter().map(|member| (member.member_id.to_string(), special(member))).collect(),
+        topology: parts
+            .map(|part| (part.subtopology_id.to_string(), subtopology(part)))
+            .collect(),
+        members: group
+            .members
+            .iter()
+            .map(|member| (member.member_id.to_string(), special(member)))
+            .collect(),
     })
 }
 
@@ -157,10 +213,15 @@ fn subtopology(part: &described::Subtopology) -> Subtopology {
         };
         (topic.name.to_string(), internal)
     };
+
     Subtopology {
         sources: part.source_topics.iter().map(ToString::to_string).collect(),
         repartition_sources: part.repartition_source_topics.iter().map(topic).collect(),
-        repartition_sinks: part.repartition_sink_topics.iter().map(ToString::to_string).collect(),
+        repartition_sinks: part
+            .repartition_sink_topics
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
         changelogs: part.state_changelog_topics.iter().map(topic).collect(),
         copartitioned: Vec::new(),
     }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_heartbeat_request::{
-    self as request, CopartitionGroup, Endpoint, KeyValue, StreamsGroupHeartbeatRequest, TaskIds, TopicInfo,
+    self as request, CopartitionGroup, Endpoint, KeyValue, StreamsGroupHeartbeatRequest, TaskIds,
+    TopicInfo,
 };
 use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 
@@ -43,8 +44,9 @@ pub struct StreamsMemberConfig {
 impl StreamsMemberConfig {
     /// Kafka's defaults for all other settings.
     pub fn new(group: &str, process: &str, topology: StreamsTopology) -> StreamsMemberConfig {
-        let (group, process, rebalance_timeout) =
-            (group.to_owned(), process.to_owned(), Duration::from_secs(300));
+        let group = group.to_owned();
+        let process = process.to_owned();
+        let rebalance_timeout = Duration::from_secs(300);
         StreamsMemberConfig {
             group,
             process,
@@ -150,25 +152,42 @@ impl StreamsMember {
     /// If [`group_metadata`](StreamsMember::group_metadata) is `None` after an error, the group has removed this
     /// member. Stop all tasks without committing them; the next heartbeat joins again.
     pub async fn heartbeat(&mut self, running: &Tasks) -> Result<StreamsAssignment, ClientError> {
-        let request = if self.epoch == JOIN { self.join_request() } else { self.report(running) };
+        let request = if self.epoch == JOIN {
+            self.join_request()
+        } else {
+            self.report(running)
+        };
+
         let answer = self.send(request).await;
         if answer.as_ref().is_err_and(is_removed) {
-            (self.epoch, self.last) = (JOIN, StreamsAssignment::default());
+            self.epoch = JOIN;
+            self.last = StreamsAssignment::default();
         }
+
         let answer = answer?;
-        (self.epoch, self.endpoints_epoch) = (answer.member_epoch, answer.endpoint_information_epoch);
-        if let (Some(active), Some(standby), Some(warmup)) =
-            (answer.active_tasks, answer.standby_tasks, answer.warmup_tasks)
-        {
+        self.epoch = answer.member_epoch;
+        self.endpoints_epoch = answer.endpoint_information_epoch;
+
+        if let (Some(active), Some(standby), Some(warmup)) = (
+            answer.active_tasks,
+            answer.standby_tasks,
+            answer.warmup_tasks,
+        ) {
             let lists = [&active[..], &standby, &warmup];
-            self.last.tasks = Tasks::from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
+            self.last.tasks =
+                Tasks::from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
         }
+
         if let Some(all) = answer.status {
-            let all = all
-                .iter()
-                .map(|one| (StreamsStatus::from_wire(one.status_code), one.status_detail.to_string()));
+            let all = all.iter().map(|one| {
+                (
+                    StreamsStatus::from_wire(one.status_code),
+                    one.status_detail.to_string(),
+                )
+            });
             self.last.statuses = all.collect();
         }
+
         self.last.heartbeat_interval =
             Duration::from_millis(answer.heartbeat_interval_ms.unsigned_abs().into());
         Ok(self.last.clone())
@@ -177,8 +196,14 @@ impl StreamsMember {
     /// Commits the offsets of active tasks: in each partition, that of the next record to process. Fails with
     /// `UNKNOWN_MEMBER_ID` or `STALE_MEMBER_EPOCH` if the tasks have gone to other members.
     pub async fn commit(&self, offsets: &CommittedOffsets) -> Result<(), ClientError> {
-        let refused = self.client.commit_as(&self.config.group, (&self.id, self.epoch), offsets).await?;
-        refused.into_iter().next().map_or(Ok(()), |(_, error)| Err(error))
+        let refused = self
+            .client
+            .commit_as(&self.config.group, (&self.id, self.epoch), offsets)
+            .await?;
+        refused
+            .into_iter()
+            .next()
+            .map_or(Ok(()), |(_, error)| Err(error))
     }
 
     /// The membership, with which a transaction commits the offsets of tasks. `None` while this is no member.
@@ -198,8 +223,18 @@ impl StreamsMember {
 
     /// Leaves the group. The tasks of a static member wait for it until its session ends.
     pub async fn leave(self) -> Result<(), ClientError> {
-        let member_epoch = if self.config.instance.is_some() { LEAVE_STATIC } else { LEAVE };
-        match self.send(StreamsGroupHeartbeatRequest { member_epoch, ..self.report(&Tasks::default()) }).await
+        let member_epoch = if self.config.instance.is_some() {
+            LEAVE_STATIC
+        } else {
+            LEAVE
+        };
+
+        match self
+            .send(StreamsGroupHeartbeatRequest {
+                member_epoch,
+                ..self.report(&Tasks::default())
+            })
+            .await
         {
             Err(error) if !is_removed(&error) => Err(error),
             _ => Ok(()),
@@ -211,13 +246,21 @@ impl StreamsMember {
         request: StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsGroupHeartbeatResponse, ClientError> {
         let what = format!("sending a heartbeat to group {:?}", self.config.group);
-        let answer = self.client.ask_coordinator(&self.config.group, &what, |connection| {
-            let (request, what) = (request.clone(), what.clone());
-            Box::pin(async move {
-                let reply = connection.call(&request).await?;
-                check(|| what.clone(), reply.error_code, reply.error_message.as_ref()).map(|()| reply)
-            })
-        });
+        let answer = self
+            .client
+            .ask_coordinator(&self.config.group, &what, |connection| {
+                let request = request.clone();
+                let what = what.clone();
+                Box::pin(async move {
+                    let reply = connection.call(&request).await?;
+                    check(
+                        || what.clone(),
+                        reply.error_code,
+                        reply.error_message.as_ref(),
+                    )
+                    .map(|()| reply)
+                })
+            });
         answer.await
     }
 
@@ -230,8 +273,13 @@ impl StreamsMember {
                 partitions: tasks.iter().map(|task| task.partition.get()).collect(),
                 ..Default::default()
             };
-            Some(all.chunk_by(|one, next| one.subtopology == next.subtopology).map(ids).collect())
+            Some(
+                all.chunk_by(|one, next| one.subtopology == next.subtopology)
+                    .map(ids)
+                    .collect(),
+            )
         };
+
         StreamsGroupHeartbeatRequest {
             group_id: Str::copy_from(&self.config.group),
             member_id: Str::copy_from(&self.id),
@@ -247,14 +295,32 @@ impl StreamsMember {
     }
 
     fn join_request(&self) -> StreamsGroupHeartbeatRequest {
-        let subtopologies = self.config.topology.iter().map(|(id, part)| subtopology(id, part)).collect();
-        let endpoint =
-            |at: &HostPort| Endpoint { host: Str::copy_from(&at.host), port: at.port, ..Default::default() };
+        let subtopologies = self
+            .config
+            .topology
+            .iter()
+            .map(|(id, part)| subtopology(id, part))
+            .collect();
+        let endpoint = |at: &HostPort| Endpoint {
+            host: Str::copy_from(&at.host),
+            port: at.port,
+            ..Default::default()
+        };
+
         StreamsGroupHeartbeatRequest {
-            rack_id: self.client.config.rack.as_deref().filter(|rack| !rack.is_empty()).map(Str::copy_from),
+            rack_id: self
+                .client
+                .config
+                .rack
+                .as_deref()
+                .filter(|rack| !rack.is_empty())
+                .map(Str::copy_from),
             rebalance_timeout_ms: i32::try_from(self.config.rebalance_timeout.as_millis())
                 .unwrap_or(i32::MAX),
-            topology: Some(request::Topology { subtopologies, ..Default::default() }),
+            topology: Some(request::Topology {
+                subtopologies,
+                ..Default::default()
+            }),
             process_id: Some(Str::copy_from(&self.config.process)),
             user_endpoint: self.config.endpoint.as_ref().map(endpoint),
             client_tags: Some(Vec::new()),
@@ -266,7 +332,10 @@ impl StreamsMember {
 /// Whether `error` says that the sender is not a member.
 fn is_removed(error: &ClientError) -> bool {
     use ErrorCode::{FencedInstanceId, FencedMemberEpoch, GroupIdNotFound, UnknownMemberId};
-    matches!(error.code(), Some(UnknownMemberId | FencedMemberEpoch | FencedInstanceId | GroupIdNotFound))
+    matches!(
+        error.code(),
+        Some(UnknownMemberId | FencedMemberEpoch | FencedInstanceId | GroupIdNotFound)
+    )
 }
 
 fn subtopology(id: &str, part: &Subtopology) -> request::Subtopology {
@@ -276,6 +345,7 @@ fn subtopology(id: &str, part: &Subtopology) -> request::Subtopology {
         value: text(value),
         ..Default::default()
     };
+
     let topic = |(name, topic): (&String, &InternalTopic)| TopicInfo {
         name: text(name),
         partitions: topic.partitions.unwrap_or(0),
@@ -283,10 +353,14 @@ fn subtopology(id: &str, part: &Subtopology) -> request::Subtopology {
         topic_configs: topic.configs.iter().map(config).collect(),
         ..Default::default()
     };
+
     let group = |joined: &BTreeSet<String>| {
         let index = |(index, name): (i16, &String)| joined.contains(name).then_some(index);
         CopartitionGroup {
-            source_topics: (0..=i16::MAX).zip(&part.sources).filter_map(index).collect(),
+            source_topics: (0..=i16::MAX)
+                .zip(&part.sources)
+                .filter_map(index)
+                .collect(),
             repartition_source_topics: (0..=i16::MAX)
                 .zip(part.repartition_sources.keys())
                 .filter_map(index)
@@ -294,6 +368,7 @@ fn subtopology(id: &str, part: &Subtopology) -> request::Subtopology {
             ..Default::default()
         }
     };
+
     request::Subtopology {
         subtopology_id: Str::copy_from(id),
         source_topics: part.sources.iter().map(text).collect(),

@@ -35,12 +35,25 @@ impl Client {
         member: &GroupMetadata,
         offsets: &CommittedOffsets,
     ) -> Result<(), ClientError> {
-        let refused = self.commit_as(&member.group, (&member.member_id, member.generation), offsets).await?;
-        refused.into_iter().next().map_or(Ok(()), |(_, error)| Err(error))
+        let refused = self
+            .commit_as(
+                &member.group,
+                (&member.member_id, member.generation),
+                offsets,
+            )
+            .await?;
+
+        refused
+            .into_iter()
+            .next()
+            .map_or(Ok(()), |(_, error)| Err(error))
     }
 
     /// Deletes the records of each partition below its offset (KIP-107). Stops at the first error.
-    pub async fn delete_records(&self, below: &BTreeMap<TopicPartition, Offset>) -> Result<(), ClientError> {
+    pub async fn delete_records(
+        &self,
+        below: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<(), ClientError> {
         for (at, offset) in below {
             let mut retry = self.retry(format!("deleting records of {at}"));
             while let Err(error) = self.delete_records_once(at, *offset).await {
@@ -50,17 +63,38 @@ impl Client {
         Ok(())
     }
 
-    async fn delete_records_once(&self, at: &TopicPartition, below: Offset) -> Result<(), ClientError> {
-        let (partition_index, offset) = (at.partition.get(), below.get());
-        let partitions = vec![DeleteRecordsPartition { partition_index, offset, ..Default::default() }];
+    async fn delete_records_once(
+        &self,
+        at: &TopicPartition,
+        below: Offset,
+    ) -> Result<(), ClientError> {
+        let partition_index = at.partition.get();
+        let offset = below.get();
+        let partitions = vec![DeleteRecordsPartition {
+            partition_index,
+            offset,
+            ..Default::default()
+        }];
+
         let request = DeleteRecordsRequest {
-            topics: vec![DeleteRecordsTopic { name: Str::from(&at.topic), partitions, ..Default::default() }],
+            topics: vec![DeleteRecordsTopic {
+                name: Str::from(&at.topic),
+                partitions,
+                ..Default::default()
+            }],
             timeout_ms: i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
             ..Default::default()
         };
         let reply = self.leader(at).await?.1.call(&request).await?;
         let what = format!("deleting records of {at}");
-        match reply.topics.iter().flat_map(|topic| &topic.partitions).next().map(|one| one.error_code) {
+
+        match reply
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .next()
+            .map(|one| one.error_code)
+        {
             Some(0) => Ok(()),
             Some(code) => Err(ClientError::api(what, code)),
             None => Err(ClientError::Incomplete(what)),

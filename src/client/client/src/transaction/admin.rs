@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use milena_runtime::BoxFuture;
-use milena_types::{NodeId, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicName, TopicPartition};
+use milena_types::{
+    NodeId, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicName, TopicPartition,
+};
 use milena_wire::Str;
 use milena_wire::messages::describe_transactions_request::DescribeTransactionsRequest;
 use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
@@ -93,7 +95,11 @@ impl Client {
         filter: &TransactionFilter,
     ) -> Result<Vec<TransactionListing>, ClientError> {
         let request = ListTransactionsRequest {
-            state_filters: filter.states.iter().map(|state| Str::from(state.name())).collect(),
+            state_filters: filter
+                .states
+                .iter()
+                .map(|state| Str::from(state.name()))
+                .collect(),
             producer_id_filters: filter.producer_ids.iter().map(|id| id.get()).collect(),
             duration_filter: filter
                 .older_than
@@ -101,6 +107,7 @@ impl Client {
             transactional_id_pattern: filter.pattern.as_deref().map(Str::copy_from),
             ..Default::default()
         };
+
         let mut retry = self.retry("listing transactions");
         loop {
             match self.list_transactions_once(&request).await {
@@ -118,25 +125,51 @@ impl Client {
         let ask = |node: NodeId| -> BoxFuture<'_, Result<_, ClientError>> {
             Box::pin(async move { Ok((node, self.connection(node).await?.call(request).await?)) })
         };
-        let asked: Vec<_> = reply.brokers.iter().map(|broker| ask(NodeId(broker.node_id))).collect();
+        let asked: Vec<_> = reply
+            .brokers
+            .iter()
+            .map(|broker| ask(NodeId(broker.node_id)))
+            .collect();
+
         // an id that moves in the meantime may be listed twice
         let mut listed = BTreeMap::new();
         for answer in join_all(asked).await {
             let (coordinator, answer) = answer?;
-            check(|| format!("listing the transactions of broker {coordinator}"), answer.error_code, None)?;
+            check(
+                || format!("listing the transactions of broker {coordinator}"),
+                answer.error_code,
+                None,
+            )?;
+
             for one in answer.transaction_states {
-                let (id, producer_id) = (one.transactional_id.to_string(), ProducerId(one.producer_id));
+                let id = one.transactional_id.to_string();
+                let producer_id = ProducerId(one.producer_id);
                 let state = TransactionState::from_wire(&one.transaction_state);
-                listed.insert(id.clone(), TransactionListing { id, state, producer_id, coordinator });
+                listed.insert(
+                    id.clone(),
+                    TransactionListing {
+                        id,
+                        state,
+                        producer_id,
+                        coordinator,
+                    },
+                );
             }
         }
+
         Ok(listed.into_values().collect())
     }
 
     /// Describes a transactional id. Fails with `TRANSACTIONAL_ID_NOT_FOUND` if it is unknown or has expired.
-    pub async fn describe_transaction(&self, id: &str) -> Result<TransactionDescription, ClientError> {
-        let request =
-            DescribeTransactionsRequest { transactional_ids: vec![Str::copy_from(id)], ..Default::default() };
+    pub async fn describe_transaction(
+        &self,
+        id: &str,
+    ) -> Result<TransactionDescription, ClientError> {
+        let request = DescribeTransactionsRequest {
+            transactional_ids: vec![Str::copy_from(id)],
+            ..Default::default()
+        };
+
         let mut link = Link::new(self, id);
         let reply = link.call("describing the transaction", i16::MAX, &request, |reply| {
             Some(reply.transaction_states.first()?.error_code)
@@ -144,17 +177,28 @@ impl Client {
         let found = reply.await?.transaction_states.swap_remove(0);
         let mut partitions = BTreeSet::new();
         for of in &found.topics {
-            let Ok(topic) = TopicName::new(&of.topic) else { continue };
-            let at = |index: &i32| TopicPartition { topic: topic.clone(), partition: PartitionIndex(*index) };
+            let Ok(topic) = TopicName::new(&of.topic) else {
+                continue;
+            };
+
+            let at = |index: &i32| TopicPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(*index),
+            };
             partitions.extend(of.partitions.iter().map(at));
         }
+
         Ok(TransactionDescription {
             id: id.to_owned(),
             state: TransactionState::from_wire(&found.transaction_state),
             producer_id: ProducerId(found.producer_id),
             producer_epoch: ProducerEpoch(found.producer_epoch),
-            coordinator: link.coordinator.map_or(NodeId::NONE, |coordinator| coordinator.node),
-            timeout: Duration::from_millis(u64::try_from(found.transaction_timeout_ms).unwrap_or_default()),
+            coordinator: link
+                .coordinator
+                .map_or(NodeId::NONE, |coordinator| coordinator.node),
+            timeout: Duration::from_millis(
+                u64::try_from(found.transaction_timeout_ms).unwrap_or_default(),
+            ),
             started: (found.transaction_start_time_ms >= 0)
                 .then_some(Timestamp(found.transaction_start_time_ms)),
             partitions,
@@ -165,6 +209,9 @@ impl Client {
     /// that is complete. An unknown id is created.
     pub async fn fence_producer(&self, id: &str) -> Result<(), ClientError> {
         // no transaction uses this timeout, and every broker accepts it
-        Link::new(self, id).next_epoch((ProducerId::NONE, ProducerEpoch::NONE), 1).await.map(drop)
+        Link::new(self, id)
+            .next_epoch((ProducerId::NONE, ProducerEpoch::NONE), 1)
+            .await
+            .map(drop)
     }
 }

@@ -36,12 +36,19 @@ impl TransactionConfig {
         if self.id.is_empty() || i16::try_from(self.id.len()).is_err() {
             return invalid("`id` (transactional.id) must have 1 to 32767 bytes");
         }
-        let ProducerConfig { idempotent, acks, max_in_flight, .. } = self.producer;
+
+        let ProducerConfig {
+            idempotent,
+            acks,
+            max_in_flight,
+            ..
+        } = self.producer;
         if !idempotent || acks != Acks::All || !(1..=5).contains(&max_in_flight) {
             return invalid(
                 "transactions need an idempotent producer with acks=all and 1 to 5 requests in flight",
             );
         }
+
         Ok(())
     }
 }

@@ -18,7 +18,9 @@ pub enum TransactionError {
     #[error(transparent)]
     Consumer(#[from] ConsumerError),
     /// The consumer's group has changed, so another member may process the same records.
-    #[error("the transaction cannot be committed, because the group of its consumer has rebalanced")]
+    #[error(
+        "the transaction cannot be committed, because the group of its consumer has rebalanced"
+    )]
     Rebalanced,
     /// A call that sends a record or offsets was dropped before it returned.
     #[error("the transaction cannot be committed, because sending a part of it was cancelled")]
@@ -44,9 +46,12 @@ impl TransactionError {
     /// whose transaction timed out and to a fenced one; the next `begin` finds out which it is.
     pub fn is_retriable(&self) -> bool {
         use TransactionError as Error;
+
         match self {
             Error::Client(ClientError::TimedOut { .. }) => true,
-            Error::Client(error) => error.is_retriable() || error.code().is_some_and(needs_new_epoch),
+            Error::Client(error) => {
+                error.is_retriable() || error.code().is_some_and(needs_new_epoch)
+            }
             Error::Produce(ProduceError::Refused { code, .. }) => {
                 code.is_retriable() || needs_new_epoch(*code)
             }

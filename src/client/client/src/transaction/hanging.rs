@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use milena_types::internal_topics::TRANSACTION_STATE;
 use milena_types::{
-    ErrorCode, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicName,
-    TopicPartition,
+    ErrorCode, NodeId, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp,
+    TopicName, TopicPartition,
 };
 use milena_wire::Str;
 use milena_wire::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
@@ -81,32 +81,51 @@ impl Client {
         let mut topics: Vec<TopicName> = partitions.iter().map(|at| at.topic.clone()).collect();
         topics.dedup();
         self.ask_metadata(Some(&topics), false).await?;
+
         let mut by_node: BTreeMap<NodeId, Vec<TopicRequest>> = BTreeMap::new();
         for at in partitions {
-            let topics = by_node.entry(self.known_leader(at).await?.node).or_default();
-            let (name, index) = (Str::from(&at.topic), at.partition.get());
+            let topics = by_node
+                .entry(self.known_leader(at).await?.node)
+                .or_default();
+            let name = Str::from(&at.topic);
+            let index = at.partition.get();
+
             match topics.last_mut().filter(|last| last.name == name) {
                 Some(last) => last.partition_indexes.push(index),
-                None => {
-                    topics.push(TopicRequest { name, partition_indexes: vec![index], ..Default::default() })
-                }
+                None => topics.push(TopicRequest {
+                    name,
+                    partition_indexes: vec![index],
+                    ..Default::default()
+                }),
             }
         }
+
         let what = |at: &TopicPartition| format!("describing the producers of {at}");
         for (node, topics) in by_node {
-            let request = DescribeProducersRequest { topics, ..Default::default() };
+            let request = DescribeProducersRequest {
+                topics,
+                ..Default::default()
+            };
+
             for of in self.connection(node).await?.call(&request).await?.topics {
-                let Ok(topic) = TopicName::new(&of.name) else { continue };
+                let Ok(topic) = TopicName::new(&of.name) else {
+                    continue;
+                };
+
                 for one in of.partitions {
                     let at = TopicPartition {
                         topic: topic.clone(),
                         partition: PartitionIndex(one.partition_index),
                     };
                     check(|| what(&at), one.error_code, one.error_message.as_ref())?;
-                    found.insert(at, one.active_producers.iter().map(producer_state).collect());
+                    found.insert(
+                        at,
+                        one.active_producers.iter().map(producer_state).collect(),
+                    );
                 }
             }
         }
+
         let missing = partitions.iter().find(|at| !found.contains_key(at));
         missing.map_or(Ok(()), |at| Err(ClientError::Incomplete(what(at))))
     }
@@ -124,22 +143,32 @@ impl Client {
         };
         let mut suspects = open_transactions(self.describe_producers(partitions).await?);
         suspects.retain(|open| age(open.producer.last_timestamp) >= older_than);
+
         // twice, because a list lacks the ids of a coordinator that moves at that moment
         for _ in 0..2 {
             if suspects.is_empty() {
                 break;
             }
-            let coordinated =
-                self.coordinated(suspects.iter().map(|open| open.producer.id).collect()).await?;
+
+            let coordinated = self
+                .coordinated(suspects.iter().map(|open| open.producer.id).collect())
+                .await?;
             suspects.retain(|open| {
-                !coordinated.get(&open.producer.id).is_some_and(|all| all.contains(&open.partition))
+                !coordinated
+                    .get(&open.producer.id)
+                    .is_some_and(|all| all.contains(&open.partition))
             });
+
             // the coordinator does not know a transaction either that has ended in the meantime
             let partitions = suspects.iter().map(|open| open.partition.clone()).collect();
             let still = open_transactions(self.describe_producers(&partitions).await?);
-            let still: BTreeSet<_> = still.into_iter().map(|open| (open.partition, open.start)).collect();
+            let still: BTreeSet<_> = still
+                .into_iter()
+                .map(|open| (open.partition, open.start))
+                .collect();
             suspects.retain(|open| still.contains(&(open.partition.clone(), open.start)));
         }
+
         Ok(suspects)
     }
 
@@ -148,8 +177,11 @@ impl Client {
         &self,
         producers: BTreeSet<ProducerId>,
     ) -> Result<BTreeMap<ProducerId, BTreeSet<TopicPartition>>, ClientError> {
-        let filter =
-            TransactionFilter { producer_ids: producers.into_iter().collect(), ..Default::default() };
+        let filter = TransactionFilter {
+            producer_ids: producers.into_iter().collect(),
+            ..Default::default()
+        };
+
         let mut found = BTreeMap::new();
         for listed in self.list_transactions(&filter).await? {
             match self.describe_transaction(&listed.id).await {
@@ -158,40 +190,80 @@ impl Client {
                 Err(error) => return Err(error),
             }
         }
+
         let topic = [TopicName::new(TRANSACTION_STATE).expect("the name is valid")];
         let (reply, _) = self.ask_metadata(Some(&topic), false).await?;
-        match reply.topics.iter().flat_map(|topic| &topic.partitions).find(|one| one.leader_id < 0) {
+        match reply
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .find(|one| one.leader_id < 0)
+        {
             None => Ok(found),
             Some(one) => {
-                let what = format!("listing the transactions in {TRANSACTION_STATE}-{}", one.partition_index);
-                Err(ClientError::api(what, ErrorCode::CoordinatorNotAvailable.code()))
+                let what = format!(
+                    "listing the transactions in {TRANSACTION_STATE}-{}",
+                    one.partition_index
+                );
+                Err(ClientError::api(
+                    what,
+                    ErrorCode::CoordinatorNotAvailable.code(),
+                ))
             }
         }
     }
 
     /// Aborts a hanging transaction by writing a marker to its partition. To abort any other transaction, use
     /// [`Client::fence_producer`].
-    pub async fn abort_hanging_transaction(&self, hanging: &HangingTransaction) -> Result<(), ClientError> {
-        let HangingTransaction { partition: at, producer, start } = hanging;
-        let (name, partition_indexes) = (Str::from(&at.topic), vec![at.partition.get()]);
+    pub async fn abort_hanging_transaction(
+        &self,
+        hanging: &HangingTransaction,
+    ) -> Result<(), ClientError> {
+        let HangingTransaction {
+            partition: at,
+            producer,
+            start,
+        } = hanging;
+
+        let name = Str::from(&at.topic);
+        let partition_indexes = vec![at.partition.get()];
         let marker = WritableTxnMarker {
             producer_id: producer.id.get(),
             producer_epoch: producer.epoch.get(),
             transaction_result: false,
-            topics: vec![WritableTxnMarkerTopic { name, partition_indexes, ..Default::default() }],
+            topics: vec![WritableTxnMarkerTopic {
+                name,
+                partition_indexes,
+                ..Default::default()
+            }],
             coordinator_epoch: producer.coordinator_epoch.max(0),
             ..Default::default()
         };
-        let request = WriteTxnMarkersRequest { markers: vec![marker], ..Default::default() };
+
+        let request = WriteTxnMarkersRequest {
+            markers: vec![marker],
+            ..Default::default()
+        };
+
         let what = || format!("aborting the transaction at offset {start} of {at}");
         let mut retry = self.retry_change(what());
         loop {
             let attempt = async {
                 let reply = self.leader(at).await?.1.call(&request).await?;
-                let answer =
-                    reply.markers.first().and_then(|marker| marker.topics.first()?.partitions.first());
-                check(what, answer.ok_or_else(|| ClientError::Incomplete(what()))?.error_code, None)
+                let answer = reply
+                    .markers
+                    .first()
+                    .and_then(|marker| marker.topics.first()?.partitions.first());
+
+                check(
+                    what,
+                    answer
+                        .ok_or_else(|| ClientError::Incomplete(what()))?
+                        .error_code,
+                    None,
+                )
             };
+
             match attempt.await {
                 Ok(()) => return Ok(()),
                 Err(error) => retry.after(error, Some(&at.topic)).await?,
@@ -204,7 +276,11 @@ impl Client {
 fn open_transactions(producers: Producers) -> Vec<HangingTransaction> {
     let of_partition = |(at, producers): (TopicPartition, Vec<ProducerState>)| {
         producers.into_iter().filter_map(move |producer| {
-            Some(HangingTransaction { start: producer.transaction_start?, partition: at.clone(), producer })
+            Some(HangingTransaction {
+                start: producer.transaction_start?,
+                partition: at.clone(),
+                producer,
+            })
         })
     };
     producers.into_iter().flat_map(of_partition).collect()

@@ -16,8 +16,8 @@ use milena_types::TopicPartition;
 
 use crate::consumer::transactional::Source;
 use crate::{
-    Client, CommittedOffset, CommittedOffsets, Consumer, ConsumerEvent, Delivery, GroupMetadata, Payload,
-    Producer, ProducerRecord, RecordBatch,
+    Client, CommittedOffset, CommittedOffsets, Consumer, ConsumerEvent, Delivery, GroupMetadata,
+    Payload, Producer, ProducerRecord, RecordBatch,
 };
 pub use admin::{TransactionDescription, TransactionFilter, TransactionListing, TransactionState};
 pub use config::TransactionConfig;
@@ -61,7 +61,10 @@ impl TransactionalProducer {
         let mut session = Session::new(client, config);
         session.negotiate().await?;
         session.prepare().await?;
-        Ok(TransactionalProducer { client: client.clone(), session: Arc::new(Mutex::new(session)) })
+        Ok(TransactionalProducer {
+            client: client.clone(),
+            session: Arc::new(Mutex::new(session)),
+        })
     }
 
     /// Begins a transaction. Waits until the one before has ended, if that was dropped or has failed. The
@@ -119,9 +122,15 @@ impl Transaction<'_> {
         let sent = async {
             let at = self.records.place(&mut record).await?;
             if !self.added.contains(&at) {
-                self.producer.session.lock().await.add_partition(&at).await?;
+                self.producer
+                    .session
+                    .lock()
+                    .await
+                    .add_partition(&at)
+                    .await?;
                 self.added.insert(at);
             }
+
             Ok(self.records.send(record).await?)
         };
         let sent = sent.await;
@@ -159,10 +168,17 @@ impl Transaction<'_> {
     ///
     /// The consumer needs [`ConsumerConfig::transactional`](crate::ConsumerConfig::transactional), and all its
     /// records must be read by this function.
-    pub async fn consume(&mut self, consumer: &mut Consumer) -> Result<RecordBatch, TransactionError> {
+    pub async fn consume(
+        &mut self,
+        consumer: &mut Consumer,
+    ) -> Result<RecordBatch, TransactionError> {
         self.check()?;
         let source = Source::new(consumer)?;
-        let known = self.inputs.iter().position(|input| input.source.is(consumer));
+        let known = self
+            .inputs
+            .iter()
+            .position(|input| input.source.is(consumer));
+
         let batch = loop {
             match consumer.next_event().await? {
                 ConsumerEvent::Records(batch) => break batch,
@@ -175,6 +191,7 @@ impl Transaction<'_> {
                 }
             }
         };
+
         let index = known.unwrap_or_else(|| {
             self.inputs.push(Input {
                 source,
@@ -183,12 +200,19 @@ impl Transaction<'_> {
             });
             self.inputs.len() - 1
         });
+
         if let Some(last) = batch.records.last() {
             // with the epoch, the next owner of the partition recognizes a leader that was replaced
             let leader_epoch = consumer.epoch_at_position(&batch.partition);
-            let offset = CommittedOffset { leader_epoch, ..CommittedOffset::new(last.offset.next()) };
-            self.inputs[index].offsets.insert(batch.partition.clone(), offset);
+            let offset = CommittedOffset {
+                leader_epoch,
+                ..CommittedOffset::new(last.offset.next())
+            };
+            self.inputs[index]
+                .offsets
+                .insert(batch.partition.clone(), offset);
         }
+
         Ok(batch)
     }
 
@@ -201,7 +225,13 @@ impl Transaction<'_> {
         offsets: &CommittedOffsets,
     ) -> Result<(), TransactionError> {
         self.start_step()?;
-        let sent = self.producer.session.lock().await.send_offsets(member, offsets).await;
+        let sent = self
+            .producer
+            .session
+            .lock()
+            .await
+            .send_offsets(member, offsets)
+            .await;
         self.end_step(sent)
     }
 
@@ -211,10 +241,20 @@ impl Transaction<'_> {
     pub async fn commit(mut self) -> Result<(), TransactionError> {
         self.check()?;
         self.records.finish();
+
         let mut session = self.producer.session.lock().await;
-        for Input { member, offsets, .. } in &self.inputs {
-            session.send_offsets(member.as_ref().ok_or(TransactionError::Rebalanced)?, offsets).await?;
+        for Input {
+            member, offsets, ..
+        } in &self.inputs
+        {
+            session
+                .send_offsets(
+                    member.as_ref().ok_or(TransactionError::Rebalanced)?,
+                    offsets,
+                )
+                .await?;
         }
+
         self.records.acknowledged().await?;
         session.commit().await?;
         self.is_committed = true;
@@ -249,17 +289,25 @@ impl Drop for Transaction<'_> {
         if self.is_committed {
             return;
         }
+
         self.records.abandon();
-        self.inputs.iter().for_each(|input| input.source.rewind(input.offsets.keys()));
-        let (client, session, number) = (&self.producer.client, self.producer.session.clone(), self.number);
-        client.runtime.spawn(client.config.lane, "abort-transaction", async move {
-            let mut session = session.lock().await;
-            // if the next `begin` came first, it has aborted this transaction
-            if session.is_current(number)
-                && let Err(error) = session.abort().await
-            {
-                tracing::debug!("a dropped transaction is not aborted yet: {error}");
-            }
-        });
+        self.inputs
+            .iter()
+            .for_each(|input| input.source.rewind(input.offsets.keys()));
+
+        let client = &self.producer.client;
+        let session = self.producer.session.clone();
+        let number = self.number;
+        client
+            .runtime
+            .spawn(client.config.lane, "abort-transaction", async move {
+                let mut session = session.lock().await;
+                // if the next `begin` came first, it has aborted this transaction
+                if session.is_current(number)
+                    && let Err(error) = session.abort().await
+                {
+                    tracing::debug!("a dropped transaction is not aborted yet: {error}");
+                }
+            });
     }
 }

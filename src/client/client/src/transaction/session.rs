@@ -20,7 +20,8 @@ use crate::connection::known_coordinators::Coordinator;
 use crate::coordinator::has_moved;
 use crate::producer::{Identity, InTransaction};
 use crate::{
-    Client, ClientError, CommittedOffsets, GroupMetadata, Producer, TransactionConfig, TransactionError,
+    Client, ClientError, CommittedOffsets, GroupMetadata, Producer, TransactionConfig,
+    TransactionError,
 };
 
 /// A version of the protocol, and the newest versions of requests that belong to it.
@@ -31,8 +32,16 @@ struct Protocol {
     end: i16,
 }
 
-const VERSION_1: Protocol = Protocol { produce: 11, offset_commit: 4, end: 4 };
-const VERSION_2: Protocol = Protocol { produce: i16::MAX, offset_commit: 5, end: i16::MAX };
+const VERSION_1: Protocol = Protocol {
+    produce: 11,
+    offset_commit: 4,
+    end: 4,
+};
+const VERSION_2: Protocol = Protocol {
+    produce: i16::MAX,
+    offset_commit: 5,
+    end: i16::MAX,
+};
 /// Later versions of AddPartitionsToTxn are for brokers.
 const NEWEST_ADD_PARTITIONS: i16 = 3;
 
@@ -61,7 +70,12 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn new(client: &Client, id: &str) -> Link {
-        Link { client: client.clone(), id: Str::copy_from(id), coordinator: None, attempts: 0 }
+        Link {
+            client: client.clone(),
+            id: Str::copy_from(id),
+            coordinator: None,
+            attempts: 0,
+        }
     }
 
     /// Sends `request` in a version up to `newest`, until it succeeds or fails permanently. `code` finds the error
@@ -77,6 +91,7 @@ impl Link {
         let client = self.client.clone();
         let mut retry = client.retry(what.clone());
         self.attempts = 0;
+
         loop {
             let error = match self.attempt(newest, request).await {
                 Err(error) => error,
@@ -89,16 +104,24 @@ impl Link {
             if has_moved(&error) {
                 self.coordinator = None;
             }
+
             retry.after(error, None).await?;
         }
     }
 
-    async fn attempt<R: Request>(&mut self, newest: i16, request: &R) -> Result<R::Response, ClientError> {
+    async fn attempt<R: Request>(
+        &mut self,
+        newest: i16,
+        request: &R,
+    ) -> Result<R::Response, ClientError> {
         let coordinator = match self.coordinator.take() {
             Some(known) => known,
             None => self.client.find_transaction_coordinator(&self.id).await?,
         };
-        let connection = self.client.coordinator_connection(self.coordinator.insert(coordinator)).await?;
+        let connection = self
+            .client
+            .coordinator_connection(self.coordinator.insert(coordinator))
+            .await?;
         let version = connection.versions().pick_up_to::<R>(newest)?;
         self.attempts += 1;
         Ok(connection.call_at(version, request).await?)
@@ -117,10 +140,16 @@ impl Link {
             producer_epoch: current.1.get(),
             ..Default::default()
         };
+
         let reply = self
-            .call("asking for a producer epoch", i16::MAX, &request, |reply| Some(reply.error_code))
+            .call("asking for a producer epoch", i16::MAX, &request, |reply| {
+                Some(reply.error_code)
+            })
             .await?;
-        Ok((ProducerId(reply.producer_id), ProducerEpoch(reply.producer_epoch)))
+        Ok((
+            ProducerId(reply.producer_id),
+            ProducerEpoch(reply.producer_epoch),
+        ))
     }
 }
 
@@ -160,12 +189,21 @@ impl Session {
         };
         let reply = self
             .link
-            .call("reaching the coordinator", i16::MAX, &request, |reply| Some(reply.error_code))
+            .call("reaching the coordinator", i16::MAX, &request, |reply| {
+                Some(reply.error_code)
+            })
             .await?;
-        let feature = reply.finalized_features.iter().find(|feature| feature.name == "transaction.version");
-        if feature.is_some_and(|feature| feature.max_version_level.min(self.config.max_version) >= 2) {
+        let feature = reply
+            .finalized_features
+            .iter()
+            .find(|feature| feature.name == "transaction.version");
+
+        if feature
+            .is_some_and(|feature| feature.max_version_level.min(self.config.max_version) >= 2)
+        {
             self.protocol = VERSION_2;
         }
+
         Ok(())
     }
 
@@ -175,7 +213,10 @@ impl Session {
         if self.stage == Stage::Spent {
             let timeout_ms = i32::try_from(self.config.timeout.as_millis()).unwrap_or(i32::MAX);
             match self.link.next_epoch(self.identity, timeout_ms).await {
-                Ok(identity) => (self.identity, self.stage) = (identity, Stage::Unused),
+                Ok(identity) => {
+                    self.identity = identity;
+                    self.stage = Stage::Unused;
+                }
                 Err(error) => match error.code() {
                     Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) => {
                         self.stage = Stage::Fenced
@@ -184,8 +225,11 @@ impl Session {
                 },
             }
         }
+
         match self.stage {
-            Stage::Fenced => Err(TransactionError::Fenced { id: self.config.id.clone() }),
+            Stage::Fenced => Err(TransactionError::Fenced {
+                id: self.config.id.clone(),
+            }),
             _ => Ok(()),
         }
     }
@@ -198,7 +242,11 @@ impl Session {
             identity: self.identity,
             newest_produce: self.protocol.produce,
         };
-        let records = Producer::start(&self.link.client, self.config.producer.clone(), Some(transaction));
+        let records = Producer::start(
+            &self.link.client,
+            self.config.producer.clone(),
+            Some(transaction),
+        );
         self.number += 1;
         Ok((self.number, self.records.insert(records).clone()))
     }
@@ -215,25 +263,34 @@ impl Session {
             // the partition's leader adds it
             return Ok(());
         }
-        let (name, partitions) = (Str::from(&at.topic), vec![at.partition.get()]);
+
+        let name = Str::from(&at.topic);
+        let partitions = vec![at.partition.get()];
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.link.id.clone(),
             v3_and_below_producer_id: self.identity.0.get(),
             v3_and_below_producer_epoch: self.identity.1.get(),
-            v3_and_below_topics: vec![AddPartitionsToTxnTopic { name, partitions, ..Default::default() }],
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name,
+                partitions,
+                ..Default::default()
+            }],
             ..Default::default()
         };
+
         let doing = format!("adding {at} to the transaction");
-        let added = self.link.call(&doing, NEWEST_ADD_PARTITIONS, &request, |reply| {
-            Some(
-                reply
-                    .results_by_topic_v3_and_below
-                    .first()?
-                    .results_by_partition
-                    .first()?
-                    .partition_error_code,
-            )
-        });
+        let added = self
+            .link
+            .call(&doing, NEWEST_ADD_PARTITIONS, &request, |reply| {
+                Some(
+                    reply
+                        .results_by_topic_v3_and_below
+                        .first()?
+                        .results_by_partition
+                        .first()?
+                        .partition_error_code,
+                )
+            });
         added.await.map(drop)
     }
 
@@ -245,6 +302,7 @@ impl Session {
         if offsets.is_empty() {
             return Ok(());
         }
+
         self.stage = Stage::Open;
         if self.protocol == VERSION_1 {
             let request = AddOffsetsToTxnRequest {
@@ -254,13 +312,21 @@ impl Session {
                 group_id: Str::copy_from(&member.group),
                 ..Default::default()
             };
+
             self.link
-                .call("adding a group to the transaction", i16::MAX, &request, |reply| Some(reply.error_code))
+                .call(
+                    "adding a group to the transaction",
+                    i16::MAX,
+                    &request,
+                    |reply| Some(reply.error_code),
+                )
                 .await?;
         }
+
         for request in offsets::requests(&self.link.id, self.identity, member, offsets) {
             offsets::send(&self.link.client, &request, self.protocol.offset_commit).await?;
         }
+
         Ok(())
     }
 
@@ -269,10 +335,17 @@ impl Session {
         if self.stage != Stage::Open {
             return Ok(());
         }
-        let Err(error) = self.end(true).await else { return Ok(()) };
+        let Err(error) = self.end(true).await else {
+            return Ok(());
+        };
+
         // a refusal says nothing about an earlier attempt, which may have committed before the producer was fenced
         let refusals = u32::from(error.code().is_some_and(needs_new_epoch));
-        Err(if self.link.attempts > refusals { TransactionError::InDoubt(error) } else { error.into() })
+        Err(if self.link.attempts > refusals {
+            TransactionError::InDoubt(error)
+        } else {
+            error.into()
+        })
     }
 
     /// Aborts the open transaction, if there is one.
@@ -280,15 +353,18 @@ impl Session {
         if self.stage != Stage::Open {
             return Ok(());
         }
+
         if let Some(records) = self.records.as_ref().filter(|_| self.protocol == VERSION_1) {
             // on brokers that do not verify batches, one that follows the marker opens a transaction for ever
             records.close().await;
         }
+
         match self.end(false).await {
             // it never began, has timed out, was committed after all, or belongs to a fenced producer
             Err(error) if error.code().is_some_and(needs_new_epoch) => self.stage = Stage::Spent,
             result => result?,
         }
+
         Ok(())
     }
 
@@ -300,14 +376,30 @@ impl Session {
             committed,
             ..Default::default()
         };
-        let doing = if committed { "committing the transaction" } else { "aborting the transaction" };
-        let reply =
-            self.link.call(doing, self.protocol.end, &request, |reply| Some(reply.error_code)).await?;
-        let next = (ProducerId(reply.producer_id), ProducerEpoch(reply.producer_epoch));
-        match next.0 != ProducerId::NONE && next != self.identity {
-            true => (self.identity, self.stage) = (next, Stage::Unused),
-            false => self.stage = Stage::Spent,
+
+        let doing = if committed {
+            "committing the transaction"
+        } else {
+            "aborting the transaction"
+        };
+        let reply = self
+            .link
+            .call(doing, self.protocol.end, &request, |reply| {
+                Some(reply.error_code)
+            })
+            .await?;
+        let next = (
+            ProducerId(reply.producer_id),
+            ProducerEpoch(reply.producer_epoch),
+        );
+
+        if next.0 != ProducerId::NONE && next != self.identity {
+            self.identity = next;
+            self.stage = Stage::Unused;
+        } else {
+            self.stage = Stage::Spent;
         }
+
         Ok(())
     }
 }

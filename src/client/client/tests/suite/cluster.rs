@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_batch::{Batch, ProduceRules, validate_produce};
 use milena_client::{
-    Acks, Client, ClientConfig, Compression, FetchOptions, Isolation, NewTopic, OffsetSpec, Producer,
-    ProducerConfig, ProducerRecord,
+    Acks, Client, ClientConfig, Compression, FetchOptions, Isolation, NewTopic, OffsetSpec,
+    Producer, ProducerConfig, ProducerRecord,
 };
 use milena_rpc::{Call, Limits, Reply, Request, Service, serve};
 use milena_runtime::BoxFuture;
@@ -74,7 +74,10 @@ struct Node {
 
 impl Cluster {
     fn end(&self, at: (TopicId, i32)) -> Offset {
-        self.logs.get(&at).and_then(|log| log.last()).map_or(Offset(0), |batch| batch.header.next_offset())
+        self.logs
+            .get(&at)
+            .and_then(|log| log.last())
+            .map_or(Offset(0), |batch| batch.header.next_offset())
     }
 
     fn produce(&mut self, node: i32, request: &ProduceRequest) -> ProduceResponse {
@@ -96,15 +99,27 @@ impl Cluster {
                     ..Default::default()
                 });
             }
+
             let topic_id = topic.topic_id;
-            responses.push(TopicProduceResponse { topic_id, partition_responses, ..Default::default() });
+            responses.push(TopicProduceResponse {
+                topic_id,
+                partition_responses,
+                ..Default::default()
+            });
         }
-        ProduceResponse { responses, ..Default::default() }
+
+        ProduceResponse {
+            responses,
+            ..Default::default()
+        }
     }
 
     fn append(&mut self, at: (TopicId, i32), bytes: Bytes) -> (ErrorCode, i64) {
         let batch = validate_produce(bytes, &ProduceRules::defaults(Timestamp(EPOCH_MS)));
-        let batch = batch.expect("the client makes valid batches").pop().expect("one batch");
+        let batch = batch
+            .expect("the client makes valid batches")
+            .pop()
+            .expect("one batch");
         let log = self.logs.entry(at).or_default();
         let same = log.iter().find(|old| {
             old.header.producer_id.is_idempotent()
@@ -114,9 +129,15 @@ impl Cluster {
         if let Some(old) = same {
             return (ErrorCode::None, old.header.base_offset.get());
         }
-        let end = log.last().map_or(Offset(0), |batch| batch.header.next_offset());
-        let placed: Vec<u8> =
-            batch.placed_at(end, LeaderEpoch(self.epoch)).iter().flat_map(|piece| piece.to_vec()).collect();
+
+        let end = log
+            .last()
+            .map_or(Offset(0), |batch| batch.header.next_offset());
+        let placed: Vec<u8> = batch
+            .placed_at(end, LeaderEpoch(self.epoch))
+            .iter()
+            .flat_map(|piece| piece.to_vec())
+            .collect();
         log.push(Batch::parse(Bytes::from(placed)).unwrap());
         (ErrorCode::None, end.get())
     }
@@ -128,6 +149,7 @@ impl Cluster {
             port: 9000 + node_id,
             ..Default::default()
         };
+
         let named = |name: &String| {
             let found = self.topics.get(name);
             let (topic_id, count) = found.copied().unwrap_or_default();
@@ -137,6 +159,7 @@ impl Cluster {
                 leader_epoch: self.epoch,
                 ..Default::default()
             };
+
             MetadataResponseTopic {
                 name: Some(Str::copy_from(name)),
                 topic_id,
@@ -145,32 +168,56 @@ impl Cluster {
                 ..Default::default()
             }
         };
+
         let topics = match &request.topics {
             None => self.topics.keys().map(named).collect(),
-            Some(asked) => {
-                asked.iter().map(|topic| named(&topic.name.as_ref().unwrap().to_string())).collect()
-            }
+            Some(asked) => asked
+                .iter()
+                .map(|topic| named(&topic.name.as_ref().unwrap().to_string()))
+                .collect(),
         };
-        MetadataResponse { brokers: vec![broker(1), broker(2)], topics, ..Default::default() }
+
+        MetadataResponse {
+            brokers: vec![broker(1), broker(2)],
+            topics,
+            ..Default::default()
+        }
     }
 
     fn fetch(&self, node: i32, request: &FetchRequest) -> FetchResponse {
-        let (topic, partition) = (&request.topics[0], &request.topics[0].partitions[0]);
+        let topic = &request.topics[0];
+        let partition = &request.topics[0].partitions[0];
         let at = (topic.topic_id, partition.partition);
         let from = Offset(partition.fetch_offset);
         let log = self.logs.get(&at).map(Vec::as_slice).unwrap_or_default();
         let after = log.iter().filter(|batch| batch.header.next_offset() > from);
-        let bytes: Vec<u8> = after.take(3).flat_map(|batch| batch.bytes.to_vec()).collect();
+        let bytes: Vec<u8> = after
+            .take(3)
+            .flat_map(|batch| batch.bytes.to_vec())
+            .collect();
+
         let data = PartitionData {
             partition_index: partition.partition,
-            error_code: if node == self.leader { 0 } else { ErrorCode::NotLeaderOrFollower.code() },
+            error_code: if node == self.leader {
+                0
+            } else {
+                ErrorCode::NotLeaderOrFollower.code()
+            },
             high_watermark: self.end(at).get(),
             records: Some(Records::from(Bytes::from(bytes))),
             ..Default::default()
         };
+
         let topic_id = topic.topic_id;
-        let topic = FetchableTopicResponse { topic_id, partitions: vec![data], ..Default::default() };
-        FetchResponse { responses: vec![topic], ..Default::default() }
+        let topic = FetchableTopicResponse {
+            topic_id,
+            partitions: vec![data],
+            ..Default::default()
+        };
+        FetchResponse {
+            responses: vec![topic],
+            ..Default::default()
+        }
     }
 
     fn create(&mut self, request: &CreateTopicsRequest) -> CreateTopicsResponse {
@@ -179,31 +226,52 @@ impl Cluster {
             let id = TopicId::from_entropy(self.topics.len() as u64, 7);
             let exists = self.topics.contains_key(&*topic.name);
             if !exists {
-                self.topics.insert(topic.name.to_string(), (id, topic.num_partitions));
+                self.topics
+                    .insert(topic.name.to_string(), (id, topic.num_partitions));
             }
+
             topics.push(CreatableTopicResult {
                 name: topic.name.clone(),
                 topic_id: id,
-                error_code: if exists { ErrorCode::TopicAlreadyExists.code() } else { 0 },
+                error_code: if exists {
+                    ErrorCode::TopicAlreadyExists.code()
+                } else {
+                    0
+                },
                 ..Default::default()
             });
         }
-        CreateTopicsResponse { topics, ..Default::default() }
+
+        CreateTopicsResponse {
+            topics,
+            ..Default::default()
+        }
     }
 
     fn list(&self, request: &ListOffsetsRequest) -> ListOffsetsResponse {
-        let (topic, partition) = (&request.topics[0], &request.topics[0].partitions[0]);
+        let topic = &request.topics[0];
+        let partition = &request.topics[0].partitions[0];
         let (id, _) = self.topics[&topic.name.to_string()];
-        let offset =
-            if partition.timestamp == -1 { self.end((id, partition.partition_index)).get() } else { 0 };
+        let offset = if partition.timestamp == -1 {
+            self.end((id, partition.partition_index)).get()
+        } else {
+            0
+        };
         let partition = ListOffsetsPartitionResponse {
             partition_index: partition.partition_index,
             offset,
             ..Default::default()
         };
         let partitions = vec![partition];
-        let topic = ListOffsetsTopicResponse { name: topic.name.clone(), partitions, ..Default::default() };
-        ListOffsetsResponse { topics: vec![topic], ..Default::default() }
+        let topic = ListOffsetsTopicResponse {
+            name: topic.name.clone(),
+            partitions,
+            ..Default::default()
+        };
+        ListOffsetsResponse {
+            topics: vec![topic],
+            ..Default::default()
+        }
     }
 }
 
@@ -218,10 +286,22 @@ impl Service for Node {
             ApiKey::ApiVersions => {
                 let api = |key: &ApiKey| {
                     let (min_version, max_version) = key.versions().into_inner();
-                    ApiVersion { api_key: key.code(), min_version, max_version, ..Default::default() }
+                    ApiVersion {
+                        api_key: key.code(),
+                        min_version,
+                        max_version,
+                        ..Default::default()
+                    }
                 };
+
                 let api_keys = APIS.iter().map(api).collect();
-                Reply::of(&request, &ApiVersionsResponse { api_keys, ..Default::default() })
+                Reply::of(
+                    &request,
+                    &ApiVersionsResponse {
+                        api_keys,
+                        ..Default::default()
+                    },
+                )
             }
             ApiKey::Metadata => {
                 cluster.asked.push(self.id);
@@ -231,21 +311,35 @@ impl Service for Node {
                 }
                 Reply::of(&request, &response)
             }
-            ApiKey::CreateTopics => Reply::of(&request, &cluster.create(&request.decode().unwrap())),
+            ApiKey::CreateTopics => {
+                Reply::of(&request, &cluster.create(&request.decode().unwrap()))
+            }
             ApiKey::ListOffsets => Reply::of(&request, &cluster.list(&request.decode().unwrap())),
-            ApiKey::Fetch => Reply::of(&request, &cluster.fetch(self.id, &request.decode().unwrap())),
+            ApiKey::Fetch => Reply::of(
+                &request,
+                &cluster.fetch(self.id, &request.decode().unwrap()),
+            ),
             ApiKey::InitProducerId => {
                 cluster.identities += 1;
                 let producer_id = cluster.identities;
-                Reply::of(&request, &InitProducerIdResponse { producer_id, ..Default::default() })
+                Reply::of(
+                    &request,
+                    &InitProducerIdResponse {
+                        producer_id,
+                        ..Default::default()
+                    },
+                )
             }
             ApiKey::Produce => {
                 let produce: ProduceRequest = request.decode().unwrap();
                 cluster.produces += 1;
                 let response = cluster.produce(self.id, &produce);
+
                 if cluster.lose_replies > 0 {
                     cluster.lose_replies -= 1;
-                    Reply::Close { reason: "injected fault".into() }
+                    Reply::Close {
+                        reason: "injected fault".into(),
+                    }
                 } else if produce.acks == 0 {
                     Reply::Nothing
                 } else {
@@ -267,28 +361,54 @@ struct Test {
 
 fn test() -> Test {
     let world = SteppedWorld::new();
-    let cluster = Arc::new(Mutex::new(Cluster { leader: 1, ..Cluster::default() }));
+    let cluster = Arc::new(Mutex::new(Cluster {
+        leader: 1,
+        ..Cluster::default()
+    }));
+
     for id in [1, 2] {
         let runtime = world.runtime();
         let port = 9000 + id as u16;
         let listener = world.run(runtime.network.listen("node", port)).unwrap();
-        let node = Arc::new(Node { id, cluster: cluster.clone() });
-        serve(&world.runtime(), "PLAINTEXT", listener, node, Limits::default());
+        let node = Arc::new(Node {
+            id,
+            cluster: cluster.clone(),
+        });
+
+        serve(
+            &world.runtime(),
+            "PLAINTEXT",
+            listener,
+            node,
+            Limits::default(),
+        );
     }
+
     let bootstrap = vec!["node:9001".parse().unwrap(), "node:9002".parse().unwrap()];
     let client = Client::new(&world.runtime(), bootstrap, ClientConfig::default());
     let topic = TopicName::new("orders").unwrap();
     let admin = client.clone();
-    let made = world.run(async move { admin.create_topics(&[NewTopic::new("orders", 3, 1)]).await.unwrap() });
+    let made = world.run(async move {
+        admin
+            .create_topics(&[NewTopic::new("orders", 3, 1)])
+            .await
+            .unwrap()
+    });
     assert!(made[0].result.is_ok());
-    Test { world, cluster, client, topic }
+    Test {
+        world,
+        cluster,
+        client,
+        topic,
+    }
 }
 
 impl Test {
     fn records(&self, count: u32) -> Vec<ProducerRecord> {
         let partition = PartitionIndex(0);
-        let record =
-            |id: u32| ProducerRecord::new(self.topic.clone(), id.to_be_bytes().to_vec()).partition(partition);
+        let record = |id: u32| {
+            ProducerRecord::new(self.topic.clone(), id.to_be_bytes().to_vec()).partition(partition)
+        };
         (0..count).map(record).collect()
     }
 
@@ -301,10 +421,12 @@ impl Test {
             for record in records {
                 deliveries.push(producer.send(record).await.unwrap());
             }
+
             let mut offsets = Vec::new();
             for delivery in deliveries {
                 offsets.push(delivery.await.unwrap().offset.map(Offset::get));
             }
+
             producer.close().await;
             offsets
         })
@@ -312,22 +434,28 @@ impl Test {
 
     /// Reads partition 0 to its end.
     fn read(&self) -> Vec<(i64, u32)> {
-        let (client, topic) = (self.client.clone(), self.topic.clone());
+        let client = self.client.clone();
+        let topic = self.topic.clone();
         self.world.run(async move {
             let at = PartitionIndex(0);
             let end = client
                 .list_offsets(&topic, at, OffsetSpec::Latest, Isolation::ReadUncommitted)
                 .await
                 .unwrap();
+
             let mut reader = client.reader(&topic, at, Offset(0));
             let mut records = Vec::new();
             while reader.position() < end.offset {
                 let fetched = reader.next(&FetchOptions::default()).await.unwrap();
                 for record in fetched.records {
                     let value = record.value.unwrap();
-                    records.push((record.offset.get(), u32::from_be_bytes(value[..].try_into().unwrap())));
+                    records.push((
+                        record.offset.get(),
+                        u32::from_be_bytes(value[..].try_into().unwrap()),
+                    ));
                 }
             }
+
             records
         })
     }
@@ -340,23 +468,35 @@ fn a_frozen_bootstrap_server_does_not_block_the_client() {
     let runtime = world.runtime();
     let _frozen = world.run(runtime.network.listen("node", 9003)).unwrap();
     let bootstrap = vec!["node:9003".parse().unwrap(), "node:9001".parse().unwrap()];
-    let (client, begin) =
-        (Client::new(&world.runtime(), bootstrap, ClientConfig::default()), world.runtime().clock.now());
+    let client = Client::new(&world.runtime(), bootstrap, ClientConfig::default());
+    let begin = world.runtime().clock.now();
     assert!(world.run(async move { client.list_topics().await }).is_ok());
-    assert_eq!(world.runtime().clock.now().since(begin), Duration::from_secs(1));
+    assert_eq!(
+        world.runtime().clock.now().since(begin),
+        Duration::from_secs(1)
+    );
 }
 
 /// That broker may be cut off from the others, and name itself as the leader again.
 #[test]
 fn metadata_is_not_requested_from_one_broker_twice_in_a_row() {
-    let Test { world, cluster, client, topic } = test();
-    let at = [TopicPartition { topic, partition: PartitionIndex(0) }];
+    let Test {
+        world,
+        cluster,
+        client,
+        topic,
+    } = test();
+    let at = [TopicPartition {
+        topic,
+        partition: PartitionIndex(0),
+    }];
     cluster.lock().unwrap().asked.clear();
     world.run(async move {
         for _ in 0..20 {
             client.refresh_metadata(&at).await.unwrap();
         }
     });
+
     let asked = &cluster.lock().unwrap().asked;
     assert_eq!(asked.len(), 20);
     assert!(asked.windows(2).all(|pair| pair[0] != pair[1]), "{asked:?}");
@@ -367,17 +507,30 @@ fn expected(count: u32) -> Vec<(i64, u32)> {
 }
 
 fn small() -> ProducerConfig {
-    ProducerConfig { batch_bytes: 200, linger: Duration::ZERO, ..ProducerConfig::default() }
+    ProducerConfig {
+        batch_bytes: 200,
+        linger: Duration::ZERO,
+        ..ProducerConfig::default()
+    }
 }
 
 #[test]
 fn sent_records_are_read_back_in_order() {
     for compression in Compression::ALL {
         let test = test();
-        let offsets = test.send(ProducerConfig { compression, ..ProducerConfig::default() }, 500);
+        let offsets = test.send(
+            ProducerConfig {
+                compression,
+                ..ProducerConfig::default()
+            },
+            500,
+        );
         assert_eq!(offsets, (0..500).map(Some).collect::<Vec<_>>());
         assert_eq!(test.read(), expected(500));
-        assert!(test.cluster.lock().unwrap().produces < 20, "records share batches");
+        assert!(
+            test.cluster.lock().unwrap().produces < 20,
+            "records share batches"
+        );
     }
 }
 
@@ -389,6 +542,7 @@ fn lost_responses_and_errors_cause_no_loss_duplicate_or_reordering() {
         cluster.lose_replies = 7;
         cluster.errors = vec![ErrorCode::NotEnoughReplicas, ErrorCode::NotLeaderOrFollower];
     }
+
     let offsets = test.send(small(), 100);
     assert_eq!(offsets, (0..100).map(Some).collect::<Vec<_>>());
     assert_eq!(test.read(), expected(100));
@@ -398,16 +552,22 @@ fn lost_responses_and_errors_cause_no_loss_duplicate_or_reordering() {
 fn a_new_leader_is_found() {
     let test = test();
     assert_eq!(test.send(small(), 10).len(), 10);
+
     {
         let mut cluster = test.cluster.lock().unwrap();
-        (cluster.leader, cluster.epoch) = (2, 1);
+        cluster.leader = 2;
+        cluster.epoch = 1;
     }
+
     assert_eq!(test.send(small(), 10).last(), Some(&Some(19)));
     assert_eq!(test.read().len(), 20);
 }
 
 #[test]
-#[allow(clippy::async_yields_async, reason = "the delivery is waited for later")]
+#[allow(
+    clippy::async_yields_async,
+    reason = "the delivery is waited for later"
+)]
 fn a_record_is_delivered_after_a_network_outage() {
     let test = test();
     test.send(small(), 5);
@@ -415,10 +575,14 @@ fn a_record_is_delivered_after_a_network_outage() {
     for port in [9001, 9002] {
         test.world.sides(port).iter().for_each(|side| side.reset());
     }
+
     let producer = Producer::new(&test.client, small());
     let record = test.records(1).pop().unwrap();
-    let (sender, record) = (producer.clone(), record);
-    let delivery = test.world.run(async move { sender.send(record).await.unwrap() });
+    let sender = producer.clone();
+    let record = record;
+    let delivery = test
+        .world
+        .run(async move { sender.send(record).await.unwrap() });
     test.world.advance(Duration::from_secs(20));
     test.world.refuse(false);
     let delivered = test.world.run(delivery).unwrap();
@@ -428,7 +592,11 @@ fn a_record_is_delivered_after_a_network_outage() {
 #[test]
 fn without_acks_all_records_are_sent_and_offsets_are_unknown() {
     let test = test();
-    let config = ProducerConfig { acks: Acks::None, idempotent: false, ..small() };
+    let config = ProducerConfig {
+        acks: Acks::None,
+        idempotent: false,
+        ..small()
+    };
     assert_eq!(test.send(config, 20), vec![None; 20]);
     assert_eq!(test.read(), expected(20));
 }
@@ -437,34 +605,54 @@ fn without_acks_all_records_are_sent_and_offsets_are_unknown() {
 fn keys_select_the_partition_and_a_missing_topic_is_an_error() {
     let test = test();
     let producer = Producer::new(&test.client, small());
-    let (topic, sender) = (test.topic.clone(), producer.clone());
+    let topic = test.topic.clone();
+    let sender = producer.clone();
     let delivered = test.world.run(async move {
         let record = ProducerRecord::new(topic, "v").key("foobar");
         sender.send(record).await.unwrap().await.unwrap()
     });
-    assert_eq!(delivered.partition.partition, milena_client::partition_of_key(b"foobar", 3));
+    assert_eq!(
+        delivered.partition.partition,
+        milena_client::partition_of_key(b"foobar", 3)
+    );
+
     let missing = ProducerRecord::new(TopicName::new("missing").unwrap(), "v");
-    let error = test.world.run(async move { producer.send(missing).await.err().unwrap() });
-    assert!(error.to_string().contains("UNKNOWN_TOPIC_OR_PARTITION"), "{error}");
+    let error = test
+        .world
+        .run(async move { producer.send(missing).await.err().unwrap() });
+    assert!(
+        error.to_string().contains("UNKNOWN_TOPIC_OR_PARTITION"),
+        "{error}"
+    );
 }
 
 #[test]
-#[allow(clippy::async_yields_async, reason = "the delivery is waited for later")]
+#[allow(
+    clippy::async_yields_async,
+    reason = "the delivery is waited for later"
+)]
 fn a_named_partition_may_appear_late_but_one_that_stays_missing_is_refused() {
     let test = test();
     let producer = Producer::new(&test.client, small());
     let send = |topic: &str, partition| {
         let producer = producer.clone();
-        let record =
-            ProducerRecord::new(TopicName::new(topic).unwrap(), "v").partition(PartitionIndex(partition));
-        test.world.run(async move { producer.send(record).await.unwrap() })
+        let record = ProducerRecord::new(TopicName::new(topic).unwrap(), "v")
+            .partition(PartitionIndex(partition));
+        test.world
+            .run(async move { producer.send(record).await.unwrap() })
     };
     let late = send("orders", 3);
     let beyond = send("orders", 9);
     let unknown = send("missing", 0);
 
     test.world.advance(Duration::from_secs(2));
-    test.cluster.lock().unwrap().topics.get_mut("orders").unwrap().1 = 4;
+    test.cluster
+        .lock()
+        .unwrap()
+        .topics
+        .get_mut("orders")
+        .unwrap()
+        .1 = 4;
 
     assert_eq!(test.world.run(late).unwrap().offset, Some(Offset(0)));
     assert_eq!(
@@ -480,7 +668,11 @@ fn a_named_partition_may_appear_late_but_one_that_stays_missing_is_refused() {
 #[test]
 fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
     let Test { world, cluster, .. } = test();
-    let client = Client::new(&world.runtime(), vec!["node:9001".parse().unwrap()], ClientConfig::default());
+    let client = Client::new(
+        &world.runtime(),
+        vec!["node:9001".parse().unwrap()],
+        ClientConfig::default(),
+    );
     cluster.lock().unwrap().retired = Some(2);
     cluster.lock().unwrap().asked.clear();
 
@@ -493,7 +685,10 @@ fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
     assert_eq!(cluster.lock().unwrap().asked, [1, 2, 1]);
 
     // a single attempt shows what the demand leaves behind
-    let at = [TopicPartition { topic: TopicName::new("orders").unwrap(), partition: PartitionIndex(0) }];
+    let at = [TopicPartition {
+        topic: TopicName::new("orders").unwrap(),
+        partition: PartitionIndex(0),
+    }];
     cluster.lock().unwrap().retired = None;
     world.run(client.refresh_metadata(&at)).unwrap();
 
@@ -509,12 +704,19 @@ fn a_client_returns_to_its_bootstrap_server_when_a_broker_demands_it() {
 fn an_existing_topic_is_not_created_again() {
     let test = test();
     let client = test.client.clone();
-    let again =
-        test.world.run(async move { client.create_topics(&[NewTopic::new("orders", 1, 1)]).await.unwrap() });
+    let again = test.world.run(async move {
+        client
+            .create_topics(&[NewTopic::new("orders", 1, 1)])
+            .await
+            .unwrap()
+    });
     let error = again[0].result.clone().unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::TopicAlreadyExists));
+
     let client = test.client.clone();
-    let all = test.world.run(async move { client.list_topics().await.unwrap() });
+    let all = test
+        .world
+        .run(async move { client.list_topics().await.unwrap() });
     assert_eq!(all.topics[&test.topic].partitions.len(), 3);
 }
 
@@ -522,10 +724,23 @@ fn an_existing_topic_is_not_created_again() {
 fn reading_starts_exactly_at_the_offset() {
     let test = test();
     test.send(ProducerConfig::default(), 50);
-    let (client, topic) = (test.client.clone(), test.topic.clone());
+
+    let client = test.client.clone();
+    let topic = test.topic.clone();
     let fetched = test.world.run(async move {
-        client.fetch(&topic, PartitionIndex(0), Offset(33), &FetchOptions::default()).await.unwrap()
+        client
+            .fetch(
+                &topic,
+                PartitionIndex(0),
+                Offset(33),
+                &FetchOptions::default(),
+            )
+            .await
+            .unwrap()
     });
     assert_eq!(fetched.records[0].offset, Offset(33));
-    assert_eq!((fetched.records.len(), fetched.next_offset), (17, Offset(50)));
+    assert_eq!(
+        (fetched.records.len(), fetched.next_offset),
+        (17, Offset(50))
+    );
 }

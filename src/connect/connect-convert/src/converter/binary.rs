@@ -9,14 +9,18 @@ use crate::model::{Logical, optional, refuse};
 pub const CLASS: &str = "io.debezium.converters.BinaryDataConverter";
 
 /// The keys of the delegate are under this one.
-pub const DELEGATE: Key =
-    Key::optional("delegate.converter.type", KeyType::Class, "The converter for data other than bytes.");
+pub const DELEGATE: Key = Key::optional(
+    "delegate.converter.type",
+    KeyType::Class,
+    "The converter for data other than bytes.",
+);
 
 pub fn needs_delegate(data: &Data) -> bool {
     let schema = data.schema.as_deref();
     if schema.is_some_and(|schema| schema.kind != Type::Bytes) {
         return true;
     }
+
     match data.value {
         Value::Null => false,
         Value::Bytes(_) => schema.and_then(Logical::of).is_some(),
@@ -26,11 +30,22 @@ pub fn needs_delegate(data: &Data) -> bool {
 
 pub fn encode(data: &Data) -> Result<Option<Bytes>> {
     if needs_delegate(data) {
-        refuse!("the data are not bytes, so the converter needs `{}`", DELEGATE.name);
+        refuse!(
+            "the data are not bytes, so the converter needs `{}`",
+            DELEGATE.name
+        );
     }
-    Ok(if let Value::Bytes(bytes) = &data.value { Some(bytes.clone()) } else { None })
+
+    Ok(if let Value::Bytes(bytes) = &data.value {
+        Some(bytes.clone())
+    } else {
+        None
+    })
 }
 
 pub fn decode(bytes: Option<Bytes>) -> Data {
-    Data::new(&optional(Type::Bytes), bytes.map_or(Value::Null, Value::Bytes))
+    Data::new(
+        &optional(Type::Bytes),
+        bytes.map_or(Value::Null, Value::Bytes),
+    )
 }

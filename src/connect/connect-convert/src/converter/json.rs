@@ -14,9 +14,18 @@ use crate::json::{self, Json, Plan, Reader, Style, write_schemaless};
 use crate::model::{refuse, structure, type_name};
 
 pub const KEYS: &[Key] = &[
-    Key::optional("schemas.enable", KeyType::Boolean, "Whether each record carries its schema.").or("true"),
-    Key::optional("schemas.cache.size", KeyType::Int, "Has no effect: the cache is limited in bytes.")
-        .or("1000"),
+    Key::optional(
+        "schemas.enable",
+        KeyType::Boolean,
+        "Whether each record carries its schema.",
+    )
+    .or("true"),
+    Key::optional(
+        "schemas.cache.size",
+        KeyType::Int,
+        "Has no effect: the cache is limited in bytes.",
+    )
+    .or("1000"),
     Key::optional(
         "schema.content",
         KeyType::String,
@@ -45,7 +54,11 @@ pub struct JsonConverter {
 impl JsonConverter {
     pub fn new(config: &Config) -> std::result::Result<JsonConverter, Invalid> {
         let style = style(config);
-        let content = config.get("schema.content").filter(|text| !text.is_empty()).unwrap_or("null");
+        let content = config
+            .get("schema.content")
+            .filter(|text| !text.is_empty())
+            .unwrap_or("null");
+
         let fixed_schema = json::parse(content).and_then(|json| optional_schema(&json, style));
         Ok(JsonConverter {
             has_envelope: config.flag("schemas.enable"),
@@ -59,17 +72,29 @@ impl JsonConverter {
     }
 
     pub fn encode(&mut self, data: &Data) -> Result<Option<Bytes>> {
-        let (has_envelope, style) = (self.has_envelope, self.style);
+        let has_envelope = self.has_envelope;
+        let style = self.style;
         let (plan, start): (_, &[u8]) = match &data.schema {
             None if matches!(data.value, Value::Null) => return Ok(None),
-            None => (None, if has_envelope { br#"{"schema":null,"payload":"# } else { b"" }),
+            None => (
+                None,
+                if has_envelope {
+                    br#"{"schema":null,"payload":"#
+                } else {
+                    b""
+                },
+            ),
             Some(schema) => {
                 let (plan, start) = self.plans.get(schema, || {
-                    let start = match has_envelope {
-                        true => {
-                            [BEFORE_SCHEMA, &schema_json(schema, style)?.to_text(), BEFORE_PAYLOAD].concat()
-                        }
-                        false => String::new(),
+                    let start = if has_envelope {
+                        [
+                            BEFORE_SCHEMA,
+                            &schema_json(schema, style)?.to_text(),
+                            BEFORE_PAYLOAD,
+                        ]
+                        .concat()
+                    } else {
+                        String::new()
                     };
                     Ok((Plan::new(schema, style), start.into_bytes()))
                 })?;
@@ -78,53 +103,77 @@ impl JsonConverter {
         };
         let mut out = Vec::with_capacity(start.len() + self.expected_bytes + 64);
         out.extend_from_slice(start);
+
         match plan {
             Some(plan) => plan.write(&data.value, &mut out)?,
             None => write_schemaless(&data.value, &mut out)?,
         }
+
         self.expected_bytes = (out.len() - start.len()).min(4096);
         if has_envelope {
             out.push(b'}');
         }
+
         Ok(Some(out.into()))
     }
 
     pub fn decode(&mut self, bytes: Option<Bytes>) -> Result<Data> {
-        let Some(bytes) = bytes else { return Ok(Data::default()) };
+        let Some(bytes) = bytes else {
+            return Ok(Data::default());
+        };
+
         let mut reader = Reader::new(self.style);
         let mut read = |schema: Option<Arc<Schema>>, json: &Json| {
-            Ok(Data { value: reader.read(schema.as_deref(), json)?, schema })
+            Ok(Data {
+                value: reader.read(schema.as_deref(), json)?,
+                schema,
+            })
         };
+
         if !self.has_envelope {
             let is_empty = bytes.trim_ascii().is_empty();
-            return if is_empty { Ok(Data::default()) } else { read(None, &json::parse(utf8(&bytes)?)?) };
+            return if is_empty {
+                Ok(Data::default())
+            } else {
+                read(None, &json::parse(utf8(&bytes)?)?)
+            };
         }
+
         if self.fixed_schema.is_some() {
             return read(self.fixed_schema.clone(), &json::parse(utf8(&bytes)?)?);
         }
         if let Some((schema, payload)) = self.known_envelope(&bytes) {
             return read(schema, &payload);
         }
+
         let envelope = json::parse(utf8(&bytes)?)?;
-        let (2, Some(schema), Some(payload)) =
-            (envelope.members().len(), envelope.get("schema"), envelope.get("payload"))
-        else {
+        let (2, Some(schema), Some(payload)) = (
+            envelope.members().len(),
+            envelope.get("schema"),
+            envelope.get("payload"),
+        ) else {
             refuse!(
                 "JsonConverter with schemas.enable requires \"schema\" and \"payload\" fields and may not contain \
                  additional fields. If you are trying to deserialize plain JSON data, set schemas.enable=false in \
                  your converter configuration."
             );
         };
+
         read(self.schema(schema)?, payload)
     }
 
     /// Skips the schema, which is most of a record, if a converter wrote it and it was read before.
     fn known_envelope<'a>(&self, bytes: &'a [u8]) -> Option<(Option<Arc<Schema>>, Json<'a>)> {
         let rest = bytes.strip_prefix(BEFORE_SCHEMA.as_bytes())?;
+
         // no schema's text starts with that of another, so only the closest one can match
-        let (text, schema) =
-            self.schemas.range::<[u8], _>((Bound::Unbounded, Bound::Included(rest))).next_back()?;
-        let rest = rest.strip_prefix(&text[..])?.strip_prefix(BEFORE_PAYLOAD.as_bytes())?;
+        let (text, schema) = self
+            .schemas
+            .range::<[u8], _>((Bound::Unbounded, Bound::Included(rest)))
+            .next_back()?;
+        let rest = rest
+            .strip_prefix(&text[..])?
+            .strip_prefix(BEFORE_PAYLOAD.as_bytes())?;
         let payload = json::parse_last_member(str::from_utf8(rest).ok()?)?;
         Some((schema.clone(), payload))
     }
@@ -134,11 +183,14 @@ impl JsonConverter {
         if let Some(known) = self.schemas.get(&text) {
             return Ok(known.clone());
         }
+
         let schema = optional_schema(json, self.style)?;
         let bytes = text.len() + schema.as_deref().map_or(0, weight);
         if self.schema_bytes + bytes > CACHE_BYTES_MAX {
-            (self.schemas, self.schema_bytes) = (BTreeMap::new(), 0);
+            self.schemas = BTreeMap::new();
+            self.schema_bytes = 0;
         }
+
         self.schema_bytes += bytes;
         self.schemas.insert(text, schema.clone());
         Ok(schema)
@@ -154,14 +206,22 @@ fn schema_json(schema: &Arc<Schema>, style: Style) -> Result<Json<'static>> {
             .with("keys", schema_json(keys, style)?)
             .with("values", schema_json(values, style)?),
         Type::Struct(fields) => {
-            let field =
-                |field: &Field| Ok(schema_json(&field.schema, style)?.with("field", field.name.as_str()));
-            Json::of_type("struct")
-                .with("fields", Json::Array(fields.iter().map(field).collect::<Result<_>>()?))
+            let field = |field: &Field| {
+                Ok(schema_json(&field.schema, style)?.with("field", field.name.as_str()))
+            };
+            Json::of_type("struct").with(
+                "fields",
+                Json::Array(fields.iter().map(field).collect::<Result<_>>()?),
+            )
         }
         kind => Json::of_type(type_name(kind)),
     };
-    let default = schema.default.as_ref().map(|default| Plan::new(schema, style).document(default));
+
+    let default = schema
+        .default
+        .as_ref()
+        .map(|default| Plan::new(schema, style).document(default));
+
     Ok(json
         .with("optional", schema.optional)
         .with_some("name", schema.name.as_deref())
@@ -172,7 +232,11 @@ fn schema_json(schema: &Arc<Schema>, style: Style) -> Result<Json<'static>> {
 }
 
 fn optional_schema(json: &Json, style: Style) -> Result<Option<Arc<Schema>>> {
-    if *json == Json::Null { Ok(None) } else { parse_schema(json, style).map(Some) }
+    if *json == Json::Null {
+        Ok(None)
+    } else {
+        parse_schema(json, style).map(Some)
+    }
 }
 
 fn parse_schema(json: &Json, style: Style) -> Result<Arc<Schema>> {
@@ -184,6 +248,7 @@ fn parse_schema(json: &Json, style: Style) -> Result<Arc<Schema>> {
         Some(name) => Ok(Field::new(name, parse_schema(field, style)?)),
         None => refuse!("a field of a struct schema has no name in `field`"),
     };
+
     let kind = match (json.text("type"), json.get("fields")) {
         (Some("boolean"), _) => Type::Boolean,
         (Some("int8"), _) => Type::Int8,
@@ -203,10 +268,12 @@ fn parse_schema(json: &Json, style: Style) -> Result<Arc<Schema>> {
         (Some(other), _) => refuse!("Unknown schema type: {other}"),
         (None, _) => refuse!("Schema must contain 'type' field"),
     };
+
     let parameter = |(name, value): &(_, Json)| match value.as_str() {
         Some(value) => Ok((format!("{name}"), value.to_owned())),
         None => refuse!("Schema parameters must have string values."),
     };
+
     let mut schema = Schema {
         optional: json.is_true("optional"),
         name: json.text("name").map(str::to_owned),
@@ -220,9 +287,11 @@ fn parse_schema(json: &Json, style: Style) -> Result<Arc<Schema>> {
             .collect::<Result<_>>()?,
         ..Schema::new(kind)
     };
+
     if let Some(default) = json.get("default") {
         let default = Reader::new(style).read(Some(&schema), default)?;
         schema.default = Some(default).filter(|default| *default != Value::Null);
     }
+
     Ok(Arc::new(schema))
 }

@@ -28,20 +28,53 @@ enum Format {
 }
 
 static FORMATS: [(&str, Format); 14] = [
-    ("io.confluent.connect.avro.AvroConverter", Format::Registry(milena_schema::Format::Avro)),
-    ("io.confluent.connect.json.JsonSchemaConverter", Format::Registry(milena_schema::Format::Json)),
-    ("io.confluent.connect.protobuf.ProtobufConverter", Format::Registry(milena_schema::Format::Protobuf)),
+    (
+        "io.confluent.connect.avro.AvroConverter",
+        Format::Registry(milena_schema::Format::Avro),
+    ),
+    (
+        "io.confluent.connect.json.JsonSchemaConverter",
+        Format::Registry(milena_schema::Format::Json),
+    ),
+    (
+        "io.confluent.connect.protobuf.ProtobufConverter",
+        Format::Registry(milena_schema::Format::Protobuf),
+    ),
     (binary::CLASS, Format::Binary),
-    ("org.apache.kafka.connect.converters.BooleanConverter", Format::Simple(Type::Boolean)),
-    ("org.apache.kafka.connect.converters.ByteArrayConverter", Format::Simple(Type::Bytes)),
-    ("org.apache.kafka.connect.converters.DoubleConverter", Format::Simple(Type::Float64)),
-    ("org.apache.kafka.connect.converters.FloatConverter", Format::Simple(Type::Float32)),
-    ("org.apache.kafka.connect.converters.IntegerConverter", Format::Simple(Type::Int32)),
-    ("org.apache.kafka.connect.converters.LongConverter", Format::Simple(Type::Int64)),
-    ("org.apache.kafka.connect.converters.ShortConverter", Format::Simple(Type::Int16)),
+    (
+        "org.apache.kafka.connect.converters.BooleanConverter",
+        Format::Simple(Type::Boolean),
+    ),
+    (
+        "org.apache.kafka.connect.converters.ByteArrayConverter",
+        Format::Simple(Type::Bytes),
+    ),
+    (
+        "org.apache.kafka.connect.converters.DoubleConverter",
+        Format::Simple(Type::Float64),
+    ),
+    (
+        "org.apache.kafka.connect.converters.FloatConverter",
+        Format::Simple(Type::Float32),
+    ),
+    (
+        "org.apache.kafka.connect.converters.IntegerConverter",
+        Format::Simple(Type::Int32),
+    ),
+    (
+        "org.apache.kafka.connect.converters.LongConverter",
+        Format::Simple(Type::Int64),
+    ),
+    (
+        "org.apache.kafka.connect.converters.ShortConverter",
+        Format::Simple(Type::Int16),
+    ),
     ("org.apache.kafka.connect.json.JsonConverter", Format::Json),
     (DEFAULT_HEADER_CONVERTER, Format::HeaderText),
-    ("org.apache.kafka.connect.storage.StringConverter", Format::Simple(Type::String)),
+    (
+        "org.apache.kafka.connect.storage.StringConverter",
+        Format::Simple(Type::String),
+    ),
 ];
 
 impl Format {
@@ -65,10 +98,16 @@ impl Format {
 }
 
 pub fn classes() -> impl Iterator<Item = Class> {
-    [Role::Converter, Role::HeaderConverter].into_iter().flat_map(|role| {
-        let formats = FORMATS.iter().filter(move |(_, format)| format.has(role));
-        formats.map(move |(name, format)| Class { name: (*name).to_owned(), role, keys: format.keys() })
-    })
+    [Role::Converter, Role::HeaderConverter]
+        .into_iter()
+        .flat_map(|role| {
+            let formats = FORMATS.iter().filter(move |(_, format)| format.has(role));
+            formats.map(move |(name, format)| Class {
+                name: (*name).to_owned(),
+                role,
+                keys: format.keys(),
+            })
+        })
 }
 
 /// A converter that needs no registry.
@@ -123,14 +162,23 @@ fn build(
     config: &Config,
     prefix: &str,
 ) -> std::result::Result<(&'static str, Built<Settings>), Vec<Problem>> {
-    let Some((name, format)) =
-        FORMATS.iter().find(|(name, format)| format.has(role) && is_named(name, class))
+    let Some((name, format)) = FORMATS
+        .iter()
+        .find(|(name, format)| format.has(role) && is_named(name, class))
     else {
-        return Err(vec![Problem::invalid(key, class, format!("Class {class} could not be found."))]);
+        return Err(vec![Problem::invalid(
+            key,
+            class,
+            format!("Class {class} could not be found."),
+        )]);
     };
+
     let own = checked(config, prefix, &format.keys())?;
     let built = match format {
-        Format::Simple(kind) => Ok(Built::Local(Local::Simple(SimpleConverter::new(kind.clone(), &own)))),
+        Format::Simple(kind) => Ok(Built::Local(Local::Simple(SimpleConverter::new(
+            kind.clone(),
+            &own,
+        )))),
         Format::Json => {
             JsonConverter::new(&own).map(|converter| Built::Local(Local::Json(Box::new(converter))))
         }
@@ -138,11 +186,18 @@ fn build(
         Format::HeaderText => Ok(Built::Local(Local::HeaderText)),
         Format::Registry(format) => Settings::new(*format, own).map(Built::Registry),
     };
-    Ok((name, built.map_err(|invalid| vec![invalid.problem(config, prefix)])?))
+
+    Ok((
+        name,
+        built.map_err(|invalid| vec![invalid.problem(config, prefix)])?,
+    ))
 }
 
 fn problems(role: Role, key: &str, config: &Config) -> Vec<Problem> {
-    let Some(class) = config.get(key) else { return Vec::new() };
+    let Some(class) = config.get(key) else {
+        return Vec::new();
+    };
+
     let prefix = format!("{key}.");
     match build(role, (key, class), config, &prefix) {
         Ok((class, _)) if role == Role::Converter => {
@@ -160,13 +215,21 @@ fn delegate(
     prefix: &str,
 ) -> std::result::Result<Option<Built<Settings>>, Vec<Problem>> {
     let key = format!("{prefix}{}", DELEGATE.name);
-    let Some(name) = config.get(&key).filter(|_| class == binary::CLASS) else { return Ok(None) };
+    let Some(name) = config.get(&key).filter(|_| class == binary::CLASS) else {
+        return Ok(None);
+    };
     let (_, built) = build(Role::Converter, (&key, name), config, &format!("{key}."))?;
     Ok(Some(built))
 }
 
 pub fn fatal(problems: Vec<Problem>) -> Error {
-    Error::Fatal(problems.into_iter().map(|problem| problem.message).collect::<Vec<_>>().join("; "))
+    Error::Fatal(
+        problems
+            .into_iter()
+            .map(|problem| problem.message)
+            .collect::<Vec<_>>()
+            .join("; "),
+    )
 }
 
 /// Turns the keys or the values of one task into bytes and back.
@@ -181,7 +244,11 @@ impl Converter {
     /// `config` has the converter's keys without a prefix. Fails with `Error::Fatal` if the class is unknown or
     /// a key is wrong. It does no I/O.
     pub fn new(runtime: &Runtime, class: &str, config: &Config, is_key: bool) -> Result<Converter> {
-        let key = if is_key { "key.converter" } else { "value.converter" };
+        let key = if is_key {
+            "key.converter"
+        } else {
+            "value.converter"
+        };
         let (class, inner) = build(Role::Converter, (key, class), config, "").map_err(fatal)?;
         let delegate = delegate(class, config, "").map_err(fatal)?;
         Ok(Converter {
@@ -199,7 +266,10 @@ impl Converter {
             (Role::Converter, "value.converter"),
             (Role::HeaderConverter, "header.converter"),
         ];
-        roles.into_iter().flat_map(|(role, key)| problems(role, key, config)).collect()
+        roles
+            .into_iter()
+            .flat_map(|(role, key)| problems(role, key, config))
+            .collect()
     }
 
     /// The full name of its class.
@@ -216,6 +286,7 @@ impl Converter {
             Some(delegate) if binary::needs_delegate(data) => delegate,
             _ => &mut self.inner,
         };
+
         match writer {
             Built::Local(local) => local.encode(data),
             Built::Registry(converter) => converter.encode(topic, data).await,
@@ -240,8 +311,13 @@ pub struct HeaderConverter {
 impl HeaderConverter {
     /// Like [`Converter::new`]. The formats with a registry are not header converters.
     pub fn new(class: &str, config: &Config) -> Result<HeaderConverter> {
-        let (class, inner) =
-            build(Role::HeaderConverter, ("header.converter", class), config, "").map_err(fatal)?;
+        let (class, inner) = build(
+            Role::HeaderConverter,
+            ("header.converter", class),
+            config,
+            "",
+        )
+        .map_err(fatal)?;
         let Built::Local(inner) = inner else {
             return Err(Error::Fatal(format!("{class} is not a header converter")));
         };

@@ -8,9 +8,20 @@ use milena_connect_api::{Config, Data, Key, KeyType, Result, Schema, Type, Value
 use crate::java::to_java_string;
 use crate::model::{Logical, optional, refuse, type_name, value_name};
 
-pub const STRING_KEYS: &[Key] = &[Key::optional("converter.encoding", KeyType::String, "The character set.")
-    .or("UTF-8")
-    .one_of(&["UTF-8", "UTF8", "ISO-8859-1", "US-ASCII", "UTF-16", "UTF-16BE", "UTF-16LE"])];
+pub const STRING_KEYS: &[Key] =
+    &[
+        Key::optional("converter.encoding", KeyType::String, "The character set.")
+            .or("UTF-8")
+            .one_of(&[
+                "UTF-8",
+                "UTF8",
+                "ISO-8859-1",
+                "US-ASCII",
+                "UTF-16",
+                "UTF-16BE",
+                "UTF-16LE",
+            ]),
+    ];
 
 #[derive(Clone, Copy)]
 enum Charset {
@@ -29,34 +40,65 @@ impl Charset {
             Charset::Utf8 => text.into(),
             Charset::SingleByte(highest) => text
                 .chars()
-                .map(|next| u8::try_from(next).ok().filter(|byte| *byte <= highest).unwrap_or(b'?'))
+                .map(|next| {
+                    u8::try_from(next)
+                        .ok()
+                        .filter(|byte| *byte <= highest)
+                        .unwrap_or(b'?')
+                })
                 .collect(),
-            Charset::Utf16 { is_little_endian, has_mark } => {
-                let units =
-                    (has_mark && !text.is_empty()).then_some(0xfeff).into_iter().chain(text.encode_utf16());
-                units.flat_map(if is_little_endian { u16::to_le_bytes } else { u16::to_be_bytes }).collect()
+            Charset::Utf16 {
+                is_little_endian,
+                has_mark,
+            } => {
+                let units = (has_mark && !text.is_empty())
+                    .then_some(0xfeff)
+                    .into_iter()
+                    .chain(text.encode_utf16());
+
+                units
+                    .flat_map(if is_little_endian {
+                        u16::to_le_bytes
+                    } else {
+                        u16::to_be_bytes
+                    })
+                    .collect()
             }
         }
     }
 
     fn decode(self, bytes: &[u8]) -> String {
         match self {
-            Charset::Utf8 => {
-                str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes).into(), str::to_owned)
-            }
+            Charset::Utf8 => str::from_utf8(bytes)
+                .map_or_else(|_| String::from_utf8_lossy(bytes).into(), str::to_owned),
             Charset::SingleByte(highest) => bytes
                 .iter()
-                .map(|byte| if *byte <= highest { char::from(*byte) } else { '\u{fffd}' })
+                .map(|byte| {
+                    if *byte <= highest {
+                        char::from(*byte)
+                    } else {
+                        '\u{fffd}'
+                    }
+                })
                 .collect(),
-            Charset::Utf16 { is_little_endian, has_mark } => {
+            Charset::Utf16 {
+                is_little_endian,
+                has_mark,
+            } => {
                 let (is_little_endian, bytes) = match bytes {
                     [0xff, 0xfe, rest @ ..] if has_mark => (true, rest),
                     [0xfe, 0xff, rest @ ..] if has_mark => (false, rest),
                     _ => (is_little_endian, bytes),
                 };
-                let unit = if is_little_endian { u16::from_le_bytes } else { u16::from_be_bytes };
-                let units: Vec<u16> =
-                    bytes.chunks(2).map(|pair| pair.try_into().map_or(0xfffd, unit)).collect();
+                let unit = if is_little_endian {
+                    u16::from_le_bytes
+                } else {
+                    u16::from_be_bytes
+                };
+                let units: Vec<u16> = bytes
+                    .chunks(2)
+                    .map(|pair| pair.try_into().map_or(0xfffd, unit))
+                    .collect();
                 String::from_utf16_lossy(&units)
             }
         }
@@ -70,24 +112,38 @@ pub struct SimpleConverter {
 
 impl SimpleConverter {
     pub fn new(kind: Type, config: &Config) -> SimpleConverter {
-        let charset = match config.get("converter.encoding").unwrap_or("").to_ascii_uppercase().as_str() {
+        let charset = match config
+            .get("converter.encoding")
+            .unwrap_or("")
+            .to_ascii_uppercase()
+            .as_str()
+        {
             "ISO-8859-1" => Charset::SingleByte(0xff),
             "US-ASCII" => Charset::SingleByte(0x7f),
-            name if name.starts_with("UTF-16") => {
-                Charset::Utf16 { is_little_endian: name == "UTF-16LE", has_mark: name == "UTF-16" }
-            }
+            name if name.starts_with("UTF-16") => Charset::Utf16 {
+                is_little_endian: name == "UTF-16LE",
+                has_mark: name == "UTF-16",
+            },
             _ => Charset::Utf8,
         };
-        SimpleConverter { schema: optional(kind), charset }
+
+        SimpleConverter {
+            schema: optional(kind),
+            charset,
+        }
     }
 
     pub fn encode(&self, data: &Data) -> Result<Option<Bytes>> {
-        let (kind, schema) = (&self.schema.kind, data.schema.as_deref());
+        let kind = &self.schema.kind;
+        let schema = data.schema.as_deref();
         let is_logical = || schema.and_then(Logical::of).is_some();
         Ok(Some(match (kind, &data.value) {
             (_, Value::Null) => return Ok(None),
             (Type::String, value) => self.charset.encode(to_java_string(schema, value)?),
-            _ if is_logical() => refuse!("the converter writes {}, not a logical type", type_name(kind)),
+            _ if is_logical() => refuse!(
+                "the converter writes {}, not a logical type",
+                type_name(kind)
+            ),
             (Type::Bytes, Value::Bytes(bytes)) => bytes.clone(),
             (Type::Boolean, Value::Boolean(flag)) => vec![u8::from(*flag)].into(),
             (Type::Int16, Value::Int16(number)) => number.to_be_bytes().to_vec().into(),
@@ -96,27 +152,59 @@ impl SimpleConverter {
             (Type::Float32, Value::Float32(number)) => number.to_be_bytes().to_vec().into(),
             (Type::Float64, Value::Float64(number)) => number.to_be_bytes().to_vec().into(),
             (_, value) => {
-                refuse!("the converter writes {}, but the value is {}", type_name(kind), value_name(value))
+                refuse!(
+                    "the converter writes {}, but the value is {}",
+                    type_name(kind),
+                    value_name(value)
+                )
             }
         }))
     }
 
     pub fn decode(&self, bytes: Option<Bytes>) -> Result<Data> {
-        let Some(bytes) = bytes else { return Ok(Data::new(&self.schema, Value::Null)) };
+        let Some(bytes) = bytes else {
+            return Ok(Data::new(&self.schema, Value::Null));
+        };
+
         let value = match (&self.schema.kind, &bytes[..]) {
             (Type::String, bytes) => Some(Value::String(self.charset.decode(bytes))),
             (Type::Bytes, _) => Some(Value::Bytes(bytes.clone())),
             (Type::Boolean, [flag @ (0 | 1)]) => Some(Value::Boolean(*flag == 1)),
-            (Type::Int16, bytes) => bytes.try_into().ok().map(i16::from_be_bytes).map(Value::Int16),
-            (Type::Int32, bytes) => bytes.try_into().ok().map(i32::from_be_bytes).map(Value::Int32),
-            (Type::Int64, bytes) => bytes.try_into().ok().map(i64::from_be_bytes).map(Value::Int64),
-            (Type::Float32, bytes) => bytes.try_into().ok().map(f32::from_be_bytes).map(Value::Float32),
-            (Type::Float64, bytes) => bytes.try_into().ok().map(f64::from_be_bytes).map(Value::Float64),
+            (Type::Int16, bytes) => bytes
+                .try_into()
+                .ok()
+                .map(i16::from_be_bytes)
+                .map(Value::Int16),
+            (Type::Int32, bytes) => bytes
+                .try_into()
+                .ok()
+                .map(i32::from_be_bytes)
+                .map(Value::Int32),
+            (Type::Int64, bytes) => bytes
+                .try_into()
+                .ok()
+                .map(i64::from_be_bytes)
+                .map(Value::Int64),
+            (Type::Float32, bytes) => bytes
+                .try_into()
+                .ok()
+                .map(f32::from_be_bytes)
+                .map(Value::Float32),
+            (Type::Float64, bytes) => bytes
+                .try_into()
+                .ok()
+                .map(f64::from_be_bytes)
+                .map(Value::Float64),
             _ => None,
         };
+
         match value {
             Some(value) => Ok(Data::new(&self.schema, value)),
-            None => refuse!("these {} bytes are not one {}", bytes.len(), type_name(&self.schema.kind)),
+            None => refuse!(
+                "these {} bytes are not one {}",
+                bytes.len(),
+                type_name(&self.schema.kind)
+            ),
         }
     }
 }

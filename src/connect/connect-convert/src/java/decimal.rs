@@ -21,7 +21,11 @@ impl Decimal {
         if bytes.is_empty() || bytes.len() > BYTES_MAX {
             refuse!("a decimal has {} bytes, not 1 to {BYTES_MAX}", bytes.len());
         }
-        Ok(Decimal(decimal::Decimal::from_be_bytes_unlimited(bytes, scale.into())))
+
+        Ok(Decimal(decimal::Decimal::from_be_bytes_unlimited(
+            bytes,
+            scale.into(),
+        )))
     }
 
     pub fn parse(text: &str) -> Option<Decimal> {
@@ -72,7 +76,9 @@ impl Decimal {
     /// Without an exponent, unless that would need more than a thousand zeroes.
     pub fn plain(&self) -> String {
         match usize::try_from(self.scale()) {
-            Ok(places) if places <= DIGITS_MAX || places - DIGITS_MAX <= self.0.precision() as usize => {
+            Ok(places)
+                if places <= DIGITS_MAX || places - DIGITS_MAX <= self.0.precision() as usize =>
+            {
                 self.0.to_string()
             }
             Err(_) if self.is_near(0) => self.0.rescale(0, Rounding::Down).to_string(),

@@ -11,7 +11,9 @@ pub const ISO_TIME: &str = "HH:mm:ss.SSS'Z'";
 pub const ISO_TIMESTAMP: &str = "yyyy-MM-dd'T'HH:mm:ss.SSS'Z'";
 
 fn formatted(pattern: &str, millis: i64) -> String {
-    DatePattern::new(pattern).expect("a constant pattern").format(millis)
+    DatePattern::new(pattern)
+        .expect("a constant pattern")
+        .format(millis)
 }
 
 /// A moment as Kafka's `Values` prints it: the number decides between time, date and both.
@@ -30,6 +32,7 @@ pub fn to_java_string(schema: Option<&Schema>, value: &Value) -> Result<String> 
     if let Some(millis) = logical.and_then(|logical| logical.millis(value)) {
         return Ok(formatted("EEE MMM dd HH:mm:ss zzz y", millis));
     }
+
     Ok(match (value, logical) {
         (Value::Bytes(bytes), Some(Logical::Decimal(scale))) => {
             Decimal::from_bytes(bytes, scale)?.to_string()
@@ -40,23 +43,53 @@ pub fn to_java_string(schema: Option<&Schema>, value: &Value) -> Result<String> 
         (Value::Float32(number), _) => Float(*number).to_string(),
         (Value::Float64(number), _) => Float(*number).to_string(),
         (Value::Array(items), _) => {
-            let items = items.iter().map(|item| to_java_string(item_schema(schema), item));
+            let items = items
+                .iter()
+                .map(|item| to_java_string(item_schema(schema), item));
             format!("[{}]", items.collect::<Result<Vec<_>>>()?.join(", "))
         }
         (Value::Map(entries), _) => {
             let (keys, values) = entry_schemas(schema);
             let entry = |(key, value): &(Value, Value)| {
-                Ok(format!("{}={}", to_java_string(keys, key)?, to_java_string(values, value)?))
+                Ok(format!(
+                    "{}={}",
+                    to_java_string(keys, key)?,
+                    to_java_string(values, value)?
+                ))
             };
-            format!("{{{}}}", entries.iter().map(entry).collect::<Result<Vec<_>>>()?.join(", "))
+
+            format!(
+                "{{{}}}",
+                entries
+                    .iter()
+                    .map(entry)
+                    .collect::<Result<Vec<_>>>()?
+                    .join(", ")
+            )
         }
         (Value::Struct(values), _) => {
-            let Some(schema) = schema else { refuse!("a struct has no schema") };
-            let present = schema.fields().iter().zip(values).filter(|(_, value)| **value != Value::Null);
+            let Some(schema) = schema else {
+                refuse!("a struct has no schema")
+            };
+
+            let present = schema
+                .fields()
+                .iter()
+                .zip(values)
+                .filter(|(_, value)| **value != Value::Null);
+
             let fields = present.map(|(field, value)| {
-                Ok(format!("{}={}", field.name, to_java_string(Some(&field.schema), value)?))
+                Ok(format!(
+                    "{}={}",
+                    field.name,
+                    to_java_string(Some(&field.schema), value)?
+                ))
             });
-            format!("Struct{{{}}}", fields.collect::<Result<Vec<_>>>()?.join(","))
+
+            format!(
+                "Struct{{{}}}",
+                fields.collect::<Result<Vec<_>>>()?.join(",")
+            )
         }
         _ => integer(value).map_or_else(|| "null".to_owned(), |number| number.to_string()),
     })
@@ -65,9 +98,14 @@ pub fn to_java_string(schema: Option<&Schema>, value: &Value) -> Result<String> 
 /// A single value for people: dates and times in ISO 8601, decimals without an exponent, bytes in base64.
 /// Other values are written like [`to_java_string`].
 pub fn plain_text(schema: Option<&Schema>, value: &Value) -> Result<String> {
-    let Some(logical) = schema.and_then(Logical::of) else { return to_java_string(schema, value) };
+    let Some(logical) = schema.and_then(Logical::of) else {
+        return to_java_string(schema, value);
+    };
+
     Ok(match (logical, logical.millis(value), value) {
-        (Logical::Decimal(scale), _, Value::Bytes(bytes)) => Decimal::from_bytes(bytes, scale)?.plain(),
+        (Logical::Decimal(scale), _, Value::Bytes(bytes)) => {
+            Decimal::from_bytes(bytes, scale)?.plain()
+        }
         (Logical::Date, Some(millis), _) => formatted(ISO_DATE, millis),
         (Logical::Time, Some(millis), _) => formatted("HH:mm:ss.SSS", millis),
         (_, Some(millis), _) => formatted(ISO_TIMESTAMP, millis),

@@ -28,12 +28,22 @@ pub struct PlainJson {
 impl PlainJson {
     /// Appends one line of JSON without a line break. Decimals are numbers, and null stays null.
     /// Fails with `Error::Data` if the value does not fit its schema.
-    pub fn write(&mut self, schema: Option<&Arc<Schema>>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
-        let style = Style { numeric_decimals: true, ..Style::default() };
+    pub fn write(
+        &mut self,
+        schema: Option<&Arc<Schema>>,
+        value: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
+        let style = Style {
+            numeric_decimals: true,
+            ..Style::default()
+        };
+
         match schema {
-            Some(schema) if *value != Value::Null => {
-                self.plans.get(schema, || Ok(Plan::new(schema, style)))?.write(value, out)
-            }
+            Some(schema) if *value != Value::Null => self
+                .plans
+                .get(schema, || Ok(Plan::new(schema, style)))?
+                .write(value, out),
             _ => write::schemaless(value, out),
         }
     }

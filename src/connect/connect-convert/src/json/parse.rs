@@ -7,7 +7,9 @@ use crate::MAX_DEPTH;
 
 pub fn parse(text: &str) -> Result<Json<'_>> {
     Json::parse(text, Syntax::Lenient, MAX_DEPTH).map_err(|error| match error.problem {
-        Problem::TooDeep => Error::Data(format!("the JSON is nested deeper than {MAX_DEPTH} levels")),
+        Problem::TooDeep => {
+            Error::Data(format!("the JSON is nested deeper than {MAX_DEPTH} levels"))
+        }
         _ => Error::Data(format!("invalid JSON: {error}")),
     })
 }

@@ -26,7 +26,10 @@ pub struct Reader {
 
 impl Reader {
     pub fn new(style: Style) -> Reader {
-        Reader { style, budget: Budget::default() }
+        Reader {
+            style,
+            budget: Budget::default(),
+        }
     }
 
     pub fn read(&mut self, schema: Option<&Schema>, json: &Json) -> Result<Value> {
@@ -36,21 +39,29 @@ impl Reader {
     fn value(&mut self, schema: &Schema, json: &Json) -> Result<Value> {
         Ok(match (&schema.kind, json) {
             (_, Json::Null) => self.null(schema)?,
-            (Type::Struct(branches), _) if self.style.is_union(schema) => self.union(branches, json)?,
-            (Type::Array(of), Json::Array(items)) => {
-                Value::Array(items.iter().map(|item| self.value(of, item)).collect::<Result<_>>()?)
+            (Type::Struct(branches), _) if self.style.is_union(schema) => {
+                self.union(branches, json)?
             }
-            (Type::Map(keys, of), Json::Object(members)) if self.style.is_object(keys) => {
-                let entries = members
+            (Type::Array(of), Json::Array(items)) => Value::Array(
+                items
                     .iter()
-                    .map(|(key, value)| Ok((Value::String(key.to_string()), self.value(of, value)?)));
+                    .map(|item| self.value(of, item))
+                    .collect::<Result<_>>()?,
+            ),
+            (Type::Map(keys, of), Json::Object(members)) if self.style.is_object(keys) => {
+                let entries = members.iter().map(|(key, value)| {
+                    Ok((Value::String(key.to_string()), self.value(of, value)?))
+                });
                 Value::Map(entries.collect::<Result<_>>()?)
             }
             (Type::Map(keys, of), Json::Array(pairs)) if !self.style.is_object(keys) => {
                 let entries = pairs.iter().map(|pair| match pair {
                     Json::Object(_) if self.style.is_confluent => {
                         let part = |name| pair.get(name).unwrap_or(&Json::Null);
-                        Ok((self.value(keys, part("key"))?, self.value(of, part("value"))?))
+                        Ok((
+                            self.value(keys, part("key"))?,
+                            self.value(of, part("value"))?,
+                        ))
                     }
                     Json::Array(pair) if pair.len() == 2 => {
                         Ok((self.value(keys, &pair[0])?, self.value(of, &pair[1])?))
@@ -60,12 +71,16 @@ impl Reader {
                 Value::Map(entries.collect::<Result<_>>()?)
             }
             (Type::Struct(fields), Json::Object(_)) => {
-                let (mut find, mut values) = (json.finder(), Vec::with_capacity(fields.len()));
+                let mut find = json.finder();
+                let mut values = Vec::with_capacity(fields.len());
                 for (position, field) in fields.iter().enumerate() {
                     let json = find(position, &field.name).unwrap_or(&Json::Null);
-                    values
-                        .push(self.value(&field.schema, json).map_err(|error| in_field(&field.name, error))?);
+                    values.push(
+                        self.value(&field.schema, json)
+                            .map_err(|error| in_field(&field.name, error))?,
+                    );
                 }
+
                 Value::Struct(values)
             }
             _ => primitive(schema, json)?,
@@ -75,18 +90,29 @@ impl Reader {
     /// An object belongs to the struct that has most of its keys, and any other value to the first type that fits.
     fn union(&mut self, branches: &[Field], json: &Json) -> Result<Value> {
         let mut find = json.finder();
-        let scores = branches.iter().map(|branch| match (&branch.schema.kind, json) {
-            (Type::Struct(fields), Json::Object(_)) => {
-                1 + fields.iter().filter(|field| find(0, &field.name).is_some()).count()
-            }
-            (Type::Array(_), Json::Array(_)) | (Type::Map(..), Json::Object(_) | Json::Array(_)) => 1,
-            _ => usize::from(primitive(&branch.schema, json).is_ok()),
-        });
-        let Some((chosen, _)) =
-            scores.enumerate().rev().filter(|(_, score)| *score > 0).max_by_key(|(_, score)| *score)
+        let scores = branches
+            .iter()
+            .map(|branch| match (&branch.schema.kind, json) {
+                (Type::Struct(fields), Json::Object(_)) => {
+                    1 + fields
+                        .iter()
+                        .filter(|field| find(0, &field.name).is_some())
+                        .count()
+                }
+                (Type::Array(_), Json::Array(_))
+                | (Type::Map(..), Json::Object(_) | Json::Array(_)) => 1,
+                _ => usize::from(primitive(&branch.schema, json).is_ok()),
+            });
+
+        let Some((chosen, _)) = scores
+            .enumerate()
+            .rev()
+            .filter(|(_, score)| *score > 0)
+            .max_by_key(|(_, score)| *score)
         else {
             refuse!("no branch of the schema fits {}", json.kind());
         };
+
         self.budget.spend(branches.len() * size_of::<Value>())?;
         let mut values = vec![Value::Null; branches.len()];
         values[chosen] = self.value(&branches[chosen].schema, json)?;
@@ -107,13 +133,22 @@ impl Reader {
 
 pub fn primitive(schema: &Schema, json: &Json) -> Result<Value> {
     let wrong = || {
-        Error::Data(format!("the schema says {}, but the JSON is {}", type_name(&schema.kind), json.kind()))
+        Error::Data(format!(
+            "the schema says {}, but the JSON is {}",
+            type_name(&schema.kind),
+            json.kind()
+        ))
     };
+
     Ok(match (&schema.kind, json) {
         (Type::String, Json::String(text)) => Value::String(text.to_string()),
         (Type::Boolean, Json::Boolean(flag)) => Value::Boolean(*flag),
         (Type::Int8 | Type::Int16 | Type::Int32 | Type::Int64, Json::Number(digits)) => {
-            match digits.parse().ok().or_else(|| Decimal::parse(digits)?.exact_integer()) {
+            match digits
+                .parse()
+                .ok()
+                .or_else(|| Decimal::parse(digits)?.exact_integer())
+            {
                 Some(number) => integer_as(&schema.kind, number)?,
                 None => refuse!("the number does not fit into {}", type_name(&schema.kind)),
             }
@@ -124,12 +159,14 @@ pub fn primitive(schema: &Schema, json: &Json) -> Result<Value> {
             Ok(bytes) => Value::Bytes(bytes.into()),
             Err(_) => refuse!("the bytes are not in base64"),
         },
-        (Type::Bytes, Json::Number(digits)) => match (Logical::of(schema), Decimal::parse(digits)) {
-            (Some(Logical::Decimal(scale)), Some(decimal)) => {
-                Value::Bytes(decimal.rescaled(scale)?.to_bytes())
+        (Type::Bytes, Json::Number(digits)) => {
+            match (Logical::of(schema), Decimal::parse(digits)) {
+                (Some(Logical::Decimal(scale)), Some(decimal)) => {
+                    Value::Bytes(decimal.rescaled(scale)?.to_bytes())
+                }
+                _ => return Err(wrong()),
             }
-            _ => return Err(wrong()),
-        },
+        }
         _ => return Err(wrong()),
     })
 }
@@ -137,7 +174,9 @@ pub fn primitive(schema: &Schema, json: &Json) -> Result<Value> {
 fn float<T: FromStr>(json: &Json) -> Option<T> {
     match json {
         Json::Number(digits) => digits.parse().ok(),
-        Json::String(word) if matches!(&**word, "NaN" | "Infinity" | "-Infinity") => word.parse().ok(),
+        Json::String(word) if matches!(&**word, "NaN" | "Infinity" | "-Infinity") => {
+            word.parse().ok()
+        }
         _ => None,
     }
 }

@@ -5,12 +5,19 @@ use milena_connect_api::{Config, Key, KeyType, Result};
 use super::write::Style;
 use crate::model::refuse;
 
-pub const DECIMAL_FORMAT: Key = Key::optional("decimal.format", KeyType::String, "How decimals are written.")
-    .or("BASE64")
-    .one_of(&["BASE64", "NUMERIC"]);
-pub const REPLACE_NULL: Key =
-    Key::optional("replace.null.with.default", KeyType::Boolean, "Whether a field's default replaces null.")
-        .or("true");
+pub const DECIMAL_FORMAT: Key = Key::optional(
+    "decimal.format",
+    KeyType::String,
+    "How decimals are written.",
+)
+.or("BASE64")
+.one_of(&["BASE64", "NUMERIC"]);
+pub const REPLACE_NULL: Key = Key::optional(
+    "replace.null.with.default",
+    KeyType::Boolean,
+    "Whether a field's default replaces null.",
+)
+.or("true");
 
 pub fn style(config: &Config) -> Style {
     Style {
@@ -25,6 +32,9 @@ pub fn style(config: &Config) -> Style {
 pub fn utf8(bytes: &[u8]) -> Result<&str> {
     match str::from_utf8(bytes) {
         Ok(text) => Ok(text.trim_start_matches('\u{feff}')),
-        Err(error) => refuse!("invalid JSON: byte {} is not UTF-8", error.valid_up_to() + 1),
+        Err(error) => refuse!(
+            "invalid JSON: byte {} is not UTF-8",
+            error.valid_up_to() + 1
+        ),
     }
 }

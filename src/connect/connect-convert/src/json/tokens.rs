@@ -13,24 +13,32 @@ pub fn string(text: &str, out: &mut Vec<u8>) {
 }
 
 pub fn integer(number: i64, out: &mut Vec<u8>) {
-    let (mut digits, mut start, mut rest) = ([0; 20], 20, number.unsigned_abs());
+    let mut digits = [0; 20];
+    let mut start = 20;
+    let mut rest = number.unsigned_abs();
     while rest >= 100 {
         let pair = (rest % 100) as u8;
-        (start, rest) = (start - 2, rest / 100);
-        (digits[start], digits[start + 1]) = (b'0' + pair / 10, b'0' + pair % 10);
+        start = start - 2;
+        rest = rest / 100;
+        digits[start] = b'0' + pair / 10;
+        digits[start + 1] = b'0' + pair % 10;
     }
-    (digits[start - 2], digits[start - 1]) = (b'0' + rest as u8 / 10, b'0' + rest as u8 % 10);
+
+    digits[start - 2] = b'0' + rest as u8 / 10;
+    digits[start - 1] = b'0' + rest as u8 % 10;
     if number < 0 {
         out.push(b'-');
     }
+
     out.extend_from_slice(&digits[start - if rest < 10 { 1 } else { 2 }..]);
 }
 
 /// JSON has no numbers for NaN and the infinities, so they are strings.
 pub fn float<T: Copy + Into<f64> + Debug + LowerExp>(number: T, out: &mut Vec<u8>) {
-    let _ = match number.into().is_finite() {
-        true => write!(out, "{}", Float(number)),
-        false => write!(out, "\"{}\"", Float(number)),
+    let _ = if number.into().is_finite() {
+        write!(out, "{}", Float(number))
+    } else {
+        write!(out, "\"{}\"", Float(number))
     };
 }
 
@@ -38,7 +46,9 @@ pub fn base64(bytes: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
     let start = out.len();
     out.resize(start + bytes.len().div_ceil(3) * 4, 0);
-    BASE64_STANDARD.encode_slice(bytes, &mut out[start..]).expect("the space was made above");
+    BASE64_STANDARD
+        .encode_slice(bytes, &mut out[start..])
+        .expect("the space was made above");
     out.push(b'"');
 }
 
@@ -56,6 +66,7 @@ pub fn sequence<T, E>(
         }
         write(item, out)?;
     }
+
     out.push(brackets[1]);
     Ok(())
 }

@@ -52,15 +52,26 @@ impl Plan {
                     let mut prefix = if index == 0 { Vec::new() } else { vec![b','] };
                     tokens::string(&field.name, &mut prefix);
                     prefix.push(b':');
-                    Plan { prefix, ..Plan::new(&field.schema, style) }
+                    Plan {
+                        prefix,
+                        ..Plan::new(&field.schema, style)
+                    }
                 })
                 .collect(),
         };
+
         let scale = match Logical::of(schema) {
             Some(Logical::Decimal(scale)) if style.numeric_decimals => Some(scale),
             _ => None,
         };
-        Plan { schema: schema.clone(), style, scale, prefix: Vec::new(), children }
+
+        Plan {
+            schema: schema.clone(),
+            style,
+            scale,
+            prefix: Vec::new(),
+            children,
+        }
     }
 
     pub fn document(&self, value: &Value) -> Result<Json<'static>> {
@@ -79,8 +90,14 @@ impl Plan {
                 _ if self.schema.optional => out.extend_from_slice(b"null"),
                 _ => return Err(mismatch(kind, value)),
             },
-            (Type::Struct(_), Value::Struct(values), plans) if self.style.is_union(&self.schema) => {
-                match plans.iter().zip(values).find(|(_, value)| **value != Value::Null) {
+            (Type::Struct(_), Value::Struct(values), plans)
+                if self.style.is_union(&self.schema) =>
+            {
+                match plans
+                    .iter()
+                    .zip(values)
+                    .find(|(_, value)| **value != Value::Null)
+                {
                     Some((plan, value)) => plan.write(value, out)?,
                     None => out.extend_from_slice(b"null"),
                 }
@@ -89,7 +106,8 @@ impl Plan {
                 out.push(b'{');
                 for ((plan, value), field) in plans.iter().zip(values).zip(fields) {
                     out.extend_from_slice(&plan.prefix);
-                    plan.write(value, out).map_err(|error| in_field(&field.name, error))?;
+                    plan.write(value, out)
+                        .map_err(|error| in_field(&field.name, error))?;
                 }
                 out.push(b'}');
             }
@@ -105,9 +123,12 @@ impl Plan {
             (Type::Map(..), Value::Map(entries), [keys, values]) => {
                 let form = match self.style {
                     style if style.is_object(&keys.schema) => MEMBERS,
-                    Style { is_confluent: true, .. } => [r#"{"key":"#, r#","value":"#, "}"],
+                    Style {
+                        is_confluent: true, ..
+                    } => [r#"{"key":"#, r#","value":"#, "}"],
                     _ => PAIRS,
                 };
+
                 map(
                     entries,
                     form,
@@ -123,6 +144,7 @@ impl Plan {
             | (Type::Boolean, Value::Boolean(_), _) => schemaless(value, out)?,
             (kind, ..) => return Err(mismatch(kind, value)),
         }
+
         Ok(())
     }
 }
@@ -141,11 +163,20 @@ pub fn schemaless(value: &Value, out: &mut Vec<u8>) -> Result<()> {
         Value::Bytes(bytes) => tokens::base64(bytes, out),
         Value::Array(items) => sequence(b"[]", items, out, schemaless)?,
         Value::Map(entries) => {
-            let is_object = entries.iter().all(|(key, _)| matches!(key, Value::String(_)));
-            map(entries, if is_object { MEMBERS } else { PAIRS }, out, schemaless, schemaless)?;
+            let is_object = entries
+                .iter()
+                .all(|(key, _)| matches!(key, Value::String(_)));
+            map(
+                entries,
+                if is_object { MEMBERS } else { PAIRS },
+                out,
+                schemaless,
+                schemaless,
+            )?;
         }
         Value::Struct(_) => refuse!("a struct has no schema"),
     }
+
     Ok(())
 }
 
@@ -162,18 +193,25 @@ fn map(
     write_value: impl Fn(&Value, &mut Vec<u8>) -> Result<()>,
 ) -> Result<()> {
     let is_object = form == MEMBERS;
-    sequence(if is_object { b"{}" } else { b"[]" }, entries, out, |(key, value), out| {
-        out.extend_from_slice(form[0].as_bytes());
-        write_key(key, out)?;
-        if is_object && out.ends_with(b"null") {
-            out.truncate(out.len() - 4);
-            tokens::string("null", out);
-        }
-        out.extend_from_slice(form[1].as_bytes());
-        write_value(value, out)?;
-        out.extend_from_slice(form[2].as_bytes());
-        Ok(())
-    })
+    sequence(
+        if is_object { b"{}" } else { b"[]" },
+        entries,
+        out,
+        |(key, value), out| {
+            out.extend_from_slice(form[0].as_bytes());
+            write_key(key, out)?;
+
+            if is_object && out.ends_with(b"null") {
+                out.truncate(out.len() - 4);
+                tokens::string("null", out);
+            }
+
+            out.extend_from_slice(form[1].as_bytes());
+            write_value(value, out)?;
+            out.extend_from_slice(form[2].as_bytes());
+            Ok(())
+        },
+    )
 }
 
 pub fn schemaless_document(value: &Value) -> Result<Json<'static>> {

@@ -23,19 +23,26 @@ pub const EXTRACT_FIELD: Definition = Definition(
     &[
         FIELD,
         REPLACE_NULL,
-        Key::optional("field.syntax.version", KeyType::String, "With V2, dots lead into nested fields.")
-            .or("V1")
-            .one_of(&["V1", "V2"]),
+        Key::optional(
+            "field.syntax.version",
+            KeyType::String,
+            "With V2, dots lead into nested fields.",
+        )
+        .or("V1")
+        .one_of(&["V1", "V2"]),
     ],
     Build::Sided(extract_field),
 );
 
 fn extract_field(config: &Config, side: Side) -> Built {
-    let (field, fills) = (text(config, "field"), config.flag(REPLACE_NULL.name));
-    let steps = match text(config, "field.syntax.version").eq_ignore_ascii_case("V2") {
-        true => path(&field).ok_or_else(|| Invalid::new("field", "Incomplete backtick pair in path"))?,
-        false => vec![field],
+    let field = text(config, "field");
+    let fills = config.flag(REPLACE_NULL.name);
+    let steps = if text(config, "field.syntax.version").eq_ignore_ascii_case("V2") {
+        path(&field).ok_or_else(|| Invalid::new("field", "Incomplete backtick pair in path"))?
+    } else {
+        vec![field]
     };
+
     on_data(side, move |data| {
         for (index, step) in steps.iter().enumerate() {
             let value = match data.value {
@@ -49,23 +56,28 @@ fn extract_field(config: &Config, side: Side) -> Built {
                         .unwrap_or_default(),
                 },
             };
+
             if let Some(schema) = &mut data.schema {
                 *schema = schema.fields()[position(schema, step)?].schema.clone();
             }
+
             data.value = value;
         }
+
         Ok(())
     })
 }
 
 /// Splits at dots, except between backticks. A backtick that would close a name can be escaped with a backslash.
 fn path(text: &str) -> Option<Vec<String>> {
-    let (mut steps, mut parts) = (Vec::new(), text.split('.'));
+    let mut steps = Vec::new();
+    let mut parts = text.split('.');
     while let Some(part) = parts.next() {
         let Some(mut part) = part.strip_prefix('`') else {
             steps.push(part.to_owned());
             continue;
         };
+
         let mut step = String::new();
         loop {
             match (part.strip_suffix("\\`"), part.strip_suffix('`')) {
@@ -76,24 +88,35 @@ fn path(text: &str) -> Option<Vec<String>> {
             part = parts.next()?;
         }
     }
+
     Some(steps)
 }
 
-pub const HOIST_FIELD: Definition =
-    Definition("org.apache.kafka.connect.transforms.HoistField", &[FIELD], Build::Sided(hoist_field));
+pub const HOIST_FIELD: Definition = Definition(
+    "org.apache.kafka.connect.transforms.HoistField",
+    &[FIELD],
+    Build::Sided(hoist_field),
+);
 
 fn hoist_field(config: &Config, side: Side) -> Built {
-    let (name, mut schemas) = (text(config, "field"), SchemaCache::default());
+    let name = text(config, "field");
+    let mut schemas = SchemaCache::default();
     on_data(side, move |data| {
         let value = take(&mut data.value);
         data.value = match &mut data.schema {
             None => Value::Map(vec![(Value::String(name.clone()), value)]),
             Some(schema) => {
-                let hoisted = || Ok(required(Type::Struct(vec![Field::new(&name, schema.clone())])));
+                let hoisted = || {
+                    Ok(required(Type::Struct(vec![Field::new(
+                        &name,
+                        schema.clone(),
+                    )])))
+                };
                 *schema = schemas.get(schema, hoisted)?.clone();
                 Value::Struct(vec![value])
             }
         };
+
         Ok(())
     })
 }
@@ -102,7 +125,12 @@ pub const REPLACE_FIELD: Definition = Definition(
     "org.apache.kafka.connect.transforms.ReplaceField",
     &[
         Key::optional("exclude", KeyType::List, "The fields to remove.").or(""),
-        Key::optional("include", KeyType::List, "If given, the only fields to keep.").or(""),
+        Key::optional(
+            "include",
+            KeyType::List,
+            "If given, the only fields to keep.",
+        )
+        .or(""),
         Key::optional("renames", KeyType::List, "Pairs such as old:new.").or(""),
         REPLACE_NULL,
     ],
@@ -111,25 +139,34 @@ pub const REPLACE_FIELD: Definition = Definition(
 
 fn replace_field(config: &Config, side: Side) -> Built {
     // Kafka 4 ignores the old names, which lets fields through that were meant to be removed
-    let (exclude, include) = (
-        [list(config, "exclude"), list(config, "blacklist")].concat(),
-        [list(config, "include"), list(config, "whitelist")].concat(),
-    );
+    let exclude = [list(config, "exclude"), list(config, "blacklist")].concat();
+    let include = [list(config, "include"), list(config, "whitelist")].concat();
+
     let pair = |pair: &str| match pair.split(':').collect::<Vec<_>>()[..] {
         [old, new] if !new.is_empty() => Ok((old.to_owned(), new.to_owned())),
-        _ => Err(Invalid::new("renames", format!("Invalid rename mapping: {pair}"))),
+        _ => Err(Invalid::new(
+            "renames",
+            format!("Invalid rename mapping: {pair}"),
+        )),
     };
-    let renames: BTreeMap<_, _> =
-        config.list("renames").into_iter().map(pair).collect::<std::result::Result<_, _>>()?;
+
+    let renames: BTreeMap<_, _> = config
+        .list("renames")
+        .into_iter()
+        .map(pair)
+        .collect::<std::result::Result<_, _>>()?;
     let new_name = move |name: String| {
         let is_kept = !exclude.contains(&name) && (include.is_empty() || include.contains(&name));
         is_kept.then(|| renames.get(&name).cloned().unwrap_or(name))
     };
-    let (fills, mut projections) = (config.flag(REPLACE_NULL.name), SchemaCache::default());
+
+    let fills = config.flag(REPLACE_NULL.name);
+    let mut projections = SchemaCache::default();
     on_data(side, move |data| {
         if data.value == Value::Null {
             return Ok(());
         }
+
         match Shape::of(data, fills)? {
             Shape::Struct(schema, values) => {
                 let project = || Projection::new(schema, |field| new_name(field.name.clone()));
@@ -139,9 +176,14 @@ fn replace_field(config: &Config, side: Side) -> Built {
                 let named = take(entries)
                     .into_iter()
                     .map(|(key, value)| Ok(new_name(name_of(key)?).zip(Some(value))));
-                *entries = map_of(named.filter_map(Result::transpose).collect::<Result<Vec<_>>>()?);
+                *entries = map_of(
+                    named
+                        .filter_map(Result::transpose)
+                        .collect::<Result<Vec<_>>>()?,
+                );
             }
         }
+
         Ok(())
     })
 }
@@ -153,27 +195,40 @@ pub const VALUE_TO_KEY: Definition = Definition(
 );
 
 fn value_to_key(config: &Config) -> Built {
-    let (names, fills) = (non_empty_list(config, "fields")?, config.flag(REPLACE_NULL.name));
+    let names = non_empty_list(config, "fields")?;
+    let fills = config.flag(REPLACE_NULL.name);
     let mut keys = SchemaCache::default();
     on_record(move |record: &mut Record, _| {
         record.key = match Shape::of(&mut record.value, false)? {
             Shape::Map(entries) => Data::schemaless(Value::Map(map_of(
-                names.iter().map(|name| (name.clone(), copy_of(entries, name))),
+                names
+                    .iter()
+                    .map(|name| (name.clone(), copy_of(entries, name))),
             ))),
             Shape::Struct(schema, values) => {
                 let (key, positions) = keys.get(schema, || {
-                    let positions: Vec<_> =
-                        names.iter().map(|name| position(schema, name)).collect::<Result<_>>()?;
-                    let fields = positions.iter().map(|position| schema.fields()[*position].clone());
+                    let positions: Vec<_> = names
+                        .iter()
+                        .map(|name| position(schema, name))
+                        .collect::<Result<_>>()?;
+                    let fields = positions
+                        .iter()
+                        .map(|position| schema.fields()[*position].clone());
                     Ok((required(structure(fields.collect())?), positions))
                 })?;
-                let mut values: Vec<_> = positions.iter().map(|position| values[*position].clone()).collect();
+
+                let mut values: Vec<_> = positions
+                    .iter()
+                    .map(|position| values[*position].clone())
+                    .collect();
                 if fills {
                     fill_defaults(key, &mut values);
                 }
+
                 Data::new(key, Value::Struct(values))
             }
         };
+
         Ok(true)
     })
 }
@@ -181,19 +236,33 @@ fn value_to_key(config: &Config) -> Built {
 pub const SET_SCHEMA_METADATA: Definition = Definition(
     "org.apache.kafka.connect.transforms.SetSchemaMetadata",
     &[
-        Key::optional("schema.name", KeyType::String, "The new name of the schema."),
-        Key::optional("schema.version", KeyType::Int, "The new version of the schema."),
+        Key::optional(
+            "schema.name",
+            KeyType::String,
+            "The new name of the schema.",
+        ),
+        Key::optional(
+            "schema.version",
+            KeyType::Int,
+            "The new version of the schema.",
+        ),
         REPLACE_NULL,
     ],
     Build::Sided(set_schema_metadata),
 );
 
 fn set_schema_metadata(config: &Config, side: Side) -> Built {
-    let (name, version) = (config.get("schema.name").map(str::to_owned), config.parse("schema.version").ok());
+    let name = config.get("schema.name").map(str::to_owned);
+    let version = config.parse("schema.version").ok();
     if name.is_none() && version.is_none() {
-        return Err(Invalid::new("schema.name", "Neither schema name nor version configured"));
+        return Err(Invalid::new(
+            "schema.name",
+            "Neither schema name nor version configured",
+        ));
     }
-    let (fills, mut schemas) = (config.flag(REPLACE_NULL.name), SchemaCache::default());
+
+    let fills = config.flag(REPLACE_NULL.name);
+    let mut schemas = SchemaCache::default();
     on_data(side, move |data| {
         let Some(schema) = &mut data.schema else {
             return if data.value == Value::Null {
@@ -202,12 +271,19 @@ fn set_schema_metadata(config: &Config, side: Side) -> Built {
                 refuse!("Schema required for updating schema metadata")
             };
         };
+
         if let (true, Value::Struct(values)) = (fills, &mut data.value) {
             fill_defaults(schema, values);
         }
+
         let renamed = || {
-            let (name, version) = (name.clone().or(schema.name.clone()), version.or(schema.version));
-            Ok(Arc::new(Schema { name, version, ..Schema::clone(schema) }))
+            let name = name.clone().or(schema.name.clone());
+            let version = version.or(schema.version);
+            Ok(Arc::new(Schema {
+                name,
+                version,
+                ..Schema::clone(schema)
+            }))
         };
         *schema = schemas.get(schema, renamed)?.clone();
         Ok(())
@@ -216,17 +292,28 @@ fn set_schema_metadata(config: &Config, side: Side) -> Built {
 
 pub const FLATTEN: Definition = Definition(
     "org.apache.kafka.connect.transforms.Flatten",
-    &[Key::optional("delimiter", KeyType::String, "What joins the names of nested fields.").or(".")],
+    &[Key::optional(
+        "delimiter",
+        KeyType::String,
+        "What joins the names of nested fields.",
+    )
+    .or(".")],
     Build::Sided(flatten),
 );
 
 fn flatten(config: &Config, side: Side) -> Built {
-    let (delimiter, mut schemas) = (text(config, "delimiter"), SchemaCache::default());
+    let delimiter = text(config, "delimiter");
+    let mut schemas = SchemaCache::default();
     on_data(side, move |data| {
         if data.value == Value::Null {
             return Ok(());
         }
-        let mut names = Names { delimiter: &delimiter, budget: Budget::default() };
+
+        let mut names = Names {
+            delimiter: &delimiter,
+            budget: Budget::default(),
+        };
+
         match Shape::of(data, false)? {
             Shape::Map(entries) => {
                 let mut flat = Vec::new();
@@ -239,12 +326,15 @@ fn flatten(config: &Config, side: Side) -> Built {
                     flatten_schema(schema, "", &mut names, &mut fields)?;
                     Ok(Arc::new(with_fields(schema, fields)?))
                 })?;
-                let nested =
-                    Value::Struct(std::mem::replace(values, Vec::with_capacity(flat.fields().len())));
+                let nested = Value::Struct(std::mem::replace(
+                    values,
+                    Vec::with_capacity(flat.fields().len()),
+                ));
                 flatten_value(schema, nested, values)?;
                 *schema = flat.clone();
             }
         }
+
         Ok(())
     })
 }
@@ -257,8 +347,19 @@ struct Names<'a> {
 
 impl Names<'_> {
     fn join(&mut self, prefix: &str, name: &str) -> Result<String> {
-        self.budget.spend(2 * (prefix.len() + self.delimiter.len()))?;
-        Ok([prefix, if prefix.is_empty() { "" } else { self.delimiter }, name].concat())
+        self.budget
+            .spend(2 * (prefix.len() + self.delimiter.len()))?;
+
+        Ok([
+            prefix,
+            if prefix.is_empty() {
+                ""
+            } else {
+                self.delimiter
+            },
+            name,
+        ]
+        .concat())
     }
 }
 
@@ -275,18 +376,29 @@ fn flatten_map(
             value => flat.push((name, value)),
         }
     }
+
     Ok(())
 }
 
 /// A field inherits that its struct is optional, and its part of the struct's default.
-fn flatten_schema(schema: &Schema, prefix: &str, names: &mut Names, flat: &mut Vec<Field>) -> Result<()> {
+fn flatten_schema(
+    schema: &Schema,
+    prefix: &str,
+    names: &mut Names,
+    flat: &mut Vec<Field>,
+) -> Result<()> {
     for (index, field) in schema.fields().iter().enumerate() {
         let name = names.join(prefix, &field.name)?;
         let mut inner = Schema::clone(&field.schema);
         inner.optional |= schema.optional;
+
         if let (None, Some(Value::Struct(defaults))) = (&inner.default, &schema.default) {
-            inner.default = defaults.get(index).filter(|default| **default != Value::Null).cloned();
+            inner.default = defaults
+                .get(index)
+                .filter(|default| **default != Value::Null)
+                .cloned();
         }
+
         match inner.kind {
             Type::Struct(_) => flatten_schema(&inner, &name, names, flat)?,
             Type::Map(..) => refuse!(
@@ -295,6 +407,7 @@ fn flatten_schema(schema: &Schema, prefix: &str, names: &mut Names, flat: &mut V
             _ => flat.push(Field::new(name, inner)),
         }
     }
+
     Ok(())
 }
 
@@ -302,18 +415,27 @@ fn flatten_value(schema: &Schema, value: Value, flat: &mut Vec<Value>) -> Result
     match (&schema.kind, value) {
         (Type::Struct(fields), Value::Struct(values)) if values.len() == fields.len() => {
             for (field, value) in fields.iter().zip(values) {
-                let value =
-                    if value == Value::Null { or_default(&field.schema, &value).clone() } else { value };
+                let value = if value == Value::Null {
+                    or_default(&field.schema, &value).clone()
+                } else {
+                    value
+                };
                 flatten_value(&field.schema, value, flat)?;
             }
         }
         (Type::Struct(fields), Value::Null) => {
-            fields.iter().try_for_each(|field| flatten_value(&field.schema, Value::Null, flat))?;
+            fields
+                .iter()
+                .try_for_each(|field| flatten_value(&field.schema, Value::Null, flat))?;
         }
         (Type::Struct(_), value) => {
-            refuse!("the schema says struct, but the value is {}", value_name(&value))
+            refuse!(
+                "the schema says struct, but the value is {}",
+                value_name(&value)
+            )
         }
         (_, value) => flat.push(value),
     }
+
     Ok(())
 }

@@ -29,13 +29,19 @@ pub const FILTER: Definition = Definition(
     Build::Record(|_| on_record(|_, _| Ok(false))),
 );
 
-pub const DROP_HEADERS: Definition =
-    Definition("org.apache.kafka.connect.transforms.DropHeaders", &[HEADERS], Build::Record(drop_headers));
+pub const DROP_HEADERS: Definition = Definition(
+    "org.apache.kafka.connect.transforms.DropHeaders",
+    &[HEADERS],
+    Build::Record(drop_headers),
+);
 
 fn drop_headers(config: &Config) -> Built {
     let names = non_empty_list(config, "headers")?;
     on_record(move |record, _| {
-        record.headers.to_mut().retain(|header| !names.contains(&header.name));
+        record
+            .headers
+            .to_mut()
+            .retain(|header| !names.contains(&header.name));
         Ok(true)
     })
 }
@@ -65,43 +71,71 @@ pub const HEADER_FROM: Definition = Definition(
     &[
         FIELDS,
         HEADERS,
-        Key::required("operation", KeyType::String, "Whether the fields are removed.")
-            .one_of(&["move", "copy"]),
+        Key::required(
+            "operation",
+            KeyType::String,
+            "Whether the fields are removed.",
+        )
+        .one_of(&["move", "copy"]),
         REPLACE_NULL,
     ],
     Build::Sided(header_from),
 );
 
 fn header_from(config: &Config, side: Side) -> Built {
-    let (fields, names) = (non_empty_list(config, "fields")?, non_empty_list(config, "headers")?);
+    let fields = non_empty_list(config, "fields")?;
+    let names = non_empty_list(config, "headers")?;
     if fields.len() != names.len() {
-        return Err(Invalid::new("headers", "It must have the same number of elements as 'fields'"));
+        return Err(Invalid::new(
+            "headers",
+            "It must have the same number of elements as 'fields'",
+        ));
     }
-    let (moves, fills) =
-        (text(config, "operation").eq_ignore_ascii_case("move"), config.flag(REPLACE_NULL.name));
+
+    let moves = text(config, "operation").eq_ignore_ascii_case("move");
+    let fills = config.flag(REPLACE_NULL.name);
     let mut projections = SchemaCache::default();
     on_record(move |record, _| {
         let shape = Shape::of(side.of(record), fills && moves)?;
         let value = |field: &str| match &shape {
             Shape::Map(entries) => Ok(Data::schemaless(copy_of(entries, field))),
             Shape::Struct(schema, values) => position(schema, field).map(|position| {
-                let (schema, value) = (&schema.fields()[position].schema, &values[position]);
-                Data::new(schema, if fills { or_default(schema, value) } else { value }.clone())
+                let schema = &schema.fields()[position].schema;
+                let value = &values[position];
+                Data::new(
+                    schema,
+                    if fills {
+                        or_default(schema, value)
+                    } else {
+                        value
+                    }
+                    .clone(),
+                )
             }),
         };
-        let headers = fields
-            .iter()
-            .zip(&names)
-            .map(|(field, name)| Ok(Header { name: name.clone(), value: value(field)? }));
+
+        let headers = fields.iter().zip(&names).map(|(field, name)| {
+            Ok(Header {
+                name: name.clone(),
+                value: value(field)?,
+            })
+        });
         let headers = headers.collect::<Result<Vec<_>>>()?;
+
         match shape {
             _ if !moves => {}
-            Shape::Map(entries) => entries.retain(|(key, _)| !fields.iter().any(|field| is_key(key, field))),
+            Shape::Map(entries) => {
+                entries.retain(|(key, _)| !fields.iter().any(|field| is_key(key, field)))
+            }
             Shape::Struct(schema, values) => {
-                let kept = |field: &Field| (!fields.contains(&field.name)).then(|| field.name.clone());
-                projections.get(schema, || Projection::new(schema, kept))?.apply(schema, values);
+                let kept =
+                    |field: &Field| (!fields.contains(&field.name)).then(|| field.name.clone());
+                projections
+                    .get(schema, || Projection::new(schema, kept))?
+                    .apply(schema, values);
             }
         }
+
         record.headers.to_mut().extend(headers);
         Ok(true)
     })
@@ -115,10 +149,26 @@ pub const INSERT_FIELD: Definition = Definition(
             KeyType::String,
             "The field for the topic. A final ! makes a field required.",
         ),
-        Key::optional("partition.field", KeyType::String, "The field for the partition."),
-        Key::optional("offset.field", KeyType::String, "The field for the offset; only for sinks."),
-        Key::optional("timestamp.field", KeyType::String, "The field for the record's timestamp."),
-        Key::optional("static.field", KeyType::String, "The field for static.value."),
+        Key::optional(
+            "partition.field",
+            KeyType::String,
+            "The field for the partition.",
+        ),
+        Key::optional(
+            "offset.field",
+            KeyType::String,
+            "The field for the offset; only for sinks.",
+        ),
+        Key::optional(
+            "timestamp.field",
+            KeyType::String,
+            "The field for the record's timestamp.",
+        ),
+        Key::optional(
+            "static.field",
+            KeyType::String,
+            "The field for static.value.",
+        ),
         Key::optional("static.value", KeyType::String, "A fixed string."),
         REPLACE_NULL,
     ],
@@ -149,42 +199,80 @@ impl Inserted {
 fn insert_field(config: &Config, side: Side) -> Built {
     let all = [
         ("topic.field", Inserted::Topic, Schema::new(Type::String)),
-        ("partition.field", Inserted::Partition, Schema::new(Type::Int32)),
+        (
+            "partition.field",
+            Inserted::Partition,
+            Schema::new(Type::Int32),
+        ),
         ("offset.field", Inserted::Offset, Schema::new(Type::Int64)),
-        ("timestamp.field", Inserted::Timestamp, Logical::Timestamp.schema()),
-        ("static.field", Inserted::Static(text(config, "static.value")), Schema::new(Type::String)),
+        (
+            "timestamp.field",
+            Inserted::Timestamp,
+            Logical::Timestamp.schema(),
+        ),
+        (
+            "static.field",
+            Inserted::Static(text(config, "static.value")),
+            Schema::new(Type::String),
+        ),
     ];
+
     let configured = all.into_iter().filter_map(|(key, inserted, schema)| {
         let spec = config.get(key)?;
-        let schema = Schema { optional: !spec.ends_with('!'), ..schema };
-        Some((Field::new(spec.strip_suffix(['?', '!']).unwrap_or(spec), schema), inserted))
+        let schema = Schema {
+            optional: !spec.ends_with('!'),
+            ..schema
+        };
+        Some((
+            Field::new(spec.strip_suffix(['?', '!']).unwrap_or(spec), schema),
+            inserted,
+        ))
     });
     let (fields, inserted): (Vec<_>, Vec<_>) = configured.unzip();
     if fields.is_empty() {
-        return Err(Invalid::new("static.field", "No field insertion configured"));
+        return Err(Invalid::new(
+            "static.field",
+            "No field insertion configured",
+        ));
     }
+
     if config.get("static.field").is_some() && config.get("static.value").is_none() {
-        return Err(Invalid::new("static.value", "No value specified for `static.field`"));
+        return Err(Invalid::new(
+            "static.value",
+            "No value specified for `static.field`",
+        ));
     }
-    let (fills, mut schemas) = (config.flag(REPLACE_NULL.name), SchemaCache::default());
+
+    let fills = config.flag(REPLACE_NULL.name);
+    let mut schemas = SchemaCache::default();
     on_record(move |record, origin| {
         if side.of(record).value == Value::Null {
             return Ok(true);
         }
-        let new =
-            inserted.iter().map(|inserted| inserted.value(record, origin)).collect::<Result<Vec<_>>>()?;
+
+        let new = inserted
+            .iter()
+            .map(|inserted| inserted.value(record, origin))
+            .collect::<Result<Vec<_>>>()?;
+
         match Shape::of(side.of(record), fills)? {
             Shape::Map(entries) => {
-                for (field, value) in fields.iter().zip(new).filter(|(_, value)| *value != Value::Null) {
+                for (field, value) in fields
+                    .iter()
+                    .zip(new)
+                    .filter(|(_, value)| *value != Value::Null)
+                {
                     *entry(entries, &field.name) = value;
                 }
             }
             Shape::Struct(schema, values) => {
-                let longer = || with_fields(schema, [schema.fields(), &fields].concat()).map(Arc::new);
+                let longer =
+                    || with_fields(schema, [schema.fields(), &fields].concat()).map(Arc::new);
                 *schema = schemas.get(schema, longer)?.clone();
                 values.extend(new);
             }
         }
+
         Ok(true)
     })
 }
@@ -216,7 +304,11 @@ impl Router {
         let replacement = pattern
             .replacement(&text(config, replacement))
             .map_err(|error| Invalid::new(replacement, format!("Invalid replacement: {error}")))?;
-        Ok(Router { pattern, replacement, known: BTreeMap::new() })
+        Ok(Router {
+            pattern,
+            replacement,
+            known: BTreeMap::new(),
+        })
     }
 
     /// Java's `replaceFirst` if the pattern matches the whole name. The first match may be shorter than that.
@@ -224,14 +316,22 @@ impl Router {
         if let Some(known) = self.known.get(topic) {
             return Ok(known.clone());
         }
+
         let mut routed = None;
         if self.pattern.matches(topic).map_err(undecided)? {
-            routed = Some(self.pattern.replace_first(topic, &self.replacement).map_err(undecided)?.into());
+            routed = Some(
+                self.pattern
+                    .replace_first(topic, &self.replacement)
+                    .map_err(undecided)?
+                    .into(),
+            );
         }
+
         // longer texts come from fields, and are no valid topics
         if self.known.len() < ROUTES_MAX && topic.len() < 256 {
             self.known.insert(topic.clone(), routed.clone());
         }
+
         Ok(routed)
     }
 }
@@ -239,8 +339,16 @@ impl Router {
 pub const REGEX_ROUTER: Definition = Definition(
     "org.apache.kafka.connect.transforms.RegexRouter",
     &[
-        Key::required("regex", KeyType::String, "A regular expression for the whole name of the topic."),
-        Key::required("replacement", KeyType::String, "The new name, with $1 or ${name} for groups."),
+        Key::required(
+            "regex",
+            KeyType::String,
+            "A regular expression for the whole name of the topic.",
+        ),
+        Key::required(
+            "replacement",
+            KeyType::String,
+            "The new name, with $1 or ${name} for groups.",
+        ),
     ],
     Build::Record(regex_router),
 );
@@ -258,10 +366,18 @@ fn regex_router(config: &Config) -> Built {
 pub const TIMESTAMP_ROUTER: Definition = Definition(
     "org.apache.kafka.connect.transforms.TimestampRouter",
     &[
-        Key::optional("topic.format", KeyType::String, "The new name of the topic.")
-            .or("${topic}-${timestamp}"),
-        Key::optional("timestamp.format", KeyType::String, "A pattern as for Java's SimpleDateFormat.")
-            .or("yyyyMMdd"),
+        Key::optional(
+            "topic.format",
+            KeyType::String,
+            "The new name of the topic.",
+        )
+        .or("${topic}-${timestamp}"),
+        Key::optional(
+            "timestamp.format",
+            KeyType::String,
+            "A pattern as for Java's SimpleDateFormat.",
+        )
+        .or("yyyyMMdd"),
     ],
     Build::Record(timestamp_router),
 );
@@ -271,7 +387,10 @@ fn timestamp_router(config: &Config) -> Built {
     let pattern = DatePattern::new(&text(config, "timestamp.format"))
         .map_err(|reason| Invalid::new("timestamp.format", reason))?;
     on_record(move |record, _| {
-        let Some(timestamp) = record.timestamp else { refuse!("Timestamp missing on record") };
+        let Some(timestamp) = record.timestamp else {
+            refuse!("Timestamp missing on record")
+        };
+
         record.topic = format
             .replace("${topic}", &record.topic)
             .replace("${timestamp}", &pattern.format(timestamp))

@@ -17,15 +17,25 @@ use crate::converter::fatal;
 
 /// The most transforms of one connector.
 const STAGES_MAX: usize = 100;
-const NEGATE: Key =
-    Key::optional("negate", KeyType::Boolean, "Whether the predicate is negated.").or("false");
-const PREDICATE: Key = Key::optional("predicate", KeyType::String, "The predicate that selects the records.");
+const NEGATE: Key = Key::optional(
+    "negate",
+    KeyType::Boolean,
+    "Whether the predicate is negated.",
+)
+.or("false");
+const PREDICATE: Key = Key::optional(
+    "predicate",
+    KeyType::String,
+    "The predicate that selects the records.",
+);
 
 /// Changes a record, and returns whether it is kept. After an error the record is unusable.
 type Transform = Box<dyn FnMut(&mut Record, Option<&Origin>) -> Result<bool> + Send>;
 type Built = std::result::Result<Transform, Invalid>;
 
-fn on_record(apply: impl FnMut(&mut Record, Option<&Origin>) -> Result<bool> + Send + 'static) -> Built {
+fn on_record(
+    apply: impl FnMut(&mut Record, Option<&Origin>) -> Result<bool> + Send + 'static,
+) -> Built {
     Ok(Box::new(apply))
 }
 
@@ -42,7 +52,11 @@ enum Side {
 
 impl Side {
     fn of(self, record: &mut Record) -> &mut Data {
-        if self == Side::Key { &mut record.key } else { &mut record.value }
+        if self == Side::Key {
+            &mut record.key
+        } else {
+            &mut record.value
+        }
     }
 }
 
@@ -86,7 +100,9 @@ fn variants() -> impl Iterator<Item = (String, &'static Definition, Side)> {
             Build::Record(_) => &[("", Side::Value)],
             Build::Sided(_) => &[("$Key", Side::Key), ("$Value", Side::Value)],
         };
-        sides.iter().map(move |(suffix, side)| (format!("{}{suffix}", definition.0), definition, *side))
+        sides
+            .iter()
+            .map(move |(suffix, side)| (format!("{}{suffix}", definition.0), definition, *side))
     })
 }
 
@@ -144,11 +160,19 @@ impl Transforms {
             for alias in connector_config.list(list).into_iter().take(STAGES_MAX) {
                 let prefix = format!("{list}.{alias}.");
                 let name = connector_config.get(&format!("{prefix}type")).unwrap_or("");
-                let own = crate::find_class(role, name).map(|class| class.keys).unwrap_or_default();
-                let all = [Key::required("type", KeyType::Class, "The class.")].into_iter().chain(own);
-                keys.extend(all.chain(common.iter().cloned()).map(|key| (prefix.clone(), key)));
+                let own = crate::find_class(role, name)
+                    .map(|class| class.keys)
+                    .unwrap_or_default();
+                let all = [Key::required("type", KeyType::Class, "The class.")]
+                    .into_iter()
+                    .chain(own);
+                keys.extend(
+                    all.chain(common.iter().cloned())
+                        .map(|key| (prefix.clone(), key)),
+                );
             }
         }
+
         keys
     }
 
@@ -163,19 +187,31 @@ impl Transforms {
         mut record: Record,
         origin: Option<&Origin>,
     ) -> std::result::Result<Option<Record>, TransformError> {
-        for Stage { alias, class, transform, condition } in &mut self.0 {
-            let failed = |error| TransformError { alias: alias.clone(), class: class.clone(), error };
+        for Stage {
+            alias,
+            class,
+            transform,
+            condition,
+        } in &mut self.0
+        {
+            let failed = |error| TransformError {
+                alias: alias.clone(),
+                class: class.clone(),
+                error,
+            };
             if let Some((predicate, wanted)) = condition
                 && predicate.test(&record).map_err(failed)? != *wanted
             {
                 continue;
             }
+
             match transform(&mut record, origin) {
                 Ok(true) => {}
                 Ok(false) => return Ok(None),
                 Err(error) => return Err(failed(error)),
             }
         }
+
         Ok(Some(record))
     }
 }
@@ -183,20 +219,38 @@ impl Transforms {
 type Checked<T> = std::result::Result<T, Vec<Problem>>;
 
 fn build(config: &Config) -> Checked<Vec<Stage>> {
-    let (mut problems, mut predicates, mut stages) = (Vec::new(), Vec::new(), Vec::new());
+    let mut problems = Vec::new();
+    let mut predicates = Vec::new();
+    let mut stages = Vec::new();
+
     for alias in aliases(config, "predicates")? {
         let predicate = Predicate::new(config, &format!("predicates.{alias}."));
-        predicates.push((alias, predicate.map_err(|found| problems.extend(found)).ok()));
+        predicates.push((
+            alias,
+            predicate.map_err(|found| problems.extend(found)).ok(),
+        ));
     }
+
     for alias in aliases(config, "transforms")? {
         let prefix = format!("transforms.{alias}.");
-        let condition = condition(config, &prefix, &predicates).map_err(|found| problems.extend(found));
+        let condition =
+            condition(config, &prefix, &predicates).map_err(|found| problems.extend(found));
         let transform = transform(config, &prefix).map_err(|found| problems.extend(found));
         if let (Ok(condition), Ok((class, transform))) = (condition, transform) {
-            stages.push(Stage { alias: alias.to_owned(), class, transform, condition });
+            stages.push(Stage {
+                alias: alias.to_owned(),
+                class,
+                transform,
+                condition,
+            });
         }
     }
-    if problems.is_empty() { Ok(stages) } else { Err(problems) }
+
+    if problems.is_empty() {
+        Ok(stages)
+    } else {
+        Err(problems)
+    }
 }
 
 fn aliases<'a>(config: &'a Config, key: &str) -> Checked<Vec<&'a str>> {
@@ -208,7 +262,12 @@ fn aliases<'a>(config: &'a Config, key: &str) -> Checked<Vec<&'a str>> {
     } else {
         return Ok(aliases);
     };
-    Err(vec![Problem::invalid(key, &format!("[{}]", aliases.join(", ")), reason)])
+
+    Err(vec![Problem::invalid(
+        key,
+        &format!("[{}]", aliases.join(", ")),
+        reason,
+    )])
 }
 
 /// The first of `classes` that the key `type` under `prefix` names.
@@ -221,18 +280,30 @@ fn named<T>(
     checked(config, prefix, &[Key::required("type", KeyType::Class, "")])?;
     let key = format!("{prefix}type");
     let wanted = config.get(&key).unwrap_or("");
-    let found = classes.into_iter().find(|class| is_named(name(class), wanted));
-    found.ok_or_else(|| vec![Problem::invalid(&key, wanted, format!("Class {wanted} could not be found."))])
+    let found = classes
+        .into_iter()
+        .find(|class| is_named(name(class), wanted));
+    found.ok_or_else(|| {
+        vec![Problem::invalid(
+            &key,
+            wanted,
+            format!("Class {wanted} could not be found."),
+        )]
+    })
 }
 
 fn transform(config: &Config, prefix: &str) -> Checked<(String, Transform)> {
-    let (class, Definition(_, keys, build), side) = named(config, prefix, variants(), |variant| &variant.0)?;
+    let (class, Definition(_, keys, build), side) =
+        named(config, prefix, variants(), |variant| &variant.0)?;
     let own = checked(config, prefix, keys)?;
     let built = match build {
         Build::Record(build) => build(&own),
         Build::Sided(build) => build(&own, side),
     };
-    Ok((class, built.map_err(|invalid| vec![invalid.problem(config, prefix)])?))
+    Ok((
+        class,
+        built.map_err(|invalid| vec![invalid.problem(config, prefix)])?,
+    ))
 }
 
 /// A predicate that is `None` has problems of its own.
@@ -243,7 +314,11 @@ fn condition(
 ) -> Checked<Option<(Predicate, bool)>> {
     let is_negated = checked(config, prefix, &[NEGATE])?.flag(NEGATE.name);
     let invalid = |key, reason| vec![Invalid::new(key, reason).problem(config, prefix)];
-    match config.get(&format!("{prefix}predicate")).filter(|name| !name.is_empty()) {
+
+    match config
+        .get(&format!("{prefix}predicate"))
+        .filter(|name| !name.is_empty())
+    {
         None if is_negated => Err(invalid(NEGATE.name, "There is no predicate to negate.")),
         None => Ok(None),
         Some(name) => match predicates.iter().find(|(alias, _)| *alias == name) {

@@ -19,15 +19,29 @@ type Build = fn(&Config) -> Result<Predicate, Invalid>;
 const DEFINITIONS: &[(&str, &[Key], Build)] = &[
     (
         "org.apache.kafka.connect.transforms.predicates.HasHeaderKey",
-        &[Key::required("name", KeyType::String, "The name of the header.")],
-        |config| Ok(Predicate::HasHeaderKey(non_empty(config, "name")?.to_owned())),
+        &[Key::required(
+            "name",
+            KeyType::String,
+            "The name of the header.",
+        )],
+        |config| {
+            Ok(Predicate::HasHeaderKey(
+                non_empty(config, "name")?.to_owned(),
+            ))
+        },
     ),
-    ("org.apache.kafka.connect.transforms.predicates.RecordIsTombstone", &[], |_| {
-        Ok(Predicate::RecordIsTombstone)
-    }),
+    (
+        "org.apache.kafka.connect.transforms.predicates.RecordIsTombstone",
+        &[],
+        |_| Ok(Predicate::RecordIsTombstone),
+    ),
     (
         "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
-        &[Key::required("pattern", KeyType::String, "A regular expression for the whole name of the topic.")],
+        &[Key::required(
+            "pattern",
+            KeyType::String,
+            "A regular expression for the whole name of the topic.",
+        )],
         |config| compile("pattern", non_empty(config, "pattern")?).map(Predicate::TopicNameMatches),
     ),
 ];
@@ -50,14 +64,19 @@ pub fn classes() -> impl Iterator<Item = Class> {
 impl Predicate {
     pub fn new(config: &Config, prefix: &str) -> Checked<Predicate> {
         let (_, keys, build) = named(config, prefix, DEFINITIONS, |definition| definition.0)?;
-        build(&checked(config, prefix, keys)?).map_err(|invalid| vec![invalid.problem(config, prefix)])
+        build(&checked(config, prefix, keys)?)
+            .map_err(|invalid| vec![invalid.problem(config, prefix)])
     }
 
     pub fn test(&self, record: &Record) -> milena_connect_api::Result<bool> {
         Ok(match self {
-            Predicate::HasHeaderKey(name) => record.headers.iter().any(|header| header.name == *name),
+            Predicate::HasHeaderKey(name) => {
+                record.headers.iter().any(|header| header.name == *name)
+            }
             Predicate::RecordIsTombstone => matches!(record.value.value, Value::Null),
-            Predicate::TopicNameMatches(pattern) => pattern.matches(&record.topic).map_err(undecided)?,
+            Predicate::TopicNameMatches(pattern) => {
+                pattern.matches(&record.topic).map_err(undecided)?
+            }
         })
     }
 }

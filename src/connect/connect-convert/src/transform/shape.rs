@@ -27,6 +27,7 @@ impl Shape<'_> {
                 if values.len() != schema.fields().len() {
                     refuse!("the struct does not have the fields of its schema");
                 }
+
                 if fills_defaults {
                     fill_defaults(schema, values);
                 }
@@ -59,7 +60,9 @@ pub fn with_fields(schema: &Schema, fields: Vec<Field>) -> Result<Schema> {
 }
 
 pub fn position(schema: &Schema, name: &str) -> Result<usize> {
-    schema.position(name).ok_or_else(|| Error::Data(format!("Field does not exist: {name}")))
+    schema
+        .position(name)
+        .ok_or_else(|| Error::Data(format!("Field does not exist: {name}")))
 }
 
 pub fn is_key(key: &Value, name: &str) -> bool {
@@ -68,20 +71,28 @@ pub fn is_key(key: &Value, name: &str) -> bool {
 
 /// The value of `name`, which is added as null if it is missing.
 pub fn entry<'a>(entries: &'a mut Entries, name: &str) -> &'a mut Value {
-    let position = entries.iter().position(|(key, _)| is_key(key, name)).unwrap_or_else(|| {
-        entries.push((Value::String(name.to_owned()), Value::Null));
-        entries.len() - 1
-    });
+    let position = entries
+        .iter()
+        .position(|(key, _)| is_key(key, name))
+        .unwrap_or_else(|| {
+            entries.push((Value::String(name.to_owned()), Value::Null));
+            entries.len() - 1
+        });
     &mut entries[position].1
 }
 
 pub fn copy_of(entries: &Entries, name: &str) -> Value {
-    entries.iter().find(|(key, _)| is_key(key, name)).map(|(_, value)| value.clone()).unwrap_or_default()
+    entries
+        .iter()
+        .find(|(key, _)| is_key(key, name))
+        .map(|(_, value)| value.clone())
+        .unwrap_or_default()
 }
 
 /// A map in which the last value of each name counts.
 pub fn map_of(named: impl IntoIterator<Item = (String, Value)>) -> Entries {
-    let (mut entries, mut positions) = (Entries::new(), BTreeMap::new());
+    let mut entries = Entries::new();
+    let mut positions = BTreeMap::new();
     for (name, value) in named {
         let position = *positions.entry(name.clone()).or_insert(entries.len());
         match entries.get_mut(position) {
@@ -89,6 +100,7 @@ pub fn map_of(named: impl IntoIterator<Item = (String, Value)>) -> Entries {
             None => entries.push((Value::String(name), value)),
         }
     }
+
     entries
 }
 
@@ -130,8 +142,13 @@ pub fn list(config: &Config, key: &str) -> Vec<String> {
     config.list(key).into_iter().map(str::to_owned).collect()
 }
 
-pub fn non_empty_list(config: &Config, key: &'static str) -> std::result::Result<Vec<String>, Invalid> {
-    Some(list(config, key)).filter(|items| !items.is_empty()).ok_or_else(|| Invalid::new(key, "Empty list"))
+pub fn non_empty_list(
+    config: &Config,
+    key: &'static str,
+) -> std::result::Result<Vec<String>, Invalid> {
+    Some(list(config, key))
+        .filter(|items| !items.is_empty())
+        .ok_or_else(|| Invalid::new(key, "Empty list"))
 }
 
 /// The value of a key that is required or has a default.

@@ -18,40 +18,59 @@ fn envelope(data: &Data) -> Result<String> {
 }
 
 fn transform(class: &str, parts: &[&str]) -> Result<String> {
-    let (own, mut all) = (config(parts[1]), config(&format!("transforms=t; transforms.t.type={class}")));
+    let own = config(parts[1]);
+    let mut all = config(&format!("transforms=t; transforms.t.type={class}"));
     for (key, value) in &own.0 {
         all.0.insert(format!("transforms.t.{key}"), value.clone());
         all.0.insert(format!("predicates.p.{key}"), value.clone());
     }
+
     if let Some(class) = own.get("predicate") {
-        all.0.extend(config(&format!("predicates=p; predicates.p.type={class}; transforms.t.predicate=p")).0);
+        all.0.extend(
+            config(&format!(
+                "predicates=p; predicates.p.type={class}; transforms.t.predicate=p"
+            ))
+            .0,
+        );
     }
+
     let place: Vec<_> = parts[2].split(' ').collect();
     let record = Record {
         partition: place[1].parse().ok(),
         timestamp: place[2].parse().ok(),
         headers: parts[5..]
             .chunks(2)
-            .map(|pair| Header { name: pair[0].into(), value: data(pair[1]) })
+            .map(|pair| Header {
+                name: pair[0].into(),
+                value: data(pair[1]),
+            })
             .collect(),
         ..Record::new(place[0], data(parts[3]), data(parts[4]))
     };
+
     let origin = place.get(3).map(|offset| Origin {
         topic: "t".into(),
         partition: 0,
         offset: offset.parse().unwrap(),
     });
-    let Some(record) =
-        Transforms::new(&all)?.apply(record, origin.as_ref()).map_err(|failure| failure.error)?
+    let Some(record) = Transforms::new(&all)?
+        .apply(record, origin.as_ref())
+        .map_err(|failure| failure.error)?
     else {
         return Ok("dropped".into());
     };
-    let place =
-        format!("{} {} {}", record.topic, Value::from(record.partition), Value::from(record.timestamp));
+
+    let place = format!(
+        "{} {} {}",
+        record.topic,
+        Value::from(record.partition),
+        Value::from(record.timestamp)
+    );
     let mut parts = vec![place, envelope(&record.key)?, envelope(&record.value)?];
     for header in record.headers.iter() {
         parts.extend([header.name.clone(), envelope(&header.value)?]);
     }
+
     Ok(parts.join(" | "))
 }
 
@@ -62,26 +81,48 @@ async fn with_registry(class: &str, parts: &[&str]) -> Result<String> {
         None => data(parts[2]),
         Some(payload) => {
             let start = mock.add("in-value", format_of(class), parts[2], &[]);
-            converter.decode("in", Some([&start, &*bytes(payload).unwrap()].concat().into())).await?
+            converter
+                .decode(
+                    "in",
+                    Some([&start, &*bytes(payload).unwrap()].concat().into()),
+                )
+                .await?
         }
     };
-    let Some(written) = converter.encode("t", &read).await? else { return Ok("-".into()) };
+    let Some(written) = converter.encode("t", &read).await? else {
+        return Ok("-".into());
+    };
+
     if parts.len() == 3 {
         read = converter.decode("t", Some(written.clone())).await?;
     }
-    let (subject, source) = mock.state.with_now(|state| state.schemas[usize::from(written[4])].clone());
+
+    let (subject, source) = mock
+        .state
+        .with_now(|state| state.schemas[usize::from(written[4])].clone());
     let schema = source.text.split_whitespace().collect::<Vec<_>>().join(" ");
-    Ok([subject, schema, text(Some(written.slice(5..))), envelope(&read)?].join(" | "))
+    Ok([
+        subject,
+        schema,
+        text(Some(written.slice(5..))),
+        envelope(&read)?,
+    ]
+    .join(" | "))
 }
 
 fn answer(verb: &str, class: &str, parts: &[&str]) -> String {
     let converter = || HeaderConverter::new(class, &config(parts[1]));
     let result = match verb {
-        "encode" => converter().and_then(|mut converter| converter.encode(&data(parts[2]))).map(text),
-        "decode" => converter().and_then(|mut converter| envelope(&converter.decode(bytes(parts[2]))?)),
+        "encode" => converter()
+            .and_then(|mut converter| converter.encode(&data(parts[2])))
+            .map(text),
+        "decode" => {
+            converter().and_then(|mut converter| envelope(&converter.decode(bytes(parts[2]))?))
+        }
         "transform" => transform(class, parts),
         _ => host().block_on(with_registry(class, parts)),
     };
+
     match result {
         Ok(answer) => answer,
         Err(Error::Fatal(_)) => "invalid".into(),
@@ -109,18 +150,28 @@ fn expand(line: &str, definitions: &BTreeMap<String, String>) -> String {
     for part in parts {
         let rest = part.trim_start_matches(|next: char| next.is_alphanumeric() || next == '_');
         let name = &part[..part.len() - rest.len()];
-        expanded.push_str(if name.is_empty() { "@" } else { &definitions[name] });
+        expanded.push_str(if name.is_empty() {
+            "@"
+        } else {
+            &definitions[name]
+        });
         expanded.push_str(rest);
     }
+
     expanded
 }
 
 /// Returns the number of cases.
 fn replay(file: &str) -> usize {
     let mut definitions = BTreeMap::new();
-    let mut lines =
-        file.lines().zip(1..).filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).peekable();
-    let (mut count, mut failures) = (0, Vec::new());
+    let mut lines = file
+        .lines()
+        .zip(1..)
+        .filter(|(line, _)| !line.is_empty() && !line.starts_with('#'))
+        .peekable();
+
+    let mut count = 0;
+    let mut failures = Vec::new();
     while let Some((line, number)) = lines.next() {
         let line = expand(line, &definitions);
         let [verb, class, rest] = line.splitn(3, ' ').collect::<Vec<_>>()[..] else {
@@ -130,17 +181,34 @@ fn replay(file: &str) -> usize {
             definitions.insert(class.to_owned(), rest.to_owned());
             continue;
         }
-        let java = lines.next().and_then(|(line, _)| line.strip_prefix("=> ")).expect("an answer");
-        let own = lines.next_if(|(line, _)| line.starts_with("!> ")).map(|(line, _)| &line[3..]);
+
+        let java = lines
+            .next()
+            .and_then(|(line, _)| line.strip_prefix("=> "))
+            .expect("an answer");
+        let own = lines
+            .next_if(|(line, _)| line.starts_with("!> "))
+            .map(|(line, _)| &line[3..]);
         assert_ne!(own, Some(java), "line {number} is no difference");
-        let (expected, rest) = (own.unwrap_or(java), format!(" {rest}"));
+
+        let expected = own.unwrap_or(java);
+        let rest = format!(" {rest}");
         let actual = answer(verb, class, &rest.split(" | ").collect::<Vec<_>>());
         if comparable(verb, class, &actual) != comparable(verb, class, expected) {
-            failures.push(format!("line {number}: {verb} {class}\nexpected {expected}\nactual   {actual}"));
+            failures.push(format!(
+                "line {number}: {verb} {class}\nexpected {expected}\nactual   {actual}"
+            ));
         }
+
         count += 1;
     }
-    assert!(failures.is_empty(), "{} of {count} cases differ:\n{}", failures.len(), failures.join("\n"));
+
+    assert!(
+        failures.is_empty(),
+        "{} of {count} cases differ:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
     count
 }
 
@@ -157,7 +225,9 @@ fn converters_with_a_registry_answer_like_those_of_confluent() {
 #[test]
 fn quoted_text_is_plain_in_every_pattern() {
     let column = |name| format!(r#"{{"type":"string","field":"{name}"}}"#);
-    let columns = ["id", "aggregatetype", "aggregateid", "payload"].map(column).join(",");
+    let columns = ["id", "aggregatetype", "aggregateid", "payload"]
+        .map(column)
+        .join(",");
     let outbox_event = format!(
         r#"{{"type":"struct","name":"t.Envelope","fields":[{{"type":"struct","field":"after","fields":[{columns}]}},
         {{"type":"string","field":"op"}},{{"type":"int64","field":"ts_ms"}}]}} = {{"op":"c","ts_ms":1,
@@ -169,13 +239,34 @@ fn quoted_text_is_plain_in_every_pattern() {
 
     for (class, settings, value, sign_of_match) in [
         ("RegexRouter", r"regex=\Qa.b\E; replacement=hit", "-", "hit"),
-        ("Filter", r"predicate=TopicNameMatches; pattern=\Qa.b\E", "-", "dropped"),
-        ("ByLogicalTableRouter", r"topic.regex=\Qa.b\E; topic.replacement=hit", "-", "hit"),
+        (
+            "Filter",
+            r"predicate=TopicNameMatches; pattern=\Qa.b\E",
+            "-",
+            "dropped",
+        ),
+        (
+            "ByLogicalTableRouter",
+            r"topic.regex=\Qa.b\E; topic.replacement=hit",
+            "-",
+            "hit",
+        ),
         ("ByLogicalTableRouter", key_field, "-", "hit"),
-        ("EventRouter", r"route.topic.regex=\Qa.b\E; route.topic.replacement=hit", &outbox_event, "hit"),
+        (
+            "EventRouter",
+            r"route.topic.regex=\Qa.b\E; route.topic.replacement=hit",
+            &outbox_event,
+            "hit",
+        ),
     ] {
         let matches = |name: &str| {
-            let parts = ["", settings, &format!("{name} null null"), key, &value.replace("NAME", name)];
+            let parts = [
+                "",
+                settings,
+                &format!("{name} null null"),
+                key,
+                &value.replace("NAME", name),
+            ];
             transform(class, &parts).unwrap().contains(sign_of_match)
         };
         assert_eq!(["a.b", "axb"].map(matches), [true, false], "{settings}");
@@ -185,9 +276,20 @@ fn quoted_text_is_plain_in_every_pattern() {
 #[test]
 fn every_class_has_a_case() {
     for class in classes() {
-        let name = class.name.rsplit('.').next().unwrap().trim_end_matches("$Key");
-        let mention =
-            if class.role == Role::Predicate { format!("predicate={name}") } else { format!(" {name}") };
-        assert!(CASES.contains(&mention) || CONFLUENT.contains(&mention), "{name}");
+        let name = class
+            .name
+            .rsplit('.')
+            .next()
+            .unwrap()
+            .trim_end_matches("$Key");
+        let mention = if class.role == Role::Predicate {
+            format!("predicate={name}")
+        } else {
+            format!(" {name}")
+        };
+        assert!(
+            CASES.contains(&mention) || CONFLUENT.contains(&mention),
+            "{name}"
+        );
     }
 }

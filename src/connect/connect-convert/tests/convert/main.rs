@@ -14,10 +14,14 @@ use milena_host::{Host, HostOptions};
 
 fn host() -> &'static Host {
     static HOST: OnceLock<Host> = OnceLock::new();
+
     // the host makes every panic end the process, which would hide the message of a failed test
     HOST.get_or_init(|| {
         let hook = std::panic::take_hook();
-        let host = Host::new(HostOptions { data_threads: Some(1) }).unwrap();
+        let host = Host::new(HostOptions {
+            data_threads: Some(1),
+        })
+        .unwrap();
         std::panic::set_hook(hook);
         host
     })
@@ -25,7 +29,9 @@ fn host() -> &'static Host {
 
 /// From `key=value; key=value`.
 fn config(text: &str) -> Config {
-    text.split("; ").filter_map(|pair| pair.split_once('=')).collect()
+    text.split("; ")
+        .filter_map(|pair| pair.split_once('='))
+        .collect()
 }
 
 fn envelopes() -> HeaderConverter {
@@ -34,9 +40,14 @@ fn envelopes() -> HeaderConverter {
 
 /// From `SCHEMA = JSON`, only JSON, or `-`.
 fn data(text: &str) -> Data {
-    let (schema, payload) =
-        text.split_once(" = ").unwrap_or(("null", if text == "-" { "null" } else { text }));
-    envelopes().decode(Some(format!(r#"{{"schema":{schema},"payload":{payload}}}"#).into())).unwrap()
+    let (schema, payload) = text
+        .split_once(" = ")
+        .unwrap_or(("null", if text == "-" { "null" } else { text }));
+    envelopes()
+        .decode(Some(
+            format!(r#"{{"schema":{schema},"payload":{payload}}}"#).into(),
+        ))
+        .unwrap()
 }
 
 fn bytes(text: &str) -> Option<Bytes> {
@@ -48,10 +59,16 @@ fn bytes(text: &str) -> Option<Bytes> {
 }
 
 fn text(bytes: Option<Bytes>) -> String {
-    let Some(bytes) = bytes else { return "-".into() };
+    let Some(bytes) = bytes else {
+        return "-".into();
+    };
+
     let text = String::from_utf8_lossy(&bytes);
     if !text.is_empty() && text.chars().all(|next| next >= ' ' && next != '\u{fffd}') {
         return text.into_owned();
     }
-    bytes.iter().fold("hex:".to_owned(), |text, byte| format!("{text}{byte:02x}"))
+
+    bytes
+        .iter()
+        .fold("hex:".to_owned(), |text, byte| format!("{text}{byte:02x}"))
 }

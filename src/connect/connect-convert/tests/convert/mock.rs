@@ -40,8 +40,13 @@ impl State {
         };
         let (subject, source) = self.schemas.get(id)?;
         let mut answer = json!(source);
-        let version = self.schemas[..=id].iter().filter(|(own, _)| own == subject).count();
-        (answer["id"], answer["subject"], answer["version"]) = (json!(id), json!(subject), json!(version));
+        let version = self.schemas[..=id]
+            .iter()
+            .filter(|(own, _)| own == subject)
+            .count();
+        answer["id"] = json!(id);
+        answer["subject"] = json!(subject);
+        answer["version"] = json!(version);
         Some(answer)
     }
 }
@@ -52,7 +57,9 @@ impl Service for Answers {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         let answer = self.0.with_now(|state| {
             state.requests += 1;
-            state.refusal.map_or_else(|| state.answer(&request).ok_or(StatusCode::NOT_FOUND), Err)
+            state
+                .refusal
+                .map_or_else(|| state.answer(&request).ok_or(StatusCode::NOT_FOUND), Err)
         });
         Box::pin(async move {
             match answer {
@@ -75,9 +82,13 @@ pub struct Mock {
 impl Mock {
     pub async fn start(properties: &str) -> Mock {
         let (settings, _) = Settings::from(parse_properties(properties, "test").unwrap()).unwrap();
-        let (runtime, at) = (host().runtime(), Endpoint::parse("127.0.0.1:0").unwrap());
-        let (state, config) = (runtime.shared(State::default()), HttpConfig::new(&settings).unwrap());
-        let server = Server::start(&runtime, &at, &config, Arc::new(Answers(state.clone()))).await.unwrap();
+        let runtime = host().runtime();
+        let at = Endpoint::parse("127.0.0.1:0").unwrap();
+        let state = runtime.shared(State::default());
+        let config = HttpConfig::new(&settings).unwrap();
+        let server = Server::start(&runtime, &at, &config, Arc::new(Answers(state.clone())))
+            .await
+            .unwrap();
         Mock { server, state }
     }
 
@@ -93,8 +104,11 @@ impl Mock {
     /// Registers a schema, and returns how its records start. `references` are subjects and names at once.
     pub fn add(&self, subject: &str, format: Format, text: &str, references: &[&str]) -> Vec<u8> {
         let mut source = SchemaSource::new(format, text);
-        let reference =
-            |name: &&str| Reference { name: name.to_string(), subject: name.to_string(), version: 1 };
+        let reference = |name: &&str| Reference {
+            name: name.to_string(),
+            subject: name.to_string(),
+            version: 1,
+        };
         source.references = references.iter().map(reference).collect();
         self.state.with_now(|state| {
             state.schemas.push((subject.to_owned(), source));

@@ -16,31 +16,50 @@ fn any_data() -> impl Strategy<Value = (Schema, Value)> {
     let text = Arc::new(Schema::new(Type::String));
     let leaf = prop_oneof![
         any::<i8>().prop_map(Value::Int8).prop_map(of(Type::Int8)),
-        any::<i32>().prop_map(Value::Int32).prop_map(of(Type::Int32)),
-        any::<i64>().prop_map(Value::Int64).prop_map(of(Type::Int64)),
-        any::<f32>().prop_map(Value::Float32).prop_map(of(Type::Float32)),
-        any::<f64>().prop_map(Value::Float64).prop_map(of(Type::Float64)),
+        any::<i32>()
+            .prop_map(Value::Int32)
+            .prop_map(of(Type::Int32)),
+        any::<i64>()
+            .prop_map(Value::Int64)
+            .prop_map(of(Type::Int64)),
+        any::<f32>()
+            .prop_map(Value::Float32)
+            .prop_map(of(Type::Float32)),
+        any::<f64>()
+            .prop_map(Value::Float64)
+            .prop_map(of(Type::Float64)),
         vec(any::<char>(), 0..8)
             .prop_map(|text| Value::String(text.into_iter().collect()))
             .prop_map(of(Type::String)),
-        vec(any::<u8>(), 0..8).prop_map(|bytes| Value::Bytes(bytes.into())).prop_map(of(Type::Bytes)),
+        vec(any::<u8>(), 0..8)
+            .prop_map(|bytes| Value::Bytes(bytes.into()))
+            .prop_map(of(Type::Bytes)),
         any::<i64>().prop_map(|time| (
             Schema::logical(Type::Int64, milena_connect_api::TIMESTAMP),
             Value::Int64(time / 2)
         )),
-        (-9_999_999..9_999_999)
-            .prop_map(|day| (Schema::logical(Type::Int32, milena_connect_api::DATE), Value::Int32(day))),
+        (-9_999_999..9_999_999).prop_map(|day| (
+            Schema::logical(Type::Int32, milena_connect_api::DATE),
+            Value::Int32(day)
+        )),
         Just((Schema::decimal(3).or_null(), Value::Null)),
         vec("[a-c]?".prop_map(Value::String), 0..3)
             .prop_map(Value::Array)
             .prop_map(of(Type::Array(text.clone()))),
         btree_map("[a-c]?", "[a-c]?", 0..3)
             .prop_map(|map| Value::Map(
-                map.into_iter().map(|(key, value)| (Value::String(key), Value::String(value))).collect()
+                map.into_iter()
+                    .map(|(key, value)| (Value::String(key), Value::String(value)))
+                    .collect()
             ))
             .prop_map(of(Type::Map(text.clone(), text))),
     ];
-    vec(leaf.prop_recursive(2, 12, 4, |inner| vec(inner, 1..4).prop_map(structure)), 1..6).prop_map(structure)
+
+    vec(
+        leaf.prop_recursive(2, 12, 4, |inner| vec(inner, 1..4).prop_map(structure)),
+        1..6,
+    )
+    .prop_map(structure)
 }
 
 fn structure(parts: Vec<(Schema, Value)>) -> (Schema, Value) {
@@ -125,29 +144,57 @@ proptest! {
 fn the_deepest_json_passes_and_a_deeper_one_is_refused() {
     let nested = |depth| format!("{}1{}", r#"{"a":"#.repeat(depth), "}".repeat(depth));
     let deepest = Data::schemaless(PlainJson::read(&nested(MAX_DEPTH)).unwrap());
+
     for class in ["JsonConverter", "StringConverter", "SimpleHeaderConverter"] {
-        assert!(HeaderConverter::new(class, &config("")).unwrap().encode(&deepest).is_ok());
+        assert!(
+            HeaderConverter::new(class, &config(""))
+                .unwrap()
+                .encode(&deepest)
+                .is_ok()
+        );
     }
-    assert!(PlainJson::read(&nested(MAX_DEPTH + 1)).unwrap_err().to_string().contains("deeper than"));
+
+    assert!(
+        PlainJson::read(&nested(MAX_DEPTH + 1))
+            .unwrap_err()
+            .to_string()
+            .contains("deeper than")
+    );
 }
 
 #[test]
 fn a_chain_runs_in_order_and_names_what_is_wrong() {
     let keys = "transforms=a,b; transforms.a.type=HoistField$Value; transforms.a.field=x; \
                 transforms.b.type=Cast$Value; transforms.b.spec=x:int8";
-    let apply =
-        |value| Transforms::new(&config(keys)).unwrap().apply(Record::new("t", data("-"), data(value)), None);
+    let apply = |value| {
+        Transforms::new(&config(keys))
+            .unwrap()
+            .apply(Record::new("t", data("-"), data(value)), None)
+    };
     assert_eq!(
         apply(r#""5""#).unwrap().unwrap().value.value,
         Value::Map(vec![(Value::String("x".into()), Value::Int8(5))])
     );
-    assert_eq!(apply(r#""x""#).unwrap_err().class, "org.apache.kafka.connect.transforms.Cast$Value");
-    let wrong =
-        format!("{keys}; transforms=a,b,c; transforms.a.predicate=q; transforms.b.spec=x:y; predicates=p");
-    let problems: Vec<_> =
-        Transforms::problems(&config(&wrong)).into_iter().map(|problem| problem.key).collect();
+    assert_eq!(
+        apply(r#""x""#).unwrap_err().class,
+        "org.apache.kafka.connect.transforms.Cast$Value"
+    );
+
+    let wrong = format!(
+        "{keys}; transforms=a,b,c; transforms.a.predicate=q; transforms.b.spec=x:y; predicates=p"
+    );
+    let problems: Vec<_> = Transforms::problems(&config(&wrong))
+        .into_iter()
+        .map(|problem| problem.key)
+        .collect();
+
     assert_eq!(
         problems,
-        ["predicates.p.type", "transforms.a.predicate", "transforms.b.spec", "transforms.c.type"]
+        [
+            "predicates.p.type",
+            "transforms.a.predicate",
+            "transforms.b.spec",
+            "transforms.c.type"
+        ]
     );
 }

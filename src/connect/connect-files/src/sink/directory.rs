@@ -32,7 +32,12 @@ struct DirectorySink {
 pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
     let directory = context.config.get("directory").unwrap_or("");
     Ok(Box::new(DirectorySink {
-        disk: context.runtime.storage.attach(directory, true).await.map_err(task_error)?,
+        disk: context
+            .runtime
+            .storage
+            .attach(directory, true)
+            .await
+            .map_err(task_error)?,
         renderer: Renderer::new(&context.config)?,
         roll_bytes: context.config.parse("roll.bytes")?,
         roll_time: Duration::from_millis(context.config.parse("roll.ms")?),
@@ -43,12 +48,14 @@ pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
 
 impl DirectorySink {
     async fn write(&mut self, values: Vec<(&SinkRecord, Rendered<'_>)>) -> io::Result<()> {
-        let (now, mut touched) = (self.context.runtime.clock.now(), BTreeSet::new());
+        let now = self.context.runtime.clock.now();
+        let mut touched = BTreeSet::new();
         let extension = match self.renderer.format {
             Format::Lines => "txt",
             Format::Csv => "csv",
             Format::JsonLines => "jsonl",
         };
+
         for (SinkRecord { record, origin }, value) in values {
             let series = (record.topic.clone(), origin.topic.clone(), origin.partition);
             let output = self.outputs.entry(series.clone()).or_insert_with(|| {
@@ -60,8 +67,11 @@ impl DirectorySink {
                 )
             });
             output.check().await?;
+
             let wider = self.renderer.wider_columns(&output.columns, &value);
-            let is_old = output.created.is_none_or(|created| created.after(self.roll_time) <= now);
+            let is_old = output
+                .created
+                .is_none_or(|created| created.after(self.roll_time) <= now);
             if wider.is_some() || is_old || output.length() >= self.roll_bytes {
                 output.roll(extension, now).await?;
                 if let Some(wider) = wider {
@@ -69,17 +79,22 @@ impl DirectorySink {
                 }
                 self.renderer.start(&output.columns, &mut output.pending);
             }
-            self.renderer.append(&output.columns, &value, &mut output.pending);
+
+            self.renderer
+                .append(&output.columns, &value, &mut output.pending);
             if output.pending.len() >= PENDING_BYTES_MAX {
                 output.write().await?;
             }
+
             touched.insert(series);
         }
+
         for series in touched {
             if let Some(output) = self.outputs.get_mut(&series) {
                 output.write().await?;
             }
         }
+
         Ok(())
     }
 }
@@ -90,12 +105,18 @@ impl Sink for DirectorySink {
             // all values are rendered first, since a refused one must leave the others unwritten
             let mut values = Vec::with_capacity(records.len());
             for record in records {
-                values.extend(self.renderer.render(&record.record.value)?.map(|value| (record, value)));
+                values.extend(
+                    self.renderer
+                        .render(&record.record.value)?
+                        .map(|value| (record, value)),
+                );
             }
+
             if self.outputs.len() > OUTPUTS_MAX {
                 self.flush().await?;
                 self.outputs.clear();
             }
+
             self.write(values).await.map_err(task_error)
         })
     }

@@ -76,24 +76,44 @@ impl Output {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
+
         let mut bytes = [0; 64];
         let count = file.read_up_to_at(0, &mut bytes).await?;
         let parse = || {
             let mut words = str::from_utf8(&bytes[..count]).ok()?.split_whitespace();
-            let (number, length) = (words.next()?.parse::<u32>().ok()?.into(), words.next()?.parse().ok()?);
-            let extension = words.next().filter(|word| word.bytes().all(|byte| byte.is_ascii_lowercase()))?;
-            Some(Marker { number, length, extension: extension.to_owned() })
+            let number = words.next()?.parse::<u32>().ok()?.into();
+            let length = words.next()?.parse().ok()?;
+            let extension = words
+                .next()
+                .filter(|word| word.bytes().all(|byte| byte.is_ascii_lowercase()))?;
+            Some(Marker {
+                number,
+                length,
+                extension: extension.to_owned(),
+            })
         };
-        let damaged = || format!("{}/{} is damaged; remove it", self.disk.path(), self.marker_name);
-        parse().map(Some).ok_or_else(|| Error::new(ErrorKind::InvalidData, damaged()))
+
+        let damaged = || {
+            format!(
+                "{}/{} is damaged; remove it",
+                self.disk.path(),
+                self.marker_name
+            )
+        };
+        parse()
+            .map(Some)
+            .ok_or_else(|| Error::new(ErrorKind::InvalidData, damaged()))
     }
 
     async fn write_marker(&mut self, marker: Marker) -> Result<()> {
         let temporary = format!("{}.new", self.marker_name);
         let file = self.disk.open(&temporary, Open::Write).await?;
         file.set_len(0).await?;
-        file.write_at(0, &[format!("{} {} {}\n", marker.number, marker.length, marker.extension).into()])
-            .await?;
+        file.write_at(
+            0,
+            &[format!("{} {} {}\n", marker.number, marker.length, marker.extension).into()],
+        )
+        .await?;
         self.disk.sync(&file).await?;
         self.disk.rename(&temporary, &self.marker_name).await?;
         self.disk.sync_dir("").await?;
@@ -106,24 +126,31 @@ impl Output {
         if self.is_checked {
             return Ok(());
         }
+
         let stored = self.read_marker().await?;
         let mut is_own = stored == self.marker;
         if let Some(stored) = &stored {
             let name = self.name(stored);
             let length = self.length_of(&name).await?;
             is_own &= length == Some(stored.length);
+
             if length.is_some_and(|length| length > stored.length) {
                 let file = self.disk.open(&name, Open::Write).await?;
                 file.set_len(stored.length).await?;
                 self.disk.sync(&file).await?;
             }
+
             if stored.length == 0 && length.is_some() {
                 self.disk.remove(&name).await?;
             }
         }
+
         if !is_own {
-            (self.marker, self.created, self.written) = (stored, None, 0);
+            self.marker = stored;
+            self.created = None;
+            self.written = 0;
         }
+
         self.is_checked = true;
         Ok(())
     }
@@ -134,8 +161,18 @@ impl Output {
             self.write().await?;
             self.disk.sync(&self.own_file().await?).await?;
         }
-        let mut marker = Marker { number: 0, length: 0, extension: extension.to_owned() };
-        marker.number = self.marker.as_ref().map_or(0, |last| last.number).max(self.highest_number().await?);
+
+        let mut marker = Marker {
+            number: 0,
+            length: 0,
+            extension: extension.to_owned(),
+        };
+        marker.number = self
+            .marker
+            .as_ref()
+            .map_or(0, |last| last.number)
+            .max(self.highest_number().await?);
+
         loop {
             marker.number += 1;
             match self.disk.open(&self.name(&marker), Open::New).await {
@@ -143,46 +180,73 @@ impl Output {
                 created => break drop(created?),
             }
         }
-        (self.created, self.written) = (Some(now), 0);
+
+        self.created = Some(now);
+        self.written = 0;
         self.write_marker(marker).await
     }
 
     /// Another series may have the same stem, and its older files may have been moved away.
     async fn highest_number(&self) -> Result<u64> {
         let number = |name: &str| {
-            let (digits, _) = name.strip_prefix(&self.stem)?.strip_prefix('-')?.split_once('.')?;
+            let (digits, _) = name
+                .strip_prefix(&self.stem)?
+                .strip_prefix('-')?
+                .split_once('.')?;
             digits.parse::<u32>().ok().filter(|_| digits.len() == 10)
         };
+
         let entries = self.disk.list("").await?;
-        Ok(entries.iter().filter_map(|entry| number(&entry.name)).max().map_or(0, u64::from))
+        Ok(entries
+            .iter()
+            .filter_map(|entry| number(&entry.name))
+            .max()
+            .map_or(0, u64::from))
     }
 
     /// Fails if the file is not as this task left it. The task then starts again from the last flush.
     async fn own_file(&self) -> Result<Arc<dyn File>> {
-        let name = self.marker.as_ref().map(|marker| self.name(marker)).unwrap_or_default();
+        let name = self
+            .marker
+            .as_ref()
+            .map(|marker| self.name(marker))
+            .unwrap_or_default();
         if self.length_of(&name).await? != Some(self.written) {
             return Err(Error::other(format!(
                 "{}/{name} was moved or changed while it was written",
                 self.disk.path()
             )));
         }
+
         self.disk.open(&name, Open::Write).await
     }
 
     pub async fn write(&mut self) -> Result<()> {
         if !self.pending.is_empty() {
-            let (file, length) = (self.own_file().await?, self.length());
-            file.write_at(self.written, &[std::mem::take(&mut self.pending).into()]).await?;
+            let file = self.own_file().await?;
+            let length = self.length();
+            file.write_at(self.written, &[std::mem::take(&mut self.pending).into()])
+                .await?;
             self.written = length;
         }
+
         Ok(())
     }
 
     pub async fn flush(&mut self) -> Result<()> {
-        if let Some(marker) = self.marker.clone().filter(|_| self.is_checked && self.created.is_some()) {
+        if let Some(marker) = self
+            .marker
+            .clone()
+            .filter(|_| self.is_checked && self.created.is_some())
+        {
             self.disk.sync(&self.own_file().await?).await?;
-            self.write_marker(Marker { length: self.written, ..marker }).await?;
+            self.write_marker(Marker {
+                length: self.written,
+                ..marker
+            })
+            .await?;
         }
+
         self.is_checked = false;
         Ok(())
     }
@@ -195,9 +259,19 @@ fn escaped(topic: &str) -> String {
         _ if byte.is_ascii_alphanumeric() || byte == b'_' => char::from(byte).to_string(),
         _ => format!("%{byte:02X}"),
     };
-    let name: String = topic.bytes().enumerate().take(TOPIC_BYTES_MAX + 1).map(byte).collect();
+    let name: String = topic
+        .bytes()
+        .enumerate()
+        .take(TOPIC_BYTES_MAX + 1)
+        .map(byte)
+        .collect();
+
     match name.len() {
         1..=TOPIC_BYTES_MAX => name,
-        length => format!("{}~{:016x}", &name[..length.min(TOPIC_BYTES_MAX)], hash([topic.as_bytes()])),
+        length => format!(
+            "{}~{:016x}",
+            &name[..length.min(TOPIC_BYTES_MAX)],
+            hash([topic.as_bytes()])
+        ),
     }
 }

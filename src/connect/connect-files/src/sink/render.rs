@@ -38,7 +38,11 @@ impl Renderer {
         Ok(Renderer {
             format: keys::format(config),
             separator: keys::separator(config)?.unwrap_or(b',').into(),
-            fixed_columns: config.list("csv.columns").into_iter().map(str::to_owned).collect(),
+            fixed_columns: config
+                .list("csv.columns")
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             escapes_formulas: config.flag("csv.escape.formulas"),
             has_mark: config.flag("csv.bom"),
             json: PlainJson::default(),
@@ -49,17 +53,28 @@ impl Renderer {
     pub fn render<'a>(&mut self, data: &'a Data) -> Result<Option<Rendered<'a>>> {
         let mut line = Vec::new();
         match (self.format, &data.value) {
-            (Format::JsonLines, value) => self.json.write(data.schema.as_ref(), value, &mut line)?,
+            (Format::JsonLines, value) => {
+                self.json.write(data.schema.as_ref(), value, &mut line)?
+            }
             (_, Value::Null) => return Ok(None),
             (Format::Csv, _) => return self.cells(data).map(|cells| Some(Rendered::Row(cells))),
-            (_, Value::Bytes(bytes)) if data.schema.as_ref().is_none_or(|schema| schema.name.is_none()) => {
+            (_, Value::Bytes(bytes))
+                if data
+                    .schema
+                    .as_ref()
+                    .is_none_or(|schema| schema.name.is_none()) =>
+            {
                 line.extend_from_slice(bytes);
             }
             (_, value) => line = self.text(data.schema.as_ref(), value)?.into_bytes(),
         }
+
         if self.format == Format::Lines && (line.contains(&b'\n') || line.contains(&b'\r')) {
-            return Err(Error::Data("the value has a line break; use the `format` jsonl or csv".into()));
+            return Err(Error::Data(
+                "the value has a line break; use the `format` jsonl or csv".into(),
+            ));
         }
+
         line.push(b'\n');
         Ok(Some(Rendered::Line(line)))
     }
@@ -80,7 +95,10 @@ impl Renderer {
         let cells: Vec<_> = match (&data.schema, &data.value) {
             (Some(schema), Value::Struct(values)) => (schema.fields().iter().zip(values))
                 .map(|(field, value)| {
-                    Ok((field.name.as_str().into(), self.text(Some(&field.schema), value)?))
+                    Ok((
+                        field.name.as_str().into(),
+                        self.text(Some(&field.schema), value)?,
+                    ))
                 })
                 .collect::<Result<_>>()?,
             (None, Value::Map(entries)) => (entries.iter())
@@ -88,16 +106,24 @@ impl Renderer {
                 .collect::<Result<_>>()?,
             (schema, value) => vec![("value".into(), self.text(schema.as_ref(), value)?)],
         };
+
         if cells.is_empty() || cells.len() > COLUMNS_MAX {
-            return Err(Error::Data(format!("the value has {} fields, not 1 to {COLUMNS_MAX}", cells.len())));
+            return Err(Error::Data(format!(
+                "the value has {} fields, not 1 to {COLUMNS_MAX}",
+                cells.len()
+            )));
         }
+
         Ok(cells)
     }
 
     /// The columns of a new file, if `value` does not fit those of the current one. The current ones are kept, so
     /// that records with changing fields do not start a file each.
     pub fn wider_columns(&self, current: &Columns, value: &Rendered) -> Option<Columns> {
-        let Rendered::Row(cells) = value else { return None };
+        let Rendered::Row(cells) = value else {
+            return None;
+        };
+
         let names = if self.fixed_columns.is_empty() {
             let mut new = cells
                 .iter()
@@ -105,24 +131,45 @@ impl Renderer {
                 .filter(|name| !current.positions.contains_key(*name))
                 .peekable();
             new.peek()?;
-            let all: Vec<String> =
-                current.names.iter().map(String::as_str).chain(new).map(str::to_owned).collect();
+
+            let all: Vec<String> = current
+                .names
+                .iter()
+                .map(String::as_str)
+                .chain(new)
+                .map(str::to_owned)
+                .collect();
+
             if all.len() <= COLUMNS_MAX {
                 all
             } else {
                 cells.iter().map(|(name, _)| name.to_string()).collect()
             }
         } else {
-            current.names.is_empty().then(|| self.fixed_columns.clone())?
+            current
+                .names
+                .is_empty()
+                .then(|| self.fixed_columns.clone())?
         };
-        Some(Columns { positions: names.iter().cloned().zip(0..).collect(), names })
+
+        Some(Columns {
+            positions: names.iter().cloned().zip(0..).collect(),
+            names,
+        })
     }
 
     /// Appends the start of a file.
     pub fn start(&self, columns: &Columns, out: &mut Vec<u8>) {
         if self.format == Format::Csv {
-            out.extend_from_slice(if self.has_mark { "\u{feff}".as_bytes() } else { b"" });
-            self.row(&columns.names.iter().map(String::as_str).collect::<Vec<_>>(), out);
+            out.extend_from_slice(if self.has_mark {
+                "\u{feff}".as_bytes()
+            } else {
+                b""
+            });
+            self.row(
+                &columns.names.iter().map(String::as_str).collect::<Vec<_>>(),
+                out,
+            );
         }
     }
 
@@ -154,7 +201,8 @@ impl Renderer {
 
             // Readers trim a cell without quotes, and skip an empty line.
             let would_be_lost = cell.trim().len() < cell.len() || cells == [""];
-            let needs_quotes = would_be_lost || csv::has_any_separator(cell) || cell.contains(self.separator);
+            let needs_quotes =
+                would_be_lost || csv::has_any_separator(cell) || cell.contains(self.separator);
             csv::push_field(cell, needs_quotes, &mut line);
         }
 

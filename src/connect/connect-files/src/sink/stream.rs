@@ -22,11 +22,14 @@ pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
 /// A last line without its break may be the user's, so it is ended and not removed.
 async fn open_at_new_line(disk: &dyn Disk, name: &str) -> io::Result<Arc<dyn File>> {
     let file = disk.open(name, Open::Write).await?;
-    let (length, mut last) = (file.len().await?, *b"\n");
-    file.read_up_to_at(length.saturating_sub(1), &mut last).await?;
+    let length = file.len().await?;
+    let mut last = *b"\n";
+    file.read_up_to_at(length.saturating_sub(1), &mut last)
+        .await?;
     if last != *b"\n" {
         file.write_at(length, &["\n".into()]).await?;
     }
+
     disk.sync_dir("").await?;
     Ok(file)
 }
@@ -39,9 +42,13 @@ impl Sink for StreamSink {
                 text += &to_java_string(record.value.schema.as_deref(), &record.value.value)?;
                 text.push('\n');
             }
+
             // the length is asked each time, since log rotation may have truncated the file
             let length = self.file.len().await.map_err(task_error)?;
-            self.file.write_at(length, &[text.into()]).await.map_err(task_error)
+            self.file
+                .write_at(length, &[text.into()])
+                .await
+                .map_err(task_error)
         })
     }
 

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::{
-    Batch, BoxFuture, Config, Context, Data, Error, Record, Result, Schema, Source, SourceOffset, Type,
+    Batch, BoxFuture, Config, Context, Data, Error, Record, Result, Schema, Source, SourceOffset,
+    Type,
 };
 use milena_runtime::io::ErrorKind;
 use milena_runtime::{Disk, EntryKind, ForbiddenPath, Open, Runtime};
@@ -28,7 +29,11 @@ const POLL_TIME: Duration = Duration::from_secs(1);
 
 enum Selection {
     One(String),
-    Matching { patterns: Vec<Vec<char>>, task: u64, tasks: u64 },
+    Matching {
+        patterns: Vec<Vec<char>>,
+        task: u64,
+        tasks: u64,
+    },
 }
 
 #[derive(Default)]
@@ -62,8 +67,13 @@ struct FileSource {
 
 pub async fn open_stream(context: Context) -> Result<Box<dyn Source>> {
     let (disk, name) = attach_parent(&context).await?;
-    let prefix =
-        context.config.get("file").and_then(|path| path.strip_suffix(&name)).unwrap_or("").to_owned();
+    let prefix = context
+        .config
+        .get("file")
+        .and_then(|path| path.strip_suffix(&name))
+        .unwrap_or("")
+        .to_owned();
+
     let options = Options {
         format: Format::Lines,
         is_stream: true,
@@ -76,10 +86,23 @@ pub async fn open_stream(context: Context) -> Result<Box<dyn Source>> {
 
 pub async fn open_directory(context: Context) -> Result<Box<dyn Source>> {
     let directory = context.config.get("directory").unwrap_or("");
-    let disk = context.runtime.storage.attach(directory, false).await.map_err(task_error)?;
-    let patterns = context.config.list("file.pattern").into_iter().map(folded).collect();
-    let selection =
-        Selection::Matching { patterns, task: context.task as u64, tasks: context.tasks.max(1) as u64 };
+    let disk = context
+        .runtime
+        .storage
+        .attach(directory, false)
+        .await
+        .map_err(task_error)?;
+    let patterns = context
+        .config
+        .list("file.pattern")
+        .into_iter()
+        .map(folded)
+        .collect();
+    let selection = Selection::Matching {
+        patterns,
+        task: context.task as u64,
+        tasks: context.tasks.max(1) as u64,
+    };
     let prefix = format!("{}/", directory.trim_end_matches('/'));
     FileSource::open(&context, disk, prefix, selection, options(&context.config)?)
 }
@@ -98,7 +121,11 @@ fn options(config: &Config) -> Result<Options> {
         csv: table::Options {
             separator: keys::separator(config)?,
             header_line: config.parse("csv.header.line").ok(),
-            columns: config.list("csv.columns").into_iter().map(str::to_owned).collect(),
+            columns: config
+                .list("csv.columns")
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
             trims: config.flag("csv.trim"),
         },
         line_schema: Arc::new(Schema::new(Type::String)),
@@ -114,21 +141,40 @@ impl FileSource {
         options: Options,
     ) -> Result<Box<dyn Source>> {
         let mut files = BTreeMap::new();
-        for SourceOffset { partition, offset } in
-            context.offsets.iter().filter(|stored| !stored.offset.is_null())
+        for SourceOffset { partition, offset } in context
+            .offsets
+            .iter()
+            .filter(|stored| !stored.offset.is_null())
         {
-            let Some(name) = partition["filename"].as_str().and_then(|path| path.strip_prefix(&prefix))
+            let Some(name) = partition["filename"]
+                .as_str()
+                .and_then(|path| path.strip_prefix(&prefix))
             else {
                 continue;
             };
+
             let progress = Progress::from_offset(offset).ok_or_else(|| {
                 Error::Fatal(format!(
                     "the offset of {prefix}{name} needs a `position` that is a number from 0"
                 ))
             })?;
-            files.insert(name.to_owned(), Tracked { progress, ..Tracked::default() });
+
+            files.insert(
+                name.to_owned(),
+                Tracked {
+                    progress,
+                    ..Tracked::default()
+                },
+            );
         }
-        let duration = |key| context.config.parse(key).map_or(POLL_TIME, Duration::from_millis);
+
+        let duration = |key| {
+            context
+                .config
+                .parse(key)
+                .map_or(POLL_TIME, Duration::from_millis)
+        };
+
         Ok(Box::new(FileSource {
             runtime: context.runtime.clone(),
             disk,
@@ -148,28 +194,46 @@ impl FileSource {
     async fn names(&self) -> Result<VecDeque<String>> {
         let (patterns, task, tasks) = match &self.selection {
             Selection::One(name) => return Ok([name.clone()].into()),
-            Selection::Matching { patterns, task, tasks } => (patterns, *task, *tasks),
+            Selection::Matching {
+                patterns,
+                task,
+                tasks,
+            } => (patterns, *task, *tasks),
         };
+
         let entries = self.disk.list("").await.map_err(task_error)?;
-        let files = entries.into_iter().filter(|entry| entry.kind == EntryKind::File).map(|entry| entry.name);
+        let files = entries
+            .into_iter()
+            .filter(|entry| entry.kind == EntryKind::File)
+            .map(|entry| entry.name);
+
         // `~$` starts the lock files of Excel
         let visible = files.filter(|name| !name.starts_with('.') && !name.starts_with("~$"));
         let own = visible.filter(|name| hash([name.as_bytes()]) % tasks == task);
-        let names: VecDeque<_> =
-            own.filter(|name| patterns.iter().any(|pattern| matches(pattern, &folded(name)))).collect();
+        let names: VecDeque<_> = own
+            .filter(|name| {
+                patterns
+                    .iter()
+                    .any(|pattern| matches(pattern, &folded(name)))
+            })
+            .collect();
+
         if names.len() > FILES_MAX {
             let directory = &self.prefix;
             return Err(Error::Fatal(format!(
                 "a task has more than {FILES_MAX} files in {directory}; remove those that were read"
             )));
         }
+
         Ok(names)
     }
 
     /// The next records of a file, and whether its turn continues.
     async fn read(&mut self, name: &str) -> Result<(Batch, bool)> {
         let file = match self.disk.open(name, Open::Read).await {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok((Batch::default(), false)),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                return Ok((Batch::default(), false));
+            }
             Err(error) if self.options.skips_bad_lines && ForbiddenPath::of(&error).is_some() => {
                 let tracked = self.files.entry(name.to_owned()).or_default();
                 if !std::mem::replace(&mut tracked.was_forbidden, true) {
@@ -179,14 +243,26 @@ impl FileSource {
             }
             opened => opened.map_err(task_error)?,
         };
-        let (length, now) = (file.len().await.map_err(task_error)?, self.runtime.now());
+        let length = file.len().await.map_err(task_error)?;
+        let now = self.runtime.now();
         let tracked = self.files.entry(name.to_owned()).or_default();
-        let since =
-            tracked.seen.filter(|(seen, _)| *seen == length).map_or(now.monotonic, |(_, since)| since);
+        let since = tracked
+            .seen
+            .filter(|(seen, _)| *seen == length)
+            .map_or(now.monotonic, |(_, since)| since);
         tracked.seen = Some((length, since));
-        let (path, earlier) = (format!("{}{name}", self.prefix), tracked.progress.clone());
+        let path = format!("{}{name}", self.prefix);
+        let earlier = tracked.progress.clone();
+
         let is_settled = since.after(self.settle) <= now.monotonic;
-        let reader = Reader { options: &self.options, path: &path, file, length, is_settled };
+        let reader = Reader {
+            options: &self.options,
+            path: &path,
+            file,
+            length,
+            is_settled,
+        };
+
         let values = match reader.read(&mut tracked.progress).await {
             Err(Error::Data(reason)) if self.options.skips_bad_lines => {
                 if tracked.reported.replace(length) != Some(length) {
@@ -197,9 +273,11 @@ impl FileSource {
             Err(Error::Data(reason)) => return Err(Error::Fatal(reason)),
             values => values?,
         };
+
         if tracked.progress == earlier {
             return Ok((Batch::default(), false));
         }
+
         let record = |value| Record {
             timestamp: Some(now.wall.0),
             ..Record::new(self.topic.clone(), Data::default(), value)
@@ -208,8 +286,15 @@ impl FileSource {
             partition: json!({ "filename": path }),
             offset: tracked.progress.to_offset(&self.options),
         };
+
         let continues = tracked.progress.position < *self.turn_end.get_or_insert(length);
-        Ok((Batch { records: values.into_iter().map(record).collect(), offsets: vec![offset] }, continues))
+        Ok((
+            Batch {
+                records: values.into_iter().map(record).collect(),
+                offsets: vec![offset],
+            },
+            continues,
+        ))
     }
 
     async fn next_batch(&mut self) -> Result<Batch> {
@@ -222,6 +307,7 @@ impl FileSource {
             self.queue = self.names().await?;
             self.next_pass = self.runtime.clock.now().after(self.interval);
         }
+
         while let Some(name) = self.queue.pop_front() {
             let (batch, continues) = self.read(&name).await?;
             if continues {
@@ -229,10 +315,12 @@ impl FileSource {
             } else {
                 self.turn_end = None;
             }
+
             if !batch.offsets.is_empty() || self.runtime.clock.now() >= deadline {
                 return Ok(batch);
             }
         }
+
         Ok(Batch::default())
     }
 }
@@ -249,10 +337,14 @@ fn folded(text: &str) -> Vec<char> {
 
 /// Only the last `*` is ever widened, which is enough and keeps the time quadratic.
 fn matches(pattern: &[char], name: &[char]) -> bool {
-    let (mut in_pattern, mut in_name, mut last_star) = (0, 0, None);
+    let mut in_pattern = 0;
+    let mut in_name = 0;
+    let mut last_star = None;
     while let Some(next) = name.get(in_name) {
         match (pattern.get(in_pattern), last_star) {
-            (Some('*'), _) => (in_pattern, last_star) = (in_pattern + 1, Some((in_pattern + 1, in_name))),
+            (Some('*'), _) => {
+                (in_pattern, last_star) = (in_pattern + 1, Some((in_pattern + 1, in_name)))
+            }
             (Some(wanted), _) if wanted == next || *wanted == '?' => {
                 (in_pattern, in_name) = (in_pattern + 1, in_name + 1)
             }
@@ -262,5 +354,6 @@ fn matches(pattern: &[char], name: &[char]) -> bool {
             _ => return false,
         }
     }
+
     pattern[in_pattern..].iter().all(|rest| *rest == '*')
 }

@@ -53,6 +53,7 @@ impl Progress {
                 columns: offset["columns"].as_u64()?.try_into().ok()?,
             })
         };
+
         Some(Progress {
             position: offset["position"].as_u64()?,
             lines: offset["lines"].as_u64(),
@@ -64,12 +65,21 @@ impl Progress {
     pub fn to_offset(&self, options: &Options) -> Json {
         let mut offset = json!({ "position": self.position });
         if !options.is_stream {
-            (offset["lines"], offset["fingerprint"]) = (json!(self.lines), json!(self.fingerprint));
+            offset["lines"] = json!(self.lines);
+            offset["fingerprint"] = json!(self.fingerprint);
         }
-        if let Some(Layout { separator, start, columns }) = self.layout {
+
+        if let Some(Layout {
+            separator,
+            start,
+            columns,
+        }) = self.layout
+        {
             offset["separator"] = json!(char::from(separator));
-            (offset["header"], offset["columns"]) = (json!(start), json!(columns));
+            offset["header"] = json!(start);
+            offset["columns"] = json!(columns);
         }
+
         offset
     }
 }
@@ -87,14 +97,22 @@ pub struct Reader<'a> {
 impl Reader<'_> {
     async fn bytes(&self, from: u64, most: u64) -> Result<Vec<u8>> {
         let mut bytes = vec![0; most.min(self.length.saturating_sub(from)) as usize];
-        let count = self.file.read_up_to_at(from, &mut bytes).await.map_err(task_error)?;
+        let count = self
+            .file
+            .read_up_to_at(from, &mut bytes)
+            .await
+            .map_err(task_error)?;
         bytes.truncate(count);
         Ok(bytes)
     }
 
     fn cursor<'b>(&self, bytes: &'b [u8], from: u64, charset: Charset) -> Cursor<'b> {
         let is_at_end = from + bytes.len() as u64 == self.length;
-        Cursor::new(bytes, charset, is_at_end && self.is_settled && !self.options.requires_line_break)
+        Cursor::new(
+            bytes,
+            charset,
+            is_at_end && self.is_settled && !self.options.requires_line_break,
+        )
     }
 
     fn refusal(&self, line: u64, reason: &str) -> Error {
@@ -105,26 +123,46 @@ impl Reader<'_> {
     pub async fn read(&self, progress: &mut Progress) -> Result<Vec<Data>> {
         let head = self.bytes(0, FINGERPRINT_BYTES).await?;
         let position = progress.position;
-        let mut before =
-            self.bytes(position.saturating_sub(FINGERPRINT_BYTES), position.min(FINGERPRINT_BYTES)).await?;
-        let is_same =
-            progress.fingerprint.as_ref().is_none_or(|stored| *stored == fingerprint(&head, &before));
+        let mut before = self
+            .bytes(
+                position.saturating_sub(FINGERPRINT_BYTES),
+                position.min(FINGERPRINT_BYTES),
+            )
+            .await?;
+        let is_same = progress
+            .fingerprint
+            .as_ref()
+            .is_none_or(|stored| *stored == fingerprint(&head, &before));
+
         if position > self.length || !is_same {
-            tracing::info!("{} was replaced or truncated, and is read from its start", self.path);
-            (*progress, before) = (Progress::default(), Vec::new());
+            tracing::info!(
+                "{} was replaced or truncated, and is read from its start",
+                self.path
+            );
+            *progress = Progress::default();
+            before = Vec::new();
         }
+
         if progress.position == self.length {
             return Ok(Vec::new());
         }
-        let (charset, mark) = match self.options.is_stream {
-            true => (Charset::Lossy, 0),
-            false => Charset::of(&head, self.options.encoding).map_err(|reason| self.refusal(1, &reason))?,
+
+        let (charset, mark) = if self.options.is_stream {
+            (Charset::Lossy, 0)
+        } else {
+            Charset::of(&head, self.options.encoding).map_err(|reason| self.refusal(1, &reason))?
         };
+
         let mut next = progress.clone();
         if next.position <= mark as u64 {
-            next = Progress { position: mark as u64, lines: Some(0), ..Progress::default() };
+            next = Progress {
+                position: mark as u64,
+                lines: Some(0),
+                ..Progress::default()
+            };
             before = head[..mark].to_vec();
         }
+
         let mut table = None;
         if self.options.format == Format::Csv {
             let Some(found) = self.table(charset, mark, &mut next, &mut before).await? else {
@@ -132,12 +170,26 @@ impl Reader<'_> {
             };
             table = Some(found);
         }
-        let previous = if next.position > mark as u64 { &before[..] } else { &[] };
-        let (values, taken) = self.values(charset, table.as_ref(), previous, &mut next).await?;
+
+        let previous = if next.position > mark as u64 {
+            &before[..]
+        } else {
+            &[]
+        };
+
+        let (values, taken) = self
+            .values(charset, table.as_ref(), previous, &mut next)
+            .await?;
         if !taken.is_empty() {
-            before.extend_from_slice(&taken[taken.len().saturating_sub(FINGERPRINT_BYTES as usize)..]);
-            *progress = Progress { fingerprint: Some(fingerprint(&head, &before)), ..next };
+            before.extend_from_slice(
+                &taken[taken.len().saturating_sub(FINGERPRINT_BYTES as usize)..],
+            );
+            *progress = Progress {
+                fingerprint: Some(fingerprint(&head, &before)),
+                ..next
+            };
         }
+
         Ok(values)
     }
 
@@ -149,27 +201,37 @@ impl Reader<'_> {
         next: &mut Progress,
         before: &mut Vec<u8>,
     ) -> Result<Option<Table>> {
-        let (options, limit) = (&self.options.csv, (2 * self.options.line_bytes_max).max(BATCH_BYTES) as u64);
+        let options = &self.options.csv;
+        let limit = (2 * self.options.line_bytes_max).max(BATCH_BYTES) as u64;
+
         let mut size = 16 << 10;
         loop {
             let bytes = self.bytes(0, size).await?;
             let mut cursor = self.cursor(&bytes, 0, charset);
             cursor.at = mark.min(bytes.len());
-            let is_all = if size < self.length { size >= limit } else { self.is_settled };
+            let is_all = if size < self.length {
+                size >= limit
+            } else {
+                self.is_settled
+            };
             let layout = match next.layout {
                 None => table::find_layout(cursor, options, is_all)
                     .map_err(|(line, why)| self.refusal(line, &why))?,
                 known => known,
             };
+
             if let Some(layout) = layout {
                 while cursor.at < layout.start && cursor.raw_line().is_ok() {}
                 let line = cursor.lines + 1;
+
                 match Table::new(&mut cursor, layout, options) {
                     Ok(table) => {
                         if next.position < cursor.at as u64 {
-                            (next.position, next.lines) = (cursor.at as u64, Some(cursor.lines));
+                            next.position = cursor.at as u64;
+                            next.lines = Some(cursor.lines);
                             *before = bytes[..cursor.at].to_vec();
                         }
+
                         next.layout = Some(layout);
                         return Ok(Some(table));
                     }
@@ -177,13 +239,18 @@ impl Reader<'_> {
                     Err(Stop::Incomplete) => {}
                 }
             }
+
             if size >= self.length {
                 return Ok(None);
             }
+
             if size >= limit {
-                return Err(self
-                    .refusal(1, &format!("no header ends in the first {size} bytes; see `line.max.bytes`")));
+                return Err(self.refusal(
+                    1,
+                    &format!("no header ends in the first {size} bytes; see `line.max.bytes`"),
+                ));
             }
+
             size = (size * 4).min(limit);
         }
     }
@@ -198,7 +265,12 @@ impl Reader<'_> {
     ) -> Result<(Vec<Data>, Vec<u8>)> {
         // a line break takes up to four bytes, and a CR needs a look at the unit after it
         let limit = self.options.line_bytes_max + 8;
-        let mut size = self.options.batch_size.saturating_mul(256).clamp(4096, BATCH_BYTES);
+        let mut size = self
+            .options
+            .batch_size
+            .saturating_mul(256)
+            .clamp(4096, BATCH_BYTES);
+
         loop {
             let mut bytes = self.bytes(next.position, size as u64).await?;
             let mut cursor = self.cursor(&bytes, next.position, charset);
@@ -206,23 +278,35 @@ impl Reader<'_> {
             if !self.options.is_stream && after_break.finish_line(before).is_ok() {
                 cursor = after_break;
             }
+
             let values = self.parse(&mut cursor, table, next)?;
             if cursor.at == 0 && bytes.len() >= limit {
                 return Err(self.bad_line(next, &cursor, &self.too_long()));
             }
+
             if cursor.at > 0 || bytes.len() < size {
                 next.position += cursor.at as u64;
                 next.lines = next.lines.map(|lines| lines.saturating_add(cursor.lines));
                 bytes.truncate(cursor.at);
                 return Ok((values, bytes));
             }
+
             size = (size * 4).min(limit);
         }
     }
 
     /// Stops before a bad line, so that the lines before it are delivered first.
-    fn parse(&self, cursor: &mut Cursor, table: Option<&Table>, from: &Progress) -> Result<Vec<Data>> {
-        let most = self.options.batch_size.min(BATCH_FIELDS_MAX / table.map_or(1, Table::columns).max(1));
+    fn parse(
+        &self,
+        cursor: &mut Cursor,
+        table: Option<&Table>,
+        from: &Progress,
+    ) -> Result<Vec<Data>> {
+        let most = self
+            .options
+            .batch_size
+            .min(BATCH_FIELDS_MAX / table.map_or(1, Table::columns).max(1));
+
         let mut values = Vec::new();
         while values.len() < most {
             let mut after = *cursor;
@@ -236,13 +320,16 @@ impl Reader<'_> {
                 Err(Stop::Bad(reason)) => Err(reason),
                 Ok(value) => Ok(value),
             };
+
             match value {
                 Ok(value) => values.extend(value),
                 Err(reason) if cursor.at == 0 => return Err(self.bad_line(from, cursor, &reason)),
                 Err(_) => break,
             }
+
             *cursor = after;
         }
+
         Ok(values)
     }
 
@@ -256,28 +343,43 @@ impl Reader<'_> {
             let fields = cursor.row(layout.separator, self.options.csv.trims, COLUMNS_MAX)?;
             return table.fit(fields).map_err(Stop::Bad);
         }
+
         let line = cursor.line()?;
         match self.options.format {
             Format::JsonLines if line.trim().is_empty() => Ok(None),
             Format::JsonLines => match PlainJson::read(&line) {
                 Ok(value) => Ok(Some(Data::schemaless(value))),
-                Err(error) => Err(Stop::Bad(format!("{error}; each line must be one JSON value"))),
+                Err(error) => Err(Stop::Bad(format!(
+                    "{error}; each line must be one JSON value"
+                ))),
             },
-            _ => Ok(Some(Data::new(&self.options.line_schema, Value::String(line)))),
+            _ => Ok(Some(Data::new(
+                &self.options.line_schema,
+                Value::String(line),
+            ))),
         }
     }
 
     fn too_long(&self) -> String {
-        let hint = if self.options.format == Format::Csv { ", or a quote is never closed" } else { "" };
-        format!("the line is longer than `line.max.bytes` ({}){hint}", self.options.line_bytes_max)
+        let hint = if self.options.format == Format::Csv {
+            ", or a quote is never closed"
+        } else {
+            ""
+        };
+        format!(
+            "the line is longer than `line.max.bytes` ({}){hint}",
+            self.options.line_bytes_max
+        )
     }
 
     fn bad_line(&self, from: &Progress, cursor: &Cursor, reason: &str) -> Error {
         match from.lines {
             Some(lines) => self.refusal(lines.saturating_add(cursor.lines + 1), reason),
-            None => {
-                Error::Data(format!("{}, byte {}: {reason}", self.path, from.position + cursor.at as u64))
-            }
+            None => Error::Data(format!(
+                "{}, byte {}: {reason}",
+                self.path,
+                from.position + cursor.at as u64
+            )),
         }
     }
 }
@@ -285,5 +387,8 @@ impl Reader<'_> {
 /// `before` ends at the position, and is all of the file up to there or at least `FINGERPRINT_BYTES` long.
 fn fingerprint(head: &[u8], before: &[u8]) -> String {
     let before = &before[before.len().saturating_sub(FINGERPRINT_BYTES as usize)..];
-    format!("{:016x}", hash([&head[..head.len().min(before.len())], before]))
+    format!(
+        "{:016x}",
+        hash([&head[..head.len().min(before.len())], before])
+    )
 }

@@ -53,11 +53,15 @@ impl Row<'_> {
 
 /// Without the empty fields at the end.
 fn width(fields: &[String]) -> usize {
-    fields.iter().rposition(|field| !field.trim().is_empty()).map_or(0, |last| last + 1)
+    fields
+        .iter()
+        .rposition(|field| !field.trim().is_empty())
+        .map_or(0, |last| last + 1)
 }
 
 fn sample(mut cursor: Cursor, separator: u8) -> Vec<Row> {
-    let (mut rows, mut follows_empty_row) = (Vec::new(), false);
+    let mut rows = Vec::new();
+    let mut follows_empty_row = false;
     while rows.len() < SAMPLE_ROWS {
         let start = cursor;
         let fields = match cursor.row(separator, true, COLUMNS_MAX) {
@@ -65,12 +69,19 @@ fn sample(mut cursor: Cursor, separator: u8) -> Vec<Row> {
             Err(Stop::Bad(reason)) => Err(reason),
             Ok(fields) => Ok(fields),
         };
+
         let is_empty = fields.as_ref().is_ok_and(|fields| width(fields) == 0);
         if !is_empty {
-            rows.push(Row { start, fields, follows_empty_row });
+            rows.push(Row {
+                start,
+                fields,
+                follows_empty_row,
+            });
         }
+
         follows_empty_row = is_empty;
     }
+
     rows
 }
 
@@ -80,7 +91,12 @@ fn agreement(rows: &[Row]) -> (usize, usize) {
     for row in rows.iter().filter(|row| row.fields().len() > 1) {
         *counts.entry(row.fields().len()).or_insert(0) += 1;
     }
-    counts.into_iter().map(|(fields, rows)| (rows, fields)).max().unwrap_or_default()
+
+    counts
+        .into_iter()
+        .map(|(fields, rows)| (rows, fields))
+        .max()
+        .unwrap_or_default()
 }
 
 fn find_separator(cursor: Cursor) -> Result<u8, (u64, String)> {
@@ -90,13 +106,17 @@ fn find_separator(cursor: Cursor) -> Result<u8, (u64, String)> {
         ((split, agreement(&rows)), separator)
     });
     ranked.sort();
+
     match ranked {
         [.., ((0, _), _)] => Ok(b','),
         [.., (second, other), (first, best)] if first == second => {
-            let (other, best) = (char::from(other), char::from(best));
+            let other = char::from(other);
+            let best = char::from(best);
             Err((
                 cursor.lines + 1,
-                format!("both {other:?} and {best:?} could separate the fields; set `csv.separator`"),
+                format!(
+                    "both {other:?} and {best:?} could separate the fields; set `csv.separator`"
+                ),
             ))
         }
         [.., (_, best)] => Ok(best),
@@ -111,27 +131,55 @@ fn is_number(field: &str) -> bool {
 /// A title is narrower than the table, and is one field, a comment, or above an empty row.
 fn find_header(rows: &[Row]) -> Result<usize, (u64, String)> {
     let usual = agreement(rows).1;
-    let full = rows.iter().filter(|row| row.fields().len() == usual).map(Row::width).max().unwrap_or(0);
+    let full = rows
+        .iter()
+        .filter(|row| row.fields().len() == usual)
+        .map(Row::width)
+        .max()
+        .unwrap_or(0);
     let first_full = rows.iter().position(|row| row.width() >= full).unwrap_or(0);
-    let after_gap = (1..=first_full).rfind(|index| rows[*index].follows_empty_row).unwrap_or(0);
+    let after_gap = (1..=first_full)
+        .rfind(|index| rows[*index].follows_empty_row)
+        .unwrap_or(0);
     let is_title = |row: &Row| row.width() <= 1 || row.fields()[0].starts_with('#');
-    let index = (after_gap..first_full).find(|index| !is_title(&rows[*index])).unwrap_or(first_full);
+    let index = (after_gap..first_full)
+        .find(|index| !is_title(&rows[*index]))
+        .unwrap_or(first_full);
     let mut names = rows[index].fields().iter().filter(|name| !name.is_empty());
-    let is_data =
-        if index > 0 { names.any(|name| is_number(name)) } else { names.all(|name| is_number(name)) };
+    let is_data = if index > 0 {
+        names.any(|name| is_number(name))
+    } else {
+        names.all(|name| is_number(name))
+    };
+
     // a table of one column in which a few values contain the separator
-    let is_outlier =
-        index > 0 && rows[index..].iter().filter(|row| row.fields().len() > 1).count() <= index.min(1);
+    let is_outlier = index > 0
+        && rows[index..]
+            .iter()
+            .filter(|row| row.fields().len() > 1)
+            .count()
+            <= index.min(1);
+
     // merged cells above the names leave gaps
-    let has_gaps = rows[index].fields().iter().take(full).skip(1).any(String::is_empty);
-    let is_names =
-        |row: &Row| row.fields().iter().take(full).all(|name| !name.is_empty() && !is_number(name));
+    let has_gaps = rows[index]
+        .fields()
+        .iter()
+        .take(full)
+        .skip(1)
+        .any(String::is_empty);
+    let is_names = |row: &Row| {
+        row.fields()
+            .iter()
+            .take(full)
+            .all(|name| !name.is_empty() && !is_number(name))
+    };
     let is_upper_row = has_gaps && rows.get(index + 1).is_some_and(is_names);
     if rows[index].fields.is_ok() && (is_data || is_outlier || is_upper_row) {
         return Err(rows[index].refusal(
             "this does not look like a header; set `csv.header.line`, or `csv.columns` if there is none",
         ));
     }
+
     Ok(index)
 }
 
@@ -144,34 +192,68 @@ pub fn find_layout(
     let mut separator = options.separator;
     let mut after_hint = cursor;
     if let Ok(line) = after_hint.line()
-        && let [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', hinted, rest @ ..] =
-            line.trim_matches('"').as_bytes()
+        && let [
+            b's' | b'S',
+            b'e' | b'E',
+            b'p' | b'P',
+            b'=',
+            hinted,
+            rest @ ..,
+        ] = line.trim_matches('"').as_bytes()
         && hinted.is_ascii()
-        && rest.iter().all(|byte| SEPARATORS.contains(byte) || *byte == b' ')
+        && rest
+            .iter()
+            .all(|byte| SEPARATORS.contains(byte) || *byte == b' ')
     {
-        (cursor, separator) = (after_hint, separator.or(Some(*hinted)));
+        cursor = after_hint;
+        separator = separator.or(Some(*hinted));
     }
+
     while cursor.lines + 1 < options.header_line.unwrap_or(0) {
         if cursor.raw_line().is_err() {
             return Ok(None);
         }
     }
+
     if !is_all && sample(cursor, separator.unwrap_or(b',')).len() < SAMPLE_ROWS {
         return Ok(None);
     }
+
     let separator = separator.map_or_else(|| find_separator(cursor), Ok)?;
     let rows = sample(cursor, separator);
     if rows.is_empty() {
         return Ok(None);
     }
+
     if !options.columns.is_empty() {
-        return Ok(Some(Layout { separator, start: rows[0].start.at, columns: options.columns.len() }));
+        return Ok(Some(Layout {
+            separator,
+            start: rows[0].start.at,
+            columns: options.columns.len(),
+        }));
     }
-    let index = if options.header_line.is_some() { 0 } else { find_header(&rows)? };
+
+    let index = if options.header_line.is_some() {
+        0
+    } else {
+        find_header(&rows)?
+    };
     let header = &rows[index];
-    let fields = header.fields.as_ref().map_err(|reason| header.refusal(reason))?;
-    let columns = rows[index..].iter().map(Row::width).max().unwrap_or(0).min(fields.len());
-    Ok(Some(Layout { separator, start: header.start.at, columns }))
+    let fields = header
+        .fields
+        .as_ref()
+        .map_err(|reason| header.refusal(reason))?;
+    let columns = rows[index..]
+        .iter()
+        .map(Row::width)
+        .max()
+        .unwrap_or(0)
+        .min(fields.len());
+    Ok(Some(Layout {
+        separator,
+        start: header.start.at,
+        columns,
+    }))
 }
 
 pub struct Table {
@@ -184,25 +266,47 @@ impl Table {
     /// Takes the header at `cursor`, unless the files have none. Configured names replace those of a header.
     pub fn new(cursor: &mut Cursor, layout: Layout, options: &Options) -> Result<Table, Stop> {
         let has_header = options.columns.is_empty() || options.header_line.is_some();
-        let mut header =
-            if has_header { cursor.row(layout.separator, true, COLUMNS_MAX)? } else { Vec::new() };
+        let mut header = if has_header {
+            cursor.row(layout.separator, true, COLUMNS_MAX)?
+        } else {
+            Vec::new()
+        };
         header.truncate(layout.columns);
-        let given = if options.columns.is_empty() { &header } else { &options.columns };
+
+        let given = if options.columns.is_empty() {
+            &header
+        } else {
+            &options.columns
+        };
+
         let mut taken: BTreeSet<String> = given.iter().map(|name| name.trim().to_owned()).collect();
-        let (mut uses, text) = (BTreeMap::new(), Arc::new(Schema::new(Type::String).or_null()));
-        let fields = given.iter().map(|name| name.trim()).enumerate().map(|(index, name)| {
-            let count = uses.entry(name).and_modify(|count| *count += 1).or_insert(1);
-            let mut unique = match (name, *count) {
-                ("", _) => format!("column_{}", index + 1),
-                (_, 1) => return Field::new(name, text.clone()),
-                (_, count) => format!("{name}_{count}"),
-            };
-            while !taken.insert(unique.clone()) {
-                unique.push('_');
-            }
-            Field::new(unique, text.clone())
-        });
-        Ok(Table { schema: Arc::new(Schema::new(Type::Struct(fields.collect()))), header })
+        let mut uses = BTreeMap::new();
+        let text = Arc::new(Schema::new(Type::String).or_null());
+        let fields = given
+            .iter()
+            .map(|name| name.trim())
+            .enumerate()
+            .map(|(index, name)| {
+                let count = uses
+                    .entry(name)
+                    .and_modify(|count| *count += 1)
+                    .or_insert(1);
+                let mut unique = match (name, *count) {
+                    ("", _) => format!("column_{}", index + 1),
+                    (_, 1) => return Field::new(name, text.clone()),
+                    (_, count) => format!("{name}_{count}"),
+                };
+                while !taken.insert(unique.clone()) {
+                    unique.push('_');
+                }
+
+                Field::new(unique, text.clone())
+            });
+
+        Ok(Table {
+            schema: Arc::new(Schema::new(Type::Struct(fields.collect()))),
+            header,
+        })
     }
 
     pub fn columns(&self) -> usize {
@@ -211,10 +315,14 @@ impl Table {
 
     /// `None` for an empty row, and for the header where files were joined.
     pub fn fit(&self, mut fields: Vec<String>) -> Result<Option<Data>, String> {
-        let (width, columns) = (width(&fields), self.columns());
-        if width == 0 || (columns > 1 && width <= columns && fields.get(..columns) == Some(&self.header)) {
+        let width = width(&fields);
+        let columns = self.columns();
+        if width == 0
+            || (columns > 1 && width <= columns && fields.get(..columns) == Some(&self.header))
+        {
             return Ok(None);
         }
+
         // spreadsheets leave out empty fields at the end, but a line without a separator is rather a note
         if width > columns || (fields.len() == 1 && columns > 1) {
             return Err(format!(
@@ -222,9 +330,19 @@ impl Table {
                  `csv.separator` and `csv.header.line`"
             ));
         }
+
         fields.resize(columns, String::new());
-        let values =
-            fields.into_iter().map(|field| if field.is_empty() { Value::Null } else { Value::String(field) });
-        Ok(Some(Data::new(&self.schema, Value::Struct(values.collect()))))
+        let values = fields.into_iter().map(|field| {
+            if field.is_empty() {
+                Value::Null
+            } else {
+                Value::String(field)
+            }
+        });
+
+        Ok(Some(Data::new(
+            &self.schema,
+            Value::Struct(values.collect()),
+        )))
     }
 }

@@ -18,9 +18,16 @@ pub enum Charset {
 impl Charset {
     /// The charset of a file that starts with `head`, and the length of its byte order mark.
     pub fn of(head: &[u8], given: Option<&'static Encoding>) -> Result<(Charset, usize), String> {
-        let binary = |kind: &str| Err(format!("this is {kind}, not text; save it as text in UTF-8"));
+        let binary = |kind: &str| {
+            Err(format!(
+                "this is {kind}, not text; save it as text in UTF-8"
+            ))
+        };
+
         match head {
-            [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => binary("a workbook or an archive"),
+            [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
+                binary("a workbook or an archive")
+            }
             [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => binary("a compressed file"),
             [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
                 Err("UTF-32 is not supported; save it in UTF-8".into())
@@ -46,20 +53,28 @@ impl csv::Charset for Charset {
     }
 
     fn decode(self, bytes: &[u8]) -> Result<String, String> {
-        let exact =
-            |encoding: &'static Encoding| encoding.decode_without_bom_handling_and_without_replacement(bytes);
+        let exact = |encoding: &'static Encoding| {
+            encoding.decode_without_bom_handling_and_without_replacement(bytes)
+        };
         let text = match self {
             Charset::Lossy => return Ok(String::from_utf8_lossy(bytes).into_owned()),
             Charset::Guessed => {
                 exact(UTF_8).unwrap_or_else(|| WINDOWS_1252.decode_without_bom_handling(bytes).0)
             }
             Charset::Exact(encoding) => exact(encoding).ok_or_else(|| {
-                format!("the text is not in {}; set `encoding` to that of the file", encoding.name())
+                format!(
+                    "the text is not in {}; set `encoding` to that of the file",
+                    encoding.name()
+                )
             })?,
         };
+
         if text.contains('\0') {
-            return Err("the text has a NUL character; the file is binary, or needs `encoding`".into());
+            return Err(
+                "the text has a NUL character; the file is binary, or needs `encoding`".into(),
+            );
         }
+
         Ok(text.into_owned())
     }
 }

@@ -35,7 +35,9 @@ pub fn parameter(number: usize, schema: &Schema, target: &str) -> String {
     let brackets = &target[item.len()..];
 
     let source = match (source_type(schema), item) {
-        (Some(source @ ("float4" | "float8" | "numeric")), "smallint" | "integer" | "bigint") => source,
+        (Some(source @ ("float4" | "float8" | "numeric")), "smallint" | "integer" | "bigint") => {
+            source
+        }
         // as text, money would take the point for a separator of thousands in some locales
         (Some("float4" | "float8" | "numeric"), "money") => "numeric",
         (Some(source @ "timestamptz"), DATE | TIME | TIME_WITH_ZONE | TIMESTAMP) => source,

@@ -63,6 +63,7 @@ async fn begin_with_lock(connection: &mut Connection, key: &str) -> Result<bool>
          SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; SELECT pg_advisory_xact_lock({LOCK_CLASS}, {key}); \
          SET LOCAL lock_timeout TO DEFAULT"
     );
+
     match connection.query(&sql).await {
         Ok(_) => Ok(true),
         // lock_timeout, or a shorter statement_timeout of the user
@@ -81,6 +82,7 @@ async fn end_holder(connection: &mut Connection, key: &str) -> Result<()> {
          WHERE locktype = 'advisory' AND granted AND classid = {LOCK_CLASS} AND objid = {key}::oid AND objsubid = 2 \
          AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
     );
+
     match connection.query(&sql).await {
         Err(failure) if !failure.is_one_of(&["42501"]) => Err(failure.into()),
         _ => Ok(()),

@@ -39,15 +39,24 @@ pub fn plugins() -> [Plugin; 2] {
         max_tasks: usize::MAX,
         ..Plugin::new(class, flavor.keys().to_vec(), Open::Sink(open))
     };
+
     [
         Plugin {
-            check: |config| Settings::read(Flavor::Confluent, config).err().unwrap_or_default(),
+            check: |config| {
+                Settings::read(Flavor::Confluent, config)
+                    .err()
+                    .unwrap_or_default()
+            },
             ..plugin(Flavor::Confluent.class(), Flavor::Confluent, |context| {
                 Box::pin(open(Flavor::Confluent, context))
             })
         },
         Plugin {
-            check: |config| Settings::read(Flavor::Debezium, config).err().unwrap_or_default(),
+            check: |config| {
+                Settings::read(Flavor::Debezium, config)
+                    .err()
+                    .unwrap_or_default()
+            },
             ..plugin(Flavor::Debezium.class(), Flavor::Debezium, |context| {
                 Box::pin(open(Flavor::Debezium, context))
             })
@@ -69,7 +78,10 @@ async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
 
     Ok(Box::new(Task {
         rows: Rows::new(settings),
-        database: Database { connection, tables: BTreeMap::new() },
+        database: Database {
+            connection,
+            tables: BTreeMap::new(),
+        },
         has_locks,
     }))
 }
@@ -104,6 +116,7 @@ struct Prepared {
 /// Wrong values and broken constraints are the fault of a record.
 fn blame(failure: Failure) -> Error {
     let is_data = failure.is_one_of(&["22", "23", "42701", "44", "54", "P0"]);
+
     // the task has waited for its group longer than a transaction may be idle
     let was_idle = failure.is_one_of(&["25P03"]);
     match Error::from(failure) {
@@ -114,7 +127,11 @@ fn blame(failure: Failure) -> Error {
 }
 
 impl Task {
-    async fn write(&mut self, records: &[SinkRecord], ownership: Option<&dyn Ownership>) -> Result<()> {
+    async fn write(
+        &mut self,
+        records: &[SinkRecord],
+        ownership: Option<&dyn Ownership>,
+    ) -> Result<()> {
         let result = match self.messages(records).await {
             Ok(messages) => self.commit(messages, ownership).await,
             Err(error) => Err(error),
@@ -128,30 +145,47 @@ impl Task {
             .iter()
             .filter_map(|record| self.rows.row(record).transpose())
             .collect::<Result<Vec<Row>>>()?;
-        let (mut statements, mut messages) = (BTreeMap::new(), BytesMut::new());
+
+        let mut statements = BTreeMap::new();
+        let mut messages = BytesMut::new();
         for row in &rows {
             let cells = row
                 .cells
                 .iter()
                 .map(|cell| (cell.name, cell.content, cast::source_type(cell.schema)))
                 .collect();
-            let shape = Shape { table: &row.table, action: row.action, cells };
+            let shape = Shape {
+                table: &row.table,
+                action: row.action,
+                cells,
+            };
+
             if let Some(prepared) = statements.get(&shape) {
                 execute(prepared, row, &mut messages)?;
-            } else if let Some((sql, parameters)) = self.database.prepare(row, &self.rows.settings).await? {
+            } else if let Some((sql, parameters)) =
+                self.database.prepare(row, &self.rows.settings).await?
+            {
                 // Names last for one batch, so that a pooler may switch the server, and the types are never stale.
-                let prepared = Prepared { name: format!("milena_{}", statements.len()), parameters };
+                let prepared = Prepared {
+                    name: format!("milena_{}", statements.len()),
+                    parameters,
+                };
                 frontend::close(b'S', &prepared.name, &mut messages).map_err(unsendable)?;
                 frontend::parse(&prepared.name, &sql, [], &mut messages).map_err(unsendable)?;
                 execute(&prepared, row, &mut messages)?;
                 statements.insert(shape, prepared);
             }
         }
+
         Ok(messages)
     }
 
     /// Runs the messages as one transaction.
-    async fn commit(&mut self, mut messages: BytesMut, ownership: Option<&dyn Ownership>) -> Result<()> {
+    async fn commit(
+        &mut self,
+        mut messages: BytesMut,
+        ownership: Option<&dyn Ownership>,
+    ) -> Result<()> {
         if messages.is_empty() {
             return Ok(());
         }
@@ -187,27 +221,46 @@ fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()
         Value::Null => Some(None),
         _ => values::text(schema, value, target).map(Some),
     };
+
     let parameter = |(index, target): &(usize, String), out: &mut BytesMut| {
         let cell = &row.cells[*index];
         let text = text(cell.schema, &cell.value, target).ok_or_else(|| {
-            format!("The value of the field {} is too large, or no column can hold it", cell.name)
+            format!(
+                "The value of the field {} is too large, or no column can hold it",
+                cell.name
+            )
         })?;
+
         if out.len() + text.as_ref().map_or(0, String::len) > MAX_BATCH_BYTES {
-            return Err(format!("The record takes more than {} MiB as text", MAX_BATCH_BYTES >> 20).into());
+            return Err(format!(
+                "The record takes more than {} MiB as text",
+                MAX_BATCH_BYTES >> 20
+            )
+            .into());
         }
+
         Ok(text.map_or(IsNull::Yes, |text| {
             out.put_slice(text.as_bytes());
             IsNull::No
         }))
     };
-    frontend::bind("", &prepared.name, [], &prepared.parameters, parameter, [], messages).map_err(
-        |error| match error {
-            frontend::BindError::Conversion(reason) => Error::Data(reason.to_string()),
-            frontend::BindError::Serialization(_) => {
-                Error::Data("The record is too large for Postgres".to_owned())
-            }
-        },
-    )?;
+
+    frontend::bind(
+        "",
+        &prepared.name,
+        [],
+        &prepared.parameters,
+        parameter,
+        [],
+        messages,
+    )
+    .map_err(|error| match error {
+        frontend::BindError::Conversion(reason) => Error::Data(reason.to_string()),
+        frontend::BindError::Serialization(_) => {
+            Error::Data("The record is too large for Postgres".to_owned())
+        }
+    })?;
+
     Ok(frontend::execute("", 0, messages).map_err(unsendable)?)
 }
 
@@ -220,7 +273,9 @@ impl Database {
     ) -> Result<Option<(String, Vec<(usize, String)>)>> {
         let table = statement::table(row, settings)?;
         let has_all = |columns: &Columns| {
-            row.cells.iter().all(|cell| columns.contains_key(&statement::stored_name(cell.name, settings)))
+            row.cells
+                .iter()
+                .all(|cell| columns.contains_key(&statement::stored_name(cell.name, settings)))
         };
         let mut columns = match self.tables.remove(&table).filter(has_all) {
             Some(columns) => columns,
@@ -229,16 +284,23 @@ impl Database {
         if columns.is_empty() && row.action != Action::Write && settings.creates_tables {
             return Ok(None);
         }
+
         if let Some(sql) = statement::definition(&table, row, &columns, settings)? {
             tracing::info!(
                 "{} the table {table}",
-                if columns.is_empty() { "Creating" } else { "Adding columns to" }
+                if columns.is_empty() {
+                    "Creating"
+                } else {
+                    "Adding columns to"
+                }
             );
+
             match self.connection.query(&sql).await {
                 // another task has just created it
                 Err(failure) if failure.is_one_of(&["23505", "42P07", "42710"]) => {}
                 other => other.map(drop).map_err(blame)?,
             }
+
             columns = self.columns(&table).await?;
             if !has_all(&columns) {
                 return Err(Error::Retriable(format!(
@@ -246,14 +308,22 @@ impl Database {
                 )));
             }
         }
+
         let (sql, used) = statement::statement(&table, row, &columns, settings);
         let target = |index: usize| {
-            columns.get(&statement::stored_name(row.cells[index].name, settings)).cloned().unwrap_or_default()
+            columns
+                .get(&statement::stored_name(row.cells[index].name, settings))
+                .cloned()
+                .unwrap_or_default()
         };
-        let parameters = used.into_iter().map(|index| (index, target(index))).collect();
+        let parameters = used
+            .into_iter()
+            .map(|index| (index, target(index)))
+            .collect();
         if self.tables.len() >= MAX_TABLES {
             self.tables.clear();
         }
+
         self.tables.insert(table, columns);
         Ok(Some((sql, parameters)))
     }
@@ -268,7 +338,14 @@ impl Database {
              SELECT name, format_type(type, NULL) FROM typed JOIN pg_type ON oid = type WHERE typtype <> 'd'",
             escape_literal(table)
         );
-        Ok(self.connection.rows(&sql).await?.into_iter().map(|[name, kind]| (name, kind)).collect())
+
+        Ok(self
+            .connection
+            .rows(&sql)
+            .await?
+            .into_iter()
+            .map(|[name, kind]| (name, kind))
+            .collect())
     }
 }
 

@@ -49,13 +49,19 @@ impl<'a> Typed<'a> {
     fn of(data: &'a Data, what: &str) -> Result<Typed<'a>> {
         let advice = "use a converter with schemas, such as Avro, or JSON with schemas.enable=true";
         let schema = data.schema.as_ref().ok_or_else(|| {
-            Error::Data(format!("The {what} of the record is null or has no schema; {advice}"))
+            Error::Data(format!(
+                "The {what} of the record is null or has no schema; {advice}"
+            ))
         })?;
         Ok(Typed(schema, &data.value))
     }
 
     fn fields(self) -> impl Iterator<Item = (&'a str, Typed<'a>)> {
-        let values = if let Value::Struct(values) = self.1 { &values[..] } else { &[] };
+        let values = if let Value::Struct(values) = self.1 {
+            &values[..]
+        } else {
+            &[]
+        };
         self.0
             .fields()
             .iter()
@@ -64,27 +70,46 @@ impl<'a> Typed<'a> {
     }
 
     fn field(self, name: &str) -> Option<Typed<'a>> {
-        self.fields().find(|(field, _)| *field == name).map(|(_, typed)| typed)
+        self.fields()
+            .find(|(field, _)| *field == name)
+            .map(|(_, typed)| typed)
     }
 
     fn text(self, name: &str) -> Option<&'a str> {
-        if let Value::String(text) = self.field(name)?.1 { Some(text) } else { None }
+        if let Value::String(text) = self.field(name)?.1 {
+            Some(text)
+        } else {
+            None
+        }
     }
 
     fn is_envelope(self) -> bool {
-        self.0.name.as_ref().is_none_or(|name| name.ends_with(".Envelope"))
+        self.0
+            .name
+            .as_ref()
+            .is_none_or(|name| name.ends_with(".Envelope"))
             && self.text("op").is_some()
             && self.field("after").is_some()
     }
 
     fn cell(self, name: &'a str, is_key: bool) -> Cell<'a> {
-        Cell { name, schema: self.0, value: Cow::Borrowed(self.1), is_key, content: Content::Given }
+        Cell {
+            name,
+            schema: self.0,
+            value: Cow::Borrowed(self.1),
+            is_key,
+            content: Content::Given,
+        }
     }
 }
 
 fn mark_unavailable(cells: &mut [Cell], record: &Record) {
-    let named: BTreeSet<&str> =
-        record.headers.iter().filter_map(|header| header.name.strip_prefix(HEADER_PREFIX)).collect();
+    let named: BTreeSet<&str> = record
+        .headers
+        .iter()
+        .filter_map(|header| header.name.strip_prefix(HEADER_PREFIX))
+        .collect();
+
     for cell in cells.iter_mut().filter(|cell| !cell.is_key) {
         if is_placeholder(&cell.value) {
             cell.content = Content::Placeholder;
@@ -104,24 +129,28 @@ impl Rows {
     pub fn new(settings: Settings) -> Rows {
         Rows {
             settings,
-            origin: [Type::String, Type::Int32, Type::Int64].map(|kind| Arc::new(Schema::new(kind))),
+            origin: [Type::String, Type::Int32, Type::Int64]
+                .map(|kind| Arc::new(Schema::new(kind))),
         }
     }
 
     /// `None` if the record is skipped.
     pub fn row<'a>(&'a self, sink: &'a SinkRecord) -> Result<Option<Row<'a>>> {
-        let (settings, record) = (&self.settings, &sink.record);
-        let value =
-            (record.value.value != Value::Null).then(|| Typed::of(&record.value, "value")).transpose()?;
+        let settings = &self.settings;
+        let record = &sink.record;
+        let value = (record.value.value != Value::Null)
+            .then(|| Typed::of(&record.value, "value"))
+            .transpose()?;
         let envelope = value.filter(|value| value.is_envelope());
-        let (action, payload) = match envelope.map(|envelope| (envelope.text("op"), envelope.field("after")))
-        {
-            Some((Some("d"), _)) => (Action::Delete, None),
-            Some((Some("t"), _)) => (Action::Truncate, None),
-            Some((_, after)) => (Action::Write, after),
-            None if value.is_none() => (Action::Delete, None),
-            None => (Action::Write, value),
-        };
+        let (action, payload) =
+            match envelope.map(|envelope| (envelope.text("op"), envelope.field("after"))) {
+                Some((Some("d"), _)) => (Action::Delete, None),
+                Some((Some("t"), _)) => (Action::Truncate, None),
+                Some((_, after)) => (Action::Write, after),
+                None if value.is_none() => (Action::Delete, None),
+                None => (Action::Write, value),
+            };
+
         let is_skipped = match action {
             Action::Delete if !settings.deletes && settings.flavor == Flavor::Confluent => {
                 return Err(Error::Data(
@@ -130,7 +159,8 @@ impl Rows {
             }
             // a tombstone does not name the table, and the delete event before it has done the work
             Action::Delete => {
-                !settings.deletes || (value.is_none() && settings.table_format.contains("${source."))
+                !settings.deletes
+                    || (value.is_none() && settings.table_format.contains("${source."))
             }
             Action::Truncate => !settings.truncates,
             Action::Write => false,
@@ -138,15 +168,30 @@ impl Rows {
         if is_skipped {
             return Ok(None);
         }
-        let mut cells = if action == Action::Truncate { Vec::new() } else { self.key(sink, payload)? };
+
+        let mut cells = if action == Action::Truncate {
+            Vec::new()
+        } else {
+            self.key(sink, payload)?
+        };
+
         if let Some(payload) = payload {
             cells = self.with_values(cells, payload, &record.topic)?;
             mark_unavailable(&mut cells, record);
         }
-        Ok(Some(Row { action, table: self.table(&record.topic, envelope)?, cells }))
+
+        Ok(Some(Row {
+            action,
+            table: self.table(&record.topic, envelope)?,
+            cells,
+        }))
     }
 
-    fn key<'a>(&'a self, sink: &'a SinkRecord, payload: Option<Typed<'a>>) -> Result<Vec<Cell<'a>>> {
+    fn key<'a>(
+        &'a self,
+        sink: &'a SinkRecord,
+        payload: Option<Typed<'a>>,
+    ) -> Result<Vec<Cell<'a>>> {
         let names = &self.settings.key_fields;
         let source = match (self.settings.key_mode, payload) {
             (KeyMode::RecordKey, _) => Typed::of(&sink.record.key, "key")?,
@@ -164,6 +209,7 @@ impl Rows {
                         String::as_str,
                     )
                 };
+
                 let cell = |(index, value)| Cell {
                     name: name(index),
                     schema: &self.origin[index],
@@ -175,7 +221,13 @@ impl Rows {
             }
             _ => return Ok(Vec::new()),
         };
-        let lacking = |name: &str| Error::Data(format!("The record has no field {name} for the primary key"));
+
+        let lacking = |name: &str| {
+            Error::Data(format!(
+                "The record has no field {name} for the primary key"
+            ))
+        };
+
         match (source.1, &names[..]) {
             (Value::Null, _) => Err(Error::Data("The primary key of the record is null".to_owned())),
             (Value::Struct(_), []) => {
@@ -199,29 +251,37 @@ impl Rows {
         payload: Typed<'a>,
         topic: &str,
     ) -> Result<Vec<Cell<'a>>> {
-        let (settings, keys) = (&self.settings, cells.len());
+        let settings = &self.settings;
+        let keys = cells.len();
+
         match payload.1 {
             Value::Struct(values) => cells.reserve(values.len()),
             Value::String(_) if settings.flavor == Flavor::Confluent => {
                 cells.push(payload.cell(&settings.string_column, false))
             }
-            _ => return Err(Error::Data("The value of the record is not a struct".to_owned())),
+            _ => {
+                return Err(Error::Data(
+                    "The value of the record is not a struct".to_owned(),
+                ));
+            }
         }
+
         for (name, field) in payload.fields() {
             let is_in = |list: &[String]| {
-                list.iter().any(|item| item == name || item.split_once(':') == Some((topic, name)))
+                list.iter()
+                    .any(|item| item == name || item.split_once(':') == Some((topic, name)))
             };
-            let is_wanted =
-                (settings.included.is_empty() || is_in(&settings.included)) && !is_in(&settings.excluded);
+
+            let is_wanted = (settings.included.is_empty() || is_in(&settings.included))
+                && !is_in(&settings.excluded);
             if is_wanted && !cells[..keys].iter().any(|key| key.name == name) {
-                let default = field
-                    .0
-                    .default
-                    .as_ref()
-                    .filter(|_| *field.1 == Value::Null && (settings.replaces_null || !field.0.optional));
+                let default = field.0.default.as_ref().filter(|_| {
+                    *field.1 == Value::Null && (settings.replaces_null || !field.0.optional)
+                });
                 cells.push(Typed(field.0, default.unwrap_or(field.1)).cell(name, false));
             }
         }
+
         if cells.is_empty() {
             Err(Error::Data("The record has no field to write".to_owned()))
         } else {
@@ -230,7 +290,11 @@ impl Rows {
     }
 
     fn table(&self, topic: &str, envelope: Option<Typed>) -> Result<String> {
-        let topic = self.settings.flavor.choose(Cow::Borrowed(topic), Cow::Owned(topic.replace('.', "_")));
+        let topic = self
+            .settings
+            .flavor
+            .choose(Cow::Borrowed(topic), Cow::Owned(topic.replace('.', "_")));
+
         let format = self.settings.table_format.replace("${topic}", &topic);
         let mut parts = format.split("${source.");
         let mut name = parts.next().unwrap_or("").to_owned();
@@ -238,10 +302,13 @@ impl Rows {
             let (field, rest) = part.split_once('}').unwrap_or((part, ""));
             let found = envelope.and_then(|envelope| envelope.field("source")?.text(field));
             name += found.ok_or_else(|| {
-                Error::Data(format!("The record has no source.{field} for the name of its table"))
+                Error::Data(format!(
+                    "The record has no source.{field} for the name of its table"
+                ))
             })?;
             name += rest;
         }
+
         Ok(name)
     }
 }

@@ -22,8 +22,12 @@ const PASSWORD: Key = Key::optional("connection.password", Password, "The passwo
 const INSERT_MODE: Key = Key::optional("insert.mode", Text, "The statement for a record.")
     .one_of(&["insert", "upsert", "update"])
     .or("insert");
-const DELETES: Key =
-    Key::optional("delete.enabled", Boolean, "Tombstones and delete events delete their row.").or("false");
+const DELETES: Key = Key::optional(
+    "delete.enabled",
+    Boolean,
+    "Tombstones and delete events delete their row.",
+)
+.or("false");
 
 #[rustfmt::skip]
 const CONFLUENT_KEYS: &[Key] = &[
@@ -56,16 +60,28 @@ const CONFLUENT_UNSUPPORTED: &[(&str, &str)] = &[
     ("dialect.name", "PostgreSqlDatabaseDialect"),
     ("db.timezone", "UTC"),
     ("timestamp.fields.list", ""),
-    ("jdbc.credentials.provider.class", "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider"),
+    (
+        "jdbc.credentials.provider.class",
+        "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider",
+    ),
 ];
 
 const DEBEZIUM_UNSUPPORTED: &[(&str, &str)] = &[
     ("use.time.zone", "UTC"),
     ("database.time_zone", "UTC"),
     ("collection.table.format", "${table}"),
-    ("collection.naming.strategy", "io.debezium.sink.naming.DefaultCollectionNamingStrategy"),
-    ("table.naming.strategy", "io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy"),
-    ("column.naming.strategy", "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy"),
+    (
+        "collection.naming.strategy",
+        "io.debezium.sink.naming.DefaultCollectionNamingStrategy",
+    ),
+    (
+        "table.naming.strategy",
+        "io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy",
+    ),
+    (
+        "column.naming.strategy",
+        "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy",
+    ),
 ];
 
 impl Flavor {
@@ -84,8 +100,11 @@ impl Flavor {
         if key == "table.name.format" {
             return config.get("collection.name.format").is_none();
         }
+
         // the one value that these may have says what the sink does
-        self.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED).iter().any(|(name, _)| *name == key)
+        self.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED)
+            .iter()
+            .any(|(name, _)| *name == key)
     }
 
     pub fn keys(self) -> &'static [Key] {
@@ -93,7 +112,11 @@ impl Flavor {
     }
 
     pub fn choose<T>(self, confluent: T, debezium: T) -> T {
-        if self == Flavor::Confluent { confluent } else { debezium }
+        if self == Flavor::Confluent {
+            confluent
+        } else {
+            debezium
+        }
     }
 }
 
@@ -135,9 +158,19 @@ impl Settings {
     pub fn read(flavor: Flavor, config: &Config) -> Result<Settings, Vec<Problem>> {
         let config = &config.clone().with_defaults(flavor.keys());
         let choice = |key| config.get(key).unwrap_or("").to_lowercase();
-        let list = |key| config.list(key).into_iter().map(str::to_owned).collect::<Vec<_>>();
-        let (mode_key, fields_key) =
-            flavor.choose(("pk.mode", "pk.fields"), ("primary.key.mode", "primary.key.fields"));
+
+        let list = |key| {
+            config
+                .list(key)
+                .into_iter()
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+        };
+
+        let (mode_key, fields_key) = flavor.choose(
+            ("pk.mode", "pk.fields"),
+            ("primary.key.mode", "primary.key.fields"),
+        );
         let insert_mode = match choice("insert.mode").as_str() {
             "upsert" => InsertMode::Upsert,
             "update" => InsertMode::Update,
@@ -149,7 +182,9 @@ impl Settings {
             "record_value" => KeyMode::RecordValue,
             _ => KeyMode::None,
         };
-        let (key_fields, deletes) = (list(fields_key), config.flag("delete.enabled"));
+
+        let key_fields = list(fields_key);
+        let deletes = config.flag("delete.enabled");
         let included = list(flavor.choose("fields.whitelist", "field.include.list"));
         let excluded = flavor.choose(Vec::new(), list("field.exclude.list"));
         let rules = [
@@ -158,7 +193,11 @@ impl Settings {
                 mode_key,
                 "upsert and update need a primary key",
             ),
-            (deletes && key_mode != KeyMode::RecordKey, mode_key, "delete.enabled=true needs record_key"),
+            (
+                deletes && key_mode != KeyMode::RecordKey,
+                mode_key,
+                "delete.enabled=true needs record_key",
+            ),
             (
                 key_mode == KeyMode::Kafka && ![0, 3].contains(&key_fields.len()),
                 fields_key,
@@ -170,16 +209,23 @@ impl Settings {
                 "`field.include.list` is already specified",
             ),
         ];
-        let mut problems =
-            crate::unsupported(config, flavor.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED));
+
+        let mut problems = crate::unsupported(
+            config,
+            flavor.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED),
+        );
         let broken = rules.into_iter().filter(|(is_broken, ..)| *is_broken);
         problems.extend(
-            broken.map(|(_, key, reason)| Problem::invalid(key, config.get(key).unwrap_or(""), reason)),
+            broken.map(|(_, key, reason)| {
+                Problem::invalid(key, config.get(key).unwrap_or(""), reason)
+            }),
         );
+
         let login = login(flavor, config)
             .map_err(|problem| [problems.clone(), problem.into_iter().collect()].concat())?;
-        let format =
-            flavor.choose(None, config.get("collection.name.format")).or(config.get("table.name.format"));
+        let format = flavor
+            .choose(None, config.get("collection.name.format"))
+            .or(config.get("table.name.format"));
         let evolves = choice("schema.evolution") == "basic";
         let settings = Settings {
             flavor,
@@ -190,31 +236,52 @@ impl Settings {
             table_format: format.unwrap_or("${topic}").to_owned(),
             included,
             excluded,
-            string_column: config.get("string.output.value.column.name").unwrap_or("record_value").to_owned(),
+            string_column: config
+                .get("string.output.value.column.name")
+                .unwrap_or("record_value")
+                .to_owned(),
             deletes,
             truncates: flavor.choose(false, config.flag("truncate.enabled")),
             creates_tables: flavor.choose(config.flag("auto.create"), evolves),
             adds_columns: flavor.choose(config.flag("auto.evolve"), evolves),
-            keeps_case: flavor
-                .choose(choice("quote.sql.identifiers") != "never", config.flag("quote.identifiers")),
+            keeps_case: flavor.choose(
+                choice("quote.sql.identifiers") != "never",
+                config.flag("quote.identifiers"),
+            ),
             replaces_null: flavor.choose(config.flag("replace.null.with.default"), false),
         };
-        if problems.is_empty() { Ok(settings) } else { Err(problems) }
+
+        if problems.is_empty() {
+            Ok(settings)
+        } else {
+            Err(problems)
+        }
     }
 }
 
 /// Fails without a problem if the URL is missing, which its key reports.
 fn login(flavor: Flavor, config: &Config) -> Result<Login, Option<Problem>> {
     let url = config.get("connection.url").ok_or(None)?;
+
     // Confluent's sink passes other keys under `connection.` to the driver, where those in the URL win
-    let options = ["currentSchema"].into_iter().chain(tls::PARAMETERS).filter_map(|name| {
-        let value = utf8_percent_encode(config.get(&format!("connection.{name}"))?, NON_ALPHANUMERIC);
-        Some(format!("{name}={value}&"))
-    });
+    let options = ["currentSchema"]
+        .into_iter()
+        .chain(tls::PARAMETERS)
+        .filter_map(|name| {
+            let value =
+                utf8_percent_encode(config.get(&format!("connection.{name}"))?, NON_ALPHANUMERIC);
+            Some(format!("{name}={value}&"))
+        });
+
     let (place, query) = url.split_once('?').unwrap_or((url, ""));
     let url = format!("{place}?{}{query}", options.collect::<String>());
-    let user = config.get(flavor.choose("connection.user", "connection.username")).unwrap_or("");
-    let password = config.0.get("connection.password").map_or("", String::as_str);
+    let user = config
+        .get(flavor.choose("connection.user", "connection.username"))
+        .unwrap_or("");
+    let password = config
+        .0
+        .get("connection.password")
+        .map_or("", String::as_str);
     super::url::login(&url, user, password)
         .map_err(|reason| Some(Problem::invalid("connection.url", "[hidden]", reason)))
 }

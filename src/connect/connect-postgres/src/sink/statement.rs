@@ -20,7 +20,11 @@ pub type Columns = BTreeMap<String, String>;
 /// The name that Postgres stores for a field or table.
 pub fn stored_name(name: &str, settings: &Settings) -> String {
     let name = &name[..name.floor_char_boundary(MAX_NAME_BYTES)];
-    if settings.keeps_case { name.to_owned() } else { name.to_ascii_lowercase() }
+    if settings.keeps_case {
+        name.to_owned()
+    } else {
+        name.to_ascii_lowercase()
+    }
 }
 
 fn column(cell: &Cell, settings: &Settings) -> String {
@@ -32,11 +36,19 @@ pub fn table(row: &Row, settings: &Settings) -> Result<String> {
     let parts: Vec<&str> = row.table.split('.').collect();
     let is_name = |name: &str| !name.is_empty() && !name.contains('\0');
     if parts.len() > 3 || !parts.iter().all(|part| is_name(part)) {
-        return Err(Error::Data(format!("{:?} is not the name of a table", row.table)));
+        return Err(Error::Data(format!(
+            "{:?} is not the name of a table",
+            row.table
+        )));
     }
+
     if let Some(cell) = row.cells.iter().find(|cell| !is_name(cell.name)) {
-        return Err(Error::Data(format!("{:?} is not the name of a column", cell.name)));
+        return Err(Error::Data(format!(
+            "{:?} is not the name of a column",
+            cell.name
+        )));
     }
+
     let quoted: Vec<String> = parts[parts.len().saturating_sub(2)..]
         .iter()
         .map(|part| escape_identifier(&stored_name(part, settings)))
@@ -46,31 +58,57 @@ pub fn table(row: &Row, settings: &Settings) -> Result<String> {
 
 pub fn column_type(cell: &Cell, settings: &Settings) -> Result<String> {
     values::column_type(cell.schema, settings.flavor).ok_or_else(|| {
-        Error::Data(format!("No column can hold the nested field {}; flatten it or leave it out", cell.name))
+        Error::Data(format!(
+            "No column can hold the nested field {}; flatten it or leave it out",
+            cell.name
+        ))
     })
 }
 
 fn column_definition(cell: &Cell, settings: &Settings) -> Result<String> {
     let kind = column_type(cell, settings)?;
-    let default = cell.schema.default.as_ref().filter(|default| **default != Value::Null);
+    let default = cell
+        .schema
+        .default
+        .as_ref()
+        .filter(|default| **default != Value::Null);
+
     // DDL has no parameters
     let default = default
         .and_then(|default| values::text(cell.schema, default, &kind))
         .filter(|text| !text.contains('\0'));
-    let default = default.map(|text| format!(" DEFAULT {}", escape_literal(&text))).unwrap_or_default();
+    let default = default
+        .map(|text| format!(" DEFAULT {}", escape_literal(&text)))
+        .unwrap_or_default();
     Ok(format!(
         "{} {kind}{default}{}",
         column(cell, settings),
-        if cell.schema.optional { "" } else { " NOT NULL" }
+        if cell.schema.optional {
+            ""
+        } else {
+            " NOT NULL"
+        }
     ))
 }
 
 /// What makes the table fit the row, if it does not. A table without columns does not exist.
-pub fn definition(table: &str, row: &Row, columns: &Columns, settings: &Settings) -> Result<Option<String>> {
-    let missing: Vec<&Cell> =
-        row.cells.iter().filter(|cell| !columns.contains_key(&stored_name(cell.name, settings))).collect();
-    let Some(first) = missing.first() else { return Ok(None) };
-    let (mut parts, mut bytes) = (Vec::new(), 0);
+pub fn definition(
+    table: &str,
+    row: &Row,
+    columns: &Columns,
+    settings: &Settings,
+) -> Result<Option<String>> {
+    let missing: Vec<&Cell> = row
+        .cells
+        .iter()
+        .filter(|cell| !columns.contains_key(&stored_name(cell.name, settings)))
+        .collect();
+    let Some(first) = missing.first() else {
+        return Ok(None);
+    };
+
+    let mut parts = Vec::new();
+    let mut bytes = 0;
     for cell in &missing {
         let part = column_definition(cell, settings)?;
         bytes += part.len();
@@ -82,6 +120,7 @@ pub fn definition(table: &str, row: &Row, columns: &Columns, settings: &Settings
         }
         parts.push(part);
     }
+
     let cure = |key| settings.flavor.choose(key, "schema.evolution=basic");
     if columns.is_empty() {
         if !settings.creates_tables {
@@ -90,11 +129,19 @@ pub fn definition(table: &str, row: &Row, columns: &Columns, settings: &Settings
                 cure("auto.create=true")
             )));
         }
-        let key: Vec<String> =
-            missing.iter().filter(|cell| cell.is_key).map(|cell| column(cell, settings)).collect();
+
+        let key: Vec<String> = missing
+            .iter()
+            .filter(|cell| cell.is_key)
+            .map(|cell| column(cell, settings))
+            .collect();
         parts.extend((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", key.join(", "))));
-        return Ok(Some(format!("CREATE TABLE IF NOT EXISTS {table} ({})", parts.join(", "))));
+        return Ok(Some(format!(
+            "CREATE TABLE IF NOT EXISTS {table} ({})",
+            parts.join(", ")
+        )));
     }
+
     if !settings.adds_columns {
         return Err(Error::Data(format!(
             "The table {table} has no column {}; add it, or set {}",
@@ -102,21 +149,36 @@ pub fn definition(table: &str, row: &Row, columns: &Columns, settings: &Settings
             cure("auto.evolve=true")
         )));
     }
-    match missing.iter().find(|cell| !cell.schema.optional && cell.schema.default.is_none()) {
+
+    match missing
+        .iter()
+        .find(|cell| !cell.schema.optional && cell.schema.default.is_none())
+    {
         Some(cell) => Err(Error::Data(format!(
             "The column {} cannot be added to {table}, since its field is required and has no default",
             cell.name
         ))),
-        None => {
-            Ok(Some(format!("ALTER TABLE {table} ADD IF NOT EXISTS {}", parts.join(", ADD IF NOT EXISTS "))))
-        }
+        None => Ok(Some(format!(
+            "ALTER TABLE {table} ADD IF NOT EXISTS {}",
+            parts.join(", ADD IF NOT EXISTS ")
+        ))),
     }
 }
 
 /// Whether a new row gets the value of the cell. The placeholder shows that a value is missing, but most types
 /// refuse it, even as the parameter of a branch that does not run.
 fn is_inserted(cell: &Cell, columns: &Columns, settings: &Settings) -> bool {
-    let kinds = ["text", "character varying", "json", "jsonb", "xml", "bytea", "integer", "bigint"];
+    let kinds = [
+        "text",
+        "character varying",
+        "json",
+        "jsonb",
+        "xml",
+        "bytea",
+        "integer",
+        "bigint",
+    ];
+
     match cell.content {
         Content::Given => true,
         Content::Placeholder => columns
@@ -129,34 +191,53 @@ fn is_inserted(cell: &Cell, columns: &Columns, settings: &Settings) -> bool {
 type Wanted = fn(&Cell) -> bool;
 
 /// The statement for a row, and the positions of the cells that are its parameters.
-pub fn statement(table: &str, row: &Row, columns: &Columns, settings: &Settings) -> (String, Vec<usize>) {
+pub fn statement(
+    table: &str,
+    row: &Row,
+    columns: &Columns,
+    settings: &Settings,
+) -> (String, Vec<usize>) {
     let is_given: Wanted = |cell| cell.content == Content::Given;
     let is_used = |cell| match settings.insert_mode {
         InsertMode::Update => is_given(cell),
         _ => is_inserted(cell, columns, settings),
     };
-    let used: Vec<usize> = (0..row.cells.len()).filter(|&index| is_used(&row.cells[index])).collect();
+    let used: Vec<usize> = (0..row.cells.len())
+        .filter(|&index| is_used(&row.cells[index]))
+        .collect();
     let parameter = |cell: &Cell, number: usize| {
-        let target = columns.get(&stored_name(cell.name, settings)).map_or("", String::as_str);
+        let target = columns
+            .get(&stored_name(cell.name, settings))
+            .map_or("", String::as_str);
         cast::parameter(number, cell.schema, target)
     };
+
     let list = |separator: &str, wanted: Wanted, item: fn(&str, String) -> String| {
-        let cells = used.iter().map(|&index| &row.cells[index]).zip(1..).filter(|(cell, _)| wanted(cell));
+        let cells = used
+            .iter()
+            .map(|&index| &row.cells[index])
+            .zip(1..)
+            .filter(|(cell, _)| wanted(cell));
         cells
             .map(|(cell, number)| item(&column(cell, settings), parameter(cell, number)))
             .collect::<Vec<_>>()
             .join(separator)
     };
-    let (is_key, is_set): (Wanted, Wanted) =
-        (|cell| cell.is_key, |cell| !cell.is_key && cell.content == Content::Given);
+
+    let is_key: Wanted = |cell| cell.is_key;
+    let is_set: Wanted = |cell| !cell.is_key && cell.content == Content::Given;
     let equals = |name: &str, parameter: String| format!("{name} = {parameter}");
     let condition = list(" AND ", is_key, equals);
-    let insert = format!("INSERT INTO {table} ({})", list(", ", |_| true, |name, _| name.to_owned()));
+    let insert = format!(
+        "INSERT INTO {table} ({})",
+        list(", ", |_| true, |name, _| name.to_owned())
+    );
     let parameters = list(", ", |_| true, |_, parameter| parameter);
     let update = |returning: &str| match list(", ", is_set, equals) {
         changes if changes.is_empty() => format!("SELECT FROM {table} WHERE {condition}"),
         changes => format!("UPDATE {table} SET {changes} WHERE {condition}{returning}"),
     };
+
     let sql = match (row.action, settings.insert_mode) {
         (Action::Truncate, _) => format!("TRUNCATE {table}"),
         (Action::Delete, _) => format!("DELETE FROM {table} WHERE {condition}"),
@@ -167,10 +248,16 @@ pub fn statement(table: &str, row: &Row, columns: &Columns, settings: &Settings)
         (Action::Write, InsertMode::Update) => update(""),
         (Action::Write, InsertMode::Upsert) => {
             let changes = list(", ", is_set, |name, _| format!("{name} = EXCLUDED.{name}"));
-            let action =
-                if changes.is_empty() { "NOTHING".to_owned() } else { format!("UPDATE SET {changes}") };
-            let conflict =
-                format!("ON CONFLICT ({}) DO {action}", list(", ", is_key, |name, _| name.to_owned()));
+            let action = if changes.is_empty() {
+                "NOTHING".to_owned()
+            } else {
+                format!("UPDATE SET {changes}")
+            };
+            let conflict = format!(
+                "ON CONFLICT ({}) DO {action}",
+                list(", ", is_key, |name, _| name.to_owned())
+            );
+
             if row.cells.iter().all(is_given) {
                 format!("{insert} VALUES ({parameters}) {conflict}")
             } else {

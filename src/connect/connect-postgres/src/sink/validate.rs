@@ -8,7 +8,10 @@ use super::settings::{Flavor, Settings};
 use crate::connection::Connection;
 
 pub fn validators() -> Vec<Arc<dyn Validator>> {
-    vec![Arc::new(SinkValidator(Flavor::Confluent)), Arc::new(SinkValidator(Flavor::Debezium))]
+    vec![
+        Arc::new(SinkValidator(Flavor::Confluent)),
+        Arc::new(SinkValidator(Flavor::Debezium)),
+    ]
 }
 
 struct SinkValidator(Flavor);
@@ -36,6 +39,7 @@ async fn log_in(context: Context) -> Vec<Problem> {
         Ok(settings) => settings,
         Err(problems) => return problems,
     };
+
     match Connection::open(&context.runtime, &settings.login).await {
         Ok(_) => Vec::new(),
         Err(failure) => {

@@ -64,9 +64,14 @@ pub fn logical(schema: &Schema) -> Option<Logical> {
 
 /// `None` if no column can hold the field. Confluent's sink knows only Connect's own logical types.
 pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
-    let is_connects = schema.name.as_deref().is_some_and(|name| name.starts_with("org.apache.kafka."));
-    let known = logical(schema)
-        .filter(|_| flavor == Flavor::Debezium || is_connects || matches!(schema.kind, Type::Struct(_)));
+    let is_connects = schema
+        .name
+        .as_deref()
+        .is_some_and(|name| name.starts_with("org.apache.kafka."));
+
+    let known = logical(schema).filter(|_| {
+        flavor == Flavor::Debezium || is_connects || matches!(schema.kind, Type::Struct(_))
+    });
     let name = match (known, &schema.kind) {
         (Some(Logical::Decimal | Logical::VariableDecimal), _) => "numeric",
         (Some(Logical::Date), _) => "date",
@@ -87,7 +92,9 @@ pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
         (None, Type::Array(items)) if !matches!(items.kind, Type::Array(_)) => {
             return Some(column_type(items, flavor)? + "[]");
         }
-        (None, Type::Map(keys, values)) if keys.kind == Type::String && values.kind == Type::String => {
+        (None, Type::Map(keys, values))
+            if keys.kind == Type::String && values.kind == Type::String =>
+        {
             "hstore"
         }
         (None, _) => return None,
@@ -106,18 +113,24 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
             decimal(bytes, schema.parameter("scale")?.parse().ok()?)?
         }
         (Some(Logical::VariableDecimal), Value::Struct(parts)) => {
-            let [Value::Int32(scale), Value::Bytes(bytes)] = &parts[..] else { return None };
+            let [Value::Int32(scale), Value::Bytes(bytes)] = &parts[..] else {
+                return None;
+            };
             decimal(bytes, *scale)?
         }
         (Some(Logical::Point), Value::Struct(parts)) => {
-            let [Value::Float64(x), Value::Float64(y), ..] = &parts[..] else { return None };
+            let [Value::Float64(x), Value::Float64(y), ..] = &parts[..] else {
+                return None;
+            };
             format!("({x:?},{y:?})")
         }
         (Some(Logical::Bits), Value::Bytes(bytes)) if !is_physical => {
             bits(bytes, schema.parameter("length")?.parse().ok()?)
         }
         (Some(Logical::Iso(_)), Value::String(text)) if !is_physical => iso(text),
-        (Some(logical), Value::Int32(_) | Value::Int64(_)) if !is_physical || target.starts_with("text") => {
+        (Some(logical), Value::Int32(_) | Value::Int64(_))
+            if !is_physical || target.starts_with("text") =>
+        {
             moment(logical, integer(value)?)?
         }
         (_, Value::String(text)) if text == PLACEHOLDER && target.starts_with("json") => {
@@ -135,16 +148,27 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         (_, Value::Float64(number)) => format!("{number:?}"),
         (_, Value::Bytes(bytes)) => "\\x".chars().chain(to_hex(bytes)).collect(),
         (_, Value::Array(items)) => {
-            let Type::Array(schema) = &schema.kind else { return None };
+            let Type::Array(schema) = &schema.kind else {
+                return None;
+            };
             if target.ends_with("vector") || target.ends_with("halfvec") {
-                return Some(joined("[", items.iter().map(|item| text(schema, item, target)))? + "]");
+                return Some(
+                    joined("[", items.iter().map(|item| text(schema, item, target)))? + "]",
+                );
             }
             joined("{", items.iter().map(|item| quoted(schema, item, target)))? + "}"
         }
         (_, Value::Map(pairs)) => {
-            let Type::Map(keys, values) = &schema.kind else { return None };
+            let Type::Map(keys, values) = &schema.kind else {
+                return None;
+            };
+
             let pair = |(key, value): &(Value, Value)| {
-                Some(format!("{}=>{}", quoted(keys, key, "")?, quoted(values, value, "")?))
+                Some(format!(
+                    "{}=>{}",
+                    quoted(keys, key, "")?,
+                    quoted(values, value, "")?
+                ))
             };
             joined("", pairs.iter().map(pair))?
         }
@@ -167,7 +191,10 @@ fn quoted(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         Value::Null => Some("NULL".to_owned()),
         _ => {
             let text = text(schema, value, target).filter(|text| text.len() < MAX_JOINED_BYTES)?;
-            Some(format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")))
+            Some(format!(
+                "\"{}\"",
+                text.replace('\\', "\\\\").replace('"', "\\\"")
+            ))
         }
     }
 }
@@ -181,9 +208,17 @@ fn decimal(bytes: &[u8], scale: i32) -> Option<String> {
 
 /// From a little-endian number. Without a fixed length, leading zeros are not known.
 fn bits(bytes: &[u8], length: usize) -> String {
-    let all: String = bytes.iter().rev().map(|byte| format!("{byte:08b}")).collect();
+    let all: String = bytes
+        .iter()
+        .rev()
+        .map(|byte| format!("{byte:08b}"))
+        .collect();
     let digits = all.trim_start_matches('0');
-    "0".repeat(if length > MAX_BITS { 0 } else { length.saturating_sub(digits.len()) }) + digits
+    "0".repeat(if length > MAX_BITS {
+        0
+    } else {
+        length.saturating_sub(digits.len())
+    }) + digits
 }
 
 /// Postgres reads ISO 8601, but not the sign of a year.
@@ -192,10 +227,13 @@ fn iso(text: &str) -> String {
     match before_christ.and_then(|(year, rest)| Some((year.parse::<u32>().ok()?, rest))) {
         Some((5_000_000.., _)) => "-infinity".to_owned(),
         Some((year, rest)) => format!("{:04}-{rest} BC", year + 1),
-        None if text.starts_with("+5877611-") || text.starts_with("+292278994-") => "infinity".to_owned(),
-        None => text
-            .strip_prefix("0000-")
-            .map_or_else(|| text.trim_start_matches('+').to_owned(), |rest| format!("0001-{rest} BC")),
+        None if text.starts_with("+5877611-") || text.starts_with("+292278994-") => {
+            "infinity".to_owned()
+        }
+        None => text.strip_prefix("0000-").map_or_else(
+            || text.trim_start_matches('+').to_owned(),
+            |rest| format!("0001-{rest} BC"),
+        ),
     }
 }
 
@@ -206,6 +244,7 @@ fn moment(logical: Logical, number: i64) -> Option<String> {
             (i128::from(number.rem_euclid(units * 86_400)) * 1_000_000 / i128::from(units)) as i64,
         )
     };
+
     let mut text = String::with_capacity(32);
     let (days, micros) = match (logical, number) {
         (Logical::Date, LAST_DAY) | (Logical::Timestamp(_), LAST_MILLISECOND..) => {
@@ -217,20 +256,37 @@ fn moment(logical: Logical, number: i64) -> Option<String> {
         (Logical::Date, days) => (i32::try_from(days).ok()?.into(), None),
         (Logical::Timestamp(units), _) => (split(units).0, Some(split(units).1)),
         (Logical::Time(units), 0..) => {
-            push_time(&mut text, split(units).0.checked_mul(DAY)?.checked_add(split(units).1)?, 0);
+            push_time(
+                &mut text,
+                split(units)
+                    .0
+                    .checked_mul(DAY)?
+                    .checked_add(split(units).1)?,
+                0,
+            );
+
             return Some(text);
         }
         (Logical::Duration, _) => {
-            return Some(format!("{} seconds {} microseconds", number / 1_000_000, number % 1_000_000));
+            return Some(format!(
+                "{} seconds {} microseconds",
+                number / 1_000_000,
+                number % 1_000_000
+            ));
         }
         _ => return None,
     };
     let (year, month, day) = Calendar::Iso.date_of(days);
-    push_date(&mut text, (if year > 0 { year } else { 1 - year }, month, day));
+    push_date(
+        &mut text,
+        (if year > 0 { year } else { 1 - year }, month, day),
+    );
+
     if let Some(micros) = micros {
         text.push(' ');
         push_time(&mut text, micros, 0);
         text.push_str("+00");
     }
+
     Some(if year > 0 { text } else { text + " BC" })
 }

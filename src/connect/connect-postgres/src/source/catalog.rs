@@ -18,14 +18,31 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
     let mut tables = Vec::new();
     for [oid, schema, name] in connection.rows(sql).await? {
         if settings.selection.captures(&schema, &name)? {
-            tables.push(Relation { oid: number(&oid)?, schema, name, identity: b'n', columns: Vec::new() });
+            tables.push(Relation {
+                oid: number(&oid)?,
+                schema,
+                name,
+                identity: b'n',
+                columns: Vec::new(),
+            });
         }
     }
+
     tables.sort_by_cached_key(|table| {
         let id = format!("{}.{}", table.schema, table.name);
+
         // `captures` has decided on every pattern up to the first that matches
-        (settings.selection.tables.include.iter().position(|pattern| pattern.matches(&id) == Ok(true)), id)
+        (
+            settings
+                .selection
+                .tables
+                .include
+                .iter()
+                .position(|pattern| pattern.matches(&id) == Ok(true)),
+            id,
+        )
     });
+
     Ok(tables)
 }
 
@@ -38,12 +55,17 @@ struct Current {
 
 async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> {
     // The expression of a generated column is stored like a default.
-    let is_default = if connection.version >= 12 { "attgenerated = ''" } else { "true" };
+    let is_default = if connection.version >= 12 {
+        "attgenerated = ''"
+    } else {
+        "true"
+    };
     let sql = format!(
         "SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) FROM pg_attribute \
          LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_default} \
          WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
+
     let current = |[name, type_oid, modifier, required, default]: [String; 5]| {
         let column = RelationColumn {
             is_identity: false,
@@ -51,14 +73,28 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
             type_oid: number(&type_oid)?,
             modifier: number(&modifier)?,
         };
-        Ok(Current { column, is_required: required == "t", default })
+        Ok(Current {
+            column,
+            is_required: required == "t",
+            default,
+        })
     };
-    connection.rows(&sql).await?.into_iter().map(current).collect()
+
+    connection
+        .rows(&sql)
+        .await?
+        .into_iter()
+        .map(current)
+        .collect()
 }
 
 /// The columns of the primary key, or else of the first unique index.
 async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
-    let key_length = if connection.version >= 11 { "indnkeyatts" } else { "indnatts" };
+    let key_length = if connection.version >= 11 {
+        "indnkeyatts"
+    } else {
+        "indnatts"
+    };
     let sql = format!(
         "SELECT attname FROM (SELECT indkey, {key_length} FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
            WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL ORDER BY NOT indisprimary, relname LIMIT 1) i, \
@@ -70,7 +106,11 @@ async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
 
 /// The types of the columns, and those that they are made of.
 async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Result<Types> {
-    let oids: Vec<String> = columns.iter().map(|column| column.type_oid.to_string()).collect();
+    let oids: Vec<String> = columns
+        .iter()
+        .map(|column| column.type_oid.to_string())
+        .collect();
+
     let sql = format!(
         "WITH RECURSIVE used(id) AS (SELECT unnest('{{{}}}'::oid[]) \
            UNION SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used ON id = pg_type.oid) \
@@ -79,18 +119,32 @@ async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Resul
          FROM pg_type t JOIN used ON id = t.oid",
         oids.join(",")
     );
+
     let mut types = Types::default();
     for [oid, name, class, base, modifier, item, labels] in connection.rows(&sql).await? {
         let base = (class == "d").then_some((number(&base)?, number(&modifier)?));
         let labels = serde_json::from_str(&labels).ok().filter(|_| class == "e");
-        types.0.insert(number(&oid)?, TypeInfo { name, base, item: item.parse().ok(), labels });
+        types.0.insert(
+            number(&oid)?,
+            TypeInfo {
+                name,
+                base,
+                item: item.parse().ok(),
+                labels,
+            },
+        );
     }
+
     Ok(types)
 }
 
 /// The columns that the table has now.
 pub async fn present_columns(connection: &mut Connection, oid: u32) -> Result<Vec<RelationColumn>> {
-    Ok(columns(connection, oid).await?.into_iter().map(|current| current.column).collect())
+    Ok(columns(connection, oid)
+        .await?
+        .into_iter()
+        .map(|current| current.column)
+        .collect())
 }
 
 /// The definition of a table with the columns of `relation`.
@@ -115,17 +169,40 @@ pub async fn definition(
             default,
         }
     };
-    let columns = relation.columns.into_iter().enumerate().map(column).collect();
-    Ok(Definition { schema: relation.schema, name: relation.name, columns, key })
+
+    let columns = relation
+        .columns
+        .into_iter()
+        .enumerate()
+        .map(column)
+        .collect();
+    Ok(Definition {
+        schema: relation.schema,
+        name: relation.name,
+        columns,
+        key,
+    })
 }
 
 /// The catalog has the order of the key, but the table may have been changed or dropped since `relation`.
 pub fn key_positions(relation: &Relation, names: &[String]) -> Vec<usize> {
-    let position = |name: &String| relation.columns.iter().position(|column| column.name == *name);
-    let present = names.iter().map(position).collect::<Option<Vec<usize>>>().unwrap_or_default();
-    let identity: Vec<usize> =
-        (0..relation.columns.len()).filter(|&index| relation.columns[index].is_identity).collect();
-    let is_same = present.len() == identity.len() && present.iter().all(|index| identity.contains(index));
+    let position = |name: &String| {
+        relation
+            .columns
+            .iter()
+            .position(|column| column.name == *name)
+    };
+    let present = names
+        .iter()
+        .map(position)
+        .collect::<Option<Vec<usize>>>()
+        .unwrap_or_default();
+
+    let identity: Vec<usize> = (0..relation.columns.len())
+        .filter(|&index| relation.columns[index].is_identity)
+        .collect();
+    let is_same =
+        present.len() == identity.len() && present.iter().all(|index| identity.contains(index));
     match relation.identity {
         b'd' if !identity.is_empty() && !is_same => identity,
         b'i' if present.is_empty() => identity,

@@ -35,13 +35,33 @@ impl Changes {
     /// For a stream that starts at `position.commit`.
     pub fn new(settings: Arc<Settings>, events: Events, position: Position) -> Changes {
         let last_commit = (position.phase == Phase::Streaming).then_some(position.commit);
-        let place = Place { last_commit, micros: position.micros, ..Place::default() };
-        let output =
-            Output { settings, events, place, records: Vec::new(), counts: BTreeMap::new(), total: 0 };
-        let anchor = position.anchor.or(Some(Anchor { lsn: position.commit, micros: None }));
+        let place = Place {
+            last_commit,
+            micros: position.micros,
+            ..Place::default()
+        };
+
+        let output = Output {
+            settings,
+            events,
+            place,
+            records: Vec::new(),
+            counts: BTreeMap::new(),
+            total: 0,
+        };
+
+        let anchor = position.anchor.or(Some(Anchor {
+            lsn: position.commit,
+            micros: None,
+        }));
+
         Changes {
             tables: BTreeMap::new(),
-            position: Position { phase: Phase::Streaming, anchor, ..position },
+            position: Position {
+                phase: Phase::Streaming,
+                anchor,
+                ..position
+            },
             current: None,
             output,
         }
@@ -55,44 +75,97 @@ impl Changes {
     /// The oid, the table and the new row, if the message becomes a create that lacks large values. That is an update
     /// of the key, or an update that brings a row into the row filter, which Postgres sends as an insert.
     pub fn incomplete_create<'a>(&self, message: &Message<'a>) -> Option<(u32, &Table, Tuple<'a>)> {
-        let Message::Row { oid, operation, old, new: Some(new) } = message else { return None };
-        let table = self.tables.get(oid)?.as_ref().filter(|_| new.cells.contains(&Cell::Unchanged))?;
+        let Message::Row {
+            oid,
+            operation,
+            old,
+            new: Some(new),
+        } = message
+        else {
+            return None;
+        };
+
+        let table = self
+            .tables
+            .get(oid)?
+            .as_ref()
+            .filter(|_| new.cells.contains(&Cell::Unchanged))?;
         let new = with_unchanged(new.clone(), old.as_ref());
         let has_new_key = old.as_ref().is_some_and(|old| table.has_new_key(old, &new));
         (has_new_key || *operation == Operation::Insert).then_some((*oid, table, new))
     }
 
     pub fn apply(&mut self, lsn: Lsn, message: Message) -> Result<()> {
-        let (has_transactions, output) = (self.output.settings.has_transactions, &mut self.output);
+        let has_transactions = self.output.settings.has_transactions;
+        let output = &mut self.output;
+
         match message {
-            Message::Begin { commit, micros, xid } => {
-                self.position.anchor = Some(Anchor { lsn: commit, micros: Some(micros) });
-                output.place = Place { lsn, xid: Some(xid), micros, origin: None, ..output.place };
-                (output.counts, output.total) = (BTreeMap::new(), 0);
-                let begin = Change { xid, lsn, number: 0, kind: "BEGIN" };
+            Message::Begin {
+                commit,
+                micros,
+                xid,
+            } => {
+                self.position.anchor = Some(Anchor {
+                    lsn: commit,
+                    micros: Some(micros),
+                });
+
+                output.place = Place {
+                    lsn,
+                    xid: Some(xid),
+                    micros,
+                    origin: None,
+                    ..output.place
+                };
+
+                output.counts = BTreeMap::new();
+                output.total = 0;
+                let begin = Change {
+                    xid,
+                    lsn,
+                    number: 0,
+                    kind: "BEGIN",
+                };
                 self.current = Some(begin);
+
                 if has_transactions && !self.position.covers(&begin) {
-                    output.records.push(output.events.boundary(&output.place, None));
+                    output
+                        .records
+                        .push(output.events.boundary(&output.place, None));
                     self.position.change = Some(begin);
                 }
             }
             Message::Commit { end } => {
-                (output.place.lsn, output.place.last_commit) = (end, Some(end));
+                output.place.lsn = end;
+                output.place.last_commit = Some(end);
                 output.records.extend(
-                    has_transactions.then(|| output.events.boundary(&output.place, Some(&output.counts))),
+                    has_transactions
+                        .then(|| output.events.boundary(&output.place, Some(&output.counts))),
                 );
-                (output.place.xid, self.current) = (None, None);
-                self.position =
-                    Position { commit: end, change: None, micros: output.place.micros, ..self.position };
+                output.place.xid = None;
+                self.current = None;
+                self.position = Position {
+                    commit: end,
+                    change: None,
+                    micros: output.place.micros,
+                    ..self.position
+                };
             }
             Message::Origin { lsn, name } => output.place.origin = Some((name.to_owned(), lsn)),
-            Message::Row { oid, operation, old, new } => {
+            Message::Row {
+                oid,
+                operation,
+                old,
+                new,
+            } => {
                 let kind = match operation {
                     Operation::Insert => "INSERT",
                     Operation::Update => "UPDATE",
                     Operation::Delete => "DELETE",
                 };
-                self.change_of_table(lsn, kind, oid, |output, table| output.row(table, operation, old, new))?;
+                self.change_of_table(lsn, kind, oid, |output, table| {
+                    output.row(table, operation, old, new)
+                })?;
             }
             Message::Truncate(oids) => {
                 for oid in oids {
@@ -107,15 +180,19 @@ impl Changes {
                                 headers: Vec::new(),
                             },
                         );
+
                         Ok(())
                     })?;
                 }
             }
             Message::Emitted { prefix, content } if self.current.is_some() => {
-                self.change(lsn, "MESSAGE", |changes| changes.output.message(prefix, content))?
+                self.change(lsn, "MESSAGE", |changes| {
+                    changes.output.message(prefix, content)
+                })?
             }
             Message::Emitted { prefix, content } => {
-                (output.place.lsn, output.place.last_commit) = (lsn, Some(lsn));
+                output.place.lsn = lsn;
+                output.place.last_commit = Some(lsn);
                 output.message(prefix, content)?;
                 self.position.commit = self.position.commit.max(lsn);
             }
@@ -125,6 +202,7 @@ impl Changes {
             }
             Message::Keepalive { .. } | Message::Relation(_) | Message::Type => {}
         }
+
         Ok(())
     }
 
@@ -138,9 +216,9 @@ impl Changes {
         self.change(lsn, kind, |changes| match changes.tables.get_mut(&oid) {
             Some(Some(table)) => emit(&mut changes.output, table),
             Some(None) => Ok(()),
-            None => {
-                Err(Error::Fatal(format!("Postgres sent a change of the table {oid} before its definition")))
-            }
+            None => Err(Error::Fatal(format!(
+                "Postgres sent a change of the table {oid} before its definition"
+            ))),
         })
     }
 
@@ -150,12 +228,19 @@ impl Changes {
         kind: &'static str,
         emit: impl FnOnce(&mut Changes) -> Result<()>,
     ) -> Result<()> {
-        let last = self
-            .current
-            .ok_or_else(|| Error::Fatal("Postgres sent a change outside a transaction".to_owned()))?;
-        let change = Change { lsn, kind, number: if last.lsn == lsn { last.number + 1 } else { 1 }, ..last };
-        (self.current, self.output.place.lsn) = (Some(change), lsn);
+        let last = self.current.ok_or_else(|| {
+            Error::Fatal("Postgres sent a change outside a transaction".to_owned())
+        })?;
+        let change = Change {
+            lsn,
+            kind,
+            number: if last.lsn == lsn { last.number + 1 } else { 1 },
+            ..last
+        };
+        self.current = Some(change);
+        self.output.place.lsn = lsn;
         let before = self.output.records.len();
+
         // a delivered change is still emitted, so that the later events of its transaction get their numbers
         emit(self)?;
         if self.position.covers(&change) {
@@ -163,6 +248,7 @@ impl Changes {
         } else {
             (self.position.change, self.position.micros) = (Some(change), self.output.place.micros);
         }
+
         Ok(())
     }
 }
@@ -182,6 +268,7 @@ impl Output {
             after: image.value,
             headers: header.into_iter().chain(image.headers).collect(),
         };
+
         let deleted = |image: Image, header: Option<Header>| Event {
             operation: "d",
             key: image.key,
@@ -189,22 +276,28 @@ impl Output {
             after: Value::Null,
             headers: header.into_iter().collect(),
         };
+
         let is_new_key = |new: &Tuple| old.as_ref().is_some_and(|old| table.has_new_key(old, new));
         let new = new.map(|new| with_unchanged(new, old.as_ref()));
         let has_new_key = new.as_ref().is_some_and(is_new_key);
+
         let before = old.as_mut().map(|old| table.image(old)).transpose()?;
         let after = new.map(|mut new| table.image(&mut new)).transpose()?;
         match (before, after) {
             (Some(before), Some(after)) if has_new_key => {
                 let header = |name: &str, image: &Image| {
-                    Some(Header { name: name.to_owned(), value: image.key.clone() })
+                    Some(Header {
+                        name: name.to_owned(),
+                        value: image.key.clone(),
+                    })
                 };
-                let (new_key, old_key) =
-                    (header("__debezium.newkey", &after), header("__debezium.oldkey", &before));
+                let new_key = header("__debezium.newkey", &after);
+                let old_key = header("__debezium.oldkey", &before);
                 self.event(table, deleted(before, new_key));
                 self.event(table, created(after, old_key));
             }
-            (Some(before), Some(after)) if self.settings.skips_unchanged && before.value == after.value => {}
+            (Some(before), Some(after))
+                if self.settings.skips_unchanged && before.value == after.value => {}
             (before, Some(after)) if operation == Operation::Update => {
                 let before = before.map_or(Value::Null, |image| image.value);
                 self.event(
@@ -222,6 +315,7 @@ impl Output {
             (Some(before), None) => self.event(table, deleted(before, None)),
             (None, None) => {}
         }
+
         Ok(())
     }
 
@@ -229,6 +323,7 @@ impl Output {
         if self.settings.skipped.contains(event.operation) {
             return;
         }
+
         let has_tombstone = event.operation == "d" && self.settings.has_tombstones;
         let transaction = self.count(|| table.definition.id());
         let record = self.events.change(table, event, &self.place, transaction);
@@ -243,8 +338,12 @@ impl Output {
     fn message(&mut self, prefix: &str, content: &[u8]) -> Result<()> {
         if self.settings.selection.messages.accepts(prefix)? {
             let transaction = self.count(|| "LOGICAL_DECODING_MESSAGE".to_owned());
-            self.records.push(self.events.message(prefix, content, &self.place, transaction));
+            self.records.push(
+                self.events
+                    .message(prefix, content, &self.place, transaction),
+            );
         }
+
         Ok(())
     }
 
@@ -253,19 +352,29 @@ impl Output {
         if !self.settings.has_transactions || self.place.xid.is_none() {
             return Value::Null;
         }
+
         let count = self.counts.entry(table()).or_default();
         *count += 1;
         self.total += 1;
-        Value::Struct(vec![self.place.transaction_id(), Value::Int64(self.total), Value::Int64(*count)])
+        Value::Struct(vec![
+            self.place.transaction_id(),
+            Value::Int64(self.total),
+            Value::Int64(*count),
+        ])
     }
 }
 
 /// Takes the large values that an update has not changed from the old row, if it has them.
 fn with_unchanged<'a>(mut new: Tuple<'a>, old: Option<&Tuple<'a>>) -> Tuple<'a> {
-    for (cell, known) in new.cells.iter_mut().zip(old.into_iter().flat_map(|old| &old.cells)) {
+    for (cell, known) in new
+        .cells
+        .iter_mut()
+        .zip(old.into_iter().flat_map(|old| &old.cells))
+    {
         if let (Cell::Unchanged, Cell::Text(_)) = (*cell, known) {
             *cell = *known;
         }
     }
+
     new
 }

@@ -21,15 +21,23 @@ pub fn text(text: &str) -> Value {
 }
 
 pub fn source_field() -> Field {
-    let marks = "true,first,first_in_data_collection,last_in_data_collection,last,false,incremental";
-    let snapshot =
-        Schema::logical(Type::String, "io.debezium.data.Enum").with_parameter("allowed", marks).or_null();
+    let marks =
+        "true,first,first_in_data_collection,last_in_data_collection,last,false,incremental";
+    let snapshot = Schema::logical(Type::String, "io.debezium.data.Enum")
+        .with_parameter("allowed", marks)
+        .or_null();
     let fields = vec![
         required("version", Type::String),
         required("connector", Type::String),
         required("name", Type::String),
         required("ts_ms", Type::Int64),
-        Field::new("snapshot", Schema { default: Some(text("false")), ..snapshot }),
+        Field::new(
+            "snapshot",
+            Schema {
+                default: Some(text("false")),
+                ..snapshot
+            },
+        ),
         required("db", Type::String),
         optional("sequence", Type::String),
         optional("ts_us", Type::Int64),
@@ -42,7 +50,11 @@ pub fn source_field() -> Field {
         optional("origin", Type::String),
         optional("origin_lsn", Type::Int64),
     ];
-    Field::new("source", named("io.debezium.connector.postgresql.Source", fields))
+
+    Field::new(
+        "source",
+        named("io.debezium.connector.postgresql.Source", fields),
+    )
 }
 
 pub fn transaction_field() -> Field {
@@ -64,5 +76,8 @@ pub fn envelope_schema(row: Schema) -> Schema {
     ];
     fields.push(required("op", Type::String));
     fields.extend(["ts_ms", "ts_us", "ts_ns"].map(|name| optional(name, Type::Int64)));
-    Schema { version: Some(2), ..Schema::new(Type::Struct(fields)) }
+    Schema {
+        version: Some(2),
+        ..Schema::new(Type::Struct(fields))
+    }
 }

@@ -44,6 +44,7 @@ impl Place {
                 None => sequence.push_str("null"),
             }
         }
+
         sequence.push(']');
         Value::String(sequence)
     }
@@ -72,7 +73,11 @@ struct Topic {
 
 impl Topic {
     fn new(name: &str, key: Schema, value: Schema) -> Topic {
-        Topic { name: name.into(), key: Arc::new(key), value: Arc::new(value) }
+        Topic {
+            name: name.into(),
+            key: Arc::new(key),
+            value: Arc::new(value),
+        }
     }
 
     fn record(&self, key: Value, value: Vec<Value>) -> Record {
@@ -97,7 +102,8 @@ pub struct Events {
 impl Events {
     /// `run` tells the events of this run of the task from others.
     pub fn new(settings: &Settings, run: &str) -> Events {
-        let (naming, binary) = (&settings.naming, settings.modes.binary);
+        let naming = &settings.naming;
+        let binary = settings.modes.binary;
         let string = Arc::new(Schema::new(Type::String));
         let header = |(name, value)| Header {
             name: format!("__debezium.context.{name}"),
@@ -109,13 +115,23 @@ impl Events {
             ("connectorName", "postgresql"),
             ("runId", run),
         ];
-        let own = |name: &str, fields| named(&format!("io.debezium.connector.postgresql.{name}"), fields);
-        let common = |name: &str, fields| named(&format!("io.debezium.connector.common.{name}"), fields);
+        let own =
+            |name: &str, fields| named(&format!("io.debezium.connector.postgresql.{name}"), fields);
+        let common =
+            |name: &str, fields| named(&format!("io.debezium.connector.common.{name}"), fields);
+
         let prefix = optional("prefix", Type::String);
         let message = Field::new(
             "message",
-            own("Message", vec![prefix.clone(), Field::new("content", binary.schema().or_null())]),
+            own(
+                "Message",
+                vec![
+                    prefix.clone(),
+                    Field::new("content", binary.schema().or_null()),
+                ],
+            ),
         );
+
         let message = vec![
             required("op", Type::String),
             optional("ts_ms", Type::Int64),
@@ -123,11 +139,17 @@ impl Events {
             transaction_field(),
             message,
         ];
+
         let table = named(
             "event.collection",
-            vec![required("data_collection", Type::String), required("event_count", Type::Int64)],
+            vec![
+                required("data_collection", Type::String),
+                required("event_count", Type::Int64),
+            ],
         );
-        let (id, time) = (required("id", Type::String), required("ts_ms", Type::Int64));
+
+        let id = required("id", Type::String);
+        let time = required("ts_ms", Type::Int64);
         let tables = optional("data_collections", Type::Array(Arc::new(table.or_null())));
         let boundary = vec![
             required("status", Type::String),
@@ -136,12 +158,17 @@ impl Events {
             tables,
             time.clone(),
         ];
+
         let server = common("ServerNameKey", vec![required("serverName", Type::String)]);
         Events {
             prefix: naming.prefix.clone(),
             database: settings.login.database.clone(),
             binary,
-            headers: context.into_iter().filter(|_| settings.has_context_headers).map(header).collect(),
+            headers: context
+                .into_iter()
+                .filter(|_| settings.has_context_headers)
+                .map(header)
+                .collect(),
             messages: Topic::new(
                 &format!("{}.message", naming.prefix),
                 own("MessageKey", vec![prefix]),
@@ -152,7 +179,11 @@ impl Events {
                 common("TransactionMetadataKey", vec![id]),
                 common("TransactionMetadataValue", boundary),
             ),
-            heartbeats: Topic::new(&naming.heartbeat_topic, server, common("Heartbeat", vec![time])),
+            heartbeats: Topic::new(
+                &naming.heartbeat_topic,
+                server,
+                common("Heartbeat", vec![time]),
+            ),
         }
     }
 
@@ -170,7 +201,9 @@ impl Events {
             Value::Int64(place.micros.saturating_mul(1000)),
             text(schema),
             text(table),
-            place.xid.map_or(Value::Null, |xid| Value::Int64(xid.into())),
+            place
+                .xid
+                .map_or(Value::Null, |xid| Value::Int64(xid.into())),
             Value::Int64(place.lsn),
             Value::Null,
             origin.map_or(Value::Null, |(name, _)| text(name)),
@@ -189,41 +222,76 @@ impl Events {
             Value::Int64(place.now),
             Value::Int64(place.now.saturating_mul(1000)),
         ]);
+
         let headers = if event.headers.is_empty() {
             self.headers.clone()
         } else {
-            event.headers.into_iter().chain(self.headers.iter().cloned()).collect()
+            event
+                .headers
+                .into_iter()
+                .chain(self.headers.iter().cloned())
+                .collect()
         };
+
         Record {
             headers,
-            ..Record::new(table.topic.clone(), event.key, Data::new(&table.envelope, envelope))
+            ..Record::new(
+                table.topic.clone(),
+                event.key,
+                Data::new(&table.envelope, envelope),
+            )
         }
     }
 
-    pub fn message(&self, prefix: &str, content: &[u8], place: &Place, transaction: Value) -> Record {
+    pub fn message(
+        &self,
+        prefix: &str,
+        content: &[u8],
+        place: &Place,
+        transaction: Value,
+    ) -> Record {
         let message = Value::Struct(vec![text(prefix), self.binary.value(content.to_vec())]);
         self.messages.record(
             text(prefix),
-            vec![text("m"), Value::Int64(place.now / 1000), self.source(place, "", ""), transaction, message],
+            vec![
+                text("m"),
+                Value::Int64(place.now / 1000),
+                self.source(place, "", ""),
+                transaction,
+                message,
+            ],
         )
     }
 
     /// The begin of a transaction, or its end with the number of events of each table.
     pub fn boundary(&self, place: &Place, counts: Option<&BTreeMap<String, i64>>) -> Record {
-        let table = |(name, count): (&String, &i64)| Value::Struct(vec![text(name), Value::Int64(*count)]);
+        let table =
+            |(name, count): (&String, &i64)| Value::Struct(vec![text(name), Value::Int64(*count)]);
         let (status, total, tables) = match counts {
-            Some(counts) => {
-                ("END", Value::Int64(counts.values().sum()), Value::Array(counts.iter().map(table).collect()))
-            }
+            Some(counts) => (
+                "END",
+                Value::Int64(counts.values().sum()),
+                Value::Array(counts.iter().map(table).collect()),
+            ),
             None => ("BEGIN", Value::Null, Value::Null),
         };
+
         let id = place.transaction_id();
-        self.transactions
-            .record(id.clone(), vec![text(status), id, total, tables, Value::Int64(place.micros / 1000)])
+        self.transactions.record(
+            id.clone(),
+            vec![
+                text(status),
+                id,
+                total,
+                tables,
+                Value::Int64(place.micros / 1000),
+            ],
+        )
     }
 
     pub fn heartbeat(&self, now: i64) -> Record {
-        self.heartbeats.record(text(&self.prefix), vec![Value::Int64(now / 1000)])
+        self.heartbeats
+            .record(text(&self.prefix), vec![Value::Int64(now / 1000)])
     }
 }
 

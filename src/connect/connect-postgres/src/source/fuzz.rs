@@ -17,7 +17,9 @@ const ARRAY_OID: u32 = 2;
 /// The first byte selects the type of a column, and the second its modifier and the settings. The rest is read as a
 /// stream of messages, as the body of one message, and as the text of a value.
 pub fn decode_untrusted(input: &[u8]) {
-    let [column_type, variant, bytes @ ..] = input else { return };
+    let [column_type, variant, bytes @ ..] = input else {
+        return;
+    };
 
     let mut stream = BytesMut::from(bytes);
     while let Ok(Some(message)) = frame::cut(&mut stream) {
@@ -41,8 +43,15 @@ fn decode_body(body: &[u8]) {
 fn decode_value(text: &str, column_type: u8, variant: u8) {
     let names = Vec::from_iter(TYPES.split(' '));
     let name = names[usize::from(column_type) % names.len()];
-    let scalar = TypeInfo { name: name.to_owned(), ..TypeInfo::default() };
-    let array = TypeInfo { name: format!("_{name}"), item: Some(SCALAR_OID), ..TypeInfo::default() };
+    let scalar = TypeInfo {
+        name: name.to_owned(),
+        ..TypeInfo::default()
+    };
+    let array = TypeInfo {
+        name: format!("_{name}"),
+        item: Some(SCALAR_OID),
+        ..TypeInfo::default()
+    };
     let types = Types([(SCALAR_OID, scalar), (ARRAY_OID, array)].into());
 
     let modifier = match name {
@@ -54,7 +63,9 @@ fn decode_value(text: &str, column_type: u8, variant: u8) {
     let modes = modes(usize::from(variant));
 
     for oid in [SCALAR_OID, ARRAY_OID] {
-        let Some(mut kind) = types.kind(oid, modifier, &modes) else { continue };
+        let Some(mut kind) = types.kind(oid, modifier, &modes) else {
+            continue;
+        };
         kind.widen(text);
         _ = kind.value(text, &modes);
         _ = kind.default(text, &modes);
@@ -64,7 +75,14 @@ fn decode_value(text: &str, column_type: u8, variant: u8) {
 /// The lists have lengths without a common factor, so that the variants reach each combination.
 fn modes(variant: usize) -> Modes {
     let decimals = [Decimals::Precise, Decimals::Double, Decimals::Text];
-    let units = [Unit::Connect, Unit::Millis, Unit::Micros, Unit::Nanos, Unit::Iso];
+    let units = [
+        Unit::Connect,
+        Unit::Millis,
+        Unit::Micros,
+        Unit::Nanos,
+        Unit::Iso,
+    ];
+
     let unit = Some(units[variant % units.len()]);
     let is_even = variant.is_multiple_of(2);
     Modes {
@@ -91,7 +109,10 @@ mod tests {
         let modes = modes(0);
         let mut kinds = Vec::new();
         for name in TYPES.split(' ') {
-            let info = TypeInfo { name: name.to_owned(), ..TypeInfo::default() };
+            let info = TypeInfo {
+                name: name.to_owned(),
+                ..TypeInfo::default()
+            };
             let kind = Types([(SCALAR_OID, info)].into()).kind(SCALAR_OID, -1, &modes);
 
             assert!(kind.is_some() && kind != Some(Kind::Unknown), "{name}");

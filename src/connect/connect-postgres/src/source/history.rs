@@ -27,9 +27,15 @@ pub enum Loss {
 impl Loss {
     pub fn reason(self) -> &'static str {
         match self {
-            Loss::OtherCluster => "The stored offset is from a Postgres with another system identifier",
-            Loss::OtherTimeline => "Postgres was restored or promoted at a point before the stored offset",
-            Loss::ShortLog => "The log of Postgres ends before the stored offset, as after a restore",
+            Loss::OtherCluster => {
+                "The stored offset is from a Postgres with another system identifier"
+            }
+            Loss::OtherTimeline => {
+                "Postgres was restored or promoted at a point before the stored offset"
+            }
+            Loss::ShortLog => {
+                "The log of Postgres ends before the stored offset, as after a restore"
+            }
             Loss::OtherTransactions => {
                 "The log of Postgres has other transactions than those that were delivered, as after a restore"
             }
@@ -58,7 +64,10 @@ impl Server {
 
         let mut ancestors = Vec::new();
         if timeline > 1 {
-            match replication.row(&format!("TIMELINE_HISTORY {timeline}")).await {
+            match replication
+                .row(&format!("TIMELINE_HISTORY {timeline}"))
+                .await
+            {
                 Ok([_, file]) => ancestors = parse_timelines(&file),
                 // The file is missing, so no earlier timeline counts as an ancestor.
                 Err(failure) if failure.is_one_of(&["58P01"]) => {}
@@ -77,7 +86,10 @@ impl Server {
 
     pub fn log_id(&self) -> LogId {
         // A standby can change its timeline while it streams, and does not tell.
-        LogId { system: self.system, timeline: (!self.is_standby).then_some(self.timeline) }
+        LogId {
+            system: self.system,
+            timeline: (!self.is_standby).then_some(self.timeline),
+        }
     }
 
     /// `None` if the stored offset can be a position in this log.
@@ -96,7 +108,10 @@ impl Server {
 
         if let Some(timeline) = stored.log.and_then(|log| log.timeline)
             && timeline != self.timeline
-            && !self.ancestors.iter().any(|&(ancestor, left_at)| ancestor == timeline && offset <= left_at)
+            && !self
+                .ancestors
+                .iter()
+                .any(|&(ancestor, left_at)| ancestor == timeline && offset <= left_at)
         {
             return Ok(Some(Loss::OtherTimeline));
         }
@@ -142,14 +157,18 @@ pub enum Verdict {
 impl Replay {
     /// Where a stream must start to continue from `position`.
     pub fn start(position: &Position) -> Lsn {
-        position.anchor.map_or(position.commit, |anchor| anchor.lsn.min(position.commit))
+        position
+            .anchor
+            .map_or(position.commit, |anchor| anchor.lsn.min(position.commit))
     }
 
     /// `confirmed` is the position of the slot, before which the server sends nothing.
     pub fn new(position: &Position, confirmed: Lsn) -> Replay {
         Replay {
             offset: position.commit,
-            expected: position.anchor.filter(|anchor| anchor.micros.is_some() && anchor.lsn >= confirmed),
+            expected: position
+                .anchor
+                .filter(|anchor| anchor.micros.is_some() && anchor.lsn >= confirmed),
             is_in_delivered_transaction: false,
             is_over: position.anchor.is_none(),
         }
@@ -168,7 +187,11 @@ impl Replay {
             _ if self.expected.is_some_and(|anchor| lsn > anchor.lsn) => Verdict::Diverged,
             _ => {
                 self.is_over = self.expected.is_none() && lsn >= self.offset;
-                if self.is_over && lsn > self.offset { Verdict::Apply } else { Verdict::Skip }
+                if self.is_over && lsn > self.offset {
+                    Verdict::Apply
+                } else {
+                    Verdict::Skip
+                }
             }
         }
     }
@@ -176,7 +199,13 @@ impl Replay {
     fn judge_transaction(&mut self, commit: Lsn, micros: i64) -> Verdict {
         let is_before_offset = commit < self.offset;
         let is_plausible = match self.expected.take() {
-            Some(anchor) => anchor == Anchor { lsn: commit, micros: Some(micros) },
+            Some(anchor) => {
+                anchor
+                    == Anchor {
+                        lsn: commit,
+                        micros: Some(micros),
+                    }
+            }
             None => !is_before_offset,
         };
         if !is_plausible {
@@ -185,6 +214,10 @@ impl Replay {
 
         self.is_in_delivered_transaction = is_before_offset;
         self.is_over = !is_before_offset;
-        if is_before_offset { Verdict::Skip } else { Verdict::Apply }
+        if is_before_offset {
+            Verdict::Skip
+        } else {
+            Verdict::Apply
+        }
     }
 }

@@ -93,9 +93,18 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("xmin.fetch.interval.ms", "0"),
     ("snapshot.query.mode", "select_all"),
     ("openlineage.integration.enabled", "false"),
-    ("topic.naming.strategy", "io.debezium.schema.SchemaTopicNamingStrategy"),
-    ("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"),
-    ("transaction.metadata.factory", "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"),
+    (
+        "topic.naming.strategy",
+        "io.debezium.schema.SchemaTopicNamingStrategy",
+    ),
+    (
+        "sourceinfo.struct.maker",
+        "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker",
+    ),
+    (
+        "transaction.metadata.factory",
+        "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory",
+    ),
 ];
 
 /// Keys of Debezium 1. Ignoring one could publish tables or columns that were meant to be left out.
@@ -114,12 +123,21 @@ const RENAMED: &[(&str, &str)] = &[
 /// Whether the source reads `key`, which is not among `KEYS`.
 pub fn is_also_read(key: &str, config: &Config) -> bool {
     const OVERRIDES: &str = "snapshot.select.statement.overrides";
-    if let Some(name) = key.strip_prefix("database.").or(key.strip_prefix("driver.")) {
+
+    if let Some(name) = key
+        .strip_prefix("database.")
+        .or(key.strip_prefix("driver."))
+    {
         return crate::tls::PARAMETERS.contains(&name);
     }
-    if let Some(table) = key.strip_prefix(OVERRIDES).and_then(|rest| rest.strip_prefix('.')) {
+
+    if let Some(table) = key
+        .strip_prefix(OVERRIDES)
+        .and_then(|rest| rest.strip_prefix('.'))
+    {
         return config.list(OVERRIDES).contains(&table);
     }
+
     key.starts_with("column.mask.with.")
         || key.starts_with("column.truncate.to.")
         || key.starts_with("column.mask.hash.")
@@ -130,11 +148,19 @@ pub fn is_also_read(key: &str, config: &Config) -> bool {
 pub fn refusals(config: &Config) -> Vec<Problem> {
     let mut problems = crate::unsupported(config, UNSUPPORTED);
     for (old, new) in RENAMED.iter().filter(|(old, _)| config.get(old).is_some()) {
-        problems.push(Problem::new(*new, format!("`{old}` is a key of Debezium 1; use `{new}`")));
+        problems.push(Problem::new(
+            *new,
+            format!("`{old}` is a key of Debezium 1; use `{new}`"),
+        ));
     }
+
     // the rest of such a key is a secret salt
     if !config.under("column.mask.hash.").0.is_empty() {
-        problems.push(Problem::new("column.mask.hash", "`column.mask.hash.*` is not supported"));
+        problems.push(Problem::new(
+            "column.mask.hash",
+            "`column.mask.hash.*` is not supported",
+        ));
     }
+
     problems
 }

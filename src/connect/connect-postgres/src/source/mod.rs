@@ -67,8 +67,20 @@ fn now_micros(runtime: &Runtime) -> i64 {
 
 /// A random UUID.
 fn run_id(runtime: &Runtime) -> String {
-    let hex = format!("{:016x}{:016x}", runtime.entropy.next_u64(), runtime.entropy.next_u64());
-    format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
+    let hex = format!(
+        "{:016x}{:016x}",
+        runtime.entropy.next_u64(),
+        runtime.entropy.next_u64()
+    );
+
+    format!(
+        "{}-{}-4{}-8{}-{}",
+        &hex[..8],
+        &hex[8..12],
+        &hex[13..16],
+        &hex[17..20],
+        &hex[20..]
+    )
 }
 
 enum Stage {
@@ -99,21 +111,30 @@ impl Task {
         let partition = json!({ "server": settings.naming.prefix });
         let unusable = || {
             Error::Fatal(
-                "The stored offset has no `lsn`; correct or reset the offsets of the connector".to_owned(),
+                "The stored offset has no `lsn`; correct or reset the offsets of the connector"
+                    .to_owned(),
             )
         };
-        let stored = context.offset(&partition).filter(|offset| !offset.is_null());
+        let stored = context
+            .offset(&partition)
+            .filter(|offset| !offset.is_null());
         let stored = stored
-            .map(|offset| Stored::from_offset(offset, &settings.slot.publication).ok_or_else(unusable))
+            .map(|offset| {
+                Stored::from_offset(offset, &settings.slot.publication).ok_or_else(unusable)
+            })
             .transpose()?;
         let runtime = context.runtime;
         let mut connection = session::for_queries(&runtime, &settings).await?;
         if let Some(sql) = &settings.initial_statements {
             connection.query(sql).await?;
         }
+
         let [places] = connection.row("SELECT scale(0::money::numeric)").await?;
         settings.modes.server_money_places = places.parse().unwrap_or(2);
-        let (settings, run, position) = (Arc::new(settings), run_id(&runtime), Position::default());
+
+        let settings = Arc::new(settings);
+        let run = run_id(&runtime);
+        let position = Position::default();
         let mut task = Task {
             runtime,
             settings,
@@ -131,21 +152,27 @@ impl Task {
     /// Creates what is missing on the server, and begins the snapshot if one is needed.
     /// `loss` is what has stopped the task's last stream.
     async fn prepare(&mut self, stored: Option<Stored>, mut loss: Option<Loss>) -> Result<()> {
-        let (runtime, settings, connection) = (&self.runtime, &self.settings, &mut self.connection);
+        let runtime = &self.runtime;
+        let settings = &self.settings;
+        let connection = &mut self.connection;
         let streams = settings.snapshot.then_streams;
 
         let mut slot = None;
         let mut replication = None;
         if streams {
             slot = slot::find(connection, settings).await?;
-            let replication = replication.insert(session::for_replication(runtime, settings).await?);
+            let replication =
+                replication.insert(session::for_replication(runtime, settings).await?);
             let server = Server::identify(replication).await?;
             self.log = Some(server.log_id());
             if let Some(stored) = &stored {
                 loss = loss.or(server.check(stored)?);
             }
+
             // Postgres lets a client confirm a position of another log. The slot then skips all changes up to there.
-            if let Some(slot) = slot.as_mut().filter(|slot| slot.confirmed > server.end && !server.is_standby)
+            if let Some(slot) = slot
+                .as_mut()
+                .filter(|slot| slot.confirmed > server.end && !server.is_standby)
             {
                 slot.restart = None;
             }
@@ -182,7 +209,8 @@ impl Task {
                 lsn
             }
         };
-        if start.position.is_some() && stored.is_some_and(|stored| stored.position.commit < commit) {
+        if start.position.is_some() && stored.is_some_and(|stored| stored.position.commit < commit)
+        {
             tracing::warn!(
                 "The slot {} is beyond the stored offset; the changes continue from the slot",
                 settings.slot.name
@@ -202,21 +230,44 @@ impl Task {
             ..Position::default()
         });
         if start.takes_snapshot {
-            tracing::info!("Taking a snapshot of the database {}", settings.login.database);
-            let place = Place { lsn: commit, micros, ..Place::default() };
+            tracing::info!(
+                "Taking a snapshot of the database {}",
+                settings.login.database
+            );
+
+            let place = Place {
+                lsn: commit,
+                micros,
+                ..Place::default()
+            };
+
             // The exporting connection lives until the snapshot is imported.
-            let snapshot = Snapshot::begin(connection, settings, exported.as_deref(), place).await?;
-            self.position = Position { change: None, phase: Phase::InSnapshot, micros, ..self.position };
-            self.stage = Stage::Snapshot(Box::new(snapshot), Box::new(Events::new(settings, &self.run)));
+            let snapshot =
+                Snapshot::begin(connection, settings, exported.as_deref(), place).await?;
+            self.position = Position {
+                change: None,
+                phase: Phase::InSnapshot,
+                micros,
+                ..self.position
+            };
+            self.stage = Stage::Snapshot(
+                Box::new(snapshot),
+                Box::new(Events::new(settings, &self.run)),
+            );
         } else {
             // A connection that has created a slot holds a snapshot, and perhaps a temporary slot.
-            self.stage = Stage::BeforeStream(replication.filter(|_| exported.is_none()).map(Box::new));
+            self.stage =
+                Stage::BeforeStream(replication.filter(|_| exported.is_none()).map(Box::new));
         }
         Ok(())
     }
 
     fn stored(&self, position: Position) -> Stored {
-        Stored { position, bounds_slot: true, log: self.log }
+        Stored {
+            position,
+            bounds_slot: true,
+            log: self.log,
+        }
     }
 
     /// Fails, or begins a new snapshot if the snapshot mode allows that.
@@ -230,14 +281,19 @@ impl Task {
         let (records, position) = match &mut self.stage {
             Stage::Snapshot(snapshot, events) => {
                 snapshot.place.now = now_micros(&self.runtime);
-                let records = snapshot.read(&mut self.connection, events, POLL_TIME).await?;
+                let records = snapshot
+                    .read(&mut self.connection, events, POLL_TIME)
+                    .await?;
+
                 if snapshot.is_complete {
                     tracing::info!(
                         "The snapshot of the database {} is complete",
                         self.settings.login.database
                     );
-                    (self.position.phase, self.stage) = (Phase::AfterSnapshot, Stage::BeforeStream(None));
+                    self.position.phase = Phase::AfterSnapshot;
+                    self.stage = Stage::BeforeStream(None);
                 }
+
                 (records, Some(self.position))
             }
             Stage::BeforeStream(left) if self.settings.snapshot.then_streams => {
@@ -245,11 +301,18 @@ impl Task {
                     Some(replication) => *replication,
                     None => session::for_replication(&self.runtime, &self.settings).await?,
                 };
+
                 let events = Events::new(&self.settings, &self.run);
                 let catalog = &mut self.connection;
-                let stream =
-                    Stream::start(&self.runtime, replication, catalog, &self.settings, events, self.position)
-                        .await?;
+                let stream = Stream::start(
+                    &self.runtime,
+                    replication,
+                    catalog,
+                    &self.settings,
+                    events,
+                    self.position,
+                )
+                .await?;
                 self.stage = Stage::Stream(Box::new(stream));
                 (Vec::new(), None)
             }
@@ -266,11 +329,17 @@ impl Task {
                 }
             },
         };
+
         let offset = |position: Position| SourceOffset {
             partition: self.partition.clone(),
-            offset: self.stored(position).to_offset(&self.settings.slot.publication),
+            offset: self
+                .stored(position)
+                .to_offset(&self.settings.slot.publication),
         };
-        Ok(Batch { records, offsets: position.map(offset).into_iter().collect() })
+        Ok(Batch {
+            records,
+            offsets: position.map(offset).into_iter().collect(),
+        })
     }
 }
 
@@ -281,8 +350,13 @@ impl Source for Task {
 
     fn committed<'a>(&'a mut self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let stored = offsets.iter().rfind(|stored| stored.partition == self.partition);
-            match (&mut self.stage, stored.and_then(|stored| Position::from_offset(&stored.offset))) {
+            let stored = offsets
+                .iter()
+                .rfind(|stored| stored.partition == self.partition);
+            match (
+                &mut self.stage,
+                stored.and_then(|stored| Position::from_offset(&stored.offset)),
+            ) {
                 (Stage::Stream(stream), Some(position)) => stream.confirm(position.commit).await,
                 _ => Ok(()),
             }

@@ -16,7 +16,8 @@ pub fn pattern(text: &str) -> Result<Pattern, String> {
 
 /// Regular expressions, separated by the commas that are neither escaped, quoted nor in brackets.
 pub fn patterns(list: &str) -> Result<Vec<Pattern>, String> {
-    let (mut depth, mut is_escaped) = (0i64, false);
+    let mut depth = 0i64;
+    let mut is_escaped = false;
     let separates = |c: char| {
         let was_escaped = std::mem::take(&mut is_escaped);
         match c {
@@ -26,9 +27,15 @@ pub fn patterns(list: &str) -> Result<Vec<Pattern>, String> {
             ')' | ']' | '}' => depth -= 1,
             _ => {}
         }
+
         c == ',' && depth <= 0
     };
-    expand_quotes(list).split(separates).filter(|item| !item.trim().is_empty()).map(pattern).collect()
+
+    expand_quotes(list)
+        .split(separates)
+        .filter(|item| !item.trim().is_empty())
+        .map(pattern)
+        .collect()
 }
 
 /// A name that a pattern cannot decide on stops the task: either guess could lose rows or show a masked column.
@@ -50,8 +57,10 @@ pub struct Filter {
 
 impl Filter {
     pub fn accepts(&self, name: &str) -> Result<bool, Failure> {
-        Ok((self.include.is_empty() || matches_any(&self.include, name)?)
-            && !matches_any(&self.exclude, name)?)
+        Ok(
+            (self.include.is_empty() || matches_any(&self.include, name)?)
+                && !matches_any(&self.exclude, name)?,
+        )
     }
 }
 
@@ -84,10 +93,13 @@ impl Adjustment {
         if self == Adjustment::None {
             return name.to_owned();
         }
+
         let mut adjusted = String::new();
         for (index, unit) in name.encode_utf16().enumerate() {
             let c = char::from_u32(unit.into()).unwrap_or(' ');
-            if c.is_ascii_alphabetic() || (index > 0 && (c.is_ascii_digit() || (keeps_dots && c == '.'))) {
+            if c.is_ascii_alphabetic()
+                || (index > 0 && (c.is_ascii_digit() || (keeps_dots && c == '.')))
+            {
                 adjusted.push(c);
             } else if self == Adjustment::Unicode {
                 adjusted += &format!("_u{}{unit:x}", if unit < 0x100 { "00" } else { "" });
@@ -96,6 +108,7 @@ impl Adjustment {
                 adjusted.extend(c.is_ascii_digit().then_some(c));
             }
         }
+
         adjusted
     }
 }

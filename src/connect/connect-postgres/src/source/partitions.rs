@@ -14,7 +14,9 @@ pub type Name = (String, String);
 
 /// Each partition with each of its ancestors; only the partition `oid`, if it is given.
 async fn lineage(connection: &mut Connection, oid: Option<u32>) -> Result<Vec<(Name, Name)>> {
-    let only = oid.map(|oid| format!("AND oid = {oid}")).unwrap_or_default();
+    let only = oid
+        .map(|oid| format!("AND oid = {oid}"))
+        .unwrap_or_default();
     let sql = format!(
         "WITH RECURSIVE line(part, ancestor) AS ( \
            SELECT oid, oid FROM pg_class WHERE relispartition AND relkind IN ('r', 'p') {only} \
@@ -22,7 +24,13 @@ async fn lineage(connection: &mut Connection, oid: Option<u32>) -> Result<Vec<(N
          SELECT pn.nspname, p.relname, an.nspname, a.relname FROM line, pg_class p, pg_namespace pn, pg_class a, pg_namespace an \
          WHERE part <> ancestor AND p.oid = part AND pn.oid = p.relnamespace AND a.oid = ancestor AND an.oid = a.relnamespace"
     );
-    Ok(connection.rows(&sql).await?.into_iter().map(|[a, b, c, d]| ((a, b), (c, d))).collect())
+
+    Ok(connection
+        .rows(&sql)
+        .await?
+        .into_iter()
+        .map(|[a, b, c, d]| ((a, b), (c, d)))
+        .collect())
 }
 
 /// Fails if a captured table is published only through relatives that are not captured.
@@ -31,28 +39,45 @@ pub async fn check(connection: &mut Connection, settings: &Settings) -> Result<(
     if lineage.is_empty() {
         return Ok(());
     }
+
     let publication = escape_literal(&settings.slot.publication);
-    let sql =
-        format!("SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = {publication}");
-    let published = connection.rows(&sql).await?.into_iter().map(|[schema, name]| (schema, name)).collect();
+    let sql = format!(
+        "SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = {publication}"
+    );
+    let published = connection
+        .rows(&sql)
+        .await?
+        .into_iter()
+        .map(|[schema, name]| (schema, name))
+        .collect();
     judge(settings, &lineage, &published)
 }
 
 /// Like `check`, when the server sends a table that is not captured. It may be the first partition of one that is,
 /// or the root under whose name the changes of captured partitions now come.
-pub async fn check_uncaptured(connection: &mut Connection, settings: &Settings, oid: u32) -> Result<()> {
+pub async fn check_uncaptured(
+    connection: &mut Connection,
+    settings: &Settings,
+    oid: u32,
+) -> Result<()> {
     let ancestors = lineage(connection, Some(oid)).await?;
     let sql = format!("SELECT FROM pg_class WHERE oid = {oid} AND relkind = 'p'");
     let is_partitioned = !connection.query(&sql).await?.is_empty();
     if is_partitioned
-        || ancestors.iter().any(|(_, (schema, name))| settings.selection.has_table(schema, name))
+        || ancestors
+            .iter()
+            .any(|(_, (schema, name))| settings.selection.has_table(schema, name))
     {
         check(connection, settings).await?;
     }
+
     Ok(())
 }
 
-fn captured<'a>(settings: &Settings, tables: impl Iterator<Item = &'a Name>) -> Result<BTreeSet<&'a Name>> {
+fn captured<'a>(
+    settings: &Settings,
+    tables: impl Iterator<Item = &'a Name>,
+) -> Result<BTreeSet<&'a Name>> {
     let mut captured = BTreeSet::new();
     for table @ (schema, name) in tables {
         if settings.selection.captures(schema, name)? {
@@ -62,21 +87,35 @@ fn captured<'a>(settings: &Settings, tables: impl Iterator<Item = &'a Name>) -> 
     Ok(captured)
 }
 
-pub fn judge(settings: &Settings, lineage: &[(Name, Name)], published: &BTreeSet<Name>) -> Result<()> {
-    let captured =
-        captured(settings, lineage.iter().flat_map(|(partition, ancestor)| [partition, ancestor]))?;
+pub fn judge(
+    settings: &Settings,
+    lineage: &[(Name, Name)],
+    published: &BTreeSet<Name>,
+) -> Result<()> {
+    let captured = captured(
+        settings,
+        lineage
+            .iter()
+            .flat_map(|(partition, ancestor)| [partition, ancestor]),
+    )?;
     let is_captured = |table: &Name| captured.contains(table);
+
     // for each table, the names under which its changes come, and whether they are those of its partitions
     let mut senders: BTreeMap<&Name, Vec<(&Name, bool)>> = BTreeMap::new();
     for (partition, ancestor) in lineage {
-        for (table, sender, is_below) in [(ancestor, partition, true), (partition, ancestor, false)] {
+        for (table, sender, is_below) in [(ancestor, partition, true), (partition, ancestor, false)]
+        {
             if published.contains(sender) && !published.contains(table) && is_captured(table) {
                 senders.entry(table).or_default().push((sender, is_below));
             }
         }
     }
+
     for ((schema, table), senders) in senders {
-        let Some(((other_schema, other), is_below)) = senders.first() else { continue };
+        let Some(((other_schema, other), is_below)) = senders.first() else {
+            continue;
+        };
+
         if !senders.iter().any(|(sender, _)| is_captured(sender)) {
             let publication = escape_identifier(&settings.slot.publication);
             return Err(Error::Fatal(format!(
@@ -85,5 +124,6 @@ pub fn judge(settings: &Settings, lineage: &[(Name, Name)], published: &BTreeSet
             )));
         }
     }
+
     Ok(())
 }

@@ -11,7 +11,10 @@ const POSTGRES_EPOCH: i64 = 946_684_800_000_000;
 /// From the form `16/B374D848`.
 pub fn parse_lsn(text: &str) -> Option<Lsn> {
     let (high, low) = text.split_once('/')?;
-    Some(i64::from(u32::from_str_radix(high, 16).ok()?) << 32 | i64::from(u32::from_str_radix(low, 16).ok()?))
+    Some(
+        i64::from(u32::from_str_radix(high, 16).ok()?) << 32
+            | i64::from(u32::from_str_radix(low, 16).ok()?),
+    )
 }
 
 pub fn format_lsn(lsn: Lsn) -> String {
@@ -99,9 +102,15 @@ pub enum Operation {
 /// The position and the message in the body of a CopyData.
 pub fn parse(body: &[u8]) -> Result<(Lsn, Message<'_>)> {
     let mut fields = Fields(body);
-    let (tag, lsn) = (fields.u8()?, fields.i64()?);
+    let tag = fields.u8()?;
+    let lsn = fields.i64()?;
+
     let message = match tag {
-        b'k' => fields.bytes(8).and_then(|_| Ok(Message::Keepalive { wants_reply: fields.u8()? != 0 })),
+        b'k' => fields.bytes(8).and_then(|_| {
+            Ok(Message::Keepalive {
+                wants_reply: fields.u8()? != 0,
+            })
+        }),
         b'w' => fields.bytes(16).and_then(|_| message(&mut fields)),
         _ => Err(Failure::malformed()),
     };
@@ -119,7 +128,10 @@ fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
             fields.bytes(9)?;
             Message::Commit { end: fields.i64()? }
         }
-        b'O' => Message::Origin { lsn: fields.i64()?, name: fields.name()? },
+        b'O' => Message::Origin {
+            lsn: fields.i64()?,
+            name: fields.name()?,
+        },
         b'R' => Message::Relation(relation(fields)?),
         b'Y' => Message::Type,
         b'I' => Message::Row {
@@ -130,8 +142,17 @@ fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
         },
         b'U' => {
             let oid = fields.u32()?;
-            let old = if fields.0.starts_with(b"N") { None } else { Some(tuple(fields)?) };
-            Message::Row { oid, operation: Operation::Update, old, new: Some(tuple(fields)?) }
+            let old = if fields.0.starts_with(b"N") {
+                None
+            } else {
+                Some(tuple(fields)?)
+            };
+            Message::Row {
+                oid,
+                operation: Operation::Update,
+                old,
+                new: Some(tuple(fields)?),
+            }
         }
         b'D' => Message::Row {
             oid: fields.u32()?,
@@ -140,23 +161,33 @@ fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
             new: None,
         },
         b'T' => {
-            let (count, _options) = (fields.u32()?, fields.u8()?);
+            let count = fields.u32()?;
+            let _options = fields.u8()?;
             Message::Truncate((0..count).map(|_| fields.u32()).collect::<Result<_>>()?)
         }
         b'M' => {
             fields.bytes(9)?;
-            let (prefix, length) = (fields.name()?, fields.u32()?);
-            Message::Emitted { prefix, content: fields.bytes(length as usize)? }
+            let prefix = fields.name()?;
+            let length = fields.u32()?;
+            Message::Emitted {
+                prefix,
+                content: fields.bytes(length as usize)?,
+            }
         }
         _ => return Err(Failure::malformed()),
     })
 }
 
 fn relation(fields: &mut Fields) -> Result<Relation> {
-    let (oid, schema, name, identity) = (fields.u32()?, fields.name()?, fields.name()?, fields.u8()?);
+    let oid = fields.u32()?;
+    let schema = fields.name()?;
+    let name = fields.name()?;
+    let identity = fields.u8()?;
     let count = fields.u16()?;
+
     let column = |_| {
-        let (is_identity, name) = (fields.u8()? & 1 == 1, fields.name()?.to_owned());
+        let is_identity = fields.u8()? & 1 == 1;
+        let name = fields.name()?.to_owned();
         Ok(RelationColumn {
             is_identity,
             name,
@@ -164,27 +195,44 @@ fn relation(fields: &mut Fields) -> Result<Relation> {
             modifier: fields.u32()?.cast_signed(),
         })
     };
+
     let columns = (0..count).map(column).collect::<Result<_>>()?;
-    Ok(Relation { oid, schema: schema.to_owned(), name: name.to_owned(), identity, columns })
+    Ok(Relation {
+        oid,
+        schema: schema.to_owned(),
+        name: name.to_owned(),
+        identity,
+        columns,
+    })
 }
 
 fn tuple<'a>(fields: &mut Fields<'a>) -> Result<Tuple<'a>> {
-    let (is_whole, count) = (fields.u8()? != b'K', fields.u16()?);
+    let is_whole = fields.u8()? != b'K';
+    let count = fields.u16()?;
     let mut cells = Vec::with_capacity(usize::from(count).min(fields.0.len()));
     for _ in 0..count {
         cells.push(match fields.u8()? {
             b'n' => Cell::Null,
             b'u' => Cell::Unchanged,
-            b't' => fields.u32().and_then(|length| fields.text(length)).map(Cell::Text)?,
+            b't' => fields
+                .u32()
+                .and_then(|length| fields.text(length))
+                .map(Cell::Text)?,
             _ => return Err(Failure::malformed()),
         });
     }
+
     Ok(Tuple { cells, is_whole })
 }
 
 /// A CopyData with a status update. The server may forget everything before `confirmed`.
 pub fn status_update(received: Lsn, confirmed: Lsn, now_micros: i64, wants_reply: bool) -> Vec<u8> {
-    let numbers = [received, confirmed, confirmed, now_micros.saturating_sub(POSTGRES_EPOCH)];
+    let numbers = [
+        received,
+        confirmed,
+        confirmed,
+        now_micros.saturating_sub(POSTGRES_EPOCH),
+    ];
     let head = [b'd', 0, 0, 0, 38, b'r'];
     head.into_iter()
         .chain(numbers.into_iter().flat_map(i64::to_be_bytes))

@@ -51,15 +51,27 @@ impl Stored {
 
         // The anchor says which transactions the server sends before the offset. That no longer holds with another
         // publication, or after a user has moved the offset.
-        if offset["anchor_for_lsn"] == position.commit && offset["anchor_for_publication"] == publication {
+        if offset["anchor_for_lsn"] == position.commit
+            && offset["anchor_for_publication"] == publication
+        {
             let micros = offset["anchor_usec"].as_i64();
-            position.anchor = offset["anchor_lsn"].as_i64().map(|lsn| Anchor { lsn, micros });
+            position.anchor = offset["anchor_lsn"]
+                .as_i64()
+                .map(|lsn| Anchor { lsn, micros });
         }
 
-        let system = offset["system_id"].as_str().and_then(|digits| digits.parse().ok());
-        let timeline = offset["timeline"].as_u64().and_then(|timeline| timeline.try_into().ok());
+        let system = offset["system_id"]
+            .as_str()
+            .and_then(|digits| digits.parse().ok());
+        let timeline = offset["timeline"]
+            .as_u64()
+            .and_then(|timeline| timeline.try_into().ok());
         let log = system.map(|system| LogId { system, timeline });
-        Some(Stored { position, bounds_slot: offset[BOUNDS_SLOT] == true, log })
+        Some(Stored {
+            position,
+            bounds_slot: offset[BOUNDS_SLOT] == true,
+            log,
+        })
     }
 
     pub fn to_offset(self, publication: &str) -> Json {
@@ -109,7 +121,10 @@ impl Position {
     /// From Debezium's fields. `None` if the offset has no position in the log.
     pub fn from_offset(offset: &Json) -> Option<Position> {
         let number = |name: &str| offset[name].as_i64();
-        let commit = number("lsn_commit").or(number("lsn_proc")).or(number("lsn"))?;
+        let commit = number("lsn_commit")
+            .or(number("lsn_proc"))
+            .or(number("lsn"))?;
+
         // Debezium 2 wrote `true`
         let is_snapshot = offset["snapshot"] == "INITIAL" || offset["snapshot"] == true;
         let phase = match (
@@ -120,12 +135,16 @@ impl Position {
             (true, true) => Phase::AfterSnapshot,
             (false, _) => Phase::Streaming,
         };
+
         let change = || {
             let name = offset["messageType"].as_str().unwrap_or("INSERT");
             let kinds = ["BEGIN", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE"];
             let kind = kinds.into_iter().find(|kind| *kind == name)?;
-            let count =
-                if kind == "BEGIN" { 0 } else { offset["lsn_events_processed"].as_u64().unwrap_or(1) };
+            let count = if kind == "BEGIN" {
+                0
+            } else {
+                offset["lsn_events_processed"].as_u64().unwrap_or(1)
+            };
             Some(Change {
                 xid: number("txId")?.try_into().ok()?,
                 lsn: number("lsn_proc")?,
@@ -133,6 +152,7 @@ impl Position {
                 kind,
             })
         };
+
         Some(Position {
             commit,
             change: change(),
@@ -146,7 +166,15 @@ impl Position {
     fn to_offset(self) -> Json {
         let Position { commit, micros, .. } = self;
         match (self.phase, self.change) {
-            (Phase::Streaming, Some(Change { xid, lsn, number, kind })) => json!({
+            (
+                Phase::Streaming,
+                Some(Change {
+                    xid,
+                    lsn,
+                    number,
+                    kind,
+                }),
+            ) => json!({
                 "lsn": lsn, "lsn_proc": lsn, "lsn_commit": commit, "lsn_events_processed": number,
                 "messageType": kind, "txId": xid, "ts_usec": micros,
             }),

@@ -67,7 +67,11 @@ impl Publication {
     pub async fn read(connection: &mut Connection, settings: &Settings) -> Result<Publication> {
         let revision = revision(connection, settings).await?;
         let tables = published_tables(connection, settings).await?;
-        let mut publication = Publication { revision, tables, ..Publication::default() };
+        let mut publication = Publication {
+            revision,
+            tables,
+            ..Publication::default()
+        };
 
         let sql = "SELECT inhrelid, inhparent, relispartition FROM pg_inherits \
             JOIN pg_class c ON c.oid = inhrelid WHERE relkind IN ('r', 'p')";
@@ -94,10 +98,14 @@ impl Publication {
     pub fn readable(&self, oid: u32) -> Readable<'_> {
         let has_restricted_child = self.above_restricted.contains(&oid);
         let Some(table) = self.sender(oid) else {
-            return Readable { is_only: has_restricted_child, ..Readable::default() };
+            return Readable {
+                is_only: has_restricted_child,
+                ..Readable::default()
+            };
         };
 
-        let is_in_partition_tree = table.is_partitioned || self.partition_parents.contains_key(&oid);
+        let is_in_partition_tree =
+            table.is_partitioned || self.partition_parents.contains_key(&oid);
         Readable {
             hidden: &table.hidden,
             filter: table.filter.as_deref(),
@@ -107,12 +115,19 @@ impl Publication {
 
     /// The table under whose name the changes of `oid` come: the table itself, or one of which it is a partition.
     fn sender(&self, oid: u32) -> Option<&Published> {
-        let line = std::iter::successors(Some(oid), |table| self.partition_parents.get(table).copied());
-        line.take(self.partition_parents.len() + 1).find_map(|table| self.tables.get(&table))
+        let line = std::iter::successors(Some(oid), |table| {
+            self.partition_parents.get(table).copied()
+        });
+        line.take(self.partition_parents.len() + 1)
+            .find_map(|table| self.tables.get(&table))
     }
 
     /// Reads the publication again if it was altered. Fails if that has ended the changes of a captured table.
-    pub async fn refresh(&mut self, connection: &mut Connection, settings: &Settings) -> Result<()> {
+    pub async fn refresh(
+        &mut self,
+        connection: &mut Connection,
+        settings: &Settings,
+    ) -> Result<()> {
         let revision = revision(connection, settings).await?;
         // The stream reports a missing publication, and only if a change falls into the gap.
         if revision == self.revision || revision.is_empty() {
@@ -127,8 +142,8 @@ impl Publication {
         partitions::check(connection, settings).await?;
         for table in catalog::tables(connection, settings).await? {
             // To detach a partition is routine, and takes it out of the publication too.
-            let was_published =
-                self.tables.contains_key(&table.oid) && !self.partition_parents.contains_key(&table.oid);
+            let was_published = self.tables.contains_key(&table.oid)
+                && !self.partition_parents.contains_key(&table.oid);
             if was_published && !altered.has_changes_of(table.oid) {
                 return Err(Error::Fatal(format!(
                     "The table {}.{} was removed from the publication {name}, so its changes are lost; \
@@ -138,7 +153,9 @@ impl Publication {
             }
         }
 
-        tracing::warn!("The publication {name} was altered; rows that it has gained or lost get no event");
+        tracing::warn!(
+            "The publication {name} was altered; rows that it has gained or lost get no event"
+        );
         *self = altered;
         self.warn_of_gaps(connection, settings).await
     }
@@ -148,12 +165,22 @@ impl Publication {
     }
 
     /// Logs what the filters capture, but the publication does not send.
-    pub async fn warn_of_gaps(&self, connection: &mut Connection, settings: &Settings) -> Result<()> {
+    pub async fn warn_of_gaps(
+        &self,
+        connection: &mut Connection,
+        settings: &Settings,
+    ) -> Result<()> {
         let name = &settings.slot.publication;
         let captured = catalog::tables(connection, settings).await?;
 
-        if let Some(tables) = names(captured.iter().filter(|table| !self.has_changes_of(table.oid))) {
-            tracing::warn!("The publication {name} sends no changes of these captured tables: {tables}");
+        if let Some(tables) = names(
+            captured
+                .iter()
+                .filter(|table| !self.has_changes_of(table.oid)),
+        ) {
+            tracing::warn!(
+                "The publication {name} sends no changes of these captured tables: {tables}"
+            );
         }
 
         let sql = format!(
@@ -165,9 +192,13 @@ impl Publication {
         }
 
         if (12..18).contains(&connection.version) {
-            let sql = "SELECT attrelid FROM pg_attribute WHERE attgenerated <> '' AND NOT attisdropped";
-            let generating: BTreeSet<String> = connection.query(sql).await?.into_iter().flatten().collect();
-            let affected = captured.iter().filter(|table| generating.contains(&table.oid.to_string()));
+            let sql =
+                "SELECT attrelid FROM pg_attribute WHERE attgenerated <> '' AND NOT attisdropped";
+            let generating: BTreeSet<String> =
+                connection.query(sql).await?.into_iter().flatten().collect();
+            let affected = captured
+                .iter()
+                .filter(|table| generating.contains(&table.oid.to_string()));
             if let Some(tables) = names(affected) {
                 tracing::warn!(
                     "Before version 18, Postgres sends no changes of generated columns in {tables}"
@@ -185,6 +216,7 @@ async fn revision(connection: &mut Connection, settings: &Settings) -> Result<St
     } else {
         "NULL"
     };
+
     // Postgres replaces the row of a table whose list or filter changes.
     let sql = format!(
         "SELECT p, p.oid, ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY 1), {schemas} \
@@ -247,7 +279,9 @@ fn add_ancestors(ancestors: &mut BTreeSet<u32>, parents: &BTreeMap<u32, Vec<u32>
 
 /// A list for a warning, or `None` without tables.
 fn names<'a>(tables: impl Iterator<Item = &'a Relation>) -> Option<String> {
-    let mut names: Vec<String> = tables.map(|table| format!("{}.{}", table.schema, table.name)).collect();
+    let mut names: Vec<String> = tables
+        .map(|table| format!("{}.{}", table.schema, table.name))
+        .collect();
     if names.len() > NAMED_TABLES_MAX {
         let further = names.split_off(NAMED_TABLES_MAX).len();
         names.push(format!("and {further} more"));

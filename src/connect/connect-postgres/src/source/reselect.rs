@@ -39,6 +39,7 @@ pub async fn missing_values(
     if missing.is_empty() || table.key_columns().next().is_none() {
         return Ok(Vec::new());
     }
+
     let equals = |column: usize| match new.cells.get(column) {
         Some(Cell::Text(text)) => Some(format!("{} = {}", name(column), escape_literal(text))),
         _ => None,
@@ -46,6 +47,7 @@ pub async fn missing_values(
     let Some(conditions) = table.key_columns().map(equals).collect::<Option<Vec<_>>>() else {
         return Ok(Vec::new());
     };
+
     let is_running = format!("SELECT true FROM pg_locks WHERE transactionid = '{xid}' AND granted");
     for _ in 0..VISIBILITY_ATTEMPTS {
         if connection.query(&is_running).await?.is_empty() {
@@ -53,9 +55,13 @@ pub async fn missing_values(
         }
         runtime.sleep(VISIBILITY_PAUSE).await;
     }
-    let list: Vec<String> =
-        missing.iter().map(|&column| format!("num_nulls({0}), {0}", name(column))).collect();
+
+    let list: Vec<String> = missing
+        .iter()
+        .map(|&column| format!("num_nulls({0}), {0}", name(column)))
+        .collect();
     let source = qualified(&definition.schema, &definition.name);
+
     // without row_security, a policy that would hide the row is an error
     let sql = format!(
         "SET LOCAL row_security = off; SELECT {} FROM {} AND {} LIMIT 2",
@@ -63,6 +69,7 @@ pub async fn missing_values(
         readable.rows_of(&source),
         conditions.join(" AND ")
     );
+
     let rows = match connection.query(&sql).await {
         // the table has been altered since, or the user may not read it
         Err(failure) if failure.is_one_of(&["22", "3F", "42"]) => {
@@ -78,7 +85,10 @@ pub async fn missing_values(
         }
         other => other?,
     };
-    let Ok([row]) = <[_; 1]>::try_from(rows) else { return Ok(Vec::new()) };
+    let Ok([row]) = <[_; 1]>::try_from(rows) else {
+        return Ok(Vec::new());
+    };
+
     let values = missing.into_iter().zip(row.as_chunks::<2>().0);
     Ok(values
         .filter(|(_, [nulls, _])| nulls == "0")

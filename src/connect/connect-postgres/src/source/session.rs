@@ -24,7 +24,9 @@ pub async fn for_queries(runtime: &Runtime, settings: &Settings) -> Result<Conne
         )));
     }
 
-    let [level] = connection.row("SELECT current_setting('wal_level')").await?;
+    let [level] = connection
+        .row("SELECT current_setting('wal_level')")
+        .await?;
     if settings.snapshot.then_streams && level != "logical" {
         return Err(Error::Fatal(format!(
             "Postgres has wal_level={level}, but reading changes needs wal_level=logical"
@@ -36,10 +38,15 @@ pub async fn for_queries(runtime: &Runtime, settings: &Settings) -> Result<Conne
 /// A connection that creates and reads slots. Postgres refuses it unless the user has the right to replicate.
 pub async fn for_replication(runtime: &Runtime, settings: &Settings) -> Result<Connection> {
     let mut login = settings.login.clone();
-    login.parameters.push(("replication", "database".to_owned()));
+    login
+        .parameters
+        .push(("replication", "database".to_owned()));
     let mut connection = open(runtime, &login).await?;
+
     // From version 18 on, a warning is the only sign of a missing publication.
-    connection.query("SET client_min_messages = warning").await?;
+    connection
+        .query("SET client_min_messages = warning")
+        .await?;
     Ok(connection)
 }
 

@@ -121,7 +121,8 @@ impl Selection {
     }
 
     pub fn captures(&self, schema: &str, name: &str) -> crate::frame::Result<bool> {
-        let is_builtin = ["pg_catalog", "information_schema"].contains(&schema) || name == "spatial_ref_sys";
+        let is_builtin =
+            ["pg_catalog", "information_schema"].contains(&schema) || name == "spatial_ref_sys";
         Ok(!is_builtin
             && self.schemas.accepts(schema)?
             && self.tables.accepts(&format!("{schema}.{name}"))?)
@@ -138,9 +139,17 @@ impl Settings {
     /// The problems that single keys can show, such as a missing value, are left to `Key::check`.
     pub fn read(config: &Config) -> Result<Settings, Vec<Problem>> {
         let config = config.clone().with_defaults(super::keys::KEYS);
-        let mut reader = Reader { problems: super::keys::refusals(&config), config };
+        let mut reader = Reader {
+            problems: super::keys::refusals(&config),
+            config,
+        };
+
         let settings = reader.settings();
-        if reader.problems.is_empty() { Ok(settings) } else { Err(reader.problems) }
+        if reader.problems.is_empty() {
+            Ok(settings)
+        } else {
+            Err(reader.problems)
+        }
     }
 }
 
@@ -159,21 +168,38 @@ impl Reader {
 
     /// `None` for 0.
     fn span(&self, key: &str) -> Option<Duration> {
-        self.config.parse(key).ok().filter(|&millis| millis > 0).map(Duration::from_millis)
+        self.config
+            .parse(key)
+            .ok()
+            .filter(|&millis| millis > 0)
+            .map(Duration::from_millis)
     }
 
     fn refuse(&mut self, key: &str, reason: impl std::fmt::Display) {
-        self.problems.push(Problem::invalid(key, &self.text(key), reason));
+        self.problems
+            .push(Problem::invalid(key, &self.text(key), reason));
     }
 
     fn settings(&mut self) -> Settings {
-        let skipped = self.config.list("skipped.operations").concat().to_lowercase().replace("none", "");
+        let skipped = self
+            .config
+            .list("skipped.operations")
+            .concat()
+            .to_lowercase()
+            .replace("none", "");
+
         if skipped.contains(|c| !"cudt".contains(c)) {
-            self.refuse("skipped.operations", "the operations are c, u, d, t and none");
+            self.refuse(
+                "skipped.operations",
+                "the operations are c, u, d, t and none",
+            );
         }
+
         Settings {
             login: self.login(),
-            initial_statements: self.given("database.initial.statements").map(|sql| sql.replace(";;", ";")),
+            initial_statements: self
+                .given("database.initial.statements")
+                .map(|sql| sql.replace(";;", ";")),
             slot: self.slot(),
             snapshot: self.snapshot(),
             selection: self.selection(),
@@ -187,26 +213,41 @@ impl Reader {
             is_strict: self.choice("event.converting.failure.handling.mode") == "fail",
             heartbeat: self.span("heartbeat.interval.ms"),
             heartbeat_query: self.given("heartbeat.action.query"),
-            batch_records: self.config.parse("max.batch.size").unwrap_or(1).min(MAX_BATCH_RECORDS),
+            batch_records: self
+                .config
+                .parse("max.batch.size")
+                .unwrap_or(1)
+                .min(MAX_BATCH_RECORDS),
         }
     }
 
     /// The key that sets this parameter of the driver. Debezium takes both kinds, and prefers `database.`.
     fn driver_key(&self, name: &str) -> String {
-        let (first, second) = (format!("database.{name}"), format!("driver.{name}"));
-        if self.given(&first).is_none() && self.given(&second).is_some() { second } else { first }
+        let first = format!("database.{name}");
+        let second = format!("driver.{name}");
+        if self.given(&first).is_none() && self.given(&second).is_some() {
+            second
+        } else {
+            first
+        }
     }
 
     fn tls(&mut self) -> Tls {
         let key = |name: &str, prefers_driver: bool| {
             let key = format!("driver.{name}");
             let sets_mode = matches!(name, "ssl" | "sslmode") && self.given(&key).is_some();
-            if prefers_driver && sets_mode { key } else { self.driver_key(name) }
+            if prefers_driver && sets_mode {
+                key
+            } else {
+                self.driver_key(name)
+            }
         };
+
         let read = |prefers_driver| {
             Tls::read(|name| self.given(&key(name, prefers_driver)))
                 .map_err(|(name, reason)| (key(name, prefers_driver), reason))
         };
+
         // to ignore the stricter of two modes would weaken the connection without a word
         match (read(false), read(true)) {
             (Ok(one), Ok(other)) if other.mode > one.mode => other,
@@ -220,30 +261,51 @@ impl Reader {
 
     fn login(&mut self) -> Login {
         let tls = self.tls();
-        let port = self.config.parse::<i32>("database.port").unwrap_or(0).try_into().unwrap_or_else(|_| {
-            self.refuse("database.port", "a port is at most 65535");
-            0
-        });
+        let port = self
+            .config
+            .parse::<i32>("database.port")
+            .unwrap_or(0)
+            .try_into()
+            .unwrap_or_else(|_| {
+                self.refuse("database.port", "a port is at most 65535");
+                0
+            });
+
         Login {
             host: self.text("database.hostname"),
             port,
             database: self.text("database.dbname"),
             user: self.text("database.user"),
-            password: self.config.0.get("database.password").cloned().unwrap_or_default(),
+            password: self
+                .config
+                .0
+                .get("database.password")
+                .cloned()
+                .unwrap_or_default(),
             tls,
             parameters: Vec::new(),
-            timeout: self.span("database.query.timeout.ms").unwrap_or(Duration::from_secs(86_400)),
+            timeout: self
+                .span("database.query.timeout.ms")
+                .unwrap_or(Duration::from_secs(86_400)),
         }
     }
 
     fn slot(&mut self) -> Slot {
         let name = self.text("slot.name");
-        if !(1..=63).contains(&name.len()) || name.contains(|c| !matches!(c, 'a'..='z' | '0'..='9' | '_')) {
-            self.refuse("slot.name", "a slot name has 1 to 63 lower-case letters, digits and underscores");
+        if !(1..=63).contains(&name.len())
+            || name.contains(|c| !matches!(c, 'a'..='z' | '0'..='9' | '_'))
+        {
+            self.refuse(
+                "slot.name",
+                "a slot name has 1 to 63 lower-case letters, digits and underscores",
+            );
         }
+
         // Debezium passes the name to Postgres without quotes
         let publication = self.text("publication.name");
-        let quoted = publication.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        let quoted = publication
+            .strip_prefix('"')
+            .and_then(|rest| rest.strip_suffix('"'));
         Slot {
             name,
             is_failover: self.config.flag("slot.failover"),
@@ -260,57 +322,90 @@ impl Reader {
     fn identities(&mut self) -> Vec<Identity> {
         let identity = |entry: &str| {
             let (tables, rest) = entry.split_once(':')?;
-            let (letter, index) = match rest.to_lowercase().split_whitespace().collect::<Vec<_>>()[..] {
+            let (letter, index) = match rest.to_lowercase().split_whitespace().collect::<Vec<_>>()[..]
+            {
                 ["default"] => ("d", String::new()),
                 ["full"] => ("f", String::new()),
                 ["nothing"] => ("n", String::new()),
                 ["index", name] => ("i", name.to_owned()),
                 _ => return None,
             };
-            Some(Identity { tables: names::pattern(tables).ok()?, letter, index })
+
+            Some(Identity {
+                tables: names::pattern(tables).ok()?,
+                letter,
+                index,
+            })
         };
+
         let key = "replica.identity.autoset.values";
         let identities: Option<Vec<_>> = self.config.list(key).into_iter().map(identity).collect();
         if identities.is_none() {
-            self.refuse(key, "each item is a pattern, a colon, and DEFAULT, FULL, NOTHING or INDEX name");
+            self.refuse(
+                key,
+                "each item is a pattern, a colon, and DEFAULT, FULL, NOTHING or INDEX name",
+            );
         }
+
         identities.unwrap_or_default()
     }
 
     fn snapshot(&mut self) -> Snapshot {
-        let chosen = |name: &str| self.config.flag(&format!("snapshot.mode.configuration.based.{name}"));
-        let (at_first, always, after_loss, then_streams) = match self.choice("snapshot.mode").as_str() {
-            "always" => (true, true, true, true),
-            "initial_only" => (true, false, false, false),
-            "no_data" | "never" => (false, false, false, true),
-            "when_needed" => (true, false, true, true),
-            "configuration_based" => (
-                chosen("snapshot.data"),
-                chosen("snapshot.data"),
-                chosen("snapshot.on.data.error"),
-                chosen("start.stream"),
-            ),
-            _ => (true, false, false, true),
+        let chosen = |name: &str| {
+            self.config
+                .flag(&format!("snapshot.mode.configuration.based.{name}"))
         };
-        let (key, mut queries) = ("snapshot.select.statement.overrides", BTreeMap::new());
+
+        let (at_first, always, after_loss, then_streams) =
+            match self.choice("snapshot.mode").as_str() {
+                "always" => (true, true, true, true),
+                "initial_only" => (true, false, false, false),
+                "no_data" | "never" => (false, false, false, true),
+                "when_needed" => (true, false, true, true),
+                "configuration_based" => (
+                    chosen("snapshot.data"),
+                    chosen("snapshot.data"),
+                    chosen("snapshot.on.data.error"),
+                    chosen("start.stream"),
+                ),
+                _ => (true, false, false, true),
+            };
+
+        let key = "snapshot.select.statement.overrides";
+        let mut queries = BTreeMap::new();
         for table in self.config.clone().list(key) {
             match self.given(&format!("{key}.{table}")) {
                 Some(query) => queries.extend([(table.replace('"', ""), query)]),
                 None => self.refuse(key, format!("`{key}.{table}` is missing")),
             }
         }
+
         let locks_all = self.choice("snapshot.locking.mode") == "shared";
         let tables = self.patterns("snapshot.include.collection.list");
-        Snapshot { at_first, always, after_loss, then_streams, locks_all, tables, queries }
+        Snapshot {
+            at_first,
+            always,
+            after_loss,
+            then_streams,
+            locks_all,
+            tables,
+            queries,
+        }
     }
 
     fn patterns(&mut self, key: &str) -> Vec<Pattern> {
-        names::patterns(&self.text(key)).map_err(|reason| self.refuse(key, reason)).unwrap_or_default()
+        names::patterns(&self.text(key))
+            .map_err(|reason| self.refuse(key, reason))
+            .unwrap_or_default()
     }
 
     fn filter(&mut self, what: &str) -> Filter {
-        let (include, exclude) = (format!("{what}.include.list"), format!("{what}.exclude.list"));
-        let filter = Filter { include: self.patterns(&include), exclude: self.patterns(&exclude) };
+        let include = format!("{what}.include.list");
+        let exclude = format!("{what}.exclude.list");
+        let filter = Filter {
+            include: self.patterns(&include),
+            exclude: self.patterns(&exclude),
+        };
         if !filter.include.is_empty() && !filter.exclude.is_empty() {
             self.refuse(&exclude, format!("`{include}` is already specified"));
         }
@@ -319,23 +414,35 @@ impl Reader {
 
     fn selection(&mut self) -> Selection {
         let mut keys = Vec::new();
-        for entry in self.text("message.key.columns").split(';').filter(|entry| !entry.trim().is_empty()) {
+        for entry in self
+            .text("message.key.columns")
+            .split(';')
+            .filter(|entry| !entry.trim().is_empty())
+        {
             let found = entry
                 .split_once(':')
                 .ok_or_else(|| "the form is table:column,column;table:column".to_owned());
             let columns = found.and_then(|(table, columns)| {
                 columns
                     .split(',')
-                    .map(|column| names::pattern(&format!(r"(?:{})\.(?:{})", table.trim(), column.trim())))
+                    .map(|column| {
+                        names::pattern(&format!(r"(?:{})\.(?:{})", table.trim(), column.trim()))
+                    })
                     .collect()
             });
+
             keys.extend::<Vec<_>>(
-                columns.map_err(|reason| self.refuse("message.key.columns", reason)).unwrap_or_default(),
+                columns
+                    .map_err(|reason| self.refuse("message.key.columns", reason))
+                    .unwrap_or_default(),
             );
         }
+
         let mut masks = self.masks("column.mask.with.", Mask::Stars);
         masks.extend(self.masks("column.truncate.to.", Mask::Truncate));
-        let (schemas, tables) = (self.filter("schema"), self.filter("table"));
+
+        let schemas = self.filter("schema");
+        let tables = self.filter("table");
         Selection {
             schemas,
             tables,
@@ -350,7 +457,11 @@ impl Reader {
         let mut masks = Vec::new();
         for rest in self.config.under(prefix).0.into_keys() {
             let key = format!("{prefix}{rest}");
-            match rest.strip_suffix(".chars").and_then(|number| number.parse().ok()).map(mask) {
+            match rest
+                .strip_suffix(".chars")
+                .and_then(|number| number.parse().ok())
+                .map(mask)
+            {
                 Some(Mask::Stars(count)) if count > MAX_WIDTH => {
                     self.refuse(&key, format!("a mask has at most {MAX_WIDTH} characters"))
                 }
@@ -358,6 +469,7 @@ impl Reader {
                 None => self.refuse(&key, format!("the key must be {prefix}NUMBER.chars")),
             }
         }
+
         masks
     }
 
@@ -370,21 +482,30 @@ impl Reader {
             "topic.transaction",
         ] {
             if !self.text(key).chars().all(names::is_topic_character) {
-                self.refuse(key, "a topic name has only letters, digits, dots, hyphens and underscores");
+                self.refuse(
+                    key,
+                    "a topic name has only letters, digits, dots, hyphens and underscores",
+                );
             }
         }
+
         if self.config.get("topic.prefix") == Some("") {
             self.refuse("topic.prefix", "it must not be empty");
         }
+
         let adjustment = |key| match self.choice(key).as_str() {
             "avro" => Adjustment::Underscores,
             "avro_unicode" => Adjustment::Unicode,
             _ => Adjustment::None,
         };
-        let (prefix, delimiter) = (self.text("topic.prefix"), self.text("topic.delimiter"));
+
+        let prefix = self.text("topic.prefix");
+        let delimiter = self.text("topic.delimiter");
         let heartbeat_topic = format!("{}{delimiter}{prefix}", self.text("topic.heartbeat.prefix"));
         Naming {
-            heartbeat_topic: self.given("topic.heartbeat.name").unwrap_or(heartbeat_topic),
+            heartbeat_topic: self
+                .given("topic.heartbeat.name")
+                .unwrap_or(heartbeat_topic),
             transaction_topic: format!("{prefix}{delimiter}{}", self.text("topic.transaction")),
             schemas: adjustment("schema.name.adjustment.mode"),
             fields: adjustment("field.name.adjustment.mode"),
@@ -396,8 +517,12 @@ impl Reader {
     fn modes(&mut self) -> Modes {
         let money_places = self.config.parse("money.fraction.digits").unwrap_or(2);
         if money_places > MAX_WIDTH as i32 {
-            self.refuse("money.fraction.digits", format!("it is at most {MAX_WIDTH}"));
+            self.refuse(
+                "money.fraction.digits",
+                format!("it is at most {MAX_WIDTH}"),
+            );
         }
+
         let (time, timestamp) = match self.choice("time.precision.mode").as_str() {
             "adaptive_time_microseconds" => (Some(Unit::Micros), None),
             "connect" => (Some(Unit::Connect), Some(Unit::Connect)),
@@ -406,15 +531,20 @@ impl Reader {
             "nanoseconds" => (Some(Unit::Nanos), Some(Unit::Nanos)),
             _ => (None, None),
         };
+
         let placeholder = self.text("unavailable.value.placeholder");
         let placeholder = match placeholder.strip_prefix("hex:").map(super::types::from_hex) {
             Some(Some(bytes)) => bytes,
             Some(None) => {
-                self.refuse("unavailable.value.placeholder", "pairs of hexadecimal digits must follow hex:");
+                self.refuse(
+                    "unavailable.value.placeholder",
+                    "pairs of hexadecimal digits must follow hex:",
+                );
                 Vec::new()
             }
             None => placeholder.into_bytes(),
         };
+
         Modes {
             decimals: match self.choice("decimal.handling.mode").as_str() {
                 "double" => Decimals::Double,

@@ -23,6 +23,7 @@ pub struct SlotState {
 
 pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Option<SlotState>> {
     let name = &settings.slot.name;
+
     // Older servers lack some columns: wal_status came in 13, conflicting in 16, the others in 17.
     let sql = format!(
         "SELECT plugin, database = current_database(), restart_lsn, confirmed_flush_lsn, active, \
@@ -31,37 +32,63 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
          FROM pg_replication_slots s, to_json(s) j WHERE slot_name = {}",
         escape_literal(name)
     );
-    let Some([plugin, is_ours, restart, confirmed, active, is_invalid, awaits_promotion]) =
-        connection.rows(&sql).await?.pop()
+
+    let Some(
+        [
+            plugin,
+            is_ours,
+            restart,
+            confirmed,
+            active,
+            is_invalid,
+            awaits_promotion,
+        ],
+    ) = connection.rows(&sql).await?.pop()
     else {
         return Ok(None);
     };
+
     if is_ours != "t" {
         return Err(Error::Fatal(format!(
             "The replication slot {name} does not belong to this database; choose another slot.name"
         )));
     }
+
     if plugin != "pgoutput" {
         return Err(Error::Fatal(format!(
             "The replication slot {name} uses the plugin {plugin}, but only pgoutput is supported; \
              choose another slot.name, and take a new snapshot with snapshot.mode=when_needed"
         )));
     }
+
     if awaits_promotion == "t" {
         return Err(Error::Retriable(format!(
             "Postgres is a standby, whose copy of the replication slot {name} can be read only after a promotion"
         )));
     }
-    let confirmed = parse_lsn(&confirmed)
-        .ok_or_else(|| Error::Retriable(format!("The replication slot {name} is still being created")))?;
+
+    let confirmed = parse_lsn(&confirmed).ok_or_else(|| {
+        Error::Retriable(format!(
+            "The replication slot {name} is still being created"
+        ))
+    })?;
     let restart = parse_lsn(&restart).filter(|_| is_invalid != "t");
-    Ok(Some(SlotState { restart, confirmed, is_active: active == "t" }))
+    Ok(Some(SlotState {
+        restart,
+        confirmed,
+        is_active: active == "t",
+    }))
 }
 
 pub async fn remove(connection: &mut Connection, settings: &Settings) -> Result<()> {
     let name = &settings.slot.name;
     tracing::warn!("Dropping the replication slot {name}, which can no longer be read");
-    connection.query(&format!("SELECT pg_drop_replication_slot({})", escape_literal(name))).await?;
+    connection
+        .query(&format!(
+            "SELECT pg_drop_replication_slot({})",
+            escape_literal(name)
+        ))
+        .await?;
     Ok(())
 }
 
@@ -73,27 +100,43 @@ pub async fn create(replication: &mut Connection, settings: &Settings) -> Result
     } else {
         "EXPORT_SNAPSHOT"
     };
-    created(replication, &format!("{} LOGICAL pgoutput {options}", escape_identifier(&settings.slot.name)))
-        .await
+
+    created(
+        replication,
+        &format!(
+            "{} LOGICAL pgoutput {options}",
+            escape_identifier(&settings.slot.name)
+        ),
+    )
+    .await
 }
 
 /// Like `create`, for a slot that ends with the connection.
 pub async fn create_temporary(replication: &mut Connection, random: u64) -> Result<(Lsn, String)> {
-    created(replication, &format!("milena_snapshot_{random:x} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT"))
-        .await
+    created(
+        replication,
+        &format!("milena_snapshot_{random:x} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT"),
+    )
+    .await
 }
 
 async fn created(replication: &mut Connection, arguments: &str) -> Result<(Lsn, String)> {
-    let [_, lsn, snapshot, _] = replication.row(&format!("CREATE_REPLICATION_SLOT {arguments}")).await?;
+    let [_, lsn, snapshot, _] = replication
+        .row(&format!("CREATE_REPLICATION_SLOT {arguments}"))
+        .await?;
     Ok((parse_lsn(&lsn).ok_or_else(Failure::malformed)?, snapshot))
 }
 
 /// It must exist before the slot, since the server reads it as it was at the time of each change.
 pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result<()> {
-    let (name, mode) = (&settings.slot.publication, settings.slot.publication_mode.as_str());
-    let (literal, identifier) = (escape_literal(name), escape_identifier(name));
+    let name = &settings.slot.publication;
+    let mode = settings.slot.publication_mode.as_str();
+    let literal = escape_literal(name);
+    let identifier = escape_identifier(name);
     let existing = connection
-        .rows(&format!("SELECT puballtables FROM pg_publication WHERE pubname = {literal}"))
+        .rows(&format!(
+            "SELECT puballtables FROM pg_publication WHERE pubname = {literal}"
+        ))
         .await?
         .pop();
     let options = publication_options(settings, connection.version);
@@ -102,19 +145,27 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
             "The publication {name} {reason}, and publication.autocreate.mode is {mode}"
         )))
     };
+
     let sql = match (mode, existing.map(|[all]| all == "t")) {
         ("disabled", None) => return refuse("does not exist"),
         ("filtered", Some(true)) => return refuse("is for all tables"),
         ("filtered", existing) => {
             let tables = catalog::tables(connection, settings).await?;
-            let wanted: BTreeSet<String> =
-                tables.iter().map(|table| qualified(&table.schema, &table.name)).collect();
+            let wanted: BTreeSet<String> = tables
+                .iter()
+                .map(|table| qualified(&table.schema, &table.name))
+                .collect();
             let sql = format!(
                 "SELECT nspname, relname FROM pg_publication p, pg_publication_rel, pg_class c, pg_namespace n \
                  WHERE pubname = {literal} AND prpubid = p.oid AND c.oid = prrelid AND n.oid = relnamespace"
             );
-            let present: BTreeSet<String> =
-                connection.rows(&sql).await?.iter().map(|[schema, name]| qualified(schema, name)).collect();
+            let present: BTreeSet<String> = connection
+                .rows(&sql)
+                .await?
+                .iter()
+                .map(|[schema, name]| qualified(schema, name))
+                .collect();
+
             match existing {
                 None if wanted.is_empty() => {
                     return refuse("cannot be created, since no table matches the filters");
@@ -131,6 +182,7 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
         ("no_tables", None) => format!("CREATE PUBLICATION {identifier}{options}"),
         (_, None) => format!("CREATE PUBLICATION {identifier} FOR ALL TABLES{options}"),
     };
+
     match connection.query(&sql).await {
         // another connector has just created it
         Err(failure) if failure.is_one_of(&["42710", "23505"]) => Ok(()),
@@ -143,26 +195,43 @@ fn publication_options(settings: &Settings, version: u32) -> String {
     if settings.slot.publishes_via_root {
         options.push("publish_via_partition_root");
     }
+
     // Without it, Postgres 18 refuses to update a table whose replica identity has a generated column.
     if version >= 18 {
         options.push("publish_generated_columns = stored");
     }
-    if options.is_empty() { String::new() } else { format!(" WITH ({})", options.join(", ")) }
+
+    if options.is_empty() {
+        String::new()
+    } else {
+        format!(" WITH ({})", options.join(", "))
+    }
 }
 
 fn table_list<'a>(tables: impl Iterator<Item = &'a String>) -> String {
-    tables.map(|table| format!("ONLY {table}")).collect::<Vec<_>>().join(", ")
+    tables
+        .map(|table| format!("ONLY {table}"))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Names only the tables that differ. SET TABLE would remove the column lists and row filters of the others.
-fn alter_tables(publication: &str, present: &BTreeSet<String>, wanted: &BTreeSet<String>) -> String {
+fn alter_tables(
+    publication: &str,
+    present: &BTreeSet<String>,
+    wanted: &BTreeSet<String>,
+) -> String {
     let mut sql = String::new();
-    for (action, tables) in [("DROP", present.difference(wanted)), ("ADD", wanted.difference(present))] {
+    for (action, tables) in [
+        ("DROP", present.difference(wanted)),
+        ("ADD", wanted.difference(present)),
+    ] {
         let list = table_list(tables);
         if !list.is_empty() {
             sql += &format!("ALTER PUBLICATION {publication} {action} TABLE {list};");
         }
     }
+
     sql
 }
 
@@ -176,17 +245,22 @@ pub async fn set_identities(connection: &mut Connection, settings: &Settings) ->
                 matching.push(identity);
             }
         }
-        let Some(identity) = matching.first() else { continue };
+
+        let Some(identity) = matching.first() else {
+            continue;
+        };
         if matching.len() > 1 {
             return Err(Error::Fatal(format!(
                 "Two items of replica.identity.autoset.values match the table {id}"
             )));
         }
+
         let sql = format!(
             "SELECT relreplident, (SELECT relname FROM pg_index, pg_class i \
                WHERE indrelid = t.oid AND indisreplident AND i.oid = indexrelid) FROM pg_class t WHERE oid = {}",
             table.oid
         );
+
         if connection.row::<2>(&sql).await? != [identity.letter, &identity.index] {
             let clause = match identity.letter {
                 "d" => "DEFAULT".to_owned(),
@@ -202,5 +276,6 @@ pub async fn set_identities(connection: &mut Connection, settings: &Settings) ->
                 .await?;
         }
     }
+
     Ok(())
 }

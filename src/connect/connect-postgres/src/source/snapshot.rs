@@ -64,7 +64,10 @@ impl Snapshot {
         let import = exported
             .map(|name| format!("SET TRANSACTION SNAPSHOT {};", escape_literal(name)))
             .unwrap_or_default();
-        connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY").await?;
+        connection
+            .query("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY")
+            .await?;
+
         // without row_security, a policy that would hide rows is an error
         let sql = format!(
             "{import} SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; \
@@ -73,6 +76,7 @@ impl Snapshot {
         );
         let [xid] = connection.row(&sql).await?;
         place.xid = xid.parse().ok();
+
         let only = &settings.snapshot.tables;
         let mut tables = Vec::new();
         for table in catalog::tables(connection, settings).await? {
@@ -80,12 +84,17 @@ impl Snapshot {
                 tables.push(table);
             }
         }
+
         for table in tables.iter().filter(|_| settings.snapshot.locks_all) {
             connection
-                .query(&format!("SELECT FROM {} LIMIT 0", qualified(&table.schema, &table.name)))
+                .query(&format!(
+                    "SELECT FROM {} LIMIT 0",
+                    qualified(&table.schema, &table.name)
+                ))
                 .await
                 .map_err(outdated)?;
         }
+
         Ok(Snapshot {
             settings: settings.clone(),
             publication: Publication::read(connection, settings).await?,
@@ -104,56 +113,88 @@ impl Snapshot {
         events: &Events,
         wait: Duration,
     ) -> Result<Vec<Record>> {
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut bytes = 0;
         while records.len() < self.settings.batch_records && bytes < BATCH_BYTES {
             let Some(reading) = &mut self.reading else {
                 if let Some(relation) = self.waiting.pop_front() {
                     self.reading = Some(self.start_table(connection, relation).await?);
                     continue;
                 }
+
                 connection.query("COMMIT").await?;
                 records.extend(self.held.take().map(|held| held.release("last")));
                 self.is_complete = true;
                 break;
             };
+
             let frame = match connection.buffered()? {
                 Some(frame) => frame,
                 None if records.is_empty() => connection.next().await?,
                 None if connection.fill(wait).await? > 0 => continue,
                 None => break,
             };
+
             match frame {
                 Frame { tag: b'T', body } => {
                     let columns = &reading.table.definition.columns;
                     let position = |name| columns.iter().position(|column| column.name == name);
-                    reading.columns = frame::column_names(&body)?.into_iter().map(position).collect();
+                    reading.columns = frame::column_names(&body)?
+                        .into_iter()
+                        .map(position)
+                        .collect();
                 }
                 Frame { tag: b'D', body } => {
                     bytes += body.len();
-                    let (record, starts_table) =
-                        (reading.record(&body, events, &self.place)?, !reading.has_rows);
+                    let record = reading.record(&body, events, &self.place)?;
+                    let starts_table = !reading.has_rows;
                     reading.has_rows = true;
-                    let held = Held { record, is_first: self.held.is_none(), starts_table };
-                    records.extend(self.held.replace(held).map(|held| held.followed(starts_table)));
+
+                    let held = Held {
+                        record,
+                        is_first: self.held.is_none(),
+                        starts_table,
+                    };
+                    records.extend(
+                        self.held
+                            .replace(held)
+                            .map(|held| held.followed(starts_table)),
+                    );
                 }
                 Frame { tag: b'Z', .. } => self.reading = None,
                 _ => {}
             }
         }
+
         Ok(records)
     }
 
-    async fn start_table(&self, connection: &mut Connection, mut relation: Relation) -> Result<Reading> {
-        let (oid, name) = (relation.oid, qualified(&relation.schema, &relation.name));
+    async fn start_table(
+        &self,
+        connection: &mut Connection,
+        mut relation: Relation,
+    ) -> Result<Reading> {
+        let oid = relation.oid;
+        let name = qualified(&relation.schema, &relation.name);
         let readable = self.publication.readable(oid);
         relation.columns = catalog::present_columns(connection, oid).await?;
-        relation.columns.retain(|column| readable.has_column(&column.name));
+        relation
+            .columns
+            .retain(|column| readable.has_column(&column.name));
         let table = Table::new(
             catalog::definition(connection, relation, &self.settings.modes).await?,
             &self.settings,
         )?;
-        let columns = table.definition.columns.iter().enumerate().filter(|(index, _)| table.reads(*index));
-        let list = columns.map(|(_, column)| escape_identifier(&column.name)).collect::<Vec<_>>().join(", ");
+        let columns = table
+            .definition
+            .columns
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| table.reads(*index));
+        let list = columns
+            .map(|(_, column)| escape_identifier(&column.name))
+            .collect::<Vec<_>>()
+            .join(", ");
         let select = format!("SELECT {list} FROM {}", readable.rows_of(&name));
         // The empty query takes the lock. A table that was rewritten before would look empty to this transaction.
         let sql = format!(
@@ -161,10 +202,15 @@ impl Snapshot {
         );
         let [is_rewritten] = connection.row(&sql).await.map_err(outdated)?;
         if is_rewritten == "t" {
-            return Err(Error::Retriable(format!("The table {name} was rewritten during the snapshot")));
+            return Err(Error::Retriable(format!(
+                "The table {name} was rewritten during the snapshot"
+            )));
         }
 
-        let query = match (self.settings.snapshot.queries.get(&table.definition.id()), readable.filter) {
+        let query = match (
+            self.settings.snapshot.queries.get(&table.definition.id()),
+            readable.filter,
+        ) {
             (None, _) => select,
             (Some(own), None) => own.clone(),
             (Some(own), Some(filter)) => {
@@ -174,7 +220,11 @@ impl Snapshot {
             }
         };
         connection.start(&query).await?;
-        Ok(Reading { table, columns: Vec::new(), has_rows: false })
+        Ok(Reading {
+            table,
+            columns: Vec::new(),
+            has_rows: false,
+        })
     }
 }
 
@@ -186,7 +236,12 @@ impl Reading {
                 cells[*column] = Cell::Text(text);
             }
         }
-        let image = self.table.image(&mut Tuple { cells, is_whole: true })?;
+
+        let image = self.table.image(&mut Tuple {
+            cells,
+            is_whole: true,
+        })?;
+
         let event = Event {
             operation: "r",
             key: image.key,

@@ -86,15 +86,23 @@ impl Stream {
         // The next start of the task decides what follows from that.
         let started = start_replication(&mut connection, settings, Replay::start(&position)).await;
         let name = &settings.slot.name;
-        let Some(slot) = slot::find(catalog, settings).await?.filter(|slot| slot.restart.is_some()) else {
-            return Err(Error::Retriable(format!("The replication slot {name} was dropped or invalidated")));
+        let Some(slot) = slot::find(catalog, settings)
+            .await?
+            .filter(|slot| slot.restart.is_some())
+        else {
+            return Err(Error::Retriable(format!(
+                "The replication slot {name} was dropped or invalidated"
+            )));
         };
         started?;
         if settings.slot.checks_offset && slot.confirmed > position.commit {
-            return Err(Error::Retriable(format!("Another client has advanced the replication slot {name}")));
+            return Err(Error::Retriable(format!(
+                "Another client has advanced the replication slot {name}"
+            )));
         }
 
-        let (clock, started) = (runtime.clock.clone(), runtime.clock.now());
+        let clock = runtime.clock.clone();
+        let started = runtime.clock.now();
         Ok(Stream {
             runtime: runtime.clone(),
             settings: settings.clone(),
@@ -116,60 +124,96 @@ impl Stream {
     }
 
     /// The next records, and the position after them if it is worth storing.
-    pub async fn read(&mut self, catalog: &mut Connection) -> Streamed<(Vec<Record>, Option<Position>)> {
+    pub async fn read(
+        &mut self,
+        catalog: &mut Connection,
+    ) -> Streamed<(Vec<Record>, Option<Position>)> {
         let start = (self.elapsed)();
         if start >= self.next_status {
             self.send_status(true).await?;
             self.next_status = start + POLL_TIME;
         }
+
         if start >= self.next_publication_check {
             self.publication.refresh(catalog, &self.settings).await?;
             self.next_publication_check = start.saturating_add(self.settings.slot.quiet_interval);
         }
+
         self.collect(catalog, start).await?;
         let now = (self.elapsed)();
-        if let Some(interval) = self.settings.heartbeat.filter(|_| now >= self.next_heartbeat) {
+        if let Some(interval) = self
+            .settings
+            .heartbeat
+            .filter(|_| now >= self.next_heartbeat)
+        {
             self.next_heartbeat = now.saturating_add(interval);
             if let Some(sql) = &self.settings.heartbeat_query {
                 catalog.query(sql).await?;
             }
+
             let output = &mut self.changes.output;
-            output.records.push(output.events.heartbeat(now_micros(&self.runtime)));
+            output
+                .records
+                .push(output.events.heartbeat(now_micros(&self.runtime)));
         }
-        let (records, position) = (std::mem::take(&mut self.changes.output.records), self.changes.position);
+
+        let records = std::mem::take(&mut self.changes.output.records);
+        let position = self.changes.position;
         let is_due = self.reported.is_none_or(|(last, at)| {
             last != position && (self.is_awaited || now - at >= self.settings.slot.quiet_interval)
         });
         if records.is_empty() && !is_due {
             return Ok((records, None));
         }
-        (self.reported, self.is_awaited) = (Some((position, now)), false);
+
+        self.reported = Some((position, now));
+        self.is_awaited = false;
         Ok((records, Some(position)))
     }
 
     async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Streamed<()> {
-        let heartbeat = self.settings.heartbeat.map_or(Duration::MAX, |_| self.next_heartbeat);
-        let (mut end, mut bytes) = (heartbeat.clamp(start + PAUSE, start + POLL_TIME), 0);
+        let heartbeat = self
+            .settings
+            .heartbeat
+            .map_or(Duration::MAX, |_| self.next_heartbeat);
+
+        let mut end = heartbeat.clamp(start + PAUSE, start + POLL_TIME);
+        let mut bytes = 0;
         loop {
             self.changes.output.place.now = now_micros(&self.runtime);
             while let Some(frame) = self.buffered_data()? {
                 bytes += frame.body.len();
                 self.handle(catalog, &frame.body).await?;
-                if self.changes.output.records.len() >= self.settings.batch_records || bytes >= BATCH_BYTES {
+                if self.changes.output.records.len() >= self.settings.batch_records
+                    || bytes >= BATCH_BYTES
+                {
                     return Ok(());
                 }
             }
-            let (now, has_records) = ((self.elapsed)(), !self.changes.output.records.is_empty());
-            end = if has_records { end.min(now + LINGER) } else { end };
+
+            let now = (self.elapsed)();
+            let has_records = !self.changes.output.records.is_empty();
+            end = if has_records {
+                end.min(now + LINGER)
+            } else {
+                end
+            };
             if now >= end {
                 return Ok(());
             }
+
             if self.last_read < READ_BYTES / 4 && has_records {
                 self.runtime.sleep(PAUSE).await;
             }
+
             let wait = if has_records { PAUSE } else { end - now };
             self.last_read = self.connection.fill(wait).await?;
-            self.silence = if self.last_read == 0 { self.silence + wait } else { Duration::ZERO };
+            self.silence = if self.last_read == 0 {
+                self.silence + wait
+            } else {
+                Duration::ZERO
+            };
+
             if self.last_read == 0 {
                 return if self.silence > MAX_SILENCE {
                     Err(self.connection.silence().into())
@@ -192,6 +236,7 @@ impl Stream {
                 }
                 other => other?,
             };
+
             match frame {
                 None | Some(Frame { tag: b'd', .. }) => return Ok(frame),
                 Some(Frame { tag: b'N', body }) if warns_of_missing_publication(&body) => {
@@ -220,29 +265,49 @@ impl Stream {
 
         match message {
             Message::Relation(relation)
-                if self.settings.selection.captures(&relation.schema, &relation.name)? =>
+                if self
+                    .settings
+                    .selection
+                    .captures(&relation.schema, &relation.name)? =>
             {
                 let oid = relation.oid;
-                let definition = catalog::definition(catalog, relation, &self.settings.modes).await?;
-                self.changes.define(oid, Some(Table::new(definition, &self.settings)?));
+                let definition =
+                    catalog::definition(catalog, relation, &self.settings.modes).await?;
+                self.changes
+                    .define(oid, Some(Table::new(definition, &self.settings)?));
             }
             Message::Relation(relation) => {
                 partitions::check_uncaptured(catalog, &self.settings, relation.oid).await?;
                 self.changes.define(relation.oid, None);
             }
             message => {
-                let found = match (self.changes.incomplete_create(&message), self.changes.output.place.xid) {
+                let found = match (
+                    self.changes.incomplete_create(&message),
+                    self.changes.output.place.xid,
+                ) {
                     (Some((oid, table, new)), Some(xid)) => {
                         self.publication.refresh(catalog, &self.settings).await?;
                         let readable = self.publication.readable(oid);
-                        reselect::missing_values(&self.runtime, catalog, table, &readable, xid, &new).await?
+                        reselect::missing_values(
+                            &self.runtime,
+                            catalog,
+                            table,
+                            &readable,
+                            xid,
+                            &new,
+                        )
+                        .await?
                     }
                     _ => Vec::new(),
                 };
+
                 let mut message = message;
                 if let Message::Row { new: Some(new), .. } = &mut message {
-                    found.iter().for_each(|(column, text)| new.cells[*column] = Cell::Text(text));
+                    found
+                        .iter()
+                        .for_each(|(column, text)| new.cells[*column] = Cell::Text(text));
                 }
+
                 self.changes.apply(lsn, message)?;
             }
         }
@@ -260,23 +325,43 @@ impl Stream {
 
     async fn send_status(&mut self, wants_reply: bool) -> Result<()> {
         // Postgres takes 0 for no confirmation.
-        let confirmed = if self.replay.is_over { self.confirmed } else { 0 };
-        let status =
-            pgoutput::status_update(self.received, confirmed, now_micros(&self.runtime), wants_reply);
+        let confirmed = if self.replay.is_over {
+            self.confirmed
+        } else {
+            0
+        };
+        let status = pgoutput::status_update(
+            self.received,
+            confirmed,
+            now_micros(&self.runtime),
+            wants_reply,
+        );
         self.connection.output.extend_from_slice(&status);
         Ok(self.connection.send().await?)
     }
 }
 
-async fn start_replication(connection: &mut Connection, settings: &Settings, start: Lsn) -> Result<()> {
+async fn start_replication(
+    connection: &mut Connection,
+    settings: &Settings,
+    start: Lsn,
+) -> Result<()> {
     let slot = escape_identifier(&settings.slot.name);
     let lsn = format_lsn(start);
     // replication commands have no escapes with backslashes
     let publication = escape_identifier(&settings.slot.publication).replace('\'', "''");
-    let messages = if connection.version >= 14 { ", messages 'true'" } else { "" };
+    let messages = if connection.version >= 14 {
+        ", messages 'true'"
+    } else {
+        ""
+    };
     let options = format!("proto_version '1', publication_names '{publication}'{messages}");
 
-    connection.start(&format!("START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})")).await?;
+    connection
+        .start(&format!(
+            "START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})"
+        ))
+        .await?;
     if connection.next().await?.tag != b'W' {
         return Err(Failure::malformed().into());
     }

@@ -70,13 +70,19 @@ pub struct Image {
 
 impl Table {
     pub fn new(definition: Definition, settings: &Arc<Settings>) -> Result<Table> {
-        let (naming, selection, id) = (&settings.naming, &settings.selection, definition.id());
+        let naming = &settings.naming;
+        let selection = &settings.selection;
+        let id = definition.id();
         let topic = names::topic(
             &[naming.prefix.as_str(), &definition.schema, &definition.name].join(&naming.delimiter),
         );
         let name = |part: &str| naming.schemas.apply(&format!("{topic}.{part}"), true);
-        let ids: Vec<String> =
-            definition.columns.iter().map(|column| format!("{id}.{}", column.name)).collect();
+        let ids: Vec<String> = definition
+            .columns
+            .iter()
+            .map(|column| format!("{id}.{}", column.name))
+            .collect();
+
         let mut key = Vec::new();
         for pattern in &selection.keys {
             for (index, id) in ids.iter().enumerate() {
@@ -85,15 +91,24 @@ impl Table {
                 }
             }
         }
-        let key = if key.is_empty() { &definition.key } else { &key };
-        let (key, key_fields): (Vec<_>, Vec<_>) =
-            key.iter().filter_map(|&index| reading(&definition, index, None, settings)).unzip();
+
+        let key = if key.is_empty() {
+            &definition.key
+        } else {
+            &key
+        };
+        let (key, key_fields): (Vec<_>, Vec<_>) = key
+            .iter()
+            .filter_map(|&index| reading(&definition, index, None, settings))
+            .unzip();
+
         let mut included = Vec::new();
         for (index, id) in ids.iter().enumerate() {
             if selection.columns.accepts(id)? {
                 included.push((index, selection.mask_of(id)?));
             }
         }
+
         let (value, fields): (Vec<_>, Vec<_>) = included
             .into_iter()
             .filter_map(|(index, mask)| reading(&definition, index, mask, settings))
@@ -106,10 +121,13 @@ impl Table {
                 pair[0]
             )));
         }
-        let row = Schema::new(Type::Struct(fields)).named(name("Value")).or_null();
+
+        let row = Schema::new(Type::Struct(fields))
+            .named(name("Value"))
+            .or_null();
         let envelope = Arc::new(envelope_schema(row).named(name("Envelope")));
-        let key_schema =
-            (!key.is_empty()).then(|| Arc::new(Schema::new(Type::Struct(key_fields)).named(name("Key"))));
+        let key_schema = (!key.is_empty())
+            .then(|| Arc::new(Schema::new(Type::Struct(key_fields)).named(name("Key"))));
         Ok(Table {
             definition,
             topic: topic.into(),
@@ -125,7 +143,10 @@ impl Table {
 
     /// Whether the column is in the key or the value.
     pub fn reads(&self, column: usize) -> bool {
-        self.key.iter().chain(&self.value).any(|reading| reading.column == column)
+        self.key
+            .iter()
+            .chain(&self.value)
+            .any(|reading| reading.column == column)
     }
 
     /// The positions of the columns of the key.
@@ -136,7 +157,10 @@ impl Table {
     /// Whether an update has changed the key. A replica identity without the key does not tell.
     pub fn has_new_key(&self, old: &Tuple, new: &Tuple) -> bool {
         let mut columns = self.key_columns();
-        (old.is_whole || columns.clone().all(|column| old.cells.get(column) != Some(&Cell::Null)))
+        (old.is_whole
+            || columns
+                .clone()
+                .all(|column| old.cells.get(column) != Some(&Cell::Null)))
             && columns.any(|column| old.cells.get(column) != new.cells.get(column))
     }
 
@@ -148,15 +172,24 @@ impl Table {
                 self.definition.id()
             )));
         }
+
         loop {
-            let key = self
-                .key_schema
-                .as_ref()
-                .map(|schema| self.fields(&self.key, tuple).map(|key| Data::new(schema, key)));
-            match key.transpose().and_then(|key| Ok((key, self.fields(&self.value, tuple)?))) {
+            let key = self.key_schema.as_ref().map(|schema| {
+                self.fields(&self.key, tuple)
+                    .map(|key| Data::new(schema, key))
+            });
+
+            match key
+                .transpose()
+                .and_then(|key| Ok((key, self.fields(&self.value, tuple)?)))
+            {
                 Ok((key, value)) => {
                     let headers = self.unavailable(tuple, &value);
-                    return Ok(Image { key: key.unwrap_or_default(), value, headers });
+                    return Ok(Image {
+                        key: key.unwrap_or_default(),
+                        value,
+                        headers,
+                    });
                 }
                 Err(column) => self.make_fit(column, &mut tuple.cells[column])?,
             }
@@ -164,11 +197,15 @@ impl Table {
     }
 
     fn unavailable(&mut self, tuple: &Tuple, value: &Value) -> Vec<Header> {
-        let (Value::Struct(values), mut headers) = (value, Vec::new()) else { return Vec::new() };
+        let (Value::Struct(values), mut headers) = (value, Vec::new()) else {
+            return Vec::new();
+        };
+
         for (reading, value) in self.value.iter().zip(values) {
             if tuple.cells[reading.column] != Cell::Unchanged || is_placeholder(value) {
                 continue;
             }
+
             let name = format!("{HEADER_PREFIX}{}", reading.field);
             if reading.kind.unavailable(&self.settings.modes).is_none()
                 && !std::mem::replace(&mut self.has_warned_of_unchanged, true)
@@ -179,27 +216,37 @@ impl Table {
                     self.definition.id()
                 );
             }
-            headers.push(Header { name, value: Data::schemaless(Value::Boolean(true)) });
+
+            headers.push(Header {
+                name,
+                value: Data::schemaless(Value::Boolean(true)),
+            });
         }
+
         headers
     }
 
     /// Fails with the first column that does not fit its field.
     fn fields(&self, readings: &[Reading], tuple: &Tuple) -> std::result::Result<Value, usize> {
-        let (modes, mut values) = (&self.settings.modes, Vec::with_capacity(readings.len()));
+        let modes = &self.settings.modes;
+        let mut values = Vec::with_capacity(readings.len());
         for reading in readings {
             let absent = || reading.required.clone().unwrap_or_default();
             let value = match tuple.cells[reading.column] {
                 Cell::Text(text) => reading.kind.value(text, modes).ok_or(reading.column)?,
-                Cell::Null if tuple.is_whole && reading.required.is_some() => return Err(reading.column),
+                Cell::Null if tuple.is_whole && reading.required.is_some() => {
+                    return Err(reading.column);
+                }
                 Cell::Null => absent(),
                 Cell::Unchanged => reading.kind.unavailable(modes).unwrap_or_else(absent),
             };
+
             values.push(match reading.mask {
                 None => value,
                 Some(mask) => masked(value, mask),
             });
         }
+
         Ok(Value::Struct(values))
     }
 
@@ -217,15 +264,21 @@ impl Table {
                 if self.settings.is_strict {
                     return Err(Error::Fatal(problem));
                 }
+
                 if !std::mem::replace(&mut self.has_warned, true) {
                     tracing::warn!("{problem}. Such values are written as null.");
                 }
+
                 *cell = Cell::Null;
                 return Ok(());
             }
             _ => column.is_optional = true,
         }
-        *self = Table { has_warned: self.has_warned, ..Table::new(self.definition.clone(), &self.settings)? };
+
+        *self = Table {
+            has_warned: self.has_warned,
+            ..Table::new(self.definition.clone(), &self.settings)?
+        };
         Ok(())
     }
 }
@@ -236,12 +289,21 @@ fn reading(
     mask: Option<Mask>,
     settings: &Settings,
 ) -> Option<(Reading, Field)> {
-    let (column, modes) = (definition.columns.get(index)?, &settings.modes);
+    let column = definition.columns.get(index)?;
+    let modes = &settings.modes;
     let kind = column.kind.clone()?;
-    let default = column.default.as_ref().and_then(|sql| kind.default(sql, modes));
-    let required = (!column.is_optional).then(|| default.clone().unwrap_or_else(|| kind.zero(modes)));
+    let default = column
+        .default
+        .as_ref()
+        .and_then(|sql| kind.default(sql, modes));
+    let required =
+        (!column.is_optional).then(|| default.clone().unwrap_or_else(|| kind.zero(modes)));
     let schema = kind.schema(modes);
-    let schema = Schema { optional: schema.optional || column.is_optional, default, ..schema };
+    let schema = Schema {
+        optional: schema.optional || column.is_optional,
+        default,
+        ..schema
+    };
     let mask = mask.filter(|mask| match mask {
         Mask::Stars(_) => schema.kind == Type::String,
         Mask::Truncate(_) => schema.kind == Type::String || kind == Kind::Bytea,
@@ -251,15 +313,29 @@ fn reading(
         Some(Mask::Truncate(length)) => schema.with_parameter("truncateLength", length.to_string()),
         None => schema,
     };
+
     let field = Field::new(settings.naming.fields.apply(&column.name, false), schema);
-    Some((Reading { column: index, field: field.name.clone(), kind, mask, required }, field))
+    Some((
+        Reading {
+            column: index,
+            field: field.name.clone(),
+            kind,
+            mask,
+            required,
+        },
+        field,
+    ))
 }
 
 fn masked(value: Value, mask: Mask) -> Value {
     match (mask, value) {
         (Mask::Stars(count), _) => Value::String("*".repeat(count)),
-        (Mask::Truncate(length), Value::String(text)) => Value::String(text.chars().take(length).collect()),
-        (Mask::Truncate(length), Value::Bytes(bytes)) => Value::Bytes(bytes.slice(..length.min(bytes.len()))),
+        (Mask::Truncate(length), Value::String(text)) => {
+            Value::String(text.chars().take(length).collect())
+        }
+        (Mask::Truncate(length), Value::Bytes(bytes)) => {
+            Value::Bytes(bytes.slice(..length.min(bytes.len())))
+        }
         (_, other) => other,
     }
 }

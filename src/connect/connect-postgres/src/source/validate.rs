@@ -19,7 +19,10 @@ impl Validator for SourceValidator {
                 Ok(settings) => settings,
                 Err(problems) => return problems,
             };
-            let Err(error) = log_in(&context.runtime, &settings).await else { return Vec::new() };
+            let Err(error) = log_in(&context.runtime, &settings).await else {
+                return Vec::new();
+            };
+
             // Debezium reports every such problem under this key.
             vec![Problem::new(
                 "database.hostname",

@@ -53,7 +53,8 @@ fn ok(body: Json) -> Answer {
 
 fn parse(body: &[u8]) -> Result<Json, Refusal> {
     let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
-    serde_json::from_slice(body).map_err(|error| bad_request(format!("The body is not valid JSON: {error}")))
+    serde_json::from_slice(body)
+        .map_err(|error| bad_request(format!("The body is not valid JSON: {error}")))
 }
 
 /// The service. It has a worker once that has read its configurations.
@@ -61,23 +62,34 @@ pub(crate) struct Api(pub Shared<Option<Arc<Inner>>>);
 
 impl Api {
     async fn answer(&self, request: &Request) -> Answer {
-        let target = request.uri().path_and_query().and_then(|target| Target::parse(target.as_str()));
+        let target = request
+            .uri()
+            .path_and_query()
+            .and_then(|target| Target::parse(target.as_str()));
+
         let target = target.ok_or_else(|| bad_request("The path is not UTF-8"))?;
         let caller = Caller::of(request);
         if let Some(operation) = rules::operation(request.method().as_str(), &target) {
             let allowed = caller.require(&[Need::cluster(operation)]).await;
             allowed.map_err(|denial| Refusal(denial.status(), denial.to_string()))?;
         }
+
         if !request.method().is_safe() {
             caller.audit(format_args!("administers connectors"));
         }
+
         let worker = self.0.with_now(|worker| worker.clone());
-        match (worker.as_deref(), request.method().as_str(), &target.segments()[..]) {
+        match (
+            worker.as_deref(),
+            request.method().as_str(),
+            &target.segments()[..],
+        ) {
             (worker, "GET", ["health"]) => Ok(health(worker)),
             (Some(worker), method, _) => route(worker, method, &target, request.body()).await,
-            (None, ..) => {
-                Err(Refusal(StatusCode::SERVICE_UNAVAILABLE, "Worker is still starting up.".to_owned()))
-            }
+            (None, ..) => Err(Refusal(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "Worker is still starting up.".to_owned(),
+            )),
         }
     }
 }
@@ -89,13 +101,21 @@ impl Service for Api {
                 Ok(answer) => answer,
                 Err(Refusal(status, message)) => return self.refusal(status, &message),
             };
-            let text = if body.is_null() { String::new() } else { body.to_string() };
+            let text = if body.is_null() {
+                String::new()
+            } else {
+                body.to_string()
+            };
+
             let mut response = response(status, "application/json", text);
-            if let Some(name) = body["name"].as_str().filter(|_| status == StatusCode::CREATED)
+            if let Some(name) = body["name"]
+                .as_str()
+                .filter(|_| status == StatusCode::CREATED)
                 && let Ok(location) = format!("/connectors/{}", encode(name)).parse()
             {
                 response.headers_mut().insert(header::LOCATION, location);
             }
+
             response
         })
     }
@@ -111,6 +131,7 @@ async fn route(worker: &Inner, method: &str, target: &Target, body: &[u8]) -> An
     if method == "GET" && path.first() == Some(&"connectors") {
         refresh(worker).await;
     }
+
     match (method, &path[..]) {
         ("GET", []) => about(worker).await,
         ("GET", ["connectors"]) => Ok(status::list(worker, target)),
@@ -124,13 +145,15 @@ async fn route(worker: &Inner, method: &str, target: &Target, body: &[u8]) -> An
             plugins::validate(worker, class, body).await
         }
         (_, ["admin", "loggers", ..]) => {
-            let message = "Log levels are not part of this API: set RUST_LOG when the worker starts";
+            let message =
+                "Log levels are not part of this API: set RUST_LOG when the worker starts";
             Err(Refusal(StatusCode::NOT_IMPLEMENTED, message.to_owned()))
         }
         (_, [] | ["health" | "connectors" | "connector-plugins"]) => Err(unrouted(true)),
-        (_, ["connector-plugins", _, "config"] | ["connector-plugins", _, "config", "validate"]) => {
-            Err(unrouted(true))
-        }
+        (
+            _,
+            ["connector-plugins", _, "config"] | ["connector-plugins", _, "config", "validate"],
+        ) => Err(unrouted(true)),
         _ => Err(unrouted(false)),
     }
 }
@@ -157,7 +180,9 @@ async fn of_connector(
         ("GET", ["tasks"]) => ok(status::tasks(worker, name, &find(worker, name)?)),
         ("GET", ["tasks", task, "status"]) => status::of_task(worker, name, number(task)?),
         ("GET", ["tasks", task, "logs"]) => status::logs(worker, name, number(task)?),
-        ("POST", ["tasks", task, "restart"]) => connectors::restart_task(worker, name, number(task)?).await,
+        ("POST", ["tasks", task, "restart"]) => {
+            connectors::restart_task(worker, name, number(task)?).await
+        }
         ("GET", ["topics"]) => status::topics(worker, name),
         ("PUT", ["topics", "reset"]) => status::reset_topics(worker, name).await,
         ("GET", ["offsets"]) => offsets::get(worker, name).await,
@@ -181,18 +206,31 @@ async fn of_connector(
 }
 
 fn unrouted(has_path: bool) -> Refusal {
-    let status = if has_path { StatusCode::METHOD_NOT_ALLOWED } else { StatusCode::NOT_FOUND };
+    let status = if has_path {
+        StatusCode::METHOD_NOT_ALLOWED
+    } else {
+        StatusCode::NOT_FOUND
+    };
     Refusal(status, format!("HTTP {status}"))
 }
 
 /// Reads what other workers have written.
 async fn refresh(worker: &Inner) {
-    let read = async { worker.configs.catch_up().await.and(worker.statuses.catch_up().await) };
+    let read = async {
+        worker
+            .configs
+            .catch_up()
+            .await
+            .and(worker.statuses.catch_up().await)
+    };
     let _ = worker.runtime.timeout(REFRESH_TIMEOUT, read).await;
 }
 
 fn find(worker: &Inner, name: &str) -> Result<Connector, Refusal> {
-    worker.configs.with(|configs| configs.connectors.get(name).cloned()).ok_or_else(|| no_connector(name))
+    worker
+        .configs
+        .with(|configs| configs.connectors.get(name).cloned())
+        .ok_or_else(|| no_connector(name))
 }
 
 async fn about(worker: &Inner) -> Answer {
@@ -201,14 +239,26 @@ async fn about(worker: &Inner) -> Answer {
 }
 
 fn health(worker: Option<&Inner>) -> (StatusCode, Json) {
-    let (code, status, message) = match worker
-        .map(|worker| worker.local.with_now(|local| (local.has_joined, local.membership.is_some())))
-    {
-        Some((_, true)) => {
-            (StatusCode::OK, "healthy", "Worker has completed startup and is ready to handle requests.")
-        }
-        Some((true, _)) => (StatusCode::INTERNAL_SERVER_ERROR, "unhealthy", "Worker has lost its group."),
-        _ => (StatusCode::SERVICE_UNAVAILABLE, "starting", "Worker is still starting up."),
+    let (code, status, message) = match worker.map(|worker| {
+        worker
+            .local
+            .with_now(|local| (local.has_joined, local.membership.is_some()))
+    }) {
+        Some((_, true)) => (
+            StatusCode::OK,
+            "healthy",
+            "Worker has completed startup and is ready to handle requests.",
+        ),
+        Some((true, _)) => (
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "unhealthy",
+            "Worker has lost its group.",
+        ),
+        _ => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "starting",
+            "Worker is still starting up.",
+        ),
     };
     (code, json!({ "status": status, "message": message }))
 }

@@ -16,7 +16,8 @@ pub(super) fn operation(method: &str, target: &Target) -> Option<Operation> {
         ("GET", ["connector-plugins"] | ["connector-plugins", _, "config"])
         | (
             "GET",
-            ["connectors", _, "status" | "topics" | "offsets"] | ["connectors", _, "tasks", _, "status"],
+            ["connectors", _, "status" | "topics" | "offsets"]
+            | ["connectors", _, "tasks", _, "status"],
         ) => Some(Operation::Describe),
         _ => Some(Operation::Alter),
     }
@@ -33,9 +34,15 @@ mod tests {
             operation(method, &Target::parse(target).unwrap())
         };
         assert_eq!(of("GET /"), None);
-        for line in ["GET /connectors?expand=status", "GET /connectors/a/status", "GET /connector-plugins"] {
+
+        for line in [
+            "GET /connectors?expand=status",
+            "GET /connectors/a/status",
+            "GET /connector-plugins",
+        ] {
             assert_eq!(of(line), Some(Operation::Describe), "{line}");
         }
+
         for line in [
             "GET /connectors?expand=status&expand=info",
             "GET /connectors/status",

@@ -15,27 +15,36 @@ pub(super) fn list(worker: &Inner, query: &Target) -> (StatusCode, Json) {
     if query.value("expand").is_none() {
         return (StatusCode::OK, connectors.into_keys().collect());
     }
+
     let expand = |(name, connector): (&String, &Connector)| {
         let part = |what: &str| match what {
             "status" => Some((what.to_owned(), states(worker, name, connector))),
             "info" => Some((what.to_owned(), info(worker, name, connector))),
             _ => None,
         };
-        let asked =
-            ["status", "info"].into_iter().filter(|what| query.values("expand").any(|one| one == *what));
-        (name.clone(), Json::Object(asked.filter_map(part).collect::<Map<_, _>>()))
+        let asked = ["status", "info"]
+            .into_iter()
+            .filter(|what| query.values("expand").any(|one| one == *what));
+        (
+            name.clone(),
+            Json::Object(asked.filter_map(part).collect::<Map<_, _>>()),
+        )
     };
     (StatusCode::OK, connectors.iter().map(expand).collect())
 }
 
 fn task_ids(worker: &Inner, name: &str, connector: &Connector) -> Vec<TaskId> {
     (0..worker.plugins.task_count(connector))
-        .map(|task| TaskId { connector: name.to_owned(), task })
+        .map(|task| TaskId {
+            connector: name.to_owned(),
+            task,
+        })
         .collect()
 }
 
 pub(super) fn info(worker: &Inner, name: &str, connector: &Connector) -> Json {
-    let (tasks, kind) = (task_ids(worker, name, connector), worker.plugins.kind(&connector.config));
+    let tasks = task_ids(worker, name, connector);
+    let kind = worker.plugins.kind(&connector.config);
     json!({ "name": name, "config": connector.config.0, "tasks": tasks, "type": kind })
 }
 
@@ -48,14 +57,26 @@ pub(super) fn tasks(worker: &Inner, name: &str, connector: &Connector) -> Json {
 
 /// A stored status counts only if the owner of the task wrote it.
 fn task_status(worker: &Inner, id: &TaskId) -> Status {
-    let stored = worker.statuses.with(|stored| stored.tasks.get(id).cloned()).unwrap_or_default();
+    let stored = worker
+        .statuses
+        .with(|stored| stored.tasks.get(id).cloned())
+        .unwrap_or_default();
     let membership = worker.membership();
-    let owner = membership.as_ref().and_then(|membership| membership.assignment.owner(id));
-    let own = worker.local.with_now(|local| local.reports.status(id).cloned());
+    let owner = membership
+        .as_ref()
+        .and_then(|membership| membership.assignment.owner(id));
+
+    let own = worker
+        .local
+        .with_now(|local| local.reports.status(id).cloned());
     match own {
         Some(own) if owner == Some(&worker.id) => own,
         _ if owner == Some(&stored.worker_id) => stored,
-        _ => Status { state: Phase::Unassigned, trace: None, ..stored },
+        _ => Status {
+            state: Phase::Unassigned,
+            trace: None,
+            ..stored
+        },
     }
 }
 
@@ -75,19 +96,27 @@ fn task_state(worker: &Inner, id: &TaskId) -> Json {
 }
 
 pub(super) fn states(worker: &Inner, name: &str, connector: &Connector) -> Json {
-    let tasks: Json = task_ids(worker, name, connector).iter().map(|id| task_state(worker, id)).collect();
-    let (own, kind) = (state(connector_status(worker, connector)), worker.plugins.kind(&connector.config));
+    let tasks: Json = task_ids(worker, name, connector)
+        .iter()
+        .map(|id| task_state(worker, id))
+        .collect();
+    let own = state(connector_status(worker, connector));
+    let kind = worker.plugins.kind(&connector.config);
     json!({ "name": name, "connector": own, "tasks": tasks, "type": kind })
 }
 
 pub(super) fn of_connector(worker: &Inner, name: &str) -> Answer {
-    let connector =
-        find(worker, name).map_err(|_| not_found(format!("No status found for connector {name}")))?;
+    let connector = find(worker, name)
+        .map_err(|_| not_found(format!("No status found for connector {name}")))?;
     ok(states(worker, name, &connector))
 }
 
 fn find_task(worker: &Inner, name: &str, task: usize) -> Result<TaskId, Refusal> {
-    let id = TaskId { connector: name.to_owned(), task };
+    let id = TaskId {
+        connector: name.to_owned(),
+        task,
+    };
+
     match find(worker, name) {
         Ok(connector) if task < worker.plugins.task_count(&connector) => Ok(id),
         _ => Err(not_found(format!("No status found for task {id}"))),
@@ -99,12 +128,19 @@ pub(super) fn of_task(worker: &Inner, name: &str, task: usize) -> Answer {
 }
 
 pub(super) fn logs(worker: &Inner, name: &str, task: usize) -> Answer {
-    ok(json!(task_status(worker, &find_task(worker, name, task)?).log))
+    ok(json!(
+        task_status(worker, &find_task(worker, name, task)?).log
+    ))
 }
 
 fn require(worker: &Inner, key: &str) -> Result<(), Refusal> {
     let refusal = || Refusal(StatusCode::FORBIDDEN, format!("The worker has {key}=false"));
-    worker.config.values.flag(key).then_some(()).ok_or_else(refusal)
+    worker
+        .config
+        .values
+        .flag(key)
+        .then_some(())
+        .ok_or_else(refusal)
 }
 
 pub(super) fn topics(worker: &Inner, name: &str) -> Answer {
@@ -117,9 +153,16 @@ pub(super) async fn reset_topics(worker: &Inner, name: &str) -> Answer {
     require(worker, "topic.tracking.allow.reset")?;
     let store = &worker.statuses;
     store.catch_up().await?;
+
     let topics = store.with(|stored| stored.topics_of(name));
     store
-        .write(topics.iter().map(|topic| store.record(statuses::topic(name, topic, None))).collect())
+        .write(
+            topics
+                .iter()
+                .map(|topic| store.record(statuses::topic(name, topic, None)))
+                .collect(),
+        )
         .await?;
+
     Ok((StatusCode::ACCEPTED, Json::Null))
 }

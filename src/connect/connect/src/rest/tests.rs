@@ -26,7 +26,11 @@ const OTHER_WORKER: &str = "other:8083";
 /// A store without partitions, so that catching up asks no broker.
 fn store<S: State>(runtime: &Runtime, topic: &StorageTopic, entries: Vec<Entry>) -> Store<S> {
     let client = client(runtime, &ClusterLogin::from(Vec::new()), Lane::Data);
-    let topic = StateTopic { client, name: topic.name.clone(), isolation: Isolation::ReadCommitted };
+    let topic = StateTopic {
+        client,
+        name: topic.name.clone(),
+        isolation: Isolation::ReadCommitted,
+    };
     let store = Store::new(topic, Vec::new());
     store.with(|state| *state = replay(entries));
     store
@@ -35,23 +39,51 @@ fn store<S: State>(runtime: &Runtime, topic: &StorageTopic, entries: Vec<Entry>)
 /// The source `in` has a failed task on another worker and one without an owner. The sink `out` is paused.
 fn loaded_worker(runtime: &Runtime) -> Inner {
     let mut configs = configs::put("in", &config("name=in\nconnector.class=In\ntasks.max=2"));
-    configs.extend(configs::put("out", &config("name=out\nconnector.class=Out\ntopics=letters")));
+    configs.extend(configs::put(
+        "out",
+        &config("name=out\nconnector.class=Out\ntopics=letters"),
+    ));
     configs.push(configs::target("out", Target::Paused));
 
-    let task = TaskId { connector: "in".to_owned(), task: 0 };
+    let task = TaskId {
+        connector: "in".to_owned(),
+        task: 0,
+    };
     let trace = Some("the file is gone".to_owned());
-    let mut failed =
-        Status { state: Phase::Failed, trace, worker_id: OTHER_WORKER.to_owned(), ..Status::default() };
+    let mut failed = Status {
+        state: Phase::Failed,
+        trace,
+        worker_id: OTHER_WORKER.to_owned(),
+        ..Status::default()
+    };
     failed.append(7, "failed: the file is gone".to_owned());
-    let statuses =
-        vec![statuses::task(&task, Some(&failed), 1), statuses::topic("in", "letters", Some((0, 7)))];
+    let statuses = vec![
+        statuses::task(&task, Some(&failed), 1),
+        statuses::topic("in", "letters", Some((0, 7))),
+    ];
 
-    let other = Member { worker_id: OTHER_WORKER.to_owned(), held: BTreeSet::from([task]) };
+    let other = Member {
+        worker_id: OTHER_WORKER.to_owned(),
+        held: BTreeSet::from([task]),
+    };
     let members = [("member".to_owned(), other)].into();
-    let assignment = Assignment { leader: OTHER_WORKER.to_owned(), members, ..Assignment::default() };
-    let membership =
-        Membership { generation: 1, is_leader: false, own: BTreeSet::new(), assignment, version: 0 };
-    let local = Local { membership: Some(Arc::new(membership)), has_joined: true, ..Local::default() };
+    let assignment = Assignment {
+        leader: OTHER_WORKER.to_owned(),
+        members,
+        ..Assignment::default()
+    };
+    let membership = Membership {
+        generation: 1,
+        is_leader: false,
+        own: BTreeSet::new(),
+        assignment,
+        version: 0,
+    };
+    let local = Local {
+        membership: Some(Arc::new(membership)),
+        has_joined: true,
+        ..Local::default()
+    };
 
     let settings = worker("").unwrap();
     let login = ClusterLogin::from(Vec::new());

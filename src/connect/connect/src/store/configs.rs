@@ -64,16 +64,33 @@ impl State for Configs {
 
     fn apply(&mut self, offset: i64, key: &str, value: Option<Json>) {
         let field = |name: &str| value.as_ref().map_or(&Json::Null, |value| &value[name]);
-        let number =
-            |name| field(name).as_u64().and_then(|number| u16::try_from(number).ok()).map(usize::from);
+        let number = |name| {
+            field(name)
+                .as_u64()
+                .and_then(|number| u16::try_from(number).ok())
+                .map(usize::from)
+        };
+
         if let Some(name) = key.strip_prefix("connector-") {
             let old = self.connectors.remove(name).map(|old| old.target);
             let target = old.or(self.early_targets.remove(name)).unwrap_or_default();
+
             if let Some(properties) = field("properties").as_object() {
-                let config =
-                    properties.iter().filter_map(|(key, value)| Some((key, value.as_str()?))).collect();
-                self.connectors.insert(name.to_owned(), Connector { config, version: offset, target });
+                let config = properties
+                    .iter()
+                    .filter_map(|(key, value)| Some((key, value.as_str()?)))
+                    .collect();
+
+                self.connectors.insert(
+                    name.to_owned(),
+                    Connector {
+                        config,
+                        version: offset,
+                        target,
+                    },
+                );
             }
+
             self.version = offset + 1;
         } else if let Some(name) = key.strip_prefix("target-state-") {
             let target = match field("state.v2").as_str().or(field("state").as_str()) {
@@ -81,20 +98,33 @@ impl State for Configs {
                 Some("STOPPED") => Target::Stopped,
                 _ => Target::Started,
             };
+
             match self.connectors.get_mut(name) {
                 Some(connector) => connector.target = target,
                 None if target == Target::Started => _ = self.early_targets.remove(name),
                 None => _ = self.early_targets.insert(name.to_owned(), target),
             }
             self.version = offset + 1;
-        } else if let (Some(name), Some(tasks)) = (key.strip_prefix("tasks-fencing-"), number("task-count")) {
-            self.fencing.insert(name.to_owned(), Fencing { tasks, version: offset });
+        } else if let (Some(name), Some(tasks)) =
+            (key.strip_prefix("tasks-fencing-"), number("task-count"))
+        {
+            self.fencing.insert(
+                name.to_owned(),
+                Fencing {
+                    tasks,
+                    version: offset,
+                },
+            );
         } else if let Some(name) = key.strip_prefix("restart-connector-")
             && field("include-tasks") == true
             && self.restarts.len() < RESTARTS_MAX
         {
             let only_failed = field("only-failed") == true;
-            self.restarts.push(Restart { connector: name.to_owned(), task: number("task"), only_failed });
+            self.restarts.push(Restart {
+                connector: name.to_owned(),
+                task: number("task"),
+                only_failed,
+            });
         }
     }
 }
@@ -104,11 +134,17 @@ fn entry(prefix: &str, name: &str, value: Option<Json>) -> Entry {
 }
 
 pub(crate) fn put(name: &str, config: &Config) -> Vec<Entry> {
-    vec![entry("connector", name, Some(json!({ "properties": config.0 }))), no_tasks(name)]
+    vec![
+        entry("connector", name, Some(json!({ "properties": config.0 }))),
+        no_tasks(name),
+    ]
 }
 
 pub(crate) fn delete(name: &str) -> Vec<Entry> {
-    vec![entry("connector", name, None), entry("target-state", name, None)]
+    vec![
+        entry("connector", name, None),
+        entry("target-state", name, None),
+    ]
 }
 
 pub(crate) fn no_tasks(name: &str) -> Entry {
@@ -121,7 +157,11 @@ pub(crate) fn target(name: &str, target: Target) -> Entry {
         Target::Paused => ("PAUSED", "PAUSED"),
         Target::Stopped => ("PAUSED", "STOPPED"),
     };
-    entry("target-state", name, Some(json!({ "state": state, "state.v2": v2 })))
+    entry(
+        "target-state",
+        name,
+        Some(json!({ "state": state, "state.v2": v2 })),
+    )
 }
 
 pub(crate) fn fenced(name: &str, tasks: usize) -> Entry {

@@ -11,8 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use milena_client::state_topic::{self, StateTopic, replication_factor};
 use milena_client::{
-    Client, Delivery, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex, ProduceError, Producer,
-    ProducerConfig, ProducerRecord, TopicName, TopicPartition,
+    Client, Delivery, Isolation, NewTopic, Offset, OffsetSpec, PartitionIndex, ProduceError,
+    Producer, ProducerConfig, ProducerRecord, TopicName, TopicPartition,
 };
 use milena_connect_api::{Error, Result};
 use milena_runtime::{Runtime, Shared};
@@ -67,7 +67,11 @@ impl<S: State> Store<S> {
             }
         };
 
-        if let Some(problem) = topic.compaction_problem().await.map_err(Failure::into_error)? {
+        if let Some(problem) = topic
+            .compaction_problem()
+            .await
+            .map_err(Failure::into_error)?
+        {
             return Err(Error::Fatal(problem));
         }
         Ok(Store::new(topic, info.partitions.into_keys().collect()))
@@ -77,11 +81,22 @@ impl<S: State> Store<S> {
     pub fn new(topic: StateTopic, partitions: Vec<PartitionIndex>) -> Store<S> {
         let runtime = topic.client.runtime().clone();
         let delivery_timeout = Duration::from_secs(20);
-        let config = ProducerConfig { linger: Duration::ZERO, delivery_timeout, ..ProducerConfig::default() };
-        let positions = partitions.into_iter().map(|partition| (partition, Offset::ZERO)).collect();
+        let config = ProducerConfig {
+            linger: Duration::ZERO,
+            delivery_timeout,
+            ..ProducerConfig::default()
+        };
+        let positions = partitions
+            .into_iter()
+            .map(|partition| (partition, Offset::ZERO))
+            .collect();
+
         Store {
             producer: Producer::new(&topic.client, config),
-            read: runtime.shared(Read { positions, state: S::default() }),
+            read: runtime.shared(Read {
+                positions,
+                state: S::default(),
+            }),
             runtime,
             topic,
         }
@@ -96,23 +111,37 @@ impl<S: State> Store<S> {
     }
 
     pub fn partitions(&self) -> Vec<PartitionIndex> {
-        self.read.with_now(|read| read.positions.keys().copied().collect())
+        self.read
+            .with_now(|read| read.positions.keys().copied().collect())
     }
 
     pub fn record(&self, (key, value): Entry) -> ProducerRecord {
         let value = value.map(|value| value.to_string().into());
-        ProducerRecord { key: Some(key), value, ..ProducerRecord::new(self.name().clone(), "") }
+        ProducerRecord {
+            key: Some(key),
+            value,
+            ..ProducerRecord::new(self.name().clone(), "")
+        }
     }
 
     /// Reads what is committed now. The leader that answers may not know yet that it was replaced.
     pub async fn catch_up(&self) -> Result<()> {
-        let at = |partition| TopicPartition { topic: self.name().clone(), partition };
+        let at = |partition| TopicPartition {
+            topic: self.name().clone(),
+            partition,
+        };
         let partitions: BTreeSet<TopicPartition> = self.partitions().into_iter().map(at).collect();
-        let ends =
-            self.topic.client.partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted);
+        let ends = self.topic.client.partition_offsets(
+            &partitions,
+            OffsetSpec::Latest,
+            Isolation::ReadCommitted,
+        );
+
         for (at, end) in ends.await.map_err(Failure::into_error)? {
-            self.read_to(at.partition, end.map_err(Failure::into_error)?.offset).await?;
+            self.read_to(at.partition, end.map_err(Failure::into_error)?.offset)
+                .await?;
         }
+
         Ok(())
     }
 
@@ -120,7 +149,8 @@ impl<S: State> Store<S> {
     /// commit the tombstone that this appends, and the read ends behind it.
     pub async fn synchronize(&self) -> Result<()> {
         let barrier = |partition| self.record((S::BARRIER.into(), None)).partition(partition);
-        self.write(self.partitions().into_iter().map(barrier).collect()).await
+        self.write(self.partitions().into_iter().map(barrier).collect())
+            .await
     }
 
     pub async fn send(
@@ -138,9 +168,13 @@ impl<S: State> Store<S> {
     pub async fn write(&self, records: Vec<ProducerRecord>) -> Result<()> {
         for delivery in self.send(records).await.map_err(Failure::into_error)? {
             let delivered = delivery.await.map_err(Failure::into_error)?;
-            let offset = delivered.offset.ok_or_else(|| unavailable("the offset of a record is unknown"))?;
-            self.read_to(delivered.partition.partition, offset.next()).await?;
+            let offset = delivered
+                .offset
+                .ok_or_else(|| unavailable("the offset of a record is unknown"))?;
+            self.read_to(delivered.partition.partition, offset.next())
+                .await?;
         }
+
         Ok(())
     }
 
@@ -148,31 +182,60 @@ impl<S: State> Store<S> {
         let until = self.runtime.clock.now().after(READ_TIMEOUT);
         while self.position(partition) < end {
             if self.runtime.clock.now() > until {
-                return Err(unavailable(format!("{}-{partition} cannot be read to its end", self.name())));
+                return Err(unavailable(format!(
+                    "{}-{partition} cannot be read to its end",
+                    self.name()
+                )));
             }
+
             // other requests wait behind this one on the connection
-            self.fetch(&self.topic, partition, Duration::from_millis(50)).await?;
+            self.fetch(&self.topic, partition, Duration::from_millis(50))
+                .await?;
         }
+
         Ok(())
     }
 
     fn position(&self, partition: PartitionIndex) -> Offset {
-        self.read.with_now(|read| read.positions.get(&partition).copied().unwrap_or(Offset::ZERO))
+        self.read.with_now(|read| {
+            read.positions
+                .get(&partition)
+                .copied()
+                .unwrap_or(Offset::ZERO)
+        })
     }
 
     /// Reads once, and waits for records for at most `max_wait`. `client` has connections of its own for that.
-    pub async fn poll(&self, client: &Client, partition: PartitionIndex, max_wait: Duration) -> Result<()> {
-        let topic = StateTopic { client: client.clone(), ..self.topic.clone() };
+    pub async fn poll(
+        &self,
+        client: &Client,
+        partition: PartitionIndex,
+        max_wait: Duration,
+    ) -> Result<()> {
+        let topic = StateTopic {
+            client: client.clone(),
+            ..self.topic.clone()
+        };
         self.fetch(&topic, partition, max_wait).await
     }
 
     /// Reads once. Several reads may overlap, since each record is applied only once.
-    async fn fetch(&self, topic: &StateTopic, partition: PartitionIndex, max_wait: Duration) -> Result<()> {
-        let (records, next) = match topic.read(partition, self.position(partition), max_wait).await {
+    async fn fetch(
+        &self,
+        topic: &StateTopic,
+        partition: PartitionIndex,
+        max_wait: Duration,
+    ) -> Result<()> {
+        let (records, next) = match topic
+            .read(partition, self.position(partition), max_wait)
+            .await
+        {
             Ok(fetched) => (fetched.records, fetched.next_offset),
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let start =
-                    topic.offset(partition, OffsetSpec::Earliest).await.map_err(Failure::into_error)?;
+                let start = topic
+                    .offset(partition, OffsetSpec::Earliest)
+                    .await
+                    .map_err(Failure::into_error)?;
                 if start <= self.position(partition) {
                     return Err(unavailable(format!(
                         "{error}; if the topic was replaced, restart the worker"
@@ -187,7 +250,14 @@ impl<S: State> Store<S> {
             let position = positions.entry(partition).or_insert(Offset::ZERO);
             for record in records.iter().filter(|record| record.offset >= *position) {
                 let key = record.key.as_deref().map(str::from_utf8);
-                match (key, record.value.as_deref().map(serde_json::from_slice).transpose()) {
+                match (
+                    key,
+                    record
+                        .value
+                        .as_deref()
+                        .map(serde_json::from_slice)
+                        .transpose(),
+                ) {
                     (Some(Ok(key)), _) if key == S::BARRIER => {}
                     (Some(Ok(key)), Ok(value)) => state.apply(record.offset.get(), key, value),
                     _ => tracing::warn!(
@@ -197,6 +267,7 @@ impl<S: State> Store<S> {
                     ),
                 }
             }
+
             *position = next.max(*position);
         });
         Ok(())
@@ -204,22 +275,31 @@ impl<S: State> Store<S> {
 }
 
 async fn create(topic: &StateTopic, settings: &StorageTopic) -> Result<()> {
-    let factor =
-        replication_factor(&topic.client, settings.replication_factor).await.map_err(Failure::into_error)?;
+    let factor = replication_factor(&topic.client, settings.replication_factor)
+        .await
+        .map_err(Failure::into_error)?;
 
     let mut configs = settings.configs.0.clone();
     configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
     // only closed segments are compacted, and a worker reads the whole topic when it starts
-    configs.entry("segment.bytes".to_owned()).or_insert_with(|| (16 << 20).to_string());
+    configs
+        .entry("segment.bytes".to_owned())
+        .or_insert_with(|| (16 << 20).to_string());
 
-    ensure_topic(&topic.client, topic.definition(settings.partitions, factor, configs)).await
+    ensure_topic(
+        &topic.client,
+        topic.definition(settings.partitions, factor, configs),
+    )
+    .await
 }
 
 /// Creates `topic` unless it exists.
 pub(crate) async fn ensure_topic(client: &Client, topic: NewTopic) -> Result<()> {
     match state_topic::ensure_topic(client, topic).await {
         // the missing brokers may come back
-        Err(error) if error.code() == Some(ErrorCode::InvalidReplicationFactor) => Err(unavailable(error)),
+        Err(error) if error.code() == Some(ErrorCode::InvalidReplicationFactor) => {
+            Err(unavailable(error))
+        }
         created => created.map_err(Failure::into_error),
     }
 }

@@ -24,12 +24,23 @@ impl State for SourceOffsets {
     const BARRIER: &str = r#"["",{}]"#;
 
     fn apply(&mut self, _: i64, key: &str, value: Option<Json>) {
-        let Ok((connector, partition)) = serde_json::from_str::<(String, Json)>(key) else { return };
-        let (of_connector, sorted) = (self.connectors.entry(connector).or_default(), partition.to_string());
+        let Ok((connector, partition)) = serde_json::from_str::<(String, Json)>(key) else {
+            return;
+        };
+
+        let of_connector = self.connectors.entry(connector).or_default();
+        let sorted = partition.to_string();
+
         match value.filter(|offset| !offset.is_null()) {
             Some(offset) => {
                 let position = SourceOffset { partition, offset };
-                of_connector.insert(sorted, Stored { key: key.to_owned().into(), position })
+                of_connector.insert(
+                    sorted,
+                    Stored {
+                        key: key.to_owned().into(),
+                        position,
+                    },
+                )
             }
             None => of_connector.remove(&sorted),
         };
@@ -38,21 +49,36 @@ impl State for SourceOffsets {
 
 impl SourceOffsets {
     pub fn of(&self, connector: &str) -> Offsets {
-        let stored = self.connectors.get(connector).into_iter().flat_map(BTreeMap::values);
+        let stored = self
+            .connectors
+            .get(connector)
+            .into_iter()
+            .flat_map(BTreeMap::values);
         stored.map(|stored| stored.position.clone()).collect()
     }
 
     /// The record that stores `position`, or removes it if its offset is null.
     pub fn entry(&self, connector: &str, position: &SourceOffset) -> Entry {
-        let stored = self.connectors.get(connector).and_then(|all| all.get(&position.partition.to_string()));
+        let stored = self
+            .connectors
+            .get(connector)
+            .and_then(|all| all.get(&position.partition.to_string()));
         let key = stored.map(|stored| stored.key.clone());
         let key = key.unwrap_or_else(|| json!([connector, position.partition]).to_string().into());
-        (key, Some(position.offset.clone()).filter(|offset| !offset.is_null()))
+        (
+            key,
+            Some(position.offset.clone()).filter(|offset| !offset.is_null()),
+        )
     }
 }
 
 /// The last offset of each partition in `offsets`.
 pub(crate) fn latest(offsets: impl IntoIterator<Item = SourceOffset>) -> Offsets {
-    let by_partition = offsets.into_iter().map(|position| (position.partition.to_string(), position));
-    by_partition.collect::<BTreeMap<_, _>>().into_values().collect()
+    let by_partition = offsets
+        .into_iter()
+        .map(|position| (position.partition.to_string(), position));
+    by_partition
+        .collect::<BTreeMap<_, _>>()
+        .into_values()
+        .collect()
 }

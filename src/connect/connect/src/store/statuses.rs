@@ -52,8 +52,13 @@ pub(crate) fn shorten(mut message: String) -> String {
 
 impl Status {
     pub fn append(&mut self, time: i64, message: String) {
-        self.log.push_back(LogLine { time, worker_id: self.worker_id.clone(), message });
-        self.log.drain(..self.log.len().saturating_sub(LOG_LINES_MAX));
+        self.log.push_back(LogLine {
+            time,
+            worker_id: self.worker_id.clone(),
+            message,
+        });
+        self.log
+            .drain(..self.log.len().saturating_sub(LOG_LINES_MAX));
     }
 
     fn value(&self, generation: i32) -> Json {
@@ -82,13 +87,23 @@ impl State for Statuses {
                 None => all.remove(&key),
             };
         }
+
         let after = |prefix| key.strip_prefix(prefix);
         if let Some(name) = after("status-connector-") {
             set(&mut self.connectors, name.to_owned(), value);
-        } else if let Some((name, task)) = after("status-task-").and_then(|id| id.rsplit_once('-')) {
+        } else if let Some((name, task)) = after("status-task-").and_then(|id| id.rsplit_once('-'))
+        {
             let Ok(task) = task.parse() else { return };
-            set(&mut self.tasks, TaskId { connector: name.to_owned(), task }, value);
-        } else if let Some((topic, name)) = after("status-topic-").and_then(|id| id.split_once(":connector-"))
+            set(
+                &mut self.tasks,
+                TaskId {
+                    connector: name.to_owned(),
+                    task,
+                },
+                value,
+            );
+        } else if let Some((topic, name)) =
+            after("status-topic-").and_then(|id| id.split_once(":connector-"))
         {
             let pair = (name.to_owned(), topic.to_owned());
             if value.is_some() {
@@ -103,16 +118,25 @@ impl State for Statuses {
 impl Statuses {
     pub fn topics_of(&self, connector: &str) -> Vec<String> {
         let pairs = self.topics.range((connector.to_owned(), String::new())..);
-        pairs.take_while(|(name, _)| name == connector).map(|(_, topic)| topic.clone()).collect()
+        pairs
+            .take_while(|(name, _)| name == connector)
+            .map(|(_, topic)| topic.clone())
+            .collect()
     }
 }
 
 pub(crate) fn connector(name: &str, status: Option<&Status>, generation: i32) -> Entry {
-    (format!("status-connector-{name}").into(), status.map(|status| status.value(generation)))
+    (
+        format!("status-connector-{name}").into(),
+        status.map(|status| status.value(generation)),
+    )
 }
 
 pub(crate) fn task(id: &TaskId, status: Option<&Status>, generation: i32) -> Entry {
-    (format!("status-task-{id}").into(), status.map(|status| status.value(generation)))
+    (
+        format!("status-task-{id}").into(),
+        status.map(|status| status.value(generation)),
+    )
 }
 
 /// `used`: the task that found the topic and the time; `None` removes the topic.
@@ -120,5 +144,8 @@ pub(crate) fn topic(connector: &str, topic: &str, used: Option<(usize, i64)>) ->
     let value = used.map(|(task, time)| {
         json!({ "topic": { "name": topic, "connector": connector, "task": task, "discoverTimestamp": time } })
     });
-    (format!("status-topic-{topic}:connector-{connector}").into(), value)
+    (
+        format!("status-topic-{topic}:connector-{connector}").into(),
+        value,
+    )
 }

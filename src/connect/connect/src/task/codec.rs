@@ -20,7 +20,11 @@ pub(super) struct Rejection {
 
 impl Rejection {
     pub fn new(stage: &'static str, class: &str, error: Error) -> Rejection {
-        Rejection { stage, class: class.to_owned(), error }
+        Rejection {
+            stage,
+            class: class.to_owned(),
+            error,
+        }
     }
 }
 
@@ -56,10 +60,16 @@ impl<'t> Codec<'t> {
         // as in Kafka Connect, so that a connector that is taken over keeps its format
         let settings = |key: &str| {
             let prefix = format!("{key}.");
-            let from = if config.get(key).is_some() { config } else { &task.worker.config.values };
+            let from = if config.get(key).is_some() {
+                config
+            } else {
+                &task.worker.config.values
+            };
             (from.get(key).unwrap_or_default(), from.under(&prefix))
         };
-        let [key, value, headers] = ["key.converter", "value.converter", "header.converter"].map(settings);
+
+        let [key, value, headers] =
+            ["key.converter", "value.converter", "header.converter"].map(settings);
         Ok(Codec {
             task,
             key: Converter::new(task.runtime(), key.0, &key.1, true)?,
@@ -67,7 +77,10 @@ impl<'t> Codec<'t> {
             headers: HeaderConverter::new(headers.0, &headers.1)?,
             last_headers: Default::default(),
             transforms: Transforms::new(config)?,
-            retry_timeout: config.parse("errors.retry.timeout").ok().map(Duration::from_millis),
+            retry_timeout: config
+                .parse("errors.retry.timeout")
+                .ok()
+                .map(Duration::from_millis),
             tolerates: is(config, "errors.tolerance", "all"),
             logs: config.flag("errors.log.enable"),
             skipped: 0,
@@ -76,31 +89,55 @@ impl<'t> Codec<'t> {
 
     /// `None` if a transform drops the record.
     pub fn transform(&mut self, record: Record, origin: Option<&Origin>) -> Step<Option<Record>> {
-        self.transforms
-            .apply(record, origin)
-            .map_err(|error| Rejection::new("TRANSFORMATION", &error.class, Error::Data(error.to_string())))
+        self.transforms.apply(record, origin).map_err(|error| {
+            Rejection::new(
+                "TRANSFORMATION",
+                &error.class,
+                Error::Data(error.to_string()),
+            )
+        })
     }
 
     pub async fn encode(&mut self, record: &Record) -> Step<Encoded> {
         if !record.headers.is_shared_with(&self.last_headers.0) {
             let mut headers = Vec::with_capacity(record.headers.len());
             for Header { name, value } in record.headers.iter() {
-                let value = self.headers.encode(value).map_err(|error| self.header_rejection(error))?;
-                headers.push(milena_client::Header { key: name.clone().into(), value });
+                let value = self
+                    .headers
+                    .encode(value)
+                    .map_err(|error| self.header_rejection(error))?;
+                headers.push(milena_client::Header {
+                    key: name.clone().into(),
+                    value,
+                });
             }
+
             self.last_headers = (record.headers.clone(), headers);
         }
+
         let headers = self.last_headers.1.clone();
         let key = self.encode_part(true, &record.topic, &record.key).await?;
-        Ok((key, self.encode_part(false, &record.topic, &record.value).await?, headers))
+        Ok((
+            key,
+            self.encode_part(false, &record.topic, &record.value)
+                .await?,
+            headers,
+        ))
     }
 
     pub async fn decode(&mut self, origin: &Origin, raw: &milena_client::Record) -> Step<Record> {
         let mut headers = Vec::with_capacity(raw.headers.len());
         for milena_client::Header { key, value } in &raw.headers {
-            let value = self.headers.decode(value.clone()).map_err(|error| self.header_rejection(error))?;
-            headers.push(Header { name: String::from_utf8_lossy(key).into_owned(), value });
+            let value = self
+                .headers
+                .decode(value.clone())
+                .map_err(|error| self.header_rejection(error))?;
+            headers.push(Header {
+                name: String::from_utf8_lossy(key).into_owned(),
+                value,
+            });
         }
+
         Ok(Record {
             topic: origin.topic.clone(),
             partition: Some(origin.partition),
@@ -114,17 +151,36 @@ impl<'t> Codec<'t> {
     async fn encode_part(&mut self, is_key: bool, topic: &str, data: &Data) -> Step<Option<Bytes>> {
         let mut attempts = Attempts::default();
         loop {
-            match if is_key { &mut self.key } else { &mut self.value }.encode(topic, data).await {
+            match if is_key {
+                &mut self.key
+            } else {
+                &mut self.value
+            }
+            .encode(topic, data)
+            .await
+            {
                 Ok(bytes) => return Ok(bytes),
                 Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
             }
         }
     }
 
-    async fn decode_part(&mut self, is_key: bool, topic: &str, bytes: &Option<Bytes>) -> Step<Data> {
+    async fn decode_part(
+        &mut self,
+        is_key: bool,
+        topic: &str,
+        bytes: &Option<Bytes>,
+    ) -> Step<Data> {
         let mut attempts = Attempts::default();
         loop {
-            match if is_key { &mut self.key } else { &mut self.value }.decode(topic, bytes.clone()).await {
+            match if is_key {
+                &mut self.key
+            } else {
+                &mut self.value
+            }
+            .decode(topic, bytes.clone())
+            .await
+            {
                 Ok(data) => return Ok(data),
                 Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
             }
@@ -132,17 +188,33 @@ impl<'t> Codec<'t> {
     }
 
     /// Waits for the next attempt of a converter, if there is one.
-    async fn wait_after(&mut self, is_key: bool, error: Error, attempts: &mut Attempts) -> Step<()> {
+    async fn wait_after(
+        &mut self,
+        is_key: bool,
+        error: Error,
+        attempts: &mut Attempts,
+    ) -> Step<()> {
         let runtime = self.task.runtime();
-        let waited = runtime.clock.now().since(*attempts.first.get_or_insert(runtime.clock.now()));
-        if !matches!(error, Error::Retriable(_)) || self.retry_timeout.is_some_and(|most| waited >= most) {
-            return Err(match is_key {
-                true => Rejection::new("KEY_CONVERTER", self.key.class(), error),
-                false => Rejection::new("VALUE_CONVERTER", self.value.class(), error),
+        let waited = runtime
+            .clock
+            .now()
+            .since(*attempts.first.get_or_insert(runtime.clock.now()));
+
+        if !matches!(error, Error::Retriable(_))
+            || self.retry_timeout.is_some_and(|most| waited >= most)
+        {
+            return Err(if is_key {
+                Rejection::new("KEY_CONVERTER", self.key.class(), error)
+            } else {
+                Rejection::new("VALUE_CONVERTER", self.value.class(), error)
             });
         }
+
         attempts.count = attempts.count.saturating_add(1);
-        self.task.warn(&format!("{error} (failure {} of a converter)", attempts.count));
+        self.task.warn(&format!(
+            "{error} (failure {} of a converter)",
+            attempts.count
+        ));
         runtime.sleep(self.task.delay(attempts.count)).await;
         Ok(())
     }
@@ -154,18 +226,32 @@ impl<'t> Codec<'t> {
     /// `Ok` if the task goes on without the record that `what` describes. Only unusable records are skipped,
     /// never those that met an unavailable system.
     pub fn tolerate(&mut self, rejection: Rejection, what: &str) -> Result<()> {
-        let Rejection { stage, error: Error::Data(reason), .. } = rejection else {
+        let Rejection {
+            stage,
+            error: Error::Data(reason),
+            ..
+        } = rejection
+        else {
             return Err(rejection.error);
         };
+
         if !self.tolerates {
-            return Err(Error::Fatal(format!("Tolerance exceeded in {stage} for {what}: {reason}")));
+            return Err(Error::Fatal(format!(
+                "Tolerance exceeded in {stage} for {what}: {reason}"
+            )));
         }
+
         self.skipped += 1;
         if self.logs {
-            self.task.warn(&format!("skipped in {stage}: {what}: {reason}"));
+            self.task
+                .warn(&format!("skipped in {stage}: {what}: {reason}"));
         } else if self.skipped.is_power_of_two() {
-            self.task.log(&format!("records skipped so far: {}; errors.log.enable shows why", self.skipped));
+            self.task.log(&format!(
+                "records skipped so far: {}; errors.log.enable shows why",
+                self.skipped
+            ));
         }
+
         Ok(())
     }
 }

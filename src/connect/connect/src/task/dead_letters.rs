@@ -26,18 +26,34 @@ impl DeadLetters {
         config: &Config,
         settings: &ClientSettings,
     ) -> Result<Option<DeadLetters>> {
-        let Some(name) = config.get(DEAD_LETTERS).filter(|name| !name.is_empty()) else { return Ok(None) };
+        let Some(name) = config.get(DEAD_LETTERS).filter(|name| !name.is_empty()) else {
+            return Ok(None);
+        };
+
         let topic = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
-        let client = task.worker.client_of(Role::Producer, config, &settings.producer_client).await?;
+        let client = task
+            .worker
+            .client_of(Role::Producer, config, &settings.producer_client)
+            .await?;
         let admin = match Role::Admin.security(&task.worker.config.values, config) {
             Some(_) => task.worker.admin_of(config).await?,
             None => client.clone(),
         };
-        if find_topic(&admin, &topic).await.map_err(Failure::into_error)?.is_none() {
-            let chosen = config.parse("errors.deadletterqueue.topic.replication.factor").ok();
-            let factor = replication_factor(&admin, chosen).await.map_err(Failure::into_error)?;
+
+        if find_topic(&admin, &topic)
+            .await
+            .map_err(Failure::into_error)?
+            .is_none()
+        {
+            let chosen = config
+                .parse("errors.deadletterqueue.topic.replication.factor")
+                .ok();
+            let factor = replication_factor(&admin, chosen)
+                .await
+                .map_err(Failure::into_error)?;
             ensure_topic(&admin, NewTopic::new(name, 1, factor)).await?;
         }
+
         Ok(Some(DeadLetters {
             topic,
             producer: Producer::new(&client, settings.producer.clone()),
@@ -46,7 +62,13 @@ impl DeadLetters {
         }))
     }
 
-    pub async fn send(&mut self, task: &Task, origin: &Origin, raw: &Record, why: &Rejection) -> Result<()> {
+    pub async fn send(
+        &mut self,
+        task: &Task,
+        origin: &Origin,
+        raw: &Record,
+        why: &Rejection,
+    ) -> Result<()> {
         let mut headers = raw.headers.clone();
         if self.adds_context {
             let reason = task.presentable(&why.error.to_string());
@@ -58,15 +80,20 @@ impl DeadLetters {
                 ("task.id", task.id.task.to_string()),
                 ("stage", why.stage.to_owned()),
                 ("class.name", why.class.clone()),
-                ("exception.class.name", "org.apache.kafka.connect.errors.DataException".to_owned()),
+                (
+                    "exception.class.name",
+                    "org.apache.kafka.connect.errors.DataException".to_owned(),
+                ),
                 ("exception.message", reason.clone()),
                 ("exception.stacktrace", reason),
             ];
+
             headers.extend(context.map(|(name, value)| Header {
                 key: format!("__connect.errors.{name}").into(),
                 value: Some(value.into()),
             }));
         }
+
         let record = ProducerRecord {
             topic: self.topic.clone(),
             partition: None,
@@ -75,7 +102,13 @@ impl DeadLetters {
             value: raw.value.clone(),
             headers,
         };
-        self.sent.push(self.producer.send(record).await.map_err(Failure::into_error)?);
+
+        self.sent.push(
+            self.producer
+                .send(record)
+                .await
+                .map_err(Failure::into_error)?,
+        );
         Ok(())
     }
 

@@ -43,16 +43,25 @@ pub(crate) struct Task {
 
 impl Task {
     pub fn new(worker: Arc<Inner>, id: TaskId, connector: Connector, stop: Arc<Stop>) -> Task {
-        let (secrets, has_progressed) =
-            (worker.runtime.shared(Secrets::default()), worker.runtime.shared(false));
-        Task { worker, id, connector, stop, secrets, has_progressed }
+        let secrets = worker.runtime.shared(Secrets::default());
+        let has_progressed = worker.runtime.shared(false);
+        Task {
+            worker,
+            id,
+            connector,
+            stop,
+            secrets,
+            has_progressed,
+        }
     }
 
     /// Returns only after the request to stop, and at most `task.shutdown.graceful.timeout.ms` later.
     pub async fn run(&self) {
         let overdue = async {
             self.stop.requested().await;
-            self.runtime().sleep(self.worker.config.shutdown_timeout).await;
+            self.runtime()
+                .sleep(self.worker.config.shutdown_timeout)
+                .await;
         };
         select! {
             () = self.keep_open() => self.stop.requested().await,
@@ -65,12 +74,14 @@ impl Task {
             self.log("paused");
             return self.set(Phase::Paused, None);
         }
+
         // all tasks of a connector have the same keys
         if self.id.task == 0 {
             for warning in validate::warnings(&self.worker, &self.connector.config).await {
                 self.warn(&warning);
             }
         }
+
         let mut failures = 0;
         loop {
             let started = self.runtime().clock.now();
@@ -85,16 +96,27 @@ impl Task {
                     return self.set(Phase::Failed, Some(&error.to_string()));
                 }
             };
+
             let was_stable = self.runtime().clock.now().since(started) > STABLE;
             if self.has_progressed.with_now(std::mem::take) || was_stable {
                 failures = 0;
             }
+
             failures += 1;
             let delay = self.delay(failures);
-            let message = format!("{reason} (failure {failures}; next attempt in {} ms)", delay.as_millis());
+            let message = format!(
+                "{reason} (failure {failures}; next attempt in {} ms)",
+                delay.as_millis()
+            );
             self.warn(&message);
             self.set(Phase::Restarting, Some(&message));
-            if self.stop.unless(self.runtime().sleep(delay)).await.is_none() {
+
+            if self
+                .stop
+                .unless(self.runtime().sleep(delay))
+                .await
+                .is_none()
+            {
                 return;
             }
         }
@@ -102,9 +124,16 @@ impl Task {
 
     /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that tasks spread.
     fn delay(&self, failures: u32) -> Duration {
-        let most = self.connector.config.parse("errors.retry.delay.max.ms").unwrap_or(DEFAULT_DELAY_MAX_MS);
-        let delay =
-            exponential_backoff(FIRST_DELAY, Duration::from_millis(most.max(10)), (failures - 1).min(16));
+        let most = self
+            .connector
+            .config
+            .parse("errors.retry.delay.max.ms")
+            .unwrap_or(DEFAULT_DELAY_MAX_MS);
+        let delay = exponential_backoff(
+            FIRST_DELAY,
+            Duration::from_millis(most.max(10)),
+            (failures - 1).min(16),
+        );
         delay - delay / 1000 * self.runtime().random_below(250) as u32
     }
 
@@ -112,13 +141,23 @@ impl Task {
     async fn attempt(&self) -> Result<()> {
         let worker = &self.worker;
         let resolved = worker.resolve(&self.connector.config).await;
-        self.secrets.with_now(|secrets| *secrets = resolved.secrets.clone());
-        let plugin = worker.plugins.of(&self.connector.config).map_err(Error::Fatal)?;
+        self.secrets
+            .with_now(|secrets| *secrets = resolved.secrets.clone());
+
+        let plugin = worker
+            .plugins
+            .of(&self.connector.config)
+            .map_err(Error::Fatal)?;
+
         let problems = validate::problems(&worker.config, plugin, &resolved);
         if !problems.is_empty() {
-            let messages: Vec<String> = problems.into_iter().map(|problem| problem.message).collect();
+            let messages: Vec<String> = problems
+                .into_iter()
+                .map(|problem| problem.message)
+                .collect();
             return Err(Error::Fatal(messages.join("\n")));
         }
+
         let config = with_defaults(plugin, resolved.config);
         match plugin.open {
             Open::Source(open) => source::run(self, &config, open, plugin.exactly_once).await,
@@ -145,6 +184,7 @@ impl Task {
         let mut settings = ClientSettings::default();
         settings.producer_client.client_id = format!("connector-producer-{}", self.id);
         settings.consumer_client.client_id = format!("connector-consumer-{}", self.id);
+
         // a task waits for the consumer of its last owner, so both should be given up at the same time
         settings.consumer.session_timeout = self.worker.config.session_timeout;
         settings.consumer.heartbeat_interval = self.worker.config.heartbeat_interval;
@@ -161,7 +201,8 @@ impl Task {
 
     fn set(&self, state: Phase, trace: Option<&str>) {
         let trace = trace.map(|trace| self.presentable(trace));
-        self.worker.update(|local| local.reports.set(&self.id, state, trace));
+        self.worker
+            .update(|local| local.reports.set(&self.id, state, trace));
     }
 
     fn started(&self, how: &str) {
@@ -174,24 +215,33 @@ impl Task {
     }
 
     fn log(&self, message: &str) {
-        let (time, message) = (self.runtime().clock.wall().get(), self.presentable(message));
-        self.worker.local.with_now(|local| local.reports.log(&self.id, time, message));
+        let time = self.runtime().clock.wall().get();
+        let message = self.presentable(message);
+        self.worker
+            .local
+            .with_now(|local| local.reports.log(&self.id, time, message));
     }
 
     /// Also writes to the log of the process.
     fn warn(&self, message: &str) {
-        tracing::warn!("task {}: {}", self.id, self.presentable(message).replace(char::is_control, " "));
+        tracing::warn!(
+            "task {}: {}",
+            self.id,
+            self.presentable(message).replace(char::is_control, " ")
+        );
         self.log(message);
     }
 
     /// Lists `topic` among those that the connector uses.
     fn uses(&self, topic: &TopicName) {
-        let (worker, pair) = (&self.worker, (self.id.connector.clone(), topic.to_string()));
+        let worker = &self.worker;
+        let pair = (self.id.connector.clone(), topic.to_string());
         if worker.config.values.flag("topic.tracking.enable")
             && !worker.statuses.with(|stored| stored.topics.contains(&pair))
         {
             worker.update(|local| {
-                local.reports.is_urgent |= local.reports.topics.insert(pair, self.id.task).is_none();
+                local.reports.is_urgent |=
+                    local.reports.topics.insert(pair, self.id.task).is_none();
             });
         }
     }
@@ -199,5 +249,7 @@ impl Task {
 
 /// The consumer group of a sink.
 pub(crate) fn sink_group(name: &str, config: &Config) -> String {
-    config.get("consumer.override.group.id").map_or_else(|| format!("connect-{name}"), str::to_owned)
+    config
+        .get("consumer.override.group.id")
+        .map_or_else(|| format!("connect-{name}"), str::to_owned)
 }

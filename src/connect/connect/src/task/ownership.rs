@@ -18,7 +18,10 @@ pub(super) struct OwnedPartition {
 
 impl Ownership for OwnedPartition {
     fn name(&self) -> String {
-        format!("{} of the group {} in the cluster {}", self.partition, self.group, self.cluster_id)
+        format!(
+            "{} of the group {} in the cluster {}",
+            self.partition, self.group, self.cluster_id
+        )
     }
 
     /// Commits the position that the group already has. The coordinator accepts that only from a present member.
@@ -26,6 +29,11 @@ impl Ownership for OwnedPartition {
     fn confirm(&self) -> BoxFuture<'_, Result<()>> {
         let offset = CommittedOffset::new(self.first_uncommitted);
         let offsets = CommittedOffsets::from([(self.partition.clone(), offset)]);
-        Box::pin(async move { self.committer.commit(offsets).await.map_err(Failure::into_error) })
+        Box::pin(async move {
+            self.committer
+                .commit(offsets)
+                .await
+                .map_err(Failure::into_error)
+        })
     }
 }

@@ -6,7 +6,9 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{Consumer, ConsumerConfig, ConsumerEvent, Offset, Record, RecordBatch, TopicPartition};
+use milena_client::{
+    Consumer, ConsumerConfig, ConsumerEvent, Offset, Record, RecordBatch, TopicPartition,
+};
 use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
 use milena_connect_convert::value_weight;
 use milena_runtime::select;
@@ -42,10 +44,17 @@ struct Running<'t> {
     first_uncommitted: BTreeMap<TopicPartition, Offset>,
 }
 
-pub(super) async fn run(task: &Task, config: &Config, open: fn(Context) -> Opening<dyn Sink>) -> Result<()> {
+pub(super) async fn run(
+    task: &Task,
+    config: &Config,
+    open: fn(Context) -> Opening<dyn Sink>,
+) -> Result<()> {
     let undecided = Arc::new(Undecided::default());
     let opening = Running::open(task, config, open, &undecided);
-    let Some(opened) = task.stop.unless(opening).await else { return Ok(()) };
+    let Some(opened) = task.stop.unless(opening).await else {
+        return Ok(());
+    };
+
     let mut running = opened?;
     task.started("at least once");
     running.work(&undecided).await?;
@@ -60,15 +69,29 @@ impl<'t> Running<'t> {
         open: fn(Context) -> Opening<dyn Sink>,
         undecided: &Arc<Undecided>,
     ) -> Result<Self> {
-        let (codec, settings) = (Codec::new(task, config)?, task.client_settings(config, false));
+        let codec = Codec::new(task, config)?;
+        let settings = task.client_settings(config, false);
         let dead_letters = DeadLetters::open(task, config, &settings).await?;
         let sink = open(task.context(config, Vec::new())).await?;
         let cluster_id = task.worker.cluster_id().await?.unwrap_or_default();
         let group = sink_group(&task.id.connector, config);
-        let client = task.worker.client_of(Role::Consumer, config, &settings.consumer_client).await?;
-        let consumer =
-            Consumer::new(&client, ConsumerConfig { group: Some(group.clone()), ..settings.consumer });
-        let subscribed = match config.get("topics.regex").filter(|pattern| !pattern.is_empty()) {
+        let client = task
+            .worker
+            .client_of(Role::Consumer, config, &settings.consumer_client)
+            .await?;
+
+        let consumer = Consumer::new(
+            &client,
+            ConsumerConfig {
+                group: Some(group.clone()),
+                ..settings.consumer
+            },
+        );
+
+        let subscribed = match config
+            .get("topics.regex")
+            .filter(|pattern| !pattern.is_empty())
+        {
             Some(pattern) => {
                 let regex = whole_match("topics.regex", pattern)?;
                 consumer.subscribe_matching(undecided.test(regex))
@@ -76,6 +99,7 @@ impl<'t> Running<'t> {
             None => consumer.subscribe(config.list("topics")),
         };
         subscribed.map_err(Failure::into_error)?;
+
         Ok(Running {
             task,
             sink,
@@ -91,16 +115,26 @@ impl<'t> Running<'t> {
 
     /// Runs until the request to stop.
     async fn work(&mut self, undecided: &Undecided) -> Result<()> {
-        let (task, runtime) = (self.task, self.task.runtime());
+        let task = self.task;
+        let runtime = self.task.runtime();
+
         loop {
             let has_uncommitted = self.uncommitted_since.is_some();
-            let idle = async { if has_uncommitted { runtime.sleep(IDLE).await } else { pending().await } };
+            let idle = async {
+                if has_uncommitted {
+                    runtime.sleep(IDLE).await
+                } else {
+                    pending().await
+                }
+            };
+
             let event = select! {
                 () = task.stop.requested() => return Ok(()),
                 error = undecided.failure() => return Err(error),
                 event = self.consumer.next_event() => Some(event),
                 () = idle => None,
             };
+
             match event {
                 Some(Ok(ConsumerEvent::Records(batch))) => {
                     let since = *self.uncommitted_since.get_or_insert(runtime.clock.now());
@@ -113,7 +147,9 @@ impl<'t> Running<'t> {
                 None | Some(Ok(ConsumerEvent::Revoked(_))) => self.commit().await?,
                 // a flush now could overwrite newer records of the next owner
                 Some(Ok(ConsumerEvent::Lost(_))) if has_uncommitted => {
-                    return Err(unavailable("the group has given the partitions to other tasks"));
+                    return Err(unavailable(
+                        "the group has given the partitions to other tasks",
+                    ));
                 }
                 Some(Ok(_)) => {}
                 Some(Err(error)) => return Err(error.into_error()),
@@ -121,23 +157,39 @@ impl<'t> Running<'t> {
         }
     }
 
-    async fn put(&mut self, RecordBatch { partition: at, records: raws }: RecordBatch) -> Result<()> {
-        let Some(first) = raws.first() else { return Ok(()) };
+    async fn put(
+        &mut self,
+        RecordBatch {
+            partition: at,
+            records: raws,
+        }: RecordBatch,
+    ) -> Result<()> {
+        let Some(first) = raws.first() else {
+            return Ok(());
+        };
         let owned = OwnedPartition {
             committer: self.consumer.committer(),
             cluster_id: self.cluster_id.clone(),
             group: self.group.clone(),
             partition: at.clone(),
-            first_uncommitted: *self.first_uncommitted.entry(at.clone()).or_insert(first.offset),
+            first_uncommitted: *self
+                .first_uncommitted
+                .entry(at.clone())
+                .or_insert(first.offset),
         };
 
         self.task.uses(&at.topic);
         let topic: Arc<str> = at.topic.as_str().into();
-        let (mut records, mut sources) = (Vec::with_capacity(raws.len()), Vec::with_capacity(raws.len()));
+        let mut records = Vec::with_capacity(raws.len());
+        let mut sources = Vec::with_capacity(raws.len());
         let mut bytes = 0;
         for raw in &raws {
-            let origin =
-                Origin { topic: topic.clone(), partition: at.partition.get(), offset: raw.offset.get() };
+            let origin = Origin {
+                topic: topic.clone(),
+                partition: at.partition.get(),
+                offset: raw.offset.get(),
+            };
+
             let decoded = self.codec.decode(&origin, raw).await;
             match decoded.and_then(|record| self.codec.transform(record, Some(&origin))) {
                 Ok(None) => {}
@@ -150,8 +202,10 @@ impl<'t> Running<'t> {
                 }
                 Err(rejection) => self.reject(&origin, raw, rejection).await?,
             }
+
             if bytes > PUT_BYTES_MAX {
-                self.hand_over(take(&mut records), take(&mut sources), &owned).await?;
+                self.hand_over(take(&mut records), take(&mut sources), &owned)
+                    .await?;
                 bytes = 0;
             }
         }
@@ -170,14 +224,32 @@ impl<'t> Running<'t> {
         }
 
         // Each call may cost a transaction, so only the parts with a refused record are passed singly.
-        for (part, raws) in records.chunks(PART_RECORDS).zip(sources.chunks(PART_RECORDS)) {
+        for (part, raws) in records
+            .chunks(PART_RECORDS)
+            .zip(sources.chunks(PART_RECORDS))
+        {
             if part.len() < records.len() && self.offer(part, owned).await? {
                 continue;
             }
+
             for (record, raw) in part.iter().zip(raws) {
-                if let Err(error) = self.sink.put_owned(std::slice::from_ref(record), owned).await {
-                    let class = self.task.connector.config.get("connector.class").unwrap_or_default();
-                    self.reject(&record.origin, raw, Rejection::new("TASK_PUT", class, error)).await?;
+                if let Err(error) = self
+                    .sink
+                    .put_owned(std::slice::from_ref(record), owned)
+                    .await
+                {
+                    let class = self
+                        .task
+                        .connector
+                        .config
+                        .get("connector.class")
+                        .unwrap_or_default();
+                    self.reject(
+                        &record.origin,
+                        raw,
+                        Rejection::new("TASK_PUT", class, error),
+                    )
+                    .await?;
                 }
             }
         }
@@ -195,20 +267,32 @@ impl<'t> Running<'t> {
 
     async fn reject(&mut self, origin: &Origin, raw: &Record, rejection: Rejection) -> Result<()> {
         if let (Some(dead_letters), Error::Data(_)) = (&mut self.dead_letters, &rejection.error) {
-            dead_letters.send(self.task, origin, raw, &rejection).await?;
+            dead_letters
+                .send(self.task, origin, raw, &rejection)
+                .await?;
         }
-        let Origin { topic, partition, offset } = origin;
-        self.codec.tolerate(rejection, &format!("offset {offset} of {topic}-{partition}"))
+
+        let Origin {
+            topic,
+            partition,
+            offset,
+        } = origin;
+        self.codec.tolerate(
+            rejection,
+            &format!("offset {offset} of {topic}-{partition}"),
+        )
     }
 
     async fn commit(&mut self) -> Result<()> {
         if self.uncommitted_since.take().is_none() {
             return Ok(());
         }
+
         self.sink.flush().await?;
         if let Some(dead_letters) = &mut self.dead_letters {
             dead_letters.flush().await?;
         }
+
         self.consumer.commit().await.map_err(Failure::into_error)?;
         self.first_uncommitted.clear();
         self.task.progressed();

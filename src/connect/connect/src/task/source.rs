@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use milena_client::state_topic::find_topic;
 use milena_client::{
-    Client, PartitionIndex, Payload, Producer, Timestamp, TopicName, TransactionConfig, TransactionalProducer,
+    Client, PartitionIndex, Payload, Producer, Timestamp, TopicName, TransactionConfig,
+    TransactionalProducer,
 };
 use milena_connect_api::{Config, Context, Error, Offsets, Opening, Record, Result, Source};
 use milena_runtime::sync::{Semaphore, mpsc};
@@ -40,15 +41,28 @@ pub(super) async fn run(
     can_repeat: bool,
 ) -> Result<()> {
     let is_exact = can_repeat && task.worker.config.exactly_once;
-    let Some(opened) = task.stop.unless(prepare(task, config, open, is_exact)).await else { return Ok(()) };
+    let Some(opened) = task
+        .stop
+        .unless(prepare(task, config, open, is_exact))
+        .await
+    else {
+        return Ok(());
+    };
+
     let (reader, writer) = opened?;
-    task.started(if is_exact { "exactly once" } else { "at least once" });
+    task.started(if is_exact {
+        "exactly once"
+    } else {
+        "at least once"
+    });
+
     let (sender, receiver) = mpsc::channel(QUEUED_BATCHES_MAX);
     let mut writing = pin!(writer.run(receiver));
     let read = select! {
         failure = &mut writing => return failure,
         read = task.stop.unless(reader.run(sender)) => read,
     };
+
     // what was converted before is still committed
     let written = writing.await;
     read.unwrap_or(written)
@@ -60,27 +74,39 @@ async fn prepare<'t>(
     open: fn(Context) -> Opening<dyn Source>,
     is_exact: bool,
 ) -> Result<(Reader<'t>, Writer<'t>)> {
-    let (worker, settings) = (&task.worker, task.client_settings(config, is_exact));
+    let worker = &task.worker;
+    let settings = task.client_settings(config, is_exact);
     let codec = Codec::new(task, config)?;
-    let client = worker.client_of(Role::Producer, config, &settings.producer_client).await?;
-    let interval = config.parse("transaction.boundary.interval.ms").map(Duration::from_millis);
+    let client = worker
+        .client_of(Role::Producer, config, &settings.producer_client)
+        .await?;
+    let interval = config
+        .parse("transaction.boundary.interval.ms")
+        .map(Duration::from_millis);
     let interval = interval.unwrap_or(worker.config.flush_interval);
-    let interval =
-        if is_exact && is(config, "transaction.boundary", "interval") { interval } else { Duration::ZERO };
+    let interval = if is_exact && is(config, "transaction.boundary", "interval") {
+        interval
+    } else {
+        Duration::ZERO
+    };
     let record_bytes_max = settings.producer.max_request_bytes;
+
     let output = if is_exact {
         let mut transactions = TransactionConfig::new(&worker.transactional_id(&task.id));
-        (transactions.producer, transactions.timeout) =
-            (settings.producer, settings.transaction_timeout + interval);
+        transactions.producer = settings.producer;
+        transactions.timeout = settings.transaction_timeout + interval;
         Output::Transactions(Box::new(take_over(task, &client, transactions).await?))
     } else {
         Output::Plain(Producer::new(&client, settings.producer))
     };
-    let (stores, mut offsets) = (worker.offset_stores(config).await?, Vec::new());
+
+    let stores = worker.offset_stores(config).await?;
+    let mut offsets = Vec::new();
     for store in &stores {
         store.synchronize().await?;
         offsets.extend(store.with(|stored| stored.of(&task.id.connector)));
     }
+
     let creation = TopicCreation::new(config).ok().flatten();
     let committed = task.runtime().shared(Offsets::new());
     let reader = Reader {
@@ -91,24 +117,46 @@ async fn prepare<'t>(
         admin: worker.admin_of(config).await?,
         topics: BTreeMap::new(),
         record_bytes_max,
-        shows_records: config.flag("errors.log.include.messages") && config.flag("errors.log.enable"),
+        shows_records: config.flag("errors.log.include.messages")
+            && config.flag("errors.log.enable"),
         committed: committed.clone(),
     };
-    Ok((reader, Writer { task, client, output, stores, interval, committed }))
+
+    Ok((
+        reader,
+        Writer {
+            task,
+            client,
+            output,
+            stores,
+            interval,
+            committed,
+        },
+    ))
 }
 
 /// Fences all tasks of earlier configurations, which may have shared the source's partitions in another way, and
 /// earlier owners of this task.
-async fn take_over(task: &Task, client: &Client, config: TransactionConfig) -> Result<TransactionalProducer> {
-    let (worker, name, version) = (&task.worker, &task.id.connector, task.connector.version);
+async fn take_over(
+    task: &Task,
+    client: &Client,
+    config: TransactionConfig,
+) -> Result<TransactionalProducer> {
+    let worker = &task.worker;
+    let name = &task.id.connector;
+    let version = task.connector.version;
     let tasks = worker.plugins.task_count(&task.connector);
     let check = |configs: &Configs| match configs.connectors.get(name) {
         Some(newest) if (newest.version, newest.target) == (version, Target::Started) => Ok(()),
         _ => Err(unavailable("the connector has changed")),
     };
     let is_fenced = |configs: &Configs| {
-        configs.fencing.get(name).is_some_and(|fencing| fencing.version > version && fencing.tasks == tasks)
+        configs
+            .fencing
+            .get(name)
+            .is_some_and(|fencing| fencing.version > version && fencing.tasks == tasks)
     };
+
     loop {
         if !worker.configs.with(|configs| is_fenced(configs)) {
             let fence = |configs: &Configs| {
@@ -121,10 +169,15 @@ async fn take_over(task: &Task, client: &Client, config: TransactionConfig) -> R
             };
             worker.change(fence).await?;
         }
-        let producer =
-            TransactionalProducer::init(client, config.clone()).await.map_err(Failure::into_error)?;
+
+        let producer = TransactionalProducer::init(client, config.clone())
+            .await
+            .map_err(Failure::into_error)?;
         worker.configs.synchronize().await?;
-        if worker.configs.with(|configs| check(configs).map(|()| is_fenced(configs)))? {
+        if worker
+            .configs
+            .with(|configs| check(configs).map(|()| is_fenced(configs)))?
+        {
             return Ok(producer);
         }
     }
@@ -152,72 +205,117 @@ impl Reader<'_> {
             if !committed.is_empty() {
                 self.source.committed(&committed).await?;
             }
+
             let batch = self.source.poll().await?;
-            let (mut records, mut used) = (Vec::with_capacity(batch.records.len()), BTreeSet::new());
+            let mut records = Vec::with_capacity(batch.records.len());
+            let mut used = BTreeSet::new();
+
             for record in batch.records {
-                let (topic, shown) = (record.topic.clone(), self.shows_records.then(|| record.clone()));
+                let topic = record.topic.clone();
+                let shown = self.shows_records.then(|| record.clone());
+
                 match self.convert(record).await {
                     Ok(converted) => records.extend(converted),
                     Err(rejection) => {
-                        let content =
-                            shown.map(|one| format!(" ({:?}, {:?})", one.key.value, one.value.value));
-                        let what = format!("a record for topic {topic}{}", content.unwrap_or_default());
+                        let content = shown
+                            .map(|one| format!(" ({:?}, {:?})", one.key.value, one.value.value));
+                        let what =
+                            format!("a record for topic {topic}{}", content.unwrap_or_default());
                         self.codec.tolerate(rejection, &what)?;
                     }
                 }
             }
-            used.extend(records.chunk_by(|one, next| one.topic == next.topic).map(|run| &run[0].topic));
+
+            used.extend(
+                records
+                    .chunk_by(|one, next| one.topic == next.topic)
+                    .map(|run| &run[0].topic),
+            );
             used.into_iter().for_each(|topic| self.task.uses(topic));
+
             if !records.is_empty() || !batch.offsets.is_empty() {
                 let bytes: usize = records.iter().map(|record| record.payload.size_max()).sum();
-                let room = rooms.clone().acquire_many_owned(bytes.min(QUEUED_BYTES_MAX / 2) as u32).await;
+                let room = rooms
+                    .clone()
+                    .acquire_many_owned(bytes.min(QUEUED_BYTES_MAX / 2) as u32)
+                    .await;
                 queue
                     .send((records, batch.offsets, room.map_err(unavailable)?))
                     .await
                     .map_err(unavailable)?;
             }
+
             self.task.runtime().tasks.yield_now().await;
         }
     }
 
-    async fn convert(&mut self, record: Record) -> std::result::Result<Option<Outgoing>, Rejection> {
-        let Some(record) = self.codec.transform(record, None)? else { return Ok(None) };
+    async fn convert(
+        &mut self,
+        record: Record,
+    ) -> std::result::Result<Option<Outgoing>, Rejection> {
+        let Some(record) = self.codec.transform(record, None)? else {
+            return Ok(None);
+        };
+
         let unsendable = |error| Rejection::new("KAFKA_PRODUCE", "", error);
         let topic = match self.topics.get(&record.topic) {
             Some(topic) => topic.clone(),
             None => self.add_topic(&record.topic).await.map_err(unsendable)?,
         };
-        if record.partition.is_some_and(i32::is_negative) || record.timestamp.is_some_and(i64::is_negative) {
-            return Err(unsendable(Error::Data("its partition or timestamp is negative".to_owned())));
+
+        if record.partition.is_some_and(i32::is_negative)
+            || record.timestamp.is_some_and(i64::is_negative)
+        {
+            return Err(unsendable(Error::Data(
+                "its partition or timestamp is negative".to_owned(),
+            )));
         }
+
         let (key, value, headers) = self.codec.encode(&record).await?;
         let now = || self.task.runtime().clock.wall();
-        let payload =
-            Payload { timestamp: record.timestamp.map_or_else(now, Timestamp), key, value, headers };
+        let payload = Payload {
+            timestamp: record.timestamp.map_or_else(now, Timestamp),
+            key,
+            value,
+            headers,
+        };
+
         // the producer would refuse it too, but fail the transaction with it
         let size = payload.size_max();
         if size > self.record_bytes_max {
             let most = self.record_bytes_max;
-            let reason = format!("it has {size} bytes, but producer.override.max.request.size is {most}");
+            let reason =
+                format!("it has {size} bytes, but producer.override.max.request.size is {most}");
             return Err(unsendable(Error::Data(reason)));
         }
-        Ok(Some(Outgoing { topic, partition: record.partition.map(PartitionIndex), payload }))
+
+        Ok(Some(Outgoing {
+            topic,
+            partition: record.partition.map(PartitionIndex),
+            payload,
+        }))
     }
 
     async fn add_topic(&mut self, name: &Arc<str>) -> Result<TopicName> {
         let topic = TopicName::new(name).map_err(|error| Error::Data(error.to_string()))?;
         if let Some(creation) = &self.creation {
             let client = &self.admin;
-            if find_topic(client, &topic).await.map_err(Failure::into_error)?.is_none() {
+            if find_topic(client, &topic)
+                .await
+                .map_err(Failure::into_error)?
+                .is_none()
+            {
                 let new = creation
                     .topic(name)
                     .map_err(|error| Error::Fatal(format!("In topic.creation, {error}")))?;
                 ensure_topic(client, new).await?;
             }
         }
+
         if self.topics.len() == KNOWN_TOPICS_MAX {
             self.topics.clear();
         }
+
         self.topics.insert(name.clone(), topic.clone());
         Ok(topic)
     }

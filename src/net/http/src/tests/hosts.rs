@@ -5,7 +5,8 @@ use crate::own_hosts::OwnHosts;
 
 #[test]
 fn an_open_loopback_listener_answers_only_to_its_own_names() {
-    let settings = "milena.http.allowed.hosts=Proxy.test\nmilena.http.allowed.origins=https://ui.test:8443/";
+    let settings =
+        "milena.http.allowed.hosts=Proxy.test\nmilena.http.allowed.origins=https://ui.test:8443/";
     with_server(settings, async |server| {
         for (host, status) in [
             ("localhost:8083", 200),
@@ -31,7 +32,13 @@ fn an_open_loopback_listener_answers_only_to_its_own_names() {
                 );
             }
         }
-        assert_eq!(server.status("GET http://site.test/", "Host: localhost\n\n").await, 403);
+
+        assert_eq!(
+            server
+                .status("GET http://site.test/", "Host: localhost\n\n")
+                .await,
+            403
+        );
     });
 }
 
@@ -41,7 +48,11 @@ fn a_list_of_names_holds_at_any_address() {
     let answers = |settings: &str, host: &str| {
         let (settings, _) = Settings::from(parse_properties(settings, "test").unwrap()).unwrap();
         let config = HttpConfig::new(&settings).unwrap();
-        let (head, ()) = hyper::Request::get("/").header("Host", host).body(()).unwrap().into_parts();
+        let (head, ()) = hyper::Request::get("/")
+            .header("Host", host)
+            .body(())
+            .unwrap()
+            .into_parts();
         let own = OwnHosts::of_listener(&at, at.host.parse().unwrap(), &config, false);
         own.is_none_or(|own| own.are_named_by(&head))
     };
@@ -56,7 +67,11 @@ fn the_authority_of_http2_counts_as_the_host() {
         let mut client = server.http2().await;
         for (url, status) in [("http://localhost/", 200), ("http://site.test/", 403)] {
             let request = hyper::Request::get(url).body(EmptyBody::ended()).unwrap();
-            assert_eq!(client.send_request(request).await.unwrap().status(), status, "{url}");
+            assert_eq!(
+                client.send_request(request).await.unwrap().status(),
+                status,
+                "{url}"
+            );
         }
     });
 }

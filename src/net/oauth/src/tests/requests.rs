@@ -49,10 +49,16 @@ impl Script {
                 if let Some(tls) = &tls {
                     connection = tls.accept(connection).await.unwrap();
                 }
+
                 let mut request = connection.security.tls_identity.clone().unwrap_or_default();
-                while !request.ends_with(if request.starts_with("POST") { FORM } else { "\r\n\r\n" }) {
+                while !request.ends_with(if request.starts_with("POST") {
+                    FORM
+                } else {
+                    "\r\n\r\n"
+                }) {
                     request.push(connection.read.read_u8().await.unwrap().into());
                 }
+
                 server.requests.with_now(|all| all.push(request));
                 let answer = server.answers.with_now(|all| all.remove(0));
                 connection.write.write_all(&answer).await.unwrap();
@@ -64,8 +70,12 @@ impl Script {
 
     fn answer(&self, status: u16, header: &str, body: impl AsRef<[u8]>) {
         let body = body.as_ref();
-        let head = format!("HTTP/1.1 {status} X\r\n{header}\r\nContent-Length: {}\r\n\r\n", body.len());
-        self.answers.with_now(|all| all.push([head.as_bytes(), body].concat()));
+        let head = format!(
+            "HTTP/1.1 {status} X\r\n{header}\r\nContent-Length: {}\r\n\r\n",
+            body.len()
+        );
+        self.answers
+            .with_now(|all| all.push([head.as_bytes(), body].concat()));
     }
 
     fn json(&self, status: u16, body: &str) {
@@ -82,8 +92,14 @@ impl Script {
 
     async fn token(&self, runtime: &Runtime) -> Result<String, ClientError> {
         let settings = settings(&[
-            ("sasl.oauthbearer.token.endpoint.url", &format!("{}/realm/token#ignored", self.url)),
-            ("sasl.jaas.config", "OAuthBearerLoginModule required clientId=app clientSecret=secret;"),
+            (
+                "sasl.oauthbearer.token.endpoint.url",
+                &format!("{}/realm/token#ignored", self.url),
+            ),
+            (
+                "sasl.jaas.config",
+                "OAuthBearerLoginModule required clientId=app clientSecret=secret;",
+            ),
             ("sasl.login.read.timeout.ms", "60000"),
         ]);
         token_of(&attach(runtime, SaslClient::new(&settings).unwrap()).unwrap()).await
@@ -91,7 +107,10 @@ impl Script {
 
     /// One attempt.
     async fn key_set(&self, runtime: &Runtime) -> Result<String, ClientError> {
-        Location::new(runtime, &key_set_at(&self.url).endpoint, None).unwrap().read(Resource::KeySet).await
+        Location::new(runtime, &key_set_at(&self.url).endpoint, None)
+            .unwrap()
+            .read(Resource::KeySet)
+            .await
     }
 }
 
@@ -110,12 +129,21 @@ fn a_key_set_is_loaded_through_redirects() {
             provider.redirect(status, &format!("{}/keys", other.url));
             other.json(200, KEYS);
 
-            let source =
-                load_key_set(runtime, key_set_at(&format!("{}/realm/certs", provider.url))).await.unwrap();
+            let source = load_key_set(
+                runtime,
+                key_set_at(&format!("{}/realm/certs", provider.url)),
+            )
+            .await
+            .unwrap();
             assert_eq!(*source.keys(), KeySet::parse(KEYS.as_bytes()).unwrap());
             assert!(provider.take_requests()[1].starts_with("GET /realm/moved?a=1 "));
             let last = other.take_requests().remove(0);
-            for part in ["GET /keys ", "cache-control: no-cache", "user-agent: milena/", "accept: */*"] {
+            for part in [
+                "GET /keys ",
+                "cache-control: no-cache",
+                "user-agent: milena/",
+                "accept: */*",
+            ] {
                 assert!(last.contains(part), "{last}");
             }
         }
@@ -134,23 +162,41 @@ fn redirects_end() {
 
         provider.redirect(302, "file:///keys.json");
         let error = provider.key_set(runtime).await.unwrap_err().to_string();
-        assert!(error.contains("a redirect that is not a valid http or https URL"), "{error}");
+        assert!(
+            error.contains("a redirect that is not a valid http or https URL"),
+            "{error}"
+        );
     });
 }
 
 #[test]
 fn a_token_request_is_posted_again_only_after_307_and_308() {
     with_script(async |runtime, provider| {
-        for (status, is_repeated) in [(307, true), (308, true), (301, false), (302, false), (303, false)] {
+        for (status, is_repeated) in [
+            (307, true),
+            (308, true),
+            (301, false),
+            (302, false),
+            (303, false),
+        ] {
             provider.redirect(status, "/new");
             provider.json(200, TOKEN);
             assert_eq!(provider.token(runtime).await.unwrap(), "issued");
 
             let requests = provider.take_requests();
-            for part in ["POST /realm/token ", AUTHORIZATION, "accept: application/json", FORM] {
+            for part in [
+                "POST /realm/token ",
+                AUTHORIZATION,
+                "accept: application/json",
+                FORM,
+            ] {
                 assert!(requests[0].contains(part), "{}", requests[0]);
             }
-            assert!(requests[1].starts_with(if is_repeated { "POST /new " } else { "GET /new " }));
+            assert!(requests[1].starts_with(if is_repeated {
+                "POST /new "
+            } else {
+                "GET /new "
+            }));
             assert_eq!(requests[1].contains(AUTHORIZATION), is_repeated);
         }
     });
@@ -165,7 +211,10 @@ fn credentials_do_not_follow_a_redirect_to_another_server_or_back_from_it() {
         provider.json(401, "{}");
 
         let error = provider.token(runtime).await.unwrap_err().to_string();
-        assert!(error.contains("401 Unauthorized; credentials do not follow the redirect"), "{error}");
+        assert!(
+            error.contains("401 Unauthorized; credentials do not follow the redirect"),
+            "{error}"
+        );
         assert!(!other.take_requests()[0].contains("authorization"));
         assert!(!provider.take_requests()[1].contains("authorization"));
     });
@@ -186,8 +235,12 @@ fn https_is_never_left_and_the_client_certificate_stays_with_its_server() {
         ] {
             endpoint.tls.insert(key.to_owned(), value.to_owned());
         }
-        let tls =
-            TlsAcceptor::load(runtime, TlsSettings::from_properties(&endpoint.tls).unwrap()).await.unwrap();
+        let tls = TlsAcceptor::load(
+            runtime,
+            TlsSettings::from_properties(&endpoint.tls).unwrap(),
+        )
+        .await
+        .unwrap();
         let provider = Script::start_with(runtime, Some(tls.clone())).await;
         let other = Script::start_with(runtime, Some(tls)).await;
         endpoint.url.clone_from(&provider.url);
@@ -198,7 +251,10 @@ fn https_is_never_left_and_the_client_certificate_stays_with_its_server() {
         other.redirect(302, &plain.url);
         let error = location.read(Resource::KeySet).await.unwrap_err();
 
-        assert!(!error.is_retriable() && error.to_string().contains("leads from https to http"), "{error}");
+        assert!(
+            !error.is_retriable() && error.to_string().contains("leads from https to http"),
+            "{error}"
+        );
         assert!(provider.take_requests()[1].starts_with("CN=localhostGET /moved "));
         assert!(other.take_requests()[0].starts_with("GET / "));
         assert!(plain.take_requests().is_empty());
@@ -222,9 +278,17 @@ fn the_statuses_after_which_kafka_tries_again_are_retriable() {
             (503, true, true),
         ] {
             provider.json(status, "");
-            assert_eq!(provider.token(runtime).await.unwrap_err().is_retriable(), for_tokens, "{status}");
+            assert_eq!(
+                provider.token(runtime).await.unwrap_err().is_retriable(),
+                for_tokens,
+                "{status}"
+            );
             provider.json(status, "");
-            assert_eq!(provider.key_set(runtime).await.unwrap_err().is_retriable(), for_key_sets, "{status}");
+            assert_eq!(
+                provider.key_set(runtime).await.unwrap_err().is_retriable(),
+                for_key_sets,
+                "{status}"
+            );
         }
     });
 }
@@ -235,8 +299,15 @@ fn answers_are_read_as_kafka_reads_them() {
         provider.json(201, r#"{"access_token":" ","id_token":"identity"}"#);
         assert_eq!(provider.token(runtime).await.unwrap(), "identity");
 
-        let latin1: Vec<u8> = KEYS.chars().map(|character| u8::try_from(character).unwrap()).collect();
-        provider.answer(200, "Content-Type: application/json; charset=ISO-8859-1", latin1);
+        let latin1: Vec<u8> = KEYS
+            .chars()
+            .map(|character| u8::try_from(character).unwrap())
+            .collect();
+        provider.answer(
+            200,
+            "Content-Type: application/json; charset=ISO-8859-1",
+            latin1,
+        );
         assert_eq!(provider.key_set(runtime).await.unwrap(), KEYS);
         provider.json(200, &format!("\u{FEFF}{KEYS}"));
         assert_eq!(provider.key_set(runtime).await.unwrap(), KEYS);

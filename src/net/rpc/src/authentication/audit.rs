@@ -33,7 +33,11 @@ pub(super) enum Rejection {
 
 impl Rejection {
     pub(super) fn of_tls(reason: &dyn Display) -> Rejection {
-        Rejection::Failed { method: "TLS", user: None, reason: reason.to_string() }
+        Rejection::Failed {
+            method: "TLS",
+            user: None,
+            reason: reason.to_string(),
+        }
     }
 }
 
@@ -52,23 +56,34 @@ impl Audit {
     }
 
     pub(super) async fn report(&self, info: &ConnectionInfo, rejection: &Rejection) {
-        let (listener, peer) = (&info.listener, info.peer);
+        let listener = &info.listener;
+        let peer = info.peer;
+
         match rejection {
             Rejection::Left => {
                 tracing::debug!(listener, %peer, id = info.id, "connection closed unauthenticated")
             }
             Rejection::Protocol(reason) => {
                 let reason = printable(reason);
-                let log =
-                    |suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {reason}");
+                let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {reason}");
                 self.mistakes.log(log).await;
             }
-            Rejection::Failed { method, user, reason } => {
+            Rejection::Failed {
+                method,
+                user,
+                reason,
+            } => {
                 let log = |suppressed: u64| {
                     let host = host_text(peer.ip());
-                    let counted =
-                        if suppressed == 0 { String::new() } else { format!(" suppressed={suppressed}") };
-                    let user = user.as_ref().map(|user| format!(" user={user:?}")).unwrap_or_default();
+                    let counted = if suppressed == 0 {
+                        String::new()
+                    } else {
+                        format!(" suppressed={suppressed}")
+                    };
+                    let user = user
+                        .as_ref()
+                        .map(|user| format!(" user={user:?}"))
+                        .unwrap_or_default();
                     tracing::info!(
                         target: AUDIT_TARGET,
                         "login-failed listener={listener} method={method} host={host}{counted}{user}: {}",
@@ -83,5 +98,8 @@ impl Audit {
 
 /// Text from a client, made fit for one line.
 pub(super) fn printable(text: &str) -> String {
-    text.chars().take(TEXT_CHARS_MAX).map(|c| if c.is_control() { '?' } else { c }).collect()
+    text.chars()
+        .take(TEXT_CHARS_MAX)
+        .map(|c| if c.is_control() { '?' } else { c })
+        .collect()
 }

@@ -19,11 +19,17 @@ pub(super) async fn read(
     memory: &RequestMemory,
 ) -> Result<Bytes, Rejection> {
     let field = from.read_i32().await.map_err(|_| Rejection::Left)?;
-    let len =
-        checked_len(field, max).map_err(|error| Rejection::Protocol(format!("during SASL, {error}")))?;
-    let permit = if len > SMALL_FRAME_BYTES { Some(memory.claim(len).await) } else { None };
+    let len = checked_len(field, max)
+        .map_err(|error| Rejection::Protocol(format!("during SASL, {error}")))?;
+    let permit = if len > SMALL_FRAME_BYTES {
+        Some(memory.claim(len).await)
+    } else {
+        None
+    };
     let mut frame = vec![0; len];
-    from.read_exact(&mut frame).await.map_err(|_| Rejection::Left)?;
+    from.read_exact(&mut frame)
+        .await
+        .map_err(|_| Rejection::Left)?;
     Ok(Claimed::wrap(frame.into(), permit))
 }
 
@@ -31,6 +37,7 @@ pub(super) async fn read(
 pub(super) async fn write(to: &mut dyn WriteHalf, reply: Reply) -> Result<(), Rejection> {
     let mut outbox = Outbox::default();
     outbox.push(Answer::Ready(reply));
+
     while !outbox.is_empty() {
         let sent = std::future::poll_fn(|cx| match outbox.poll_gather(cx) {
             Some(reason) => std::task::Poll::Ready(Err(Rejection::Protocol(reason))),
@@ -38,5 +45,6 @@ pub(super) async fn write(to: &mut dyn WriteHalf, reply: Reply) -> Result<(), Re
         });
         sent.await?;
     }
+
     Ok(())
 }

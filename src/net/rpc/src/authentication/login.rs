@@ -63,8 +63,18 @@ struct Exchange {
 }
 
 impl Login {
-    pub(super) fn new(runtime: &Runtime, sasl: &SaslListener, previous: Option<Authenticated>) -> Login {
-        Login { runtime: runtime.clone(), sasl: sasl.clone(), previous, exchange: None, frames: 0 }
+    pub(super) fn new(
+        runtime: &Runtime,
+        sasl: &SaslListener,
+        previous: Option<Authenticated>,
+    ) -> Login {
+        Login {
+            runtime: runtime.clone(),
+            sasl: sasl.clone(),
+            previous,
+            exchange: None,
+            frames: 0,
+        }
     }
 
     /// The limit for the next frame.
@@ -91,18 +101,30 @@ impl Login {
     /// Handles the next frame. It owns the login, so that it can run on another thread.
     pub(super) async fn step(mut self, frame: Bytes) -> (Login, Step) {
         let step = self.handle(frame).await;
-        (self, step.unwrap_or_else(|mistake| Step::Failed(Reply::Nothing, Rejection::Protocol(mistake))))
+        (
+            self,
+            step.unwrap_or_else(|mistake| {
+                Step::Failed(Reply::Nothing, Rejection::Protocol(mistake))
+            }),
+        )
     }
 
     /// An error is a mistake of the client that gets no answer.
     async fn handle(&mut self, frame: Bytes) -> Result<Step, String> {
         self.frames += 1;
         if self.frames > FRAMES_MAX {
-            return Err(format!("it sent more than {FRAMES_MAX} requests without authenticating"));
+            return Err(format!(
+                "it sent more than {FRAMES_MAX} requests without authenticating"
+            ));
         }
+
         if frame.len() > self.max_frame_bytes() {
-            return Err(format!("during SASL, a request has more than {} bytes", self.max_frame_bytes()));
+            return Err(format!(
+                "during SASL, a request has more than {} bytes",
+                self.max_frame_bytes()
+            ));
         }
+
         let Some(mut exchange) = self.exchange.take() else {
             let (ticket, mut body) = header(frame.clone())?;
             return match ticket.key {
@@ -115,9 +137,11 @@ impl Login {
                 )),
             };
         };
-        let step = match exchange.is_bare {
-            true => self.authenticate(&mut exchange.server, None, &frame).await,
-            false => self.wrapped(&mut exchange.server, frame).await?,
+
+        let step = if exchange.is_bare {
+            self.authenticate(&mut exchange.server, None, &frame).await
+        } else {
+            self.wrapped(&mut exchange.server, frame).await?
         };
         self.exchange = Some(exchange);
         Ok(step)
@@ -126,32 +150,66 @@ impl Login {
     fn handshake(&mut self, ticket: Ticket, request: &SaslHandshakeRequest) -> Step {
         let enabled = self.sasl.server.mechanisms();
         let answer = |error: ErrorCode| {
-            let mechanisms = enabled.iter().map(|mechanism| Str::from(mechanism.name())).collect();
-            Reply::of(ticket, &SaslHandshakeResponse { error_code: error.code(), mechanisms })
+            let mechanisms = enabled
+                .iter()
+                .map(|mechanism| Str::from(mechanism.name()))
+                .collect();
+
+            Reply::of(
+                ticket,
+                &SaslHandshakeResponse {
+                    error_code: error.code(),
+                    mechanisms,
+                },
+            )
         };
+
         let random = self.runtime.entropy.random();
         let Some(server) = self.sasl.server.start(&request.mechanism, random) else {
-            let reason = format!("the mechanism {:?} is not enabled", printable(&request.mechanism));
-            let rejection = Rejection::Failed { method: "SASL", user: None, reason };
+            let reason = format!(
+                "the mechanism {:?} is not enabled",
+                printable(&request.mechanism)
+            );
+            let rejection = Rejection::Failed {
+                method: "SASL",
+                user: None,
+                reason,
+            };
             return Step::Failed(answer(ErrorCode::UnsupportedSaslMechanism), rejection);
         };
-        self.exchange = Some(Exchange { server, is_bare: ticket.version == 0 });
+
+        self.exchange = Some(Exchange {
+            server,
+            is_bare: ticket.version == 0,
+        });
         Step::Reply(answer(ErrorCode::None))
     }
 
     /// Handles a request after version 1 of the handshake.
     async fn wrapped(&self, server: &mut ServerExchange, frame: Bytes) -> Result<Step, String> {
         let (ticket, mut body) = header(frame)?;
-        let unexpected = format!("it sent {} in the middle of the SASL exchange", ticket.key.name());
+        let unexpected = format!(
+            "it sent {} in the middle of the SASL exchange",
+            ticket.key.name()
+        );
+
         match ticket.key {
             ApiKey::SaslAuthenticate => {
                 let request: SaslAuthenticateRequest = decode(ticket, &mut body)?;
-                Ok(self.authenticate(server, Some(ticket), &request.auth_bytes).await)
+                Ok(self
+                    .authenticate(server, Some(ticket), &request.auth_bytes)
+                    .await)
             }
             ApiKey::SaslHandshake => {
                 decode::<SaslHandshakeRequest>(ticket, &mut body)?;
                 let error_code = ErrorCode::IllegalSaslState.code();
-                let reply = Reply::of(ticket, &SaslHandshakeResponse { error_code, mechanisms: Vec::new() });
+                let reply = Reply::of(
+                    ticket,
+                    &SaslHandshakeResponse {
+                        error_code,
+                        mechanisms: Vec::new(),
+                    },
+                );
                 Ok(Step::Failed(reply, Rejection::Protocol(unexpected)))
             }
             _ => Err(unexpected),
@@ -159,9 +217,18 @@ impl Login {
     }
 
     /// Passes `message` to the mechanism. `to` is `None` for a bare frame.
-    async fn authenticate(&self, server: &mut ServerExchange, to: Option<Ticket>, message: &[u8]) -> Step {
+    async fn authenticate(
+        &self,
+        server: &mut ServerExchange,
+        to: Option<Ticket>,
+        message: &[u8],
+    ) -> Step {
         let mechanism = server.mechanism();
-        if let Some(previous) = self.previous.as_ref().filter(|previous| previous.mechanism != mechanism) {
+        if let Some(previous) = self
+            .previous
+            .as_ref()
+            .filter(|previous| previous.mechanism != mechanism)
+        {
             let text = format!(
                 "SASL mechanism '{}' requested by client is not supported for re-authentication of mechanism '{}'",
                 mechanism.name(),
@@ -169,16 +236,24 @@ impl Login {
             );
             return self.fail(mechanism, to, told(text));
         }
+
         server.prepare(message).await;
         let now = self.runtime.clock.wall();
         match server.step(message, &*self.sasl.credentials, now) {
             ServerStep::Challenge(challenge) => Step::Reply(answer(to, challenge, None)),
             ServerStep::Failed(failure) => self.fail(mechanism, to, failure),
-            ServerStep::Done { reply, identity, expires } => {
-                if let Some(previous) =
-                    self.previous.as_ref().filter(|previous| previous.identity != identity)
+            ServerStep::Done {
+                reply,
+                identity,
+                expires,
+            } => {
+                if let Some(previous) = self
+                    .previous
+                    .as_ref()
+                    .filter(|previous| previous.identity != identity)
                 {
-                    let (old, new) = (&previous.identity.principal, &identity.principal);
+                    let old = &previous.identity.principal;
+                    let new = &identity.principal;
                     let text = format!(
                         "Cannot change principals during re-authentication from {}.{}: {}.{}",
                         old.kind(),
@@ -188,8 +263,21 @@ impl Login {
                     );
                     return self.fail(mechanism, to, told(text));
                 }
-                let lifetime = lifetime(self.sasl.max_reauth.get(mechanism.name()).copied(), expires, now);
-                Step::Done(answer(to, reply, lifetime), Authenticated { identity, mechanism, lifetime })
+
+                let lifetime = lifetime(
+                    self.sasl.max_reauth.get(mechanism.name()).copied(),
+                    expires,
+                    now,
+                );
+
+                Step::Done(
+                    answer(to, reply, lifetime),
+                    Authenticated {
+                        identity,
+                        mechanism,
+                        lifetime,
+                    },
+                )
             }
         }
     }
@@ -205,29 +293,54 @@ impl Login {
             error_message: Some(Str::copy_from(&message)),
             ..SaslAuthenticateResponse::default()
         };
+
         // a bare frame has no room for an error
         let reply = to.map_or(Reply::Nothing, |ticket| Reply::of(ticket, &response));
-        Step::Failed(reply, Rejection::Failed { method, user: failure.user, reason: failure.reason })
+        Step::Failed(
+            reply,
+            Rejection::Failed {
+                method,
+                user: failure.user,
+                reason: failure.reason,
+            },
+        )
     }
 }
 
 /// A failure whose reason the client may know.
 fn told(text: String) -> Failure {
-    Failure { message: Some(text.clone()), reason: text, user: None }
+    Failure {
+        message: Some(text.clone()),
+        reason: text,
+        user: None,
+    }
 }
 
 /// A session ends with its credential, or after the configured maximum.
 fn lifetime(max: Option<Duration>, expires: Option<Timestamp>, now: Timestamp) -> Option<Duration> {
-    let left = expires.map(|expires| expires.get().saturating_sub(now.get()).max(0).unsigned_abs());
-    max.filter(|max| !max.is_zero()).into_iter().chain(left.map(Duration::from_millis)).min()
+    let left = expires.map(|expires| {
+        expires
+            .get()
+            .saturating_sub(now.get())
+            .max(0)
+            .unsigned_abs()
+    });
+
+    max.filter(|max| !max.is_zero())
+        .into_iter()
+        .chain(left.map(Duration::from_millis))
+        .min()
 }
 
 /// The reply with the mechanism's `message`.
 fn answer(to: Option<Ticket>, message: Vec<u8>, lifetime: Option<Duration>) -> Reply {
     let Some(ticket) = to else {
         let len = Bytes::copy_from_slice(&(message.len() as u32).to_be_bytes());
-        return Reply::Send(Response { pieces: [len, message.into()].map(ResponsePiece::Bytes).into() });
+        return Reply::Send(Response {
+            pieces: [len, message.into()].map(ResponsePiece::Bytes).into(),
+        });
     };
+
     // version 0 cannot tell the lifetime, but the session ends all the same
     let lifetime = lifetime.filter(|_| ticket.version > 0).unwrap_or_default();
     let response = SaslAuthenticateResponse {
@@ -242,15 +355,32 @@ fn answer(to: Option<Ticket>, message: Vec<u8>, lifetime: Option<Duration>) -> R
 fn header(mut frame: Bytes) -> Result<(Ticket, Bytes), String> {
     let header = frame::decode_request_header(&mut frame)
         .map_err(|error| format!("during SASL, a request header cannot be decoded: {error}"))?;
-    let key = ApiKey::from_wire(header.api_key)
-        .ok_or_else(|| format!("during SASL, a request has the unknown API key {}", header.api_key))?;
-    Ok((Ticket { key, version: header.api_version, correlation_id: header.correlation_id }, frame))
+    let key = ApiKey::from_wire(header.api_key).ok_or_else(|| {
+        format!(
+            "during SASL, a request has the unknown API key {}",
+            header.api_key
+        )
+    })?;
+
+    Ok((
+        Ticket {
+            key,
+            version: header.api_version,
+            correlation_id: header.correlation_id,
+        },
+        frame,
+    ))
 }
 
 fn decode<R: milena_wire::Request>(ticket: Ticket, body: &mut Bytes) -> Result<R, String> {
     if !R::KEY.versions().contains(&ticket.version) {
-        return Err(format!("{} version {} is not supported", R::KEY.name(), ticket.version));
+        return Err(format!(
+            "{} version {} is not supported",
+            R::KEY.name(),
+            ticket.version
+        ));
     }
+
     milena_wire::decode_prefix(body, ticket.version)
         .map_err(|error| format!("{} cannot be decoded: {error}", R::KEY.name()))
 }

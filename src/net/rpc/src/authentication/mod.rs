@@ -92,7 +92,9 @@ impl Authenticator {
         if security.tls.is_none() && security.sasl.is_none() {
             return None;
         }
-        let computing = (runtime.tasks.parallelism() / 2).clamp(*COMPUTING.start(), *COMPUTING.end());
+
+        let computing =
+            (runtime.tasks.parallelism() / 2).clamp(*COMPUTING.start(), *COMPUTING.end());
         Some(Arc::new(Authenticator {
             runtime: runtime.clone(),
             security,
@@ -112,13 +114,22 @@ impl Authenticator {
         info.is_authenticated = false;
         info.security.protocol =
             SecurityProtocol::of(self.security.tls.is_some(), self.security.sasl.is_some());
+
         let info = Arc::new(info);
         let deadline = self.security.deadline;
-        let rejection = match self.runtime.timeout(deadline, self.establish(connection, &info, service)).await
+        let rejection = match self
+            .runtime
+            .timeout(deadline, self.establish(connection, &info, service))
+            .await
         {
             Ok(Ok(established)) => {
                 let principal = established.info.identity.principal.as_str();
-                tracing::debug!(listener = info.listener, id = info.id, principal, "authenticated");
+                tracing::debug!(
+                    listener = info.listener,
+                    id = info.id,
+                    principal,
+                    "authenticated"
+                );
                 return Some(established);
             }
             Ok(Err(rejection)) => rejection,
@@ -140,17 +151,28 @@ impl Authenticator {
             connection = self.accept_tls(tls, connection, unauthenticated).await?;
             info.security.tls_identity = connection.security.tls_identity.clone();
         }
+
         let mut session = None;
         if let Some(sasl) = &self.security.sasl {
-            let authenticated = self.log_in(sasl, &mut connection, unauthenticated, service).await?;
+            let authenticated = self
+                .log_in(sasl, &mut connection, unauthenticated, service)
+                .await?;
             info.identity = authenticated.identity.clone();
             session = Session::new(self, sasl, unauthenticated, authenticated);
         } else if let (Some(tls), Some(name)) = (&self.security.tls, &info.security.tls_identity) {
-            let name = tls.principal_name(name).map_err(|error| Rejection::of_tls(&error))?;
+            let name = tls
+                .principal_name(name)
+                .map_err(|error| Rejection::of_tls(&error))?;
             info.identity = Identity::of(Principal::user(&name));
         }
+
         info.is_authenticated = true;
-        Ok(Established { read: connection.read, write: connection.write, info: Arc::new(info), session })
+        Ok(Established {
+            read: connection.read,
+            write: connection.write,
+            info: Arc::new(info),
+            session,
+        })
     }
 
     async fn accept_tls(
@@ -184,17 +206,22 @@ impl Authenticator {
     ) -> Result<Authenticated, Rejection> {
         let mut login = Login::new(&self.runtime, sasl, None);
         loop {
-            let frame = frames::read(&mut *connection.read, login.max_frame_bytes(), &self.memory).await;
+            let frame =
+                frames::read(&mut *connection.read, login.max_frame_bytes(), &self.memory).await;
             let frame = frame.map_err(|rejection| login.interrupted(rejection))?;
             let step;
             (login, step) = self.compute(login.step(frame)).await;
+
             match step {
                 Step::Versions(frame) => {
-                    frames::write(&mut *connection.write, versions(frame, info, service).await).await?;
+                    frames::write(&mut *connection.write, versions(frame, info, service).await)
+                        .await?;
                 }
                 Step::Reply(reply) => frames::write(&mut *connection.write, reply).await?,
                 Step::Done(reply, authenticated) => {
-                    return frames::write(&mut *connection.write, reply).await.map(|()| authenticated);
+                    return frames::write(&mut *connection.write, reply)
+                        .await
+                        .map(|()| authenticated);
                 }
                 Step::Failed(reply, rejection) => {
                     // logged first, so that a client cannot hide the attempt by having its connection replaced
@@ -207,7 +234,10 @@ impl Authenticator {
         }
     }
 
-    async fn compute<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
+    async fn compute<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = T> + Send + 'static,
+    ) -> T {
         off_lane::run(&self.runtime, Some(&self.computing), future).await
     }
 }

@@ -56,8 +56,15 @@ impl Session {
     ) -> Option<Session> {
         let runtime = &authenticator.runtime;
         let expires = runtime.clock.now().after(current.lifetime?);
-        let state =
-            State { sasl: sasl.clone(), current, expires, renewed: None, login: None, has_failed: false };
+        let state = State {
+            sasl: sasl.clone(),
+            current,
+            expires,
+            renewed: None,
+            login: None,
+            has_failed: false,
+        };
+
         Some(Session {
             authenticator: authenticator.clone(),
             info: info.clone(),
@@ -84,13 +91,21 @@ impl Session {
         let now = runtime.clock.now();
         let is_handshake = frame.starts_with(&ApiKey::SaslHandshake.code().to_be_bytes());
         let (login, is_expired) = self.state.with_now(|state| {
-            let may_renew = state.renewed.is_none_or(|renewed| now.since(renewed) >= RENEWAL_INTERVAL);
+            let may_renew = state
+                .renewed
+                .is_none_or(|renewed| now.since(renewed) >= RENEWAL_INTERVAL);
             if state.login.is_none() && is_handshake && may_renew {
                 state.renewed = Some(now);
-                state.login = Some(Login::new(runtime, &state.sasl, Some(state.current.clone())));
+                state.login = Some(Login::new(
+                    runtime,
+                    &state.sasl,
+                    Some(state.current.clone()),
+                ));
             }
+
             (state.login.take(), now >= state.expires)
         });
+
         match login {
             Some(login) => Verdict::Login(Box::pin(self.clone().step(login, frame))),
             None if is_expired => Verdict::Expired,
@@ -99,19 +114,30 @@ impl Session {
     }
 
     async fn step(self, login: Login, frame: Bytes) -> Call {
-        let Authenticator { runtime, audit, security, .. } = &*self.authenticator;
+        let Authenticator {
+            runtime,
+            audit,
+            security,
+            ..
+        } = &*self.authenticator;
+
         let (login, step) = self.authenticator.compute(login.step(frame)).await;
         match step {
-            Step::Versions(_) => {
-                Reply::Close { reason: "ApiVersions during re-authentication".to_owned() }.into()
+            Step::Versions(_) => Reply::Close {
+                reason: "ApiVersions during re-authentication".to_owned(),
             }
+            .into(),
             Step::Reply(reply) => {
                 self.state.with_now(|state| state.login = Some(login));
                 reply.into()
             }
             Step::Done(reply, renewed) => {
-                let expires = runtime.clock.now().after(renewed.lifetime.unwrap_or(Duration::MAX));
-                self.state.with_now(|state| (state.current, state.expires) = (renewed, expires));
+                let expires = runtime
+                    .clock
+                    .now()
+                    .after(renewed.lifetime.unwrap_or(Duration::MAX));
+                self.state
+                    .with_now(|state| (state.current, state.expires) = (renewed, expires));
                 reply.into()
             }
             Step::Failed(reply, rejection) => {

@@ -79,8 +79,13 @@ pub(super) async fn run(
         config: &config,
     };
     let end = std::future::poll_fn(|cx| task.poll(cx)).await;
-    let reason = end.err().unwrap_or(RpcError::Disconnected { reason: "closed by this client".to_owned() });
-    sometimes!("a client's connection breaks with requests unanswered", !task.waiting.is_empty());
+    let reason = end.err().unwrap_or(RpcError::Disconnected {
+        reason: "closed by this client".to_owned(),
+    });
+    sometimes!(
+        "a client's connection breaks with requests unanswered",
+        !task.waiting.is_empty()
+    );
     state.with(|state| state.broken = Some(reason)).await;
     drop(task);
 }
@@ -110,8 +115,12 @@ impl ConnectionTask<'_> {
         loop {
             let mut progress = self.poll_queue(cx);
             progress |= self.poll_renewal(cx)?;
-            progress |= self.poll_send(cx).map_err(|error| self.alert(cx).unwrap_or(error))?;
-            progress |= self.poll_receive(cx).map_err(|error| self.refusal(cx).unwrap_or(error))?;
+            progress |= self
+                .poll_send(cx)
+                .map_err(|error| self.alert(cx).unwrap_or(error))?;
+            progress |= self
+                .poll_receive(cx)
+                .map_err(|error| self.refusal(cx).unwrap_or(error))?;
             progress |= self.poll_timer(cx)?;
             if self.queue.is_none() && self.waiting.is_empty() && self.outbox.is_empty() {
                 return Poll::Ready(Ok(()));
@@ -130,6 +139,7 @@ impl ConnectionTask<'_> {
             if in_flight >= self.config.max_in_flight.max(1) || self.renewing.is_some() {
                 break;
             }
+
             match queue.poll_recv(cx) {
                 Poll::Ready(Some(request)) => match self.due_renewal() {
                     Some(renewal) => self.renew(renewal, request),
@@ -138,8 +148,10 @@ impl ConnectionTask<'_> {
                 Poll::Ready(None) => self.queue = None,
                 Poll::Pending => break,
             }
+
             progress = true;
         }
+
         progress
     }
 
@@ -147,7 +159,12 @@ impl ConnectionTask<'_> {
         if !self.config.security.protocol().uses_sasl() {
             return None;
         }
-        self.state.with_now(|state| state.renewal.take_if(|renewal| renewal.due <= self.runtime.clock.now()))
+
+        self.state.with_now(|state| {
+            state
+                .renewal
+                .take_if(|renewal| renewal.due <= self.runtime.clock.now())
+        })
     }
 
     fn renew(&mut self, renewal: Renewal, held: Outgoing) {
@@ -158,22 +175,47 @@ impl ConnectionTask<'_> {
             versions: renewal.versions.clone(),
             client_id: self.config.client_id.as_str().into(),
         };
+
         // the login may wait for earlier requests, and for a token
-        let (runtime, patience) =
-            (self.runtime, self.config.request_timeout.saturating_add(self.config.connect_timeout));
+        let runtime = self.runtime;
+        let patience = self
+            .config
+            .request_timeout
+            .saturating_add(self.config.connect_timeout);
+
         let login = Box::pin(async move {
-            let renewed = runtime.timeout(patience, renewal.run(runtime, &client)).await;
-            renewed.unwrap_or_else(|_| Err(RpcError::TimedOut { what: "authenticating again".to_owned() }))
+            let renewed = runtime
+                .timeout(patience, renewal.run(runtime, &client))
+                .await;
+            renewed.unwrap_or_else(|_| {
+                Err(RpcError::TimedOut {
+                    what: "authenticating again".to_owned(),
+                })
+            })
         });
-        self.renewing = Some(Renewing { held, queue, login, failure: None });
+
+        self.renewing = Some(Renewing {
+            held,
+            queue,
+            login,
+            failure: None,
+        });
     }
 
     fn poll_renewal(&mut self, cx: &mut Context<'_>) -> Result<bool, RpcError> {
-        let Some(renewing) = &mut self.renewing else { return Ok(false) };
+        let Some(renewing) = &mut self.renewing else {
+            return Ok(false);
+        };
+
         if let Some(failure) = &renewing.failure {
             let is_drained = self.waiting.is_empty() && self.unanswered.is_empty();
-            return if is_drained { Err(failure.clone()) } else { Ok(false) };
+            return if is_drained {
+                Err(failure.clone())
+            } else {
+                Ok(false)
+            };
         }
+
         match renewing.login.as_mut().poll(cx) {
             Poll::Ready(Ok(next)) => {
                 self.state.with_now(|state| state.renewal = next);
@@ -187,12 +229,16 @@ impl ConnectionTask<'_> {
                 _ => return Ok(false),
             },
         }
+
         Ok(true)
     }
 
     /// A server closes the connection right after it has refused a re-authentication. The refusal is the reason.
     fn refusal(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
-        let failure = self.poll_renewal(cx).err().or_else(|| self.renewing.take()?.failure)?;
+        let failure = self
+            .poll_renewal(cx)
+            .err()
+            .or_else(|| self.renewing.take()?.failure)?;
         (failure.is_authentication() && self.waiting.is_empty() && self.unanswered.is_empty())
             .then_some(failure)
     }
@@ -202,17 +248,29 @@ impl ConnectionTask<'_> {
         if !self.config.security.protocol().uses_tls() {
             return None;
         }
-        self.poll_receive(cx).err().filter(RpcError::is_authentication)
+        self.poll_receive(cx)
+            .err()
+            .filter(RpcError::is_authentication)
     }
 
     fn take(&mut self, request: Outgoing) {
-        let pieces = request.pieces.into_iter().map(ResponsePiece::Bytes).collect();
-        self.outbox.push(Answer::Ready(Reply::Send(Response { pieces })));
+        let pieces = request
+            .pieces
+            .into_iter()
+            .map(ResponsePiece::Bytes)
+            .collect();
+        self.outbox
+            .push(Answer::Ready(Reply::Send(Response { pieces })));
         let until = self.runtime.clock.now().after(self.config.request_timeout);
+
         match request.expects {
             Expects::Nothing(written) => self.unanswered.push((until, written)),
             Expects::Reply(reply) => {
-                self.waiting.push_back(Waiting { correlation_id: request.correlation_id, until, reply });
+                self.waiting.push_back(Waiting {
+                    correlation_id: request.correlation_id,
+                    until,
+                    reply,
+                });
             }
         }
     }
@@ -221,7 +279,11 @@ impl ConnectionTask<'_> {
         let mut progress = false;
         loop {
             let refused = self.outbox.poll_gather(cx);
-            always!(refused.is_none(), "a client's outbox contains only requests");
+            always!(
+                refused.is_none(),
+                "a client's outbox contains only requests"
+            );
+
             if self.outbox.is_sent() {
                 for (_, written) in self.unanswered.drain(..) {
                     // this fails only if the caller has stopped waiting
@@ -230,10 +292,12 @@ impl ConnectionTask<'_> {
                 }
                 return Ok(progress);
             }
+
             match self.outbox.poll_send(cx, &mut *self.write) {
                 Poll::Ready(sent) => sent.map_err(|error| disconnected(&error))?,
                 Poll::Pending => return Ok(progress),
             };
+
             progress = true;
         }
     }
@@ -250,24 +314,30 @@ impl ConnectionTask<'_> {
                 Cut::Claim(_) => unreachable!("replies do not claim memory"),
                 Cut::Incomplete => {}
             }
+
             let mut space = self.cutter.space();
             let offered = space.remaining_mut();
             let Poll::Ready(read) = pin!(self.read.read_buf(&mut space)).poll(cx) else {
                 return Ok(progress);
             };
+
             match read {
                 Ok(0) => return Err(self.closed()),
                 Ok(read) => self.cutter.was_read(offered, read),
                 Err(error) => return Err(self.broken(&error)),
             }
+
             progress = true;
         }
     }
 
     fn answer(&mut self, frame: Bytes) -> Result<(), RpcError> {
         let Some(correlation_id) = frame.get(..4).map(|mut id| id.get_i32()) else {
-            return Err(disconnected(&"a reply is too short to have a correlation id"));
+            return Err(disconnected(
+                &"a reply is too short to have a correlation id",
+            ));
         };
+
         match self.waiting.pop_front() {
             Some(waiting) if waiting.correlation_id == correlation_id => {
                 self.is_in_use = self.is_in_use || self.is_established();
@@ -292,11 +362,10 @@ impl ConnectionTask<'_> {
     /// The server has closed the connection. A listener with SASL does that at the first request without a login.
     fn closed(&self) -> RpcError {
         let is_first = !self.is_in_use && !self.waiting.is_empty() && self.is_established();
-        disconnected(&match is_first && self.config.security.sasl.is_none() {
-            true => {
-                "closed by the server at the first request; if this port requires SASL, set security.protocol"
-            }
-            false => "closed by the server",
+        disconnected(&if is_first && self.config.security.sasl.is_none() {
+            "closed by the server at the first request; if this port requires SASL, set security.protocol"
+        } else {
+            "closed by the server"
         })
     }
 
@@ -304,17 +373,21 @@ impl ConnectionTask<'_> {
         // with TLS 1.3, the server refuses a client's certificate after the client's part of the handshake
         let is_refusal =
             error.kind() == io::ErrorKind::PermissionDenied && self.config.security.tls.is_some();
-        match is_refusal && !self.is_established() {
-            true => RpcError::Authentication { reason: error.to_string() },
-            false => disconnected(error),
+        if is_refusal && !self.is_established() {
+            RpcError::Authentication {
+                reason: error.to_string(),
+            }
+        } else {
+            disconnected(error)
         }
     }
 
     fn malformed(&self, error: FrameError) -> RpcError {
         match error {
             FrameError::Tls if !self.is_established() => RpcError::Authentication {
-                reason: "the server uses TLS on this port: set security.protocol to SSL or SASL_SSL"
-                    .to_owned(),
+                reason:
+                    "the server uses TLS on this port: set security.protocol to SSL or SASL_SSL"
+                        .to_owned(),
             },
             _ => disconnected(&error),
         }
@@ -324,11 +397,17 @@ impl ConnectionTask<'_> {
         // the oldest request is answered first, so its deadline counts
         let reply = self.waiting.front().map(|waiting| waiting.until);
         let taken = self.unanswered.first().map(|(until, _)| *until);
-        let Some(until) = reply.into_iter().chain(taken).min() else { return Ok(false) };
-        let timer = self.timer.get_or_insert_with(|| self.runtime.sleep_until(until));
+        let Some(until) = reply.into_iter().chain(taken).min() else {
+            return Ok(false);
+        };
+
+        let timer = self
+            .timer
+            .get_or_insert_with(|| self.runtime.sleep_until(until));
         if timer.as_mut().poll(cx).is_pending() {
             return Ok(false);
         }
+
         self.timer = None;
         if self.runtime.clock.now() < until {
             return Ok(true);
@@ -336,25 +415,43 @@ impl ConnectionTask<'_> {
         if self.extend_for_throttle() {
             return Ok(true);
         }
+
         let span = self.config.request_timeout.as_secs_f64();
-        let lacks = if reply == Some(until) { "no reply" } else { "the server did not read a request" };
-        Err(RpcError::TimedOut { what: format!("{lacks} within {span} s") })
+        let lacks = if reply == Some(until) {
+            "no reply"
+        } else {
+            "the server did not read a request"
+        };
+        Err(RpcError::TimedOut {
+            what: format!("{lacks} within {span} s"),
+        })
     }
 
     /// A broker starts no request of a client that it has throttled, so its silence is no failure. A new connection
     /// would evade the quota, and a retry could write records twice. Returns whether the deadlines were moved.
     fn extend_for_throttle(&mut self) -> bool {
-        let throttle = self.state.with_now(|state| std::mem::take(&mut state.throttle));
+        let throttle = self
+            .state
+            .with_now(|state| std::mem::take(&mut state.throttle));
         if throttle.is_zero() {
             return false;
         }
-        let deadline = self.runtime.clock.now().after(throttle.max(self.config.request_timeout));
+
+        let deadline = self
+            .runtime
+            .clock
+            .now()
+            .after(throttle.max(self.config.request_timeout));
         let replies = self.waiting.iter_mut().map(|waiting| &mut waiting.until);
-        replies.chain(self.unanswered.iter_mut().map(|(until, _)| until)).for_each(|until| *until = deadline);
+        replies
+            .chain(self.unanswered.iter_mut().map(|(until, _)| until))
+            .for_each(|until| *until = deadline);
         true
     }
 }
 
 fn disconnected(reason: &dyn std::fmt::Display) -> RpcError {
-    RpcError::Disconnected { reason: reason.to_string() }
+    RpcError::Disconnected {
+        reason: reason.to_string(),
+    }
 }

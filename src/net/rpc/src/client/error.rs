@@ -40,7 +40,9 @@ pub enum RpcError {
         what: String,
     },
     /// The client and the server have no common version of the API. Nothing was sent.
-    #[error("{api} cannot be used with this server: it {theirs}, this client supports versions {ours}")]
+    #[error(
+        "{api} cannot be used with this server: it {theirs}, this client supports versions {ours}"
+    )]
     Unsupported {
         /// The API.
         api: &'static str,
@@ -67,10 +69,18 @@ impl RpcError {
     pub(crate) fn connect(host: &str, port: u16, error: &io::Error) -> RpcError {
         let refused = error.kind() == io::ErrorKind::ConnectionRefused;
         let said = error.to_string();
+
         // the error of `host` already contains the address
-        let reason =
-            said.strip_prefix(&format!("cannot connect to {host}:{port}: ")).unwrap_or(&said).to_owned();
-        RpcError::Connect { host: host.to_owned(), port, reason, refused }
+        let reason = said
+            .strip_prefix(&format!("cannot connect to {host}:{port}: "))
+            .unwrap_or(&said)
+            .to_owned();
+        RpcError::Connect {
+            host: host.to_owned(),
+            port,
+            reason,
+            refused,
+        }
     }
 
     /// Whether the connection was refused because no process listens on the port, so the server has probably
@@ -81,8 +91,10 @@ impl RpcError {
 
     /// Whether the request certainly had no effect.
     pub fn is_unsent(&self) -> bool {
-        matches!(self, RpcError::Connect { .. } | RpcError::Unsupported { .. } | RpcError::Encode(_))
-            || self.is_authentication()
+        matches!(
+            self,
+            RpcError::Connect { .. } | RpcError::Unsupported { .. } | RpcError::Encode(_)
+        ) || self.is_authentication()
     }
 
     /// Whether authentication has failed. A client should report it instead of trying again.

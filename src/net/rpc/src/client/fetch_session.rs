@@ -37,14 +37,24 @@ pub struct SessionRequest<K, V> {
 
 impl<K, V> Default for FetchSession<K, V> {
     fn default() -> Self {
-        FetchSession { id: 0, epoch: INITIAL, asked: INITIAL, known: Vec::new() }
+        FetchSession {
+            id: 0,
+            epoch: INITIAL,
+            asked: INITIAL,
+            known: Vec::new(),
+        }
     }
 }
 
 impl<K, V> SessionRequest<K, V> {
     /// A request with all partitions and without a session.
     pub fn without_session(wanted: Vec<(K, V)>) -> SessionRequest<K, V> {
-        SessionRequest { id: 0, epoch: FINAL, wanted, forgotten: Vec::new() }
+        SessionRequest {
+            id: 0,
+            epoch: FINAL,
+            wanted,
+            forgotten: Vec::new(),
+        }
     }
 
     /// Whether the request has all partitions.
@@ -62,26 +72,45 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
     /// The next request, after which the broker knows that `wanted` is the complete list of partitions. The
     /// list must be sorted and without duplicates.
     pub fn next_request(&mut self, wanted: Vec<(K, V)>) -> SessionRequest<K, V> {
-        assert!(wanted.is_sorted_by(|(one, _), (next, _)| one < next), "partitions are sorted and unique");
+        assert!(
+            wanted.is_sorted_by(|(one, _), (next, _)| one < next),
+            "partitions are sorted and unique"
+        );
         self.asked = std::mem::replace(&mut self.epoch, INITIAL);
         let before = std::mem::replace(&mut self.known, wanted);
-        let (id, epoch) = (self.id, self.asked);
+        let id = self.id;
+
+        let epoch = self.asked;
         if epoch == INITIAL {
-            return SessionRequest { id, epoch, wanted: self.known.clone(), forgotten: Vec::new() };
+            return SessionRequest {
+                id,
+                epoch,
+                wanted: self.known.clone(),
+                forgotten: Vec::new(),
+            };
         }
-        let (mut news, mut forgotten) = (Vec::new(), Vec::new());
+
+        let mut news = Vec::new();
+        let mut forgotten = Vec::new();
         let mut before = before.into_iter().peekable();
         for (key, value) in &self.known {
             while let Some((gone, _)) = before.next_if(|(old, _)| old < key) {
                 forgotten.push(gone);
             }
+
             let said = before.next_if(|(old, _)| old == key);
             if said.is_none_or(|(_, said)| said != *value) {
                 news.push((key.clone(), value.clone()));
             }
         }
+
         forgotten.extend(before.map(|(gone, _)| gone));
-        SessionRequest { id, epoch, wanted: news, forgotten }
+        SessionRequest {
+            id,
+            epoch,
+            wanted: news,
+            forgotten,
+        }
     }
 
     /// Processes the broker's answer to the last request: its `error`, and the session `id`. Returns false if
@@ -90,8 +119,13 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
         match error {
             ErrorCode::None => {
                 self.id = id;
+
                 // a broker without a session returns 0
-                self.epoch = if id == 0 { INITIAL } else { following(self.asked) };
+                self.epoch = if id == 0 {
+                    INITIAL
+                } else {
+                    following(self.asked)
+                };
                 true
             }
             ErrorCode::FetchSessionIdNotFound => {
@@ -114,7 +148,10 @@ pub fn forgotten_topics(partitions: &[TopicIdPartition]) -> Vec<ForgottenTopic> 
         partitions: of.iter().map(|id| id.partition.get()).collect(),
         ..Default::default()
     };
-    partitions.chunk_by(|one, next| one.topic_id == next.topic_id).map(of_topic).collect()
+    partitions
+        .chunk_by(|one, next| one.topic_id == next.topic_id)
+        .map(of_topic)
+        .collect()
 }
 
 /// The epoch after `epoch`. It skips 0, which would start a new session.
@@ -128,8 +165,18 @@ mod tests {
 
     type Session = FetchSession<u8, i64>;
 
-    fn news(id: i32, epoch: i32, wanted: &[(u8, i64)], forgotten: &[u8]) -> SessionRequest<u8, i64> {
-        SessionRequest { id, epoch, wanted: wanted.to_vec(), forgotten: forgotten.to_vec() }
+    fn news(
+        id: i32,
+        epoch: i32,
+        wanted: &[(u8, i64)],
+        forgotten: &[u8],
+    ) -> SessionRequest<u8, i64> {
+        SessionRequest {
+            id,
+            epoch,
+            wanted: wanted.to_vec(),
+            forgotten: forgotten.to_vec(),
+        }
     }
 
     #[test]
@@ -140,9 +187,15 @@ mod tests {
             news(0, 0, &[(1, 0), (3, 0), (5, 0)], &[])
         );
         assert!(session.handle_response(77, ErrorCode::None) && session.is_kept());
-        assert_eq!(session.next_request(vec![(2, 0), (3, 9), (5, 0)]), news(77, 1, &[(2, 0), (3, 9)], &[1]));
+        assert_eq!(
+            session.next_request(vec![(2, 0), (3, 9), (5, 0)]),
+            news(77, 1, &[(2, 0), (3, 9)], &[1])
+        );
         assert!(session.handle_response(77, ErrorCode::None));
-        assert_eq!(session.next_request(vec![(2, 0)]), news(77, 2, &[], &[3, 5]));
+        assert_eq!(
+            session.next_request(vec![(2, 0)]),
+            news(77, 2, &[], &[3, 5])
+        );
     }
 
     #[test]
@@ -152,7 +205,10 @@ mod tests {
         session.handle_response(77, ErrorCode::None);
         session.next_request(vec![(1, 1)]);
         assert!(!session.is_kept());
-        assert_eq!(session.next_request(vec![(1, 1)]), news(77, 0, &[(1, 1)], &[]));
+        assert_eq!(
+            session.next_request(vec![(1, 1)]),
+            news(77, 0, &[(1, 1)], &[])
+        );
     }
 
     #[test]
@@ -160,15 +216,24 @@ mod tests {
         let mut session = Session::default();
         session.next_request(vec![(1, 0)]);
         assert!(session.handle_response(0, ErrorCode::None));
-        assert_eq!(session.next_request(vec![(1, 0)]), news(0, 0, &[(1, 0)], &[]));
+        assert_eq!(
+            session.next_request(vec![(1, 0)]),
+            news(0, 0, &[(1, 0)], &[])
+        );
         session.handle_response(5, ErrorCode::None);
         session.next_request(vec![(1, 0)]);
         assert!(!session.handle_response(0, ErrorCode::FetchSessionIdNotFound));
-        assert_eq!(session.next_request(vec![(1, 0)]), news(0, 0, &[(1, 0)], &[]));
+        assert_eq!(
+            session.next_request(vec![(1, 0)]),
+            news(0, 0, &[(1, 0)], &[])
+        );
         session.handle_response(6, ErrorCode::None);
         session.next_request(vec![(1, 0)]);
         assert!(!session.handle_response(0, ErrorCode::InvalidFetchSessionEpoch));
-        assert_eq!(session.next_request(vec![(1, 0)]), news(6, 0, &[(1, 0)], &[]));
+        assert_eq!(
+            session.next_request(vec![(1, 0)]),
+            news(6, 0, &[(1, 0)], &[])
+        );
         assert!(
             session.handle_response(0, ErrorCode::InvalidFetchSessionEpoch),
             "this error for a full request is not retried"

@@ -21,7 +21,8 @@ const RENEW_PERCENT: std::ops::Range<u64> = 85..95;
 /// Servers accept one re-authentication in a second. The excess is for the difference between the two clocks.
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(1100);
 
-const NO_SASL: &str = "the server does not use SASL on this port: check security.protocol and the port";
+const NO_SASL: &str =
+    "the server does not use SASL on this port: check security.protocol and the port";
 
 /// When and how a session is renewed (KIP-368).
 #[derive(Clone)]
@@ -43,7 +44,10 @@ impl Renewal {
     ) -> Result<Option<Renewal>, RpcError> {
         runtime.sleep_until(self.allowed).await;
         let next = log_in(runtime, client, &self.sasl).await?;
-        Ok(next.map(|next| Renewal { allowed: runtime.clock.now().after(RENEWAL_INTERVAL), ..next }))
+        Ok(next.map(|next| Renewal {
+            allowed: runtime.clock.now().after(RENEWAL_INTERVAL),
+            ..next
+        }))
     }
 }
 
@@ -83,16 +87,20 @@ async fn start_tls(
     host: &str,
     port: u16,
 ) -> Result<Connection, RpcError> {
-    let (own, tls, name) = (runtime.clone(), tls.clone(), host.to_owned());
+    let own = runtime.clone();
+    let tls = tls.clone();
+    let name = host.to_owned();
     let handshake = async move { tls.connect(&own, connection, &name).await };
-    off_lane::run(runtime, None, handshake).await.map_err(|error| match error {
-        // a server without TLS just closes the connection, and so does one that stops
-        HandshakeError::Io(error) => RpcError::connect(host, port, &error),
-        HandshakeError::NotTls => {
-            failed(format!("{host}:{port} does not use TLS: check security.protocol and the port"))
-        }
-        HandshakeError::Refused(reason) => failed(format!("TLS with {host}:{port}: {reason}")),
-    })
+    off_lane::run(runtime, None, handshake)
+        .await
+        .map_err(|error| match error {
+            // a server without TLS just closes the connection, and so does one that stops
+            HandshakeError::Io(error) => RpcError::connect(host, port, &error),
+            HandshakeError::NotTls => failed(format!(
+                "{host}:{port} does not use TLS: check security.protocol and the port"
+            )),
+            HandshakeError::Refused(reason) => failed(format!("TLS with {host}:{port}: {reason}")),
+        })
 }
 
 /// Logs in on `client`, which must carry no other request meanwhile. Returns `None` if the session never expires.
@@ -104,29 +112,45 @@ async fn log_in(
     if client.versions.of_peer(ApiKey::SaslAuthenticate).is_none() {
         return Err(failed(NO_SASL.to_owned()));
     }
+
     let random = runtime.entropy.random();
     let (mut exchange, mut message) = sasl.start(runtime.clock.wall(), random).await?;
     handshake(client, sasl.mechanism().name()).await?;
+
     loop {
         // the session begins at the server, some time after this
         let sent = runtime.clock.now();
-        let request = SaslAuthenticateRequest { auth_bytes: message.into(), ..Default::default() };
+        let request = SaslAuthenticateRequest {
+            auth_bytes: message.into(),
+            ..Default::default()
+        };
+
         let answer = client.call(&request).await?;
         if answer.error_code != 0 {
             let said = answer.error_message.filter(|said| !said.is_empty());
-            return Err(failed(said.map_or_else(|| name_of(answer.error_code), |said| said.to_string())));
+            return Err(failed(said.map_or_else(
+                || name_of(answer.error_code),
+                |said| said.to_string(),
+            )));
         }
+
         let step;
+
         // SCRAM derives a key from the password
         let compute = move || (exchange.step(&answer.auth_bytes), exchange);
         (step, exchange) = runtime.blocking(compute).await;
+
         match step? {
             ClientStep::Send(next) => message = next,
             ClientStep::Done if answer.session_lifetime_ms <= 0 => return Ok(None),
             ClientStep::Done => {
-                let percent =
-                    RENEW_PERCENT.start + runtime.random_below(RENEW_PERCENT.end - RENEW_PERCENT.start);
-                let millis = answer.session_lifetime_ms.unsigned_abs().saturating_mul(percent) / 100;
+                let percent = RENEW_PERCENT.start
+                    + runtime.random_below(RENEW_PERCENT.end - RENEW_PERCENT.start);
+                let millis = answer
+                    .session_lifetime_ms
+                    .unsigned_abs()
+                    .saturating_mul(percent)
+                    / 100;
                 let due = sent.after(Duration::from_millis(millis));
                 return Ok(Some(Renewal {
                     due,
@@ -140,7 +164,12 @@ async fn log_in(
 }
 
 async fn handshake(client: &RpcClient, mechanism: &'static str) -> Result<(), RpcError> {
-    let answer = client.call(&SaslHandshakeRequest { mechanism: Str::from(mechanism) }).await?;
+    let answer = client
+        .call(&SaslHandshakeRequest {
+            mechanism: Str::from(mechanism),
+        })
+        .await?;
+
     match ErrorCode::from_wire(answer.error_code) {
         Some(ErrorCode::None) => Ok(()),
         Some(ErrorCode::IllegalSaslState) => Err(failed(NO_SASL.to_owned())),
@@ -156,12 +185,16 @@ async fn handshake(client: &RpcClient, mechanism: &'static str) -> Result<(), Rp
 }
 
 fn name_of(code: i16) -> String {
-    ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError).to_string()
+    ErrorCode::from_wire(code)
+        .unwrap_or(ErrorCode::UnknownServerError)
+        .to_string()
 }
 
 fn failed(reason: String) -> RpcError {
     // the text may come from the server, and goes to logs and terminals
-    RpcError::Authentication { reason: reason.replace(char::is_control, " ") }
+    RpcError::Authentication {
+        reason: reason.replace(char::is_control, " "),
+    }
 }
 
 impl From<ClientError> for RpcError {

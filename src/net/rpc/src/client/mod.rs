@@ -123,8 +123,12 @@ impl RpcClient {
         let connecting: BoxFuture<'_, Result<RpcClient, RpcError>> = Box::pin(async {
             let connected = runtime.network.connect(host, port).await;
             let connection = connected.map_err(|error| RpcError::connect(host, port, &error))?;
-            let connection = config.security.encrypt(runtime, connection, host, port).await?;
+            let connection = config
+                .security
+                .encrypt(runtime, connection, host, port)
+                .await?;
             let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
+
             let state = State {
                 next_correlation: 0,
                 broken: None,
@@ -132,22 +136,39 @@ impl RpcClient {
                 renewal: None,
                 throttle: Duration::ZERO,
             };
+
             let state = runtime.shared(state);
-            let task =
-                connection_task::run(runtime.clone(), connection, requests, state.clone(), config.clone());
+            let task = connection_task::run(
+                runtime.clone(),
+                connection,
+                requests,
+                state.clone(),
+                config.clone(),
+            );
             runtime.spawn(config.lane, "rpc-client", task);
+
             let versions = Arc::new(Versions::default());
-            let mut client =
-                RpcClient { queue, state, versions, client_id: config.client_id.as_str().into() };
+            let mut client = RpcClient {
+                queue,
+                state,
+                versions,
+                client_id: config.client_id.as_str().into(),
+            };
             client.versions = Arc::new(client.negotiate().await?);
+
             let renewal = config.security.log_in(runtime, &client).await?;
-            client.state.with_now(|state| (state.is_established, state.renewal) = (true, renewal));
+            client
+                .state
+                .with_now(|state| (state.is_established, state.renewal) = (true, renewal));
             Ok(client)
         });
+
         // on a timeout only waits are dropped; the connection's task ends when `client` is dropped
         match runtime.timeout(config.connect_timeout, connecting).await {
             Ok(connected) => connected,
-            Err(_) => Err(RpcError::TimedOut { what: format!("connecting to {host}:{port}") }),
+            Err(_) => Err(RpcError::TimedOut {
+                what: format!("connecting to {host}:{port}"),
+            }),
         }
     }
 
@@ -172,27 +193,47 @@ impl RpcClient {
     }
 
     /// Sends `request` in `version` and waits for its reply.
-    pub async fn call_at<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, RpcError> {
+    pub async fn call_at<R: Request>(
+        &self,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, RpcError> {
         self.start(version, request).await?.await
     }
 
     /// Sends `request`, and returns a future for its reply. Requests are sent in the order of the calls.
     /// Waits while too many requests are in flight; if it is dropped while waiting, nothing is sent.
-    pub async fn start<R: Request>(&self, version: i16, request: &R) -> Result<Pending<R>, RpcError> {
+    pub async fn start<R: Request>(
+        &self,
+        version: i16,
+        request: &R,
+    ) -> Result<Pending<R>, RpcError> {
         let (reply, waits) = oneshot::channel();
-        self.enqueue(version, request, Expects::Reply(reply)).await?;
-        Ok(Pending { waits, version, state: self.state.clone(), request: PhantomData })
+        self.enqueue(version, request, Expects::Reply(reply))
+            .await?;
+        Ok(Pending {
+            waits,
+            version,
+            state: self.state.clone(),
+            request: PhantomData,
+        })
     }
 
     /// Sends a request that gets no reply (Produce with `acks=0`). Returns when the operating system has
     /// accepted it. If the server does not read it within the request timeout, the connection is closed.
     pub async fn send<R: Request>(&self, version: i16, request: &R) -> Result<(), RpcError> {
         let (written, waits) = oneshot::channel();
-        self.enqueue(version, request, Expects::Nothing(written)).await?;
+        self.enqueue(version, request, Expects::Nothing(written))
+            .await?;
         waits.await.map_err(|_| self.why_broken())
     }
 
-    async fn enqueue<R: Request>(&self, version: i16, request: &R, expects: Expects) -> Result<(), RpcError> {
+    async fn enqueue<R: Request>(
+        &self,
+        version: i16,
+        request: &R,
+        expects: Expects,
+    ) -> Result<(), RpcError> {
         let slot = self.queue.reserve().await.map_err(|_| self.why_broken())?;
         let correlation_id = self
             .state
@@ -202,17 +243,24 @@ impl RpcClient {
                 id
             })
             .await;
-        let pieces = frame::encode_request(correlation_id, Some(&self.client_id), version, request)?;
+        let pieces =
+            frame::encode_request(correlation_id, Some(&self.client_id), version, request)?;
         let pieces = pieces.into_iter().map(|piece| match piece {
             Piece::Bytes(bytes) => bytes,
             Piece::Hole { .. } => unreachable!("requests are made of bytes in memory"),
         });
-        slot.send(Outgoing { correlation_id, pieces: pieces.collect(), expects });
+        slot.send(Outgoing {
+            correlation_id,
+            pieces: pieces.collect(),
+            expects,
+        });
+
         // the connection's task may have ended after the slot was reserved; then the request is never
         // processed, and the caller would wait forever
         if self.queue.is_closed() {
             return Err(self.why_broken());
         }
+
         Ok(())
     }
 
@@ -233,11 +281,17 @@ impl RpcClient {
             Ok(answer) => return Ok(Versions::of(&answer)),
             Err(refused) => refused,
         };
-        let offered = refused.api_keys.iter().find(|api| api.api_key == ApiKey::ApiVersions.code());
+        let offered = refused
+            .api_keys
+            .iter()
+            .find(|api| api.api_key == ApiKey::ApiVersions.code());
+
         let version = offered.map_or(0, |api| api.max_version.clamp(0, newest));
         match self.ask_versions(version, &request).await? {
             Ok(answer) => Ok(Versions::of(&answer)),
-            Err(_) => Err(RpcError::Refused { error: ErrorCode::UnsupportedVersion }),
+            Err(_) => Err(RpcError::Refused {
+                error: ErrorCode::UnsupportedVersion,
+            }),
         }
     }
 
@@ -250,16 +304,22 @@ impl RpcClient {
         let pending = self.start(version, request).await?;
         let mut reply = pending.raw().await?;
         frame::decode_response_header(&mut reply, ApiKey::ApiVersions, version)?;
+
         // the error code is the first field in every version, and `UNSUPPORTED_VERSION` is always encoded as
         // version 0
-        let error = reply.get(..2).map_or(0, |code| i16::from_be_bytes([code[0], code[1]]));
+        let error = reply
+            .get(..2)
+            .map_or(0, |code| i16::from_be_bytes([code[0], code[1]]));
         if error == ErrorCode::UnsupportedVersion.code() {
             return Ok(Err(milena_wire::decode(reply, 0)?));
         }
+
         let answer: ApiVersionsResponse = milena_wire::decode(reply, version)?;
         match ErrorCode::from_wire(answer.error_code) {
             Some(ErrorCode::None) => Ok(Ok(answer)),
-            error => Err(RpcError::Refused { error: error.unwrap_or(ErrorCode::UnknownServerError) }),
+            error => Err(RpcError::Refused {
+                error: error.unwrap_or(ErrorCode::UnknownServerError),
+            }),
         }
     }
 }
@@ -272,7 +332,9 @@ impl fmt::Debug for RpcClient {
 
 fn why_broken(state: &Shared<State>) -> RpcError {
     let broken = state.with_now(|state| state.broken.clone());
-    broken.unwrap_or(RpcError::Disconnected { reason: "the connection was closed".to_owned() })
+    broken.unwrap_or(RpcError::Disconnected {
+        reason: "the connection was closed".to_owned(),
+    })
 }
 
 /// A future for a reply. Dropping it does not cancel the request.
@@ -295,8 +357,13 @@ impl<R: Request> Future for Pending<R> {
     type Output = Result<R::Response, RpcError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Poll::Ready(reply) = Pin::new(&mut self.waits).poll(cx) else { return Poll::Pending };
-        let Ok(mut reply) = reply else { return Poll::Ready(Err(why_broken(&self.state))) };
+        let Poll::Ready(reply) = Pin::new(&mut self.waits).poll(cx) else {
+            return Poll::Pending;
+        };
+        let Ok(mut reply) = reply else {
+            return Poll::Ready(Err(why_broken(&self.state)));
+        };
+
         Poll::Ready((|| {
             frame::decode_response_header(&mut reply, R::KEY, self.version)?;
             let response = milena_wire::decode::<R::Response>(reply, self.version)?;
@@ -310,7 +377,11 @@ impl<R: Request> Future for Pending<R> {
 
 /// The throttle time of the responses to which byte rates apply. It can be far longer than a request timeout.
 fn throttle_time(response: &dyn Any) -> Option<Duration> {
-    let of_produce = response.downcast_ref().map(|it: &ProduceResponse| it.throttle_time_ms);
-    let millis = of_produce.or(response.downcast_ref().map(|it: &FetchResponse| it.throttle_time_ms))?;
+    let of_produce = response
+        .downcast_ref()
+        .map(|it: &ProduceResponse| it.throttle_time_ms);
+    let millis = of_produce.or(response
+        .downcast_ref()
+        .map(|it: &FetchResponse| it.throttle_time_ms))?;
     Some(Duration::from_millis(millis.try_into().unwrap_or(0)))
 }

@@ -52,7 +52,10 @@ impl ClientSecurity {
 
     /// The same TLS settings with another login.
     pub fn with_sasl(self, sasl: SaslClient) -> ClientSecurity {
-        ClientSecurity { sasl: Some(sasl), ..self }
+        ClientSecurity {
+            sasl: Some(sasl),
+            ..self
+        }
     }
 
     /// Replaces the login, if there is one.
@@ -60,7 +63,10 @@ impl ClientSecurity {
         self,
         change: impl FnOnce(SaslClient) -> Result<SaslClient, SettingsError>,
     ) -> Result<ClientSecurity, SecurityError> {
-        Ok(ClientSecurity { tls: self.tls, sasl: self.sasl.map(change).transpose()? })
+        Ok(ClientSecurity {
+            tls: self.tls,
+            sasl: self.sasl.map(change).transpose()?,
+        })
     }
 
     /// The login; `None` without SASL.

@@ -16,8 +16,13 @@ pub struct Versions {
 
 impl Versions {
     pub(crate) fn of(answer: &ApiVersionsResponse) -> Versions {
-        let ranges = answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
-        Versions { ranges: ranges.collect() }
+        let ranges = answer
+            .api_keys
+            .iter()
+            .map(|api| (api.api_key, (api.min_version, api.max_version)));
+        Versions {
+            ranges: ranges.collect(),
+        }
     }
 
     /// The versions of `key` that the server supports.
@@ -34,7 +39,8 @@ impl Versions {
     pub fn pick_up_to<R: Request>(&self, most: i16) -> Result<i16, RpcError> {
         let ours = R::KEY.versions();
         let theirs = self.ranges.get(&R::KEY.code());
-        let common = theirs.map(|(low, high)| (*low.max(ours.start()), *high.min(ours.end()).min(&most)));
+        let common =
+            theirs.map(|(low, high)| (*low.max(ours.start()), *high.min(ours.end()).min(&most)));
         match common {
             Some((low, high)) if low <= high => Ok(high),
             _ => Err(RpcError::Unsupported {

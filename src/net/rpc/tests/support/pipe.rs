@@ -125,9 +125,12 @@ struct Writer(Half);
 
 /// A connection: the client's side, the server's side, and a test handle on the latter.
 pub fn connection_pair(port: u16) -> (Connection, Connection, Side) {
-    let (up, down) = (pipe(), pipe());
+    let up = pipe();
+let down = pipe();
     let side = Side { to_server: up.clone(), from_server: down.clone() };
-    let (here, there) = (([127, 0, 0, 1], 50_000).into(), ([127, 0, 0, 1], port).into());
+    let here = ([127, 0, 0, 1], 50_000).into();
+let there = ([127, 0, 0, 1], port).into();
+
     let end = |local, peer, read: &Half, write: &Half| Connection {
         local,
         peer,
@@ -148,6 +151,7 @@ impl AsyncRead for Reader {
         if pipe.reset {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
+
         if pipe.bytes.is_empty() {
             if pipe.writer_gone {
                 return Poll::Ready(Ok(()));
@@ -155,6 +159,7 @@ impl AsyncRead for Reader {
             pipe.reader = Some(cx.waker().clone());
             return Poll::Pending;
         }
+
         let size = buffer.remaining().min(pipe.read_max).min(pipe.bytes.len());
         let read: Vec<u8> = pipe.bytes.drain(..size).collect();
         buffer.put_slice(&read);
@@ -170,17 +175,20 @@ impl Writer {
         if pipe.reset || pipe.reader_gone {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
+
         let size = pipe.window.saturating_sub(pipe.bytes.len()).min(bytes.len());
         if size == 0 {
             pipe.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
+
         pipe.bytes.extend(&bytes[..size]);
         if is_file {
             pipe.files += 1
         } else {
             pipe.writes += 1
         }
+
         wake(&mut pipe.reader);
         Poll::Ready(Ok(size))
     }

@@ -42,12 +42,17 @@ pub(crate) fn is_jks(bytes: &[u8]) -> bool {
 }
 
 /// The entries in the order of the file. As in Java, the checksum is not checked without a `password`.
-pub(crate) fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>, StoreError> {
+pub(crate) fn entries<'a>(
+    bytes: &'a [u8],
+    password: Option<&str>,
+) -> Result<Vec<Entry<'a>>, StoreError> {
     let mut reader = Reader { rest: bytes };
     reader.take(JKS_MAGIC.len())?;
     let version = reader.number(4)?;
     if !(1..=2).contains(&version) {
-        return Err(Unsupported(format!("has the unknown version {version} of JKS")));
+        return Err(Unsupported(format!(
+            "has the unknown version {version} of JKS"
+        )));
     }
 
     let count = reader.number(4)?;
@@ -63,7 +68,9 @@ pub(crate) fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec
     let checksum = reader.take(Sha1::output_size())?;
     if let Some(password) = password {
         // the phrase is part of the format
-        let salted = Sha1::new().chain_update(pbe::utf16(password)).chain_update("Mighty Aphrodite");
+        let salted = Sha1::new()
+            .chain_update(pbe::utf16(password))
+            .chain_update("Mighty Aphrodite");
         if salted.chain_update(content).finalize()[..] != *checksum {
             return Err(WrongPassword);
         }
@@ -88,6 +95,7 @@ impl<'a> Reader<'a> {
                 if count > CHAIN_MAX {
                     return Err(Unsupported(format!("has a key with more than {CHAIN_MAX} certificates")));
                 }
+
                 let chain = (0..count).map(|_| self.certificate(version)).collect::<Result<_, _>>()?;
                 Ok(Entry::Key { encrypted, chain })
             }
@@ -118,7 +126,10 @@ impl<'a> Reader<'a> {
     }
 
     fn number(&mut self, len: usize) -> Result<usize, StoreError> {
-        Ok(self.take(len)?.iter().fold(0, |number, byte| (number << 8) | usize::from(*byte)))
+        Ok(self
+            .take(len)?
+            .iter()
+            .fold(0, |number, byte| (number << 8) | usize::from(*byte)))
     }
 
     fn take(&mut self, len: usize) -> Result<&'a [u8], StoreError> {

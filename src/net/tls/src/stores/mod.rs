@@ -37,20 +37,28 @@ struct Password<'a> {
 
 impl<'a> Password<'a> {
     fn new(setting: &'static str, secret: Option<&'a Secret>) -> Password<'a> {
-        Password { setting, text: secret.map(Secret::expose) }
+        Password {
+            setting,
+            text: secret.map(Secret::expose),
+        }
     }
 
     /// This password, unless only `other` is set.
     fn or(self, other: Password<'a>) -> Password<'a> {
-        if self.text.is_none() && other.text.is_some() { other } else { self }
+        if self.text.is_none() && other.text.is_some() {
+            other
+        } else {
+            self
+        }
     }
 }
 
 impl Store {
     pub(crate) fn of_keys(settings: &TlsSettings, bytes: &[u8]) -> Result<Store, TlsError> {
         let path = settings.keystore_location.as_deref();
-        let mut store =
-            Store::new(path.map_or("ssl.keystore.key".into(), |path| format!("the key store {path}")));
+        let mut store = Store::new(path.map_or("ssl.keystore.key".into(), |path| {
+            format!("the key store {path}")
+        }));
         let of_store = Password::new("ssl.keystore.password", settings.keystore_password.as_ref());
         let of_key = Password::new("ssl.key.password", settings.key_password.as_ref());
 
@@ -75,7 +83,10 @@ impl Store {
             (None, Some(_)) => "ssl.truststore.certificates".into(),
             (None, None) => "the system's file of CAs".into(),
         });
-        let password = Password::new("ssl.truststore.password", settings.truststore_password.as_ref());
+        let password = Password::new(
+            "ssl.truststore.password",
+            settings.truststore_password.as_ref(),
+        );
 
         if jks::is_jks(bytes) {
             // Java trusts the certificate of a key, but not the CAs that are stored with it.
@@ -91,9 +102,10 @@ impl Store {
             return Err(store.unknown_format(bytes));
         }
 
-        match store.certificates.is_empty() {
-            true => Err(store.refuse("has no certificate")),
-            false => Ok(store),
+        if store.certificates.is_empty() {
+            Err(store.refuse("has no certificate"))
+        } else {
+            Ok(store)
         }
     }
 
@@ -103,11 +115,18 @@ impl Store {
     }
 
     fn new(name: String) -> Store {
-        Store { name, keys: Vec::new(), certificates: Vec::new(), encrypted_keys: Vec::new() }
+        Store {
+            name,
+            keys: Vec::new(),
+            certificates: Vec::new(),
+            encrypted_keys: Vec::new(),
+        }
     }
 
     fn read_pem(&mut self, bytes: &[u8]) -> Result<(), TlsError> {
-        for pem::Section { label, der } in pem::sections(bytes).map_err(|problem| self.refuse(problem))? {
+        for pem::Section { label, der } in
+            pem::sections(bytes).map_err(|problem| self.refuse(problem))?
+        {
             match label.as_str() {
                 "CERTIFICATE" | "X509 CERTIFICATE" => self.certificates.push(der.into()),
                 "PRIVATE KEY" => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
@@ -117,6 +136,7 @@ impl Store {
                 _ => {}
             }
         }
+
         Ok(())
     }
 
@@ -128,39 +148,60 @@ impl Store {
                 Bag::Certificate(der) => self.certificates.push(der.into()),
             }
         }
+
         Ok(())
     }
 
     /// Takes the first `per_key` certificates of each key, and after them the trusted ones: an earlier certificate
     /// of a key may still be among those.
-    fn read_jks(&mut self, bytes: &[u8], password: Password<'_>, per_key: usize) -> Result<(), TlsError> {
+    fn read_jks(
+        &mut self,
+        bytes: &[u8],
+        password: Password<'_>,
+        per_key: usize,
+    ) -> Result<(), TlsError> {
         let mut trusted = Vec::new();
-        for entry in jks::entries(bytes, password.text).map_err(|error| self.explain(error, password))? {
+        for entry in
+            jks::entries(bytes, password.text).map_err(|error| self.explain(error, password))?
+        {
             match entry {
                 Entry::Key { encrypted, chain } => {
                     self.encrypted_keys.push(encrypted.to_vec());
-                    self.certificates
-                        .extend(chain.iter().take(per_key).map(|der| CertificateDer::from(der.to_vec())));
+                    self.certificates.extend(
+                        chain
+                            .iter()
+                            .take(per_key)
+                            .map(|der| CertificateDer::from(der.to_vec())),
+                    );
                 }
                 Entry::Trusted(der) => trusted.push(CertificateDer::from(der.to_vec())),
             }
         }
+
         self.certificates.extend(trusted);
         Ok(())
     }
 
     /// Turns `encrypted_keys` into `keys`.
-    fn decrypt_keys(&mut self, of_key: Password<'_>, of_store: Password<'_>) -> Result<(), TlsError> {
+    fn decrypt_keys(
+        &mut self,
+        of_key: Password<'_>,
+        of_store: Password<'_>,
+    ) -> Result<(), TlsError> {
         if self.keys.len() + self.encrypted_keys.len() > KEYS_MAX {
             return Err(self.refuse(&format!("has more than {KEYS_MAX} private keys")));
         }
+
         for encrypted in std::mem::take(&mut self.encrypted_keys) {
             // keytool ignores `-keypass` for PKCS12, so the password of the store may be right although both are set
-            let decrypt =
-                |password: Password<'_>| pbe::decrypt_key(&encrypted, password.text.unwrap_or_default());
+            let decrypt = |password: Password<'_>| {
+                pbe::decrypt_key(&encrypted, password.text.unwrap_or_default())
+            };
             match decrypt(of_key.or(of_store)).or_else(|_| decrypt(of_store)) {
                 Ok(key) => self.keys.push(PrivateKeyDer::Pkcs8(key.into())),
-                Err(StoreError::WrongPassword) if of_key.text.is_none() && of_store.text.is_some() => {
+                Err(StoreError::WrongPassword)
+                    if of_key.text.is_none() && of_store.text.is_some() =>
+                {
                     return Err(self.refuse(
                         "has a key that cannot be decrypted with ssl.keystore.password: set ssl.key.password",
                     ));
@@ -168,13 +209,16 @@ impl Store {
                 Err(error) => return Err(self.explain(error, of_key)),
             }
         }
+
         Ok(())
     }
 
     fn explain(&self, error: StoreError, Password { setting, text }: Password<'_>) -> TlsError {
         self.refuse(&match error {
             StoreError::WrongPassword if text.is_none() => format!("is encrypted: set {setting}"),
-            StoreError::WrongPassword => format!("cannot be decrypted with {setting}, or is damaged"),
+            StoreError::WrongPassword => {
+                format!("cannot be decrypted with {setting}, or is damaged")
+            }
             StoreError::Damaged => "is damaged or cut off".to_owned(),
             StoreError::Unsupported(predicate) => predicate,
         })

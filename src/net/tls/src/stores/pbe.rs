@@ -24,16 +24,26 @@ type Cipher = fn(&[u8], &[u8], &[u8]) -> Option<Vec<u8>>;
 
 /// The PKCS#8 key in an EncryptedPrivateKeyInfo.
 pub(crate) fn decrypt_key(encrypted: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
-    let [algorithm, data] = Value::first(encrypted).and_then(Value::fields).ok_or(Damaged)?;
+    let [algorithm, data] = Value::first(encrypted)
+        .and_then(Value::fields)
+        .ok_or(Damaged)?;
     decrypt(algorithm, data.content, password)
 }
 
 /// Decrypts `data`, which holds an ASN.1 sequence, with the scheme that the AlgorithmIdentifier `algorithm` names.
-pub(crate) fn decrypt(algorithm: Value<'_>, data: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
+pub(crate) fn decrypt(
+    algorithm: Value<'_>,
+    data: &[u8],
+    password: &str,
+) -> Result<Vec<u8>, StoreError> {
     let fields = algorithm.parts().ok_or(Damaged)?;
-    let id = fields.first().and_then(|id| id.object_id()).ok_or(Damaged)?;
+    let id = fields
+        .first()
+        .and_then(|id| id.object_id())
+        .ok_or(Damaged)?;
     let parameters = || fields.get(1).copied().ok_or(Damaged);
-    let pkcs12 = |cipher: Cipher, key_bytes| with_pkcs12(cipher, key_bytes, parameters()?, data, password);
+    let pkcs12 =
+        |cipher: Cipher, key_bytes| with_pkcs12(cipher, key_bytes, parameters()?, data, password);
 
     let plain = match id.as_str() {
         "1.2.840.113549.1.5.13" => with_pbes2(parameters()?, data, password)?,
@@ -47,7 +57,9 @@ pub(crate) fn decrypt(algorithm: Value<'_>, data: &[u8], password: &str) -> Resu
         "1.3.6.1.4.1.42.2.19.1" => with_jceks(parameters()?, data, password)?,
         _ => return Err(unsupported(&format!("the scheme {id}"))),
     };
-    plain.filter(|plain| is_sequence(plain)).ok_or(WrongPassword)
+    plain
+        .filter(|plain| is_sequence(plain))
+        .ok_or(WrongPassword)
 }
 
 /// The password as Java's `char`s, the high byte first.
@@ -69,26 +81,38 @@ pub(crate) fn checked_iterations(count: u32) -> Result<i32, StoreError> {
     match count {
         0 => Err(Damaged),
         1..=ITERATIONS_MAX => Ok(count.cast_signed()),
-        _ => Err(Unsupported(format!("derives a key in more than {ITERATIONS_MAX} iterations"))),
+        _ => Err(Unsupported(format!(
+            "derives a key in more than {ITERATIONS_MAX} iterations"
+        ))),
     }
 }
 
 fn unsupported(scheme: &str) -> StoreError {
-    Unsupported(format!("is encrypted with {scheme}, which is not supported: encrypt it with AES-256"))
+    Unsupported(format!(
+        "is encrypted with {scheme}, which is not supported: encrypt it with AES-256"
+    ))
 }
 
 /// One wrong password in 256 gives a valid padding, and RC4 has none, so the content must tell.
 fn is_sequence(plain: &[u8]) -> bool {
-    Value::first(plain).is_some_and(|value| value.tag == SEQUENCE && value.encoded.len() == plain.len())
+    Value::first(plain)
+        .is_some_and(|value| value.tag == SEQUENCE && value.encoded.len() == plain.len())
 }
 
 fn salt_and_iterations(parameters: Value<'_>) -> Result<(&[u8], i32), StoreError> {
     let [salt, count] = parameters.fields().ok_or(Damaged)?;
-    Ok((salt.content, checked_iterations(count.integer().ok_or(Damaged)?)?))
+    Ok((
+        salt.content,
+        checked_iterations(count.integer().ok_or(Damaged)?)?,
+    ))
 }
 
 /// PBES2 (RFC 8018, 6.2), the default of today's keytool and OpenSSL.
-fn with_pbes2(parameters: Value<'_>, data: &[u8], password: &str) -> Result<Option<Vec<u8>>, StoreError> {
+fn with_pbes2(
+    parameters: Value<'_>,
+    data: &[u8],
+    password: &str,
+) -> Result<Option<Vec<u8>>, StoreError> {
     let parameters = pbes2::Parameters::from_der(parameters.encoded)
         .map_err(|_| unsupported("a variant of PBES2 without AES or 3DES"))?;
 
@@ -98,7 +122,9 @@ fn with_pbes2(parameters: Value<'_>, data: &[u8], password: &str) -> Result<Opti
     if let Some(scrypt) = parameters.kdf.scrypt() {
         let blocks = u128::from(scrypt.block_size) * u128::from(scrypt.parallelization);
         if u128::from(scrypt.cost_parameter) * blocks > SCRYPT_COST_MAX {
-            return Err(Unsupported("derives a key with scrypt in more than 1 GiB".into()));
+            return Err(Unsupported(
+                "derives a key with scrypt in more than 1 GiB".into(),
+            ));
         }
     }
     Ok(parameters.decrypt(password, data).ok())
@@ -115,6 +141,7 @@ fn with_md5_and_des(
     for _ in 0..iterations {
         hash = md5::compute(&hash).to_vec();
     }
+
     let (key, vector) = hash.split_at(8);
     Ok(cbc::<Des>(key, vector, data))
 }
@@ -129,14 +156,16 @@ fn with_pkcs12(
 ) -> Result<Option<Vec<u8>>, StoreError> {
     let (salt, iterations) = salt_and_iterations(parameters)?;
     for password in pkcs12_passwords(password) {
-        let derive =
-            |kind, len| derive_key::<Sha1>(&password, salt, kind, iterations, len).map_err(|_| Damaged);
+        let derive = |kind, len| {
+            derive_key::<Sha1>(&password, salt, kind, iterations, len).map_err(|_| Damaged)
+        };
         let key = derive(Pkcs12KeyType::EncryptionKey, key_bytes)?;
         let vector = derive(Pkcs12KeyType::Iv, 8)?;
         if let Some(plain) = cipher(&key, &vector, data).filter(|plain| is_sequence(plain)) {
             return Ok(Some(plain));
         }
     }
+
     Ok(None)
 }
 
@@ -148,7 +177,11 @@ fn with_jks(data: &[u8], password: &str) -> Result<Option<Vec<u8>>, StoreError> 
     let (encrypted, checksum) = rest.split_last_chunk::<HASH_BYTES>().ok_or(Damaged)?;
     let password = utf16(password);
     let hash = |bytes: &[u8]| -> [u8; HASH_BYTES] {
-        Sha1::new().chain_update(&password).chain_update(bytes).finalize().into()
+        Sha1::new()
+            .chain_update(&password)
+            .chain_update(bytes)
+            .finalize()
+            .into()
     };
 
     let mut plain = Vec::new();
@@ -162,7 +195,11 @@ fn with_jks(data: &[u8], password: &str) -> Result<Option<Vec<u8>>, StoreError> 
 
 /// Sun's PBEWithMD5AndTripleDES, for keys in JCEKS files. Each half of the salt gives half of the 32 bytes of key and
 /// initialization vector.
-fn with_jceks(parameters: Value<'_>, data: &[u8], password: &str) -> Result<Option<Vec<u8>>, StoreError> {
+fn with_jceks(
+    parameters: Value<'_>,
+    data: &[u8],
+    password: &str,
+) -> Result<Option<Vec<u8>>, StoreError> {
     let (salt, iterations) = salt_and_iterations(parameters)?;
     let mut salt = <[u8; 8]>::try_from(salt).map_err(|_| Damaged)?;
     if salt[..4] == salt[4..] {
@@ -182,7 +219,10 @@ fn with_jceks(parameters: Value<'_>, data: &[u8], password: &str) -> Result<Opti
 }
 
 fn cbc<C: KeyInit + BlockCipherDecrypt>(key: &[u8], vector: &[u8], data: &[u8]) -> Option<Vec<u8>> {
-    cbc::Decryptor::<C>::new_from_slices(key, vector).ok()?.decrypt_padded_vec::<Pkcs7>(data).ok()
+    cbc::Decryptor::<C>::new_from_slices(key, vector)
+        .ok()?
+        .decrypt_padded_vec::<Pkcs7>(data)
+        .ok()
 }
 
 fn rc4(key: &[u8], _vector: &[u8], data: &[u8]) -> Option<Vec<u8>> {

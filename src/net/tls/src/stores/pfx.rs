@@ -31,9 +31,15 @@ pub(crate) enum Bag {
 
 /// Whether `bytes` start as a PFX does: with a sequence whose first field is the version 3.
 pub(crate) fn is_pfx(bytes: &[u8]) -> bool {
-    let [SEQUENCE, length, rest @ ..] = bytes else { return false };
+    let [SEQUENCE, length, rest @ ..] = bytes else {
+        return false;
+    };
+
     let further_length_bytes = usize::from(length.saturating_sub(0x80));
-    rest.get(further_length_bytes..).and_then(Value::first).and_then(Value::integer) == Some(3)
+    rest.get(further_length_bytes..)
+        .and_then(Value::first)
+        .and_then(Value::integer)
+        == Some(3)
 }
 
 /// The keys and certificates in the order of the file. As in Java, the MAC is not checked without a `password`.
@@ -48,7 +54,9 @@ pub(crate) fn bags(bytes: &[u8], password: Option<&str>) -> Result<Vec<Bag>, Sto
         check_mac(*mac, &content, password)?;
     }
 
-    let safes = Value::first(&content).and_then(Value::parts).ok_or(Damaged)?;
+    let safes = Value::first(&content)
+        .and_then(Value::parts)
+        .ok_or(Damaged)?;
     if safes.len() > SAFES_MAX {
         return Err(Unsupported(format!("has more than {SAFES_MAX} safes")));
     }
@@ -97,7 +105,9 @@ fn read_bag(bag: Value<'_>) -> Result<Option<Bag>, StoreError> {
 }
 
 fn protected_by_public_key() -> StoreError {
-    Unsupported("is protected with a public key instead of a password, which is not supported".into())
+    Unsupported(
+        "is protected with a public key instead of a password, which is not supported".into(),
+    )
 }
 
 fn check_mac(mac: Value<'_>, content: &[u8], password: &str) -> Result<(), StoreError> {
@@ -117,10 +127,16 @@ fn check_mac(mac: Value<'_>, content: &[u8], password: &str) -> Result<(), Store
         "2.16.840.1.101.3.4.2.4" => compute_mac::<Sha224>,
         "2.16.840.1.101.3.4.2.5" => compute_mac::<Sha512_224>,
         "2.16.840.1.101.3.4.2.6" => compute_mac::<Sha512_256>,
-        id => return Err(Unsupported(format!("has a MAC with the algorithm {id}, which is not supported"))),
+        id => {
+            return Err(Unsupported(format!(
+                "has a MAC with the algorithm {id}, which is not supported"
+            )));
+        }
     };
     for password in pbe::pkcs12_passwords(password) {
-        if compute(&password, salt.content, iterations, content).as_deref() == Some(expected.content) {
+        if compute(&password, salt.content, iterations, content).as_deref()
+            == Some(expected.content)
+        {
             return Ok(());
         }
     }

@@ -23,18 +23,30 @@ const MUTUAL: &str = "keystore.location=server.pem; client.auth=required";
 impl World {
     /// The name under which a server that trusts `trusted` accepts `NAME.pem`. Both versions of TLS must agree.
     pub(super) async fn client_name(&self, name: &str, trusted: &str) -> Result<String, String> {
-        let acceptor = self.acceptor(&format!("{MUTUAL}; truststore.location={trusted}")).await?;
+        let acceptor = self
+            .acceptor(&format!("{MUTUAL}; truststore.location={trusted}"))
+            .await?;
+
         let mut results = Vec::new();
         for version in ["TLSv1.2", "TLSv1.3"] {
             let settings = format!(
                 "keystore.location={name}.pem; truststore.location=ca.crt; enabled.protocols={version}"
             );
-            let [server, _] =
-                self.handshake(&acceptor, &TlsConnector::new(self.settings(&settings)), "localhost").await;
+            let [server, _] = self
+                .handshake(
+                    &acceptor,
+                    &TlsConnector::new(self.settings(&settings)),
+                    "localhost",
+                )
+                .await;
+
             results.push(
-                server.map(|server| server.security.tls_identity.unwrap()).map_err(|error| error.to_string()),
+                server
+                    .map(|server| server.security.tls_identity.unwrap())
+                    .map_err(|error| error.to_string()),
             );
         }
+
         assert_eq!(results[0], results[1]);
         results.remove(0)
     }
@@ -53,14 +65,29 @@ fn leaves_that_java_accepts_are_accepted_if_their_chain_is_sound() {
             "ca",
             &format!("{CA}\nnameConstraints=critical,permitted;DNS:a.example"),
         );
+
         for extensions in ["", CA, LOCALHOST] {
             let through = async |issuers: &[&str]| {
-                world.issue("leaf", "/CN=leaf", &issuers[0].replace(".crt", ""), extensions);
+                world.issue(
+                    "leaf",
+                    "/CN=leaf",
+                    &issuers[0].replace(".crt", ""),
+                    extensions,
+                );
                 world.join("leaf.pem", &[&["leaf.key", "leaf.crt"], issuers].concat());
                 world.client_name("leaf", "ca.crt").await
             };
-            assert_eq!(through(&["ca.crt"]).await.as_deref(), Ok("CN=leaf"), "{extensions}");
-            assert_eq!(through(&["middle.crt", "ca.crt"]).await.as_deref(), Ok("CN=leaf"), "{extensions}");
+
+            assert_eq!(
+                through(&["ca.crt"]).await.as_deref(),
+                Ok("CN=leaf"),
+                "{extensions}"
+            );
+            assert_eq!(
+                through(&["middle.crt", "ca.crt"]).await.as_deref(),
+                Ok("CN=leaf"),
+                "{extensions}"
+            );
             assert_refused(through(&["impostor.crt"]).await, "CN=leaf");
             assert_refused(through(&["server.crt"]).await, "CN=leaf");
             assert_refused(through(&["too-deep.crt", "last.crt"]).await, "CN=leaf");
@@ -73,15 +100,29 @@ fn leaves_that_java_accepts_are_accepted_if_their_chain_is_sound() {
 fn a_trusted_leaf_vouches_only_for_itself() {
     in_world(async |world| {
         world.issue("ann", "/CN=ann", "ann", "subjectKeyIdentifier=hash");
-        assert_eq!(world.client_name("ann", "ann.crt").await.as_deref(), Ok("CN=ann"));
-        assert_refused(world.client_name("ann", "ca.crt").await, "self-signed and not in the trust store");
+        assert_eq!(
+            world.client_name("ann", "ann.crt").await.as_deref(),
+            Ok("CN=ann")
+        );
+        assert_refused(
+            world.client_name("ann", "ca.crt").await,
+            "self-signed and not in the trust store",
+        );
+
         for extensions in ["", LOCALHOST] {
             world.issue("admin", "/CN=admin", "ann", extensions);
-            assert_refused(world.client_name("admin", "ann.crt").await, "lacks basicConstraints=CA:TRUE");
+            assert_refused(
+                world.client_name("admin", "ann.crt").await,
+                "lacks basicConstraints=CA:TRUE",
+            );
         }
+
         world.issue("bob", "/CN=bob", "ca", "");
         world.issue("admin", "/CN=admin", "bob", LOCALHOST);
-        assert_refused(world.client_name("admin", "bob.crt").await, "lacks basicConstraints=CA:TRUE");
+        assert_refused(
+            world.client_name("admin", "bob.crt").await,
+            "lacks basicConstraints=CA:TRUE",
+        );
     });
 }
 
@@ -98,9 +139,16 @@ fn refusals_name_their_cause() {
             "issued by CN=ca, which does not lead",
         );
 
-        let certificates =
-            |name| Store::of_trust(&world.settings(""), world.read(name).as_bytes()).unwrap().certificates;
-        let trust = Trust::new(certificates("ca.crt"), Source::Settings, &Arc::new(all_of_ring()));
+        let certificates = |name| {
+            Store::of_trust(&world.settings(""), world.read(name).as_bytes())
+                .unwrap()
+                .certificates
+        };
+        let trust = Trust::new(
+            certificates("ca.crt"),
+            Source::Settings,
+            &Arc::new(all_of_ring()),
+        );
         let at = |seconds| {
             let time = UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));
             trust
@@ -117,22 +165,47 @@ fn refusals_name_their_cause() {
 fn a_client_needs_the_private_key_of_its_certificate() {
     in_world(async |world| {
         world.issue("ann", "/CN=ann", "ca", "");
-        let acceptor = world.acceptor(&format!("{MUTUAL}; truststore.location=ca.crt")).await.unwrap();
+        let acceptor = world
+            .acceptor(&format!("{MUTUAL}; truststore.location=ca.crt"))
+            .await
+            .unwrap();
+
         for version in ["TLSv1.2", "TLSv1.3"] {
             let settings = world.settings(&format!("enabled.protocols={version}"));
             let parts = |name| {
                 let bytes = |name| Some(world.read(name).into_bytes());
-                let contents = Contents { keystore: bytes(name), truststore: bytes("ca.crt") };
-                Parts::new(&settings, &contents, Peers::Trusted, world.runtime.clock.clone()).unwrap()
+                let contents = Contents {
+                    keystore: bytes(name),
+                    truststore: bytes("ca.crt"),
+                };
+
+                Parts::new(
+                    &settings,
+                    &contents,
+                    Peers::Trusted,
+                    world.runtime.clock.clone(),
+                )
+                .unwrap()
             };
-            let (mut mixed, other) = (parts("ann.pem"), parts("server.pem").keys.remove(0));
-            mixed.keys[0] = Arc::new(CertifiedKey::new(mixed.keys[0].cert.clone(), other.key.clone()));
+            let mut mixed = parts("ann.pem");
+            let other = parts("server.pem").keys.remove(0);
+            mixed.keys[0] = Arc::new(CertifiedKey::new(
+                mixed.keys[0].cert.clone(),
+                other.key.clone(),
+            ));
+
             let config = Arc::new(ClientConfig::build(&settings, mixed).unwrap());
             let tls = ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap();
-            let ((server, client), runtime) = (world.sockets().await, world.runtime.clone());
+            let (server, client) = world.sockets().await;
+            let runtime = world.runtime.clone();
             let _client = world.spawn(async move { handshake(&runtime, tls.into(), client).await });
+
             assert_refused(
-                acceptor.accept(server).await.map(drop).map_err(|error| error.to_string()),
+                acceptor
+                    .accept(server)
+                    .await
+                    .map(drop)
+                    .map_err(|error| error.to_string()),
                 "BadSignature",
             );
         }
@@ -144,19 +217,43 @@ fn a_client_without_a_certificate_is_refused_only_where_one_is_required() {
     in_world(async |world| {
         let connector = TlsConnector::new(world.settings("truststore.location=ca.crt"));
         let with = async |auth| {
-            let settings =
-                format!("keystore.location=server.pem; truststore.location=ca.crt; client.auth={auth}");
-            world.handshake(&world.acceptor(&settings).await.unwrap(), &connector, "localhost").await
+            let settings = format!(
+                "keystore.location=server.pem; truststore.location=ca.crt; client.auth={auth}"
+            );
+            world
+                .handshake(
+                    &world.acceptor(&settings).await.unwrap(),
+                    &connector,
+                    "localhost",
+                )
+                .await
         };
         let [server, _] = with("requested").await;
         assert_eq!(server.unwrap().security.tls_identity, None);
+
         let [server, client] = with("required").await;
-        assert_refused(server.map(drop).map_err(|error| error.to_string()), "showed no certificate");
-        assert_eq!(client.unwrap().read.read_u8().await.unwrap_err().kind(), ErrorKind::PermissionDenied);
-        let acceptor = world.acceptor(&format!("{MUTUAL}; truststore.location=ca.crt")).await.unwrap();
+        assert_refused(
+            server.map(drop).map_err(|error| error.to_string()),
+            "showed no certificate",
+        );
+        assert_eq!(
+            client.unwrap().read.read_u8().await.unwrap_err().kind(),
+            ErrorKind::PermissionDenied
+        );
+
+        let acceptor = world
+            .acceptor(&format!("{MUTUAL}; truststore.location=ca.crt"))
+            .await
+            .unwrap();
         let old = "truststore.location=ca.crt; enabled.protocols=TLSv1.2";
-        assert_refused(world.server_name(&acceptor, old, "localhost").await, "(BadCertificate)");
-        assert_refused(world.acceptor(MUTUAL).await, "needs ssl.truststore.location");
+        assert_refused(
+            world.server_name(&acceptor, old, "localhost").await,
+            "(BadCertificate)",
+        );
+        assert_refused(
+            world.acceptor(MUTUAL).await,
+            "needs ssl.truststore.location",
+        );
     });
 }
 
@@ -174,10 +271,19 @@ fn host_names_are_checked_as_in_java() {
         ] {
             world.issue("named", "/CN=kafka", "ca", extensions);
             let acceptor = world.acceptor("keystore.location=named.pem").await.unwrap();
-            let seen = world.server_name(&acceptor, "truststore.location=ca.crt", host).await;
+            let seen = world
+                .server_name(&acceptor, "truststore.location=ca.crt", host)
+                .await;
             assert_eq!(seen.is_ok(), is_accepted, "{extensions} {host}: {seen:?}");
+
             let unchecked = "truststore.location=ca.crt; endpoint.identification.algorithm=";
-            assert_eq!(world.server_name(&acceptor, unchecked, host).await.as_deref(), Ok("CN=kafka"));
+            assert_eq!(
+                world
+                    .server_name(&acceptor, unchecked, host)
+                    .await
+                    .as_deref(),
+                Ok("CN=kafka")
+            );
         }
     });
 }
@@ -191,17 +297,27 @@ fn the_common_name_does_not_escape_name_constraints() {
             "ca",
             &format!("{CA}\nnameConstraints=critical,permitted;DNS:a.example"),
         );
+
         for (extensions, host, is_accepted) in [
             ("subjectKeyIdentifier=hash", "kafka", false),
             ("subjectAltName=DNS:b.a.example", "b.a.example", true),
         ] {
             world.issue("named", "/CN=kafka", "fenced", extensions);
             world.join("chain", &["named.pem", "fenced.crt"]);
+
             for (store, trusted) in [("chain", "ca.crt"), ("named.pem", "fenced.crt")] {
-                let acceptor = world.acceptor(&format!("keystore.location={store}")).await.unwrap();
-                let seen =
-                    world.server_name(&acceptor, &format!("truststore.location={trusted}"), host).await;
-                assert_eq!(seen.is_ok(), is_accepted, "{extensions} {trusted}: {seen:?}");
+                let acceptor = world
+                    .acceptor(&format!("keystore.location={store}"))
+                    .await
+                    .unwrap();
+                let seen = world
+                    .server_name(&acceptor, &format!("truststore.location={trusted}"), host)
+                    .await;
+                assert_eq!(
+                    seen.is_ok(),
+                    is_accepted,
+                    "{extensions} {trusted}: {seen:?}"
+                );
             }
         }
     });
@@ -210,10 +326,20 @@ fn the_common_name_does_not_escape_name_constraints() {
 #[test]
 fn pinned_and_unchecked_connectors_need_no_trust_store() {
     in_world(async |world| {
-        let acceptor = world.acceptor("keystore.location=server.pem").await.unwrap();
+        let acceptor = world
+            .acceptor("keystore.location=server.pem")
+            .await
+            .unwrap();
+
         for (connector, is_accepted) in [
-            (TlsConnector::pinned(world.settings("keystore.location=server.pem")), true),
-            (TlsConnector::pinned(world.settings("keystore.location=ca.pem")), false),
+            (
+                TlsConnector::pinned(world.settings("keystore.location=server.pem")),
+                true,
+            ),
+            (
+                TlsConnector::pinned(world.settings("keystore.location=ca.pem")),
+                false,
+            ),
             (TlsConnector::trusting_any(world.settings("")), true),
             (TlsConnector::default(), false),
         ] {
@@ -228,12 +354,21 @@ fn pinned_and_unchecked_connectors_need_no_trust_store() {
 fn distinguished_names_are_written_as_in_java() {
     in_world(async |world| {
         for (subject, expected) in [
-            ("/C=DE/ST=By/L=M/O=A, Inc./OU=x=y/CN=Jörg", r"CN=Jörg,OU=x\=y,O=A\, Inc.,L=M,ST=By,C=DE"),
-            ("/DC=org/CN=a+UID=bb/emailAddress=a@b", "1.2.840.113549.1.9.1=#1603614062,CN=a+UID=bb,DC=org"),
+            (
+                "/C=DE/ST=By/L=M/O=A, Inc./OU=x=y/CN=Jörg",
+                r"CN=Jörg,OU=x\=y,O=A\, Inc.,L=M,ST=By,C=DE",
+            ),
+            (
+                "/DC=org/CN=a+UID=bb/emailAddress=a@b",
+                "1.2.840.113549.1.9.1=#1603614062,CN=a+UID=bb,DC=org",
+            ),
             ("/CN= #a b;\"<> ", r#"CN=\ \#a b\;\"\<\>\ "#),
         ] {
             world.issue("named", subject, "ca", "");
-            assert_eq!(world.client_name("named", "ca.crt").await.as_deref(), Ok(expected));
+            assert_eq!(
+                world.client_name("named", "ca.crt").await.as_deref(),
+                Ok(expected)
+            );
         }
     });
 }

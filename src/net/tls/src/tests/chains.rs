@@ -72,8 +72,13 @@ const BELOW_ONE_CA: &[(&str, &str, &str)] = &[
 
 impl World {
     fn certificates(&self, names: &[&str]) -> Vec<CertificateDer<'static>> {
-        let text: String = names.iter().map(|name| self.read(&format!("{name}.crt"))).collect();
-        Store::of_trust(&self.settings(""), text.as_bytes()).unwrap().certificates
+        let text: String = names
+            .iter()
+            .map(|name| self.read(&format!("{name}.crt")))
+            .collect();
+        Store::of_trust(&self.settings(""), text.as_bytes())
+            .unwrap()
+            .certificates
     }
 
     /// The verdict on a client that sends `chain`, without a connection.
@@ -91,7 +96,9 @@ impl World {
     /// A root `NAME.crt` with a key that `openssl req -newkey` makes from `key`.
     fn root_with_key(&self, name: &str, key: &str) {
         self.openssl(
-            &format!("req -x509 -nodes -subj /CN={name} -keyout {name}.key -out {name}.crt -newkey {key}"),
+            &format!(
+                "req -x509 -nodes -subj /CN={name} -keyout {name}.key -out {name}.crt -newkey {key}"
+            ),
             &[],
         );
     }
@@ -102,13 +109,18 @@ fn extensions_get_the_verdict_of_java() {
     in_world(async |world| {
         world.issue("issuing", "/CN=issuing", "ca", CA);
         world.issue("ann", "/O=Shop/CN=ann", "issuing", "");
+
         for (of_ca, of_client, reason) in BELOW_ONE_CA {
             world.sign("issuing", "ca", &format!("{CA}\n{of_ca}"), "-days 2");
             world.sign("ann", "issuing", of_client, "-days 2");
+
             match world.verdict(&["ann", "issuing"], &["ca"]) {
                 Ok(()) => assert_eq!(*reason, ACCEPTED, "{of_ca} / {of_client}"),
                 Err(error) => {
-                    assert!(*reason != ACCEPTED && error.contains(reason), "{of_ca} / {of_client}: {error}")
+                    assert!(
+                        *reason != ACCEPTED && error.contains(reason),
+                        "{of_ca} / {of_client}: {error}"
+                    )
                 }
             }
         }
@@ -120,10 +132,18 @@ fn a_client_below_a_company_ca_connects() {
     in_world(async |world| {
         let extensions = "keyUsage=critical,keyCertSign\ncertificatePolicies=critical,anyPolicy\n\
                           inhibitAnyPolicy=critical,0\nextendedKeyUsage=anyExtendedKeyUsage";
-        world.issue("issuing", "/CN=issuing", "ca", &format!("{CA}\n{extensions}"));
+        world.issue(
+            "issuing",
+            "/CN=issuing",
+            "ca",
+            &format!("{CA}\n{extensions}"),
+        );
         world.issue("ann", "/CN=ann", "issuing", "extendedKeyUsage=clientAuth");
         world.join("ann.pem", &["ann.key", "ann.crt", "issuing.crt"]);
-        assert_eq!(world.client_name("ann", "ca.crt").await.as_deref(), Ok("CN=ann"));
+        assert_eq!(
+            world.client_name("ann", "ca.crt").await.as_deref(),
+            Ok("CN=ann")
+        );
     });
 }
 
@@ -132,13 +152,27 @@ fn a_ca_can_forbid_mappings_below_it() {
     in_world(async |world| {
         let policy = format!("{CA}\ncertificatePolicies=1.2.3");
         world.issue("upper", "/CN=upper", "ca", CA);
-        world.issue("lower", "/CN=lower", "upper", &format!("{policy}\npolicyMappings=1.2.3:1.2.4"));
+        world.issue(
+            "lower",
+            "/CN=lower",
+            "upper",
+            &format!("{policy}\npolicyMappings=1.2.3:1.2.4"),
+        );
         world.issue("ann", "/CN=ann", "lower", "certificatePolicies=1.2.4");
+
         for (skipped, is_accepted) in [(0, false), (1, true)] {
             let constraints =
                 format!("policyConstraints=requireExplicitPolicy:0,inhibitPolicyMapping:{skipped}");
-            world.sign("upper", "ca", &format!("{policy}\n{constraints}"), "-days 2");
-            assert_eq!(world.verdict(&["ann", "lower", "upper"], &["ca"]).is_ok(), is_accepted);
+            world.sign(
+                "upper",
+                "ca",
+                &format!("{policy}\n{constraints}"),
+                "-days 2",
+            );
+            assert_eq!(
+                world.verdict(&["ann", "lower", "upper"], &["ca"]).is_ok(),
+                is_accepted
+            );
         }
     });
 }
@@ -150,7 +184,10 @@ fn a_chain_is_found_in_any_order_and_past_dead_ends() {
         world.issue("upper", "/CN=upper", "root", CA);
         world.issue("lower", "/CN=lower", "upper", CA);
         world.issue("ann", "/CN=ann", "lower", LOCALHOST);
-        assert_eq!(world.verdict(&["ann", "root", "server", "upper", "lower"], &["root"]), Ok(()));
+        assert_eq!(
+            world.verdict(&["ann", "root", "server", "upper", "lower"], &["root"]),
+            Ok(())
+        );
         assert_eq!(world.verdict(&["ann"], &["lower"]), Ok(()));
         assert_refused(
             world.verdict(&["ann", "lower"], &["root"]),
@@ -158,12 +195,18 @@ fn a_chain_is_found_in_any_order_and_past_dead_ends() {
         );
 
         // the same CA once expired, and once below another root
-        for (name, issuer, options) in [("expired", "root", "-days -1"), ("crossed", "ca", "-days 2")] {
+        for (name, issuer, options) in [
+            ("expired", "root", "-days -1"),
+            ("crossed", "ca", "-days 2"),
+        ] {
             world.join(&format!("{name}.csr"), &["upper.csr"]);
             world.join(&format!("{name}.key"), &["upper.key"]);
             world.sign(name, issuer, CA, options);
         }
-        assert_eq!(world.verdict(&["ann", "expired", "crossed", "upper", "lower"], &["root"]), Ok(()));
+        assert_eq!(
+            world.verdict(&["ann", "expired", "crossed", "upper", "lower"], &["root"]),
+            Ok(())
+        );
         assert_refused(
             world.verdict(&["ann", "crossed", "expired", "lower"], &["root"]),
             "CN=upper expired on",
@@ -176,7 +219,10 @@ fn the_name_of_an_issuer_may_be_written_in_another_way() {
     in_world(async |world| {
         world.issue("old", "/CN=Company CA", "old", CA);
         world.issue("ann", "/CN=ann", "old", LOCALHOST);
-        world.openssl("req -x509 -key old.key -out renewed.crt -subj", &["/CN=company  ca"]);
+        world.openssl(
+            "req -x509 -key old.key -out renewed.crt -subj",
+            &["/CN=company  ca"],
+        );
         assert_eq!(world.verdict(&["ann"], &["renewed"]), Ok(()));
     });
 }
@@ -186,13 +232,21 @@ fn cas_that_all_sign_each_other_end_the_search() {
     in_world(async |world| {
         world.issue("loop", "/CN=loop", "loop", CA);
         world.issue("ann", "/CN=ann", "loop", LOCALHOST);
+
         let copies: Vec<String> = (0..10).map(|index| format!("loop-{index}")).collect();
         for copy in &copies {
             world.sign("loop", "loop", CA, "-days 2");
             world.join(&format!("{copy}.crt"), &["loop.crt"]);
         }
-        let chain: Vec<&str> = ["ann"].into_iter().chain(copies.iter().map(String::as_str)).collect();
-        assert_refused(world.verdict(&chain, &["ca"]), "within 100 checks of signatures");
+
+        let chain: Vec<&str> = ["ann"]
+            .into_iter()
+            .chain(copies.iter().map(String::as_str))
+            .collect();
+        assert_refused(
+            world.verdict(&chain, &["ca"]),
+            "within 100 checks of signatures",
+        );
     });
 }
 
@@ -213,7 +267,11 @@ fn a_signature_is_checked_or_its_algorithm_is_named() {
 
         for (root, options, reason) in [
             ("rsa", "-sha512", ACCEPTED),
-            ("rsa", "-sha384 -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest", ACCEPTED),
+            (
+                "rsa",
+                "-sha384 -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest",
+                ACCEPTED,
+            ),
             ("p384", "-sha256", ACCEPTED),
             ("ed25519", "", ACCEPTED),
             (
@@ -228,16 +286,27 @@ fn a_signature_is_checked_or_its_algorithm_is_named() {
         ] {
             world.sign("ann", root, LOCALHOST, options);
             match reason {
-                ACCEPTED => assert_eq!(world.verdict(&["ann"], &[root]), Ok(()), "{root} {options}"),
+                ACCEPTED => {
+                    assert_eq!(world.verdict(&["ann"], &[root]), Ok(()), "{root} {options}")
+                }
                 _ => assert_refused(world.verdict(&["ann"], &[root]), reason),
             }
         }
 
-        assert_eq!(world.client_name("ann", "rsa.crt").await.as_deref(), Ok("CN=ann"));
-        assert_refused(world.verdict_with(Source::System, &["ann"], &["rsa"]), "is signed with SHA-1");
+        assert_eq!(
+            world.client_name("ann", "rsa.crt").await.as_deref(),
+            Ok("CN=ann")
+        );
+        assert_refused(
+            world.verdict_with(Source::System, &["ann"], &["rsa"]),
+            "is signed with SHA-1",
+        );
         world.sign("ann", "rsa", LOCALHOST, "-md5");
         assert_refused(world.client_name("ann", "rsa.crt").await, "RSA with MD5");
-        assert_refused(world.verdict(&["short"], &["short"]), "unsupported kind of key: RSA with 1024 bits");
+        assert_refused(
+            world.verdict(&["short"], &["short"]),
+            "unsupported kind of key: RSA with 1024 bits",
+        );
     });
 }
 
@@ -248,7 +317,12 @@ fn below_the_cas_of_the_system_a_ca_keeps_its_extended_key_usage() {
         world.issue("issuing", "/CN=issuing", "ca", CA);
         world.issue("ann", "/CN=ann", "issuing", "extendedKeyUsage=clientAuth");
         let verdict = |usage: &str| {
-            world.sign("issuing", "ca", &format!("{CA}\nextendedKeyUsage={usage}"), "-days 2");
+            world.sign(
+                "issuing",
+                "ca",
+                &format!("{CA}\nextendedKeyUsage={usage}"),
+                "-days 2",
+            );
             world.verdict_with(Source::System, &["ann", "issuing"], &["ca"])
         };
 
@@ -282,7 +356,10 @@ fn each_link_must_be_a_ca_that_the_one_above_has_signed() {
         // the name of its issuer does not make a leaf a root of version 1
         world.issue("namesake", "/CN=ca", "ca", "");
         world.sign("ann", "namesake", LOCALHOST, "-days 2");
-        assert_refused(world.verdict(&["ann", "namesake"], &["ca"]), "lacks basicConstraints=CA:TRUE");
+        assert_refused(
+            world.verdict(&["ann", "namesake"], &["ca"]),
+            "lacks basicConstraints=CA:TRUE",
+        );
     });
 }
 
@@ -291,8 +368,13 @@ fn names_that_give_the_same_principal_are_the_same_for_name_constraints() {
     const SET: u8 = 0x31;
     const UTF8_STRING: u8 = 0x0C;
     let read = |id: &[u8]| {
-        let attribute =
-            der::value(SEQUENCE, &[&der::value(OBJECT_ID, &[id]), &der::value(UTF8_STRING, &[b"Bank"])]);
+        let attribute = der::value(
+            SEQUENCE,
+            &[
+                &der::value(OBJECT_ID, &[id]),
+                &der::value(UTF8_STRING, &[b"Bank"]),
+            ],
+        );
         let encoded = der::value(SEQUENCE, &[&der::value(SET, &[&attribute])]);
         let (_, name) = X509Name::from_der(&encoded).unwrap();
         assert_eq!(names::rfc2253(&name), "O=Bank");
@@ -327,16 +409,29 @@ fn a_trusted_ca_keeps_its_name_constraints() {
 fn no_changed_byte_leaves_a_chain_valid() {
     in_world(async |world| {
         let extensions = "nameConstraints=permitted;DNS:localhost\ncertificatePolicies=1.2.3";
-        world.issue("issuing", "/CN=issuing", "ca", &format!("{CA}\n{extensions}"));
+        world.issue(
+            "issuing",
+            "/CN=issuing",
+            "ca",
+            &format!("{CA}\n{extensions}"),
+        );
         world.issue("ann", "/CN=ann", "issuing", LOCALHOST);
         let [ann, issuing] = world.certificates(&["ann", "issuing"]).try_into().unwrap();
-        let trust = Trust::new(world.certificates(&["ca"]), Source::Settings, &Arc::new(all_of_ring()));
+        let trust = Trust::new(
+            world.certificates(&["ca"]),
+            Source::Settings,
+            &Arc::new(all_of_ring()),
+        );
         let is_valid = |issuing: Vec<u8>| {
-            trust.verify(&ann, &[issuing.into()], Purpose::Client, UnixTime::now()).is_ok()
+            trust
+                .verify(&ann, &[issuing.into()], Purpose::Client, UnixTime::now())
+                .is_ok()
         };
 
         assert!(is_valid(issuing.to_vec()));
-        let signed = der::Value::first(&issuing).unwrap().parts().unwrap()[0].encoded.len();
+        let signed = der::Value::first(&issuing).unwrap().parts().unwrap()[0]
+            .encoded
+            .len();
         // the outer sequence starts with four bytes
         for index in 4..4 + signed {
             let mut changed = issuing.to_vec();

@@ -30,12 +30,20 @@ fn key_store(bytes: &[u8], of_store: Option<&str>, of_key: Option<&str>) -> Resu
 fn stores_of_keytool_serve_under_any_type() {
     in_world(async |world| {
         for name in ["company.jks", "company.jceks", "legacy.p12"] {
-            let keys = format!("keystore.location={KEYTOOL}/{name}; keystore.type=PKCS12; {PASSWORDS}");
+            let keys =
+                format!("keystore.location={KEYTOOL}/{name}; keystore.type=PKCS12; {PASSWORDS}");
             let trust = format!("truststore.location={KEYTOOL}/trust.jks");
-            let acceptor = world.acceptor(&format!("{keys}; {trust}; client.auth=required")).await.unwrap();
+            let acceptor = world
+                .acceptor(&format!("{keys}; {trust}; client.auth=required"))
+                .await
+                .unwrap();
+
             let client = format!("{keys}; {trust}; truststore.password=changeit");
             assert_eq!(
-                world.server_name(&acceptor, &client, "localhost").await.as_deref(),
+                world
+                    .server_name(&acceptor, &client, "localhost")
+                    .await
+                    .as_deref(),
                 Ok("CN=localhost")
             );
         }
@@ -45,16 +53,26 @@ fn stores_of_keytool_serve_under_any_type() {
 #[test]
 fn a_jks_key_store_is_a_trust_store_for_its_own_certificate_but_not_for_its_ca() {
     in_world(async |world| {
-        let acceptor =
-            world.acceptor(&format!("keystore.location={KEYTOOL}/ec.jks; keystore.password=changeit")).await;
+        let acceptor = world
+            .acceptor(&format!(
+                "keystore.location={KEYTOOL}/ec.jks; keystore.password=changeit"
+            ))
+            .await;
         let trust = format!("truststore.location={KEYTOOL}/ec.jks");
         assert_eq!(
-            world.server_name(&acceptor.unwrap(), &trust, "localhost").await.as_deref(),
+            world
+                .server_name(&acceptor.unwrap(), &trust, "localhost")
+                .await
+                .as_deref(),
             Ok("CN=localhost")
         );
 
-        let trusted = Store::of_trust(&world.settings(""), &fixture("company.jceks")).unwrap().certificates;
-        let own = key_store(&fixture("company.jceks"), None, Some("keys-secret")).unwrap().certificates;
+        let trusted = Store::of_trust(&world.settings(""), &fixture("company.jceks"))
+            .unwrap()
+            .certificates;
+        let own = key_store(&fixture("company.jceks"), None, Some("keys-secret"))
+            .unwrap()
+            .certificates;
         assert_eq!((own.len(), trusted.as_slice()), (2, &own[..1]));
     });
 }
@@ -63,15 +81,22 @@ fn a_jks_key_store_is_a_trust_store_for_its_own_certificate_but_not_for_its_ca()
 fn a_store_that_cannot_be_read_names_the_cause() {
     let refusal = |bytes: &[u8], of_store, of_key| key_store(bytes, of_store, of_key).map(drop);
     let right = Some("changeit");
+
     for name in ["company.jks", "company.jceks"] {
         let mut bytes = fixture(name);
         assert_refused(
             refusal(&bytes, Some("wrong"), Some("keys-secret")),
             "decrypted with ssl.keystore.password",
         );
-        assert_refused(refusal(&bytes, right, Some("wrong")), "cannot be decrypted with ssl.key.password");
+        assert_refused(
+            refusal(&bytes, right, Some("wrong")),
+            "cannot be decrypted with ssl.key.password",
+        );
         assert_refused(refusal(&bytes, right, None), "set ssl.key.password");
-        assert_refused(refusal(&bytes[..bytes.len() - 1], right, None), "is damaged or cut off");
+        assert_refused(
+            refusal(&bytes[..bytes.len() - 1], right, None),
+            "is damaged or cut off",
+        );
         assert_refused(
             refusal(&[&bytes[..8], &[0, 1, 0, 0]].concat(), right, None),
             "more than 10000 entries",
@@ -81,12 +106,25 @@ fn a_store_that_cannot_be_read_names_the_cause() {
         bytes[18] ^= 1;
         assert_refused(refusal(&bytes, right, Some("keys-secret")), "or is damaged");
     }
-    assert_refused(refusal(&fixture("secret.jceks"), right, None), "has a secret key");
-    assert_refused(refusal(&fixture("ec.p12")[..500], right, None), "is damaged or cut off");
+
     assert_refused(
-        refusal(String::from_utf8_lossy(&fixture("ec.jks")).as_bytes(), right, None),
+        refusal(&fixture("secret.jceks"), right, None),
+        "has a secret key",
+    );
+    assert_refused(
+        refusal(&fixture("ec.p12")[..500], right, None),
+        "is damaged or cut off",
+    );
+
+    assert_refused(
+        refusal(
+            String::from_utf8_lossy(&fixture("ec.jks")).as_bytes(),
+            right,
+            None,
+        ),
         "took it for text",
     );
+
     assert_refused(refusal(b"\xFF\xFE-\0-\0", None, None), "UTF-16");
 }
 
@@ -107,25 +145,41 @@ fn keys_are_decrypted_with_every_scheme_of_java() {
             "aes-128-cbc",
             "des-ede3-cbc",
         ] {
-            let version = if scheme.starts_with("PBE") { "-v1" } else { "-v2" };
+            let version = if scheme.starts_with("PBE") {
+                "-v1"
+            } else {
+                "-v2"
+            };
+
             for command in [
                 format!("pkcs8 -topk8 -in server.key {version} {scheme}"),
-                format!("pkcs12 -export -in server.pem -keypbe {scheme} -certpbe {scheme} -macalg sha512"),
+                format!(
+                    "pkcs12 -export -in server.pem -keypbe {scheme} -certpbe {scheme} -macalg sha512"
+                ),
             ] {
                 world.openssl(&format!("{command} {source}"), &[]);
                 assert_eq!(
-                    key_store(&bytes("encrypted"), None, Some("hunter2")).unwrap().keys,
+                    key_store(&bytes("encrypted"), None, Some("hunter2"))
+                        .unwrap()
+                        .keys,
                     plain,
                     "{command}"
                 );
+
                 let wrong = key_store(&bytes("encrypted"), None, Some("hunter3"));
                 assert_refused(wrong.map(drop), "cannot be decrypted with ssl.key.password");
             }
         }
 
-        world.openssl(&format!("pkcs8 -topk8 -in server.key -v1 PBE-SHA1-2DES {source}"), &[]);
+        world.openssl(
+            &format!("pkcs8 -topk8 -in server.key -v1 PBE-SHA1-2DES {source}"),
+            &[],
+        );
         let unsupported = key_store(&bytes("encrypted"), None, Some("hunter2"));
-        assert_refused(unsupported.map(drop), "the scheme 1.2.840.113549.1.12.1.4, which is not supported");
+        assert_refused(
+            unsupported.map(drop),
+            "the scheme 1.2.840.113549.1.12.1.4, which is not supported",
+        );
     });
 }
 
@@ -134,14 +188,35 @@ fn pkcs12_is_read_with_any_combination_of_passwords() {
     in_world(async |world| {
         for (options, of_store, of_key) in [
             ("-passout pass:", None, None),
-            ("-passout pass: -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES", None, None),
+            (
+                "-passout pass: -keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES",
+                None,
+                None,
+            ),
             ("-passout pass:pässword -nomaciter", Some("pässword"), None),
-            ("-passout pass:key -nomac -certpbe NONE", Some("store"), Some("key")),
+            (
+                "-passout pass:key -nomac -certpbe NONE",
+                Some("store"),
+                Some("key"),
+            ),
             ("-passout pass:store -keypbe NONE", Some("store"), None),
         ] {
-            world.openssl(&format!("pkcs12 -export -in server.pem -out store {options}"), &[]);
-            let store = key_store(&std::fs::read(world.path("store")).unwrap(), of_store, of_key).unwrap();
-            assert_eq!((store.keys.len(), store.certificates.len()), (1, 1), "{options}");
+            world.openssl(
+                &format!("pkcs12 -export -in server.pem -out store {options}"),
+                &[],
+            );
+
+            let store = key_store(
+                &std::fs::read(world.path("store")).unwrap(),
+                of_store,
+                of_key,
+            )
+            .unwrap();
+            assert_eq!(
+                (store.keys.len(), store.certificates.len()),
+                (1, 1),
+                "{options}"
+            );
         }
     });
 }
@@ -150,9 +225,11 @@ fn pkcs12_is_read_with_any_combination_of_passwords() {
 fn to_ber(value: Value<'_>) -> Vec<u8> {
     let parts: Vec<Vec<u8>> = match value.parts() {
         Some(parts) => parts.into_iter().map(to_ber).collect(),
-        None if value.tag == OCTET_STRING && value.content.len() > 100 => {
-            value.content.chunks(100).map(|piece| crate::der::value(OCTET_STRING, &[piece])).collect()
-        }
+        None if value.tag == OCTET_STRING && value.content.len() > 100 => value
+            .content
+            .chunks(100)
+            .map(|piece| crate::der::value(OCTET_STRING, &[piece]))
+            .collect(),
         None => return value.encoded.to_vec(),
     };
     [vec![value.tag | 0x20, 0x80], parts.concat(), vec![0, 0]].concat()
@@ -170,7 +247,10 @@ fn pkcs12_is_read_in_ber() {
 fn a_trust_store_may_be_one_certificate_in_der() {
     in_world(async |world| {
         world.openssl("x509 -in ca.crt -outform DER -out ca.cer", &[]);
-        assert_eq!(world.client_name("server", "ca.cer").await.as_deref(), Ok("CN=server"));
+        assert_eq!(
+            world.client_name("server", "ca.cer").await.as_deref(),
+            Ok("CN=server")
+        );
     });
 }
 
@@ -180,8 +260,14 @@ fn a_client_with_several_keys_shows_the_one_whose_ca_the_server_trusts() {
         world.issue("other", "/CN=other", "other", "basicConstraints=CA:TRUE");
         world.issue("bob", "/CN=bob", "other", LOCALHOST);
         world.join("both.pem", &["bob.pem", "server.pem"]);
-        assert_eq!(world.client_name("both", "ca.crt").await.as_deref(), Ok("CN=server"));
-        assert_eq!(world.client_name("both", "other.crt").await.as_deref(), Ok("CN=bob"));
+        assert_eq!(
+            world.client_name("both", "ca.crt").await.as_deref(),
+            Ok("CN=server")
+        );
+        assert_eq!(
+            world.client_name("both", "other.crt").await.as_deref(),
+            Ok("CN=bob")
+        );
     });
 }
 

@@ -15,30 +15,65 @@ const TRUST: &str = "truststore.location=ca.crt";
 #[test]
 fn stores_of_openssl_are_read_by_their_content() {
     in_world(async |world| {
-        let export =
-            "pkcs12 -export -in server.crt -inkey server.key -certfile ca.crt -passout pass:hunter2 -out";
+        let export = "pkcs12 -export -in server.crt -inkey server.key -certfile ca.crt -passout pass:hunter2 -out";
         world.openssl(export, &["new.jks"]);
+
         world.openssl(
             export,
-            &["old.p12", "-keypbe", "PBE-SHA1-3DES", "-certpbe", "PBE-SHA1-3DES", "-macalg", "sha1"],
+            &[
+                "old.p12",
+                "-keypbe",
+                "PBE-SHA1-3DES",
+                "-certpbe",
+                "PBE-SHA1-3DES",
+                "-macalg",
+                "sha1",
+            ],
         );
+
         for (name, scheme) in [("aes", "-v2 aes-256-cbc"), ("des", "-v1 PBE-SHA1-3DES")] {
             world.openssl(
-                &format!("pkcs8 -topk8 -in server.key {scheme} -passout pass:hunter2 -out {name}.key"),
+                &format!(
+                    "pkcs8 -topk8 -in server.key {scheme} -passout pass:hunter2 -out {name}.key"
+                ),
                 &[],
             );
             world.join(name, &["ca.crt", "server.crt", &format!("{name}.key")]);
         }
-        for (name, key) in [("new.jks", "keystore"), ("old.p12", "keystore"), ("aes", "key"), ("des", "key")]
-        {
+
+        for (name, key) in [
+            ("new.jks", "keystore"),
+            ("old.p12", "keystore"),
+            ("aes", "key"),
+            ("des", "key"),
+        ] {
             let with = async |password| {
-                world.acceptor(&format!("keystore.location={name}; {key}.password={password}")).await
+                world
+                    .acceptor(&format!(
+                        "keystore.location={name}; {key}.password={password}"
+                    ))
+                    .await
             };
+
             let acceptor = with("hunter2").await.unwrap();
-            assert_eq!(world.server_name(&acceptor, TRUST, "localhost").await.as_deref(), Ok("CN=server"));
-            assert_refused(with("hunter3").await, &format!("cannot be decrypted with ssl.{key}.password"));
-            assert_refused(with("").await, &format!("is encrypted: set ssl.{key}.password"));
+            assert_eq!(
+                world
+                    .server_name(&acceptor, TRUST, "localhost")
+                    .await
+                    .as_deref(),
+                Ok("CN=server")
+            );
+
+            assert_refused(
+                with("hunter3").await,
+                &format!("cannot be decrypted with ssl.{key}.password"),
+            );
+            assert_refused(
+                with("").await,
+                &format!("is encrypted: set ssl.{key}.password"),
+            );
         }
+
         let inline = |name| Some(Secret::new(world.read(name).replace('\n', " ")));
         let settings = TlsSettings {
             keystore_key: inline("server.key"),
@@ -46,23 +81,35 @@ fn stores_of_openssl_are_read_by_their_content() {
             truststore_certificates: inline("ca.crt"),
             ..TlsSettings::default()
         };
-        TlsAcceptor::load_between_nodes(&world.runtime, settings).await.unwrap();
+        TlsAcceptor::load_between_nodes(&world.runtime, settings)
+            .await
+            .unwrap();
     });
 }
 
 #[test]
 fn stores_of_keytool_are_read() {
     in_world(async |world| {
-        let store = |name| format!("keystore.location={KEYTOOL}/{name}; keystore.password=changeit");
-        let trust = format!("truststore.location={KEYTOOL}/trust.p12; truststore.password=changeit");
+        let store =
+            |name| format!("keystore.location={KEYTOOL}/{name}; keystore.password=changeit");
+        let trust =
+            format!("truststore.location={KEYTOOL}/trust.p12; truststore.password=changeit");
+
         for name in ["rsa.p12", "ec.p12"] {
             let acceptor = world.acceptor(&store(name)).await.unwrap();
             assert_eq!(
-                world.server_name(&acceptor, &trust, "localhost").await.as_deref(),
+                world
+                    .server_name(&acceptor, &trust, "localhost")
+                    .await
+                    .as_deref(),
                 Ok("CN=localhost")
             );
         }
-        assert_refused(world.acceptor(&store("trust.p12")).await, "has no private key");
+
+        assert_refused(
+            world.acceptor(&store("trust.p12")).await,
+            "has no private key",
+        );
     });
 }
 
@@ -70,10 +117,14 @@ fn stores_of_keytool_are_read() {
 fn mistakes_are_found_before_the_first_connection() {
     in_world(async |world| {
         world.join("mixed", &["ca.key", "server.crt"]);
-        world.openssl("req -x509 -newkey rsa:1024 -nodes -subj /CN=a -keyout weak.key -out weak.crt", &[]);
+        world.openssl(
+            "req -x509 -newkey rsa:1024 -nodes -subj /CN=a -keyout weak.key -out weak.crt",
+            &[],
+        );
         world.join("weak", &["weak.key", "weak.crt"]);
         world.issue("old", "/CN=old", "ca", LOCALHOST);
         world.sign("old", "ca", LOCALHOST, "-days -1");
+
         for (settings, reason) in [
             ("missing", "ssl.keystore.location: cannot open"),
             ("extensions", "neither PEM nor PKCS12"),
@@ -81,16 +132,32 @@ fn mistakes_are_found_before_the_first_connection() {
             ("mixed", "does not belong to its certificate"),
             ("weak", "RSA with 2048"),
             ("old.pem", "CN=old expired on"),
-            ("server.pem; enabled.protocols=TLSv1.1", "must contain TLSv1.2 or TLSv1.3"),
+            (
+                "server.pem; enabled.protocols=TLSv1.1",
+                "must contain TLSv1.2 or TLSv1.3",
+            ),
             ("server.pem; enabled.protocols=TLS1.3", "has `TLS1.3`"),
-            ("server.pem; cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA", "TLS_AES_128_GCM_SHA256"),
+            (
+                "server.pem; cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA",
+                "TLS_AES_128_GCM_SHA256",
+            ),
             ("server.pem; principal.mapping.rules=RULE:a", "rule 1"),
         ] {
-            assert_refused(world.acceptor(&format!("keystore.location={settings}")).await, reason);
+            assert_refused(
+                world
+                    .acceptor(&format!("keystore.location={settings}"))
+                    .await,
+                reason,
+            );
         }
-        let distrusted = world.settings("keystore.location=server.pem; truststore.location=weak.crt");
+
+        let distrusted =
+            world.settings("keystore.location=server.pem; truststore.location=weak.crt");
         let between_nodes = TlsAcceptor::load_between_nodes(&world.runtime, distrusted).await;
-        assert_refused(between_nodes.map_err(|error| error.to_string()), "would not accept each other");
+        assert_refused(
+            between_nodes.map_err(|error| error.to_string()),
+            "would not accept each other",
+        );
     });
 }
 
@@ -99,13 +166,30 @@ fn versions_and_suites_are_restricted() {
     in_world(async |world| {
         let suite = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
         for (server, client, is_accepted) in [
-            ("enabled.protocols=TLSv1.3", "enabled.protocols=TLSv1.2", false),
+            (
+                "enabled.protocols=TLSv1.3",
+                "enabled.protocols=TLSv1.2",
+                false,
+            ),
             ("enabled.protocols=TLSv1.1,TLSv1.2", "", true),
-            ("cipher.suites=TLS_AES_128_GCM_SHA256", "cipher.suites=TLS_AES_256_GCM_SHA384", false),
-            (&format!("cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA,{suite}"), "", true),
+            (
+                "cipher.suites=TLS_AES_128_GCM_SHA256",
+                "cipher.suites=TLS_AES_256_GCM_SHA384",
+                false,
+            ),
+            (
+                &format!("cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA,{suite}"),
+                "",
+                true,
+            ),
         ] {
-            let acceptor = world.acceptor(&format!("keystore.location=server.pem; {server}")).await.unwrap();
-            let seen = world.server_name(&acceptor, &format!("{TRUST}; {client}"), "localhost").await;
+            let acceptor = world
+                .acceptor(&format!("keystore.location=server.pem; {server}"))
+                .await
+                .unwrap();
+            let seen = world
+                .server_name(&acceptor, &format!("{TRUST}; {client}"), "localhost")
+                .await;
             assert_eq!(seen.is_ok(), is_accepted, "{server}: {seen:?}");
         }
     });
@@ -118,7 +202,11 @@ fn a_changed_store_is_used_unless_it_is_bad() {
         let acceptor = world.acceptor("keystore.location=store").await.unwrap();
         let serves = async |name: &str| {
             world
-                .server_name(&acceptor, &format!("truststore.location={name}.crt"), "localhost")
+                .server_name(
+                    &acceptor,
+                    &format!("truststore.location={name}.crt"),
+                    "localhost",
+                )
                 .await
                 .is_ok()
         };
@@ -132,13 +220,25 @@ fn a_changed_store_is_used_unless_it_is_bad() {
 
         world.issue("renamed", "/CN=renamed", "ca", LOCALHOST);
         world.issue("moved", "/CN=server", "ca", "subjectAltName=DNS:elsewhere");
-        for (name, reason) in [("renamed", "ssl.allow.dn.changes"), ("moved", "ssl.allow.san.changes")] {
+        for (name, reason) in [
+            ("renamed", "ssl.allow.dn.changes"),
+            ("moved", "ssl.allow.san.changes"),
+        ] {
             let settings = world.settings(&format!("keystore.location={name}.pem"));
-            assert_refused(acceptor.check(settings.clone()).await.map_err(|error| error.to_string()), reason);
+            assert_refused(
+                acceptor
+                    .check(settings.clone())
+                    .await
+                    .map_err(|error| error.to_string()),
+                reason,
+            );
+
             acceptor.reconfigure(settings).await;
             assert!(serves("next").await);
         }
-        acceptor.reconfigure(world.settings("keystore.location=renamed.pem; allow.dn.changes=true")).await;
+        acceptor
+            .reconfigure(world.settings("keystore.location=renamed.pem; allow.dn.changes=true"))
+            .await;
         assert!(serves("renamed").await);
     });
 }

@@ -29,7 +29,10 @@ const NAMES: [(&str, &str); 13] = [
     ("1.3.132.0.33", "P-224"),
     ("1.3.132.0.35", "P-521"),
     ("2.16.840.1.101.3.4.3.2", "DSA with SHA-256"),
-    (RSA_PSS, "RSASSA-PSS with other parameters than SHA-256, SHA-384 or SHA-512 and a salt of that size"),
+    (
+        RSA_PSS,
+        "RSASSA-PSS with other parameters than SHA-256, SHA-384 or SHA-512 and a salt of that size",
+    ),
 ];
 
 /// The kind of a public key.
@@ -54,7 +57,13 @@ impl KeyKind {
                 _ => KeyKind::Unsupported(format!("RSA with {bits} bits")),
             };
         }
-        let curve = key.algorithm.parameters.as_ref().and_then(|curve| curve.as_oid().ok());
+
+        let curve = key
+            .algorithm
+            .parameters
+            .as_ref()
+            .and_then(|curve| curve.as_oid().ok());
+
         match curve.as_ref().map_or(id, dotted).as_str() {
             "1.2.840.10045.3.1.7" => KeyKind::P256,
             "1.3.132.0.34" => KeyKind::P384,

@@ -57,7 +57,10 @@ impl<'a> Certificate<'a> {
 
     /// The error that says `predicate` about this certificate.
     pub(crate) fn refuse(&self, predicate: &str) -> TlsError {
-        TlsError(format!("the certificate of {} {predicate}", names::shown(&self.subject())))
+        TlsError(format!(
+            "the certificate of {} {predicate}",
+            names::shown(&self.subject())
+        ))
     }
 
     /// Whether `other` has the name of this certificate's issuer.
@@ -109,12 +112,25 @@ impl<'a> Certificate<'a> {
         let Some(constraints) = constraints.filter(|constraints| constraints.value.ca) else {
             return Err(self.refuse("has signed another, but lacks basicConstraints=CA:TRUE"));
         };
-        if let Some(most) = constraints.value.path_len_constraint.filter(|most| cas_below > *most) {
-            return Err(self.refuse(&format!("has more CAs below it than its pathlen of {most} allows")));
+
+        if let Some(most) = constraints
+            .value
+            .path_len_constraint
+            .filter(|most| cas_below > *most)
+        {
+            return Err(self.refuse(&format!(
+                "has more CAs below it than its pathlen of {most} allows"
+            )));
         }
-        if !self.x509.key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign())) {
+
+        if !self
+            .x509
+            .key_usage()
+            .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()))
+        {
             return Err(self.refuse("has signed another, but lacks keyCertSign in its key usage"));
         }
+
         Ok(())
     }
 
@@ -134,6 +150,7 @@ impl<'a> Certificate<'a> {
                     | ParsedExtension::PolicyMappings(_)
                     | ParsedExtension::SubjectAlternativeName(_)
             );
+
             let id = || names::shown(&der::dotted(&extension.oid));
             if extension.critical && !is_understood {
                 return Err(self.refuse(&format!(
@@ -141,10 +158,12 @@ impl<'a> Certificate<'a> {
                     id()
                 )));
             }
+
             if !seen.insert(extension.oid.as_bytes()) {
                 return Err(self.refuse(&format!("has the extension {} twice", id())));
             }
         }
+
         Ok(())
     }
 
@@ -162,8 +181,10 @@ impl<'a> Certificate<'a> {
 
     /// Checks that the extended key usage, if there is one, allows `purpose`.
     pub(crate) fn check_extended_usage(&self, purpose: Purpose) -> Result<(), TlsError> {
-        let usage =
-            self.x509.extended_key_usage().map_err(|_| self.refuse("has an invalid extended key usage"))?;
+        let usage = self
+            .x509
+            .extended_key_usage()
+            .map_err(|_| self.refuse("has an invalid extended key usage"))?;
         let Some(usage) = usage else { return Ok(()) };
         let (name, is_listed) = match purpose {
             Purpose::Server => ("serverAuth", usage.value.server_auth),
@@ -172,6 +193,7 @@ impl<'a> Certificate<'a> {
         if !is_listed && !usage.value.any {
             return Err(self.refuse(&format!("lacks {name} in its extended key usage")));
         }
+
         Ok(())
     }
 
@@ -180,7 +202,10 @@ impl<'a> Certificate<'a> {
         self.check_extended_usage(purpose)?;
 
         // with every supported cipher suite, a side proves its key by signing
-        let usage = self.x509.key_usage().map_err(|_| self.refuse("has an invalid key usage"))?;
+        let usage = self
+            .x509
+            .key_usage()
+            .map_err(|_| self.refuse("has an invalid key usage"))?;
         if usage.is_some_and(|usage| !usage.value.digital_signature()) {
             return Err(self.refuse("lacks digitalSignature in its key usage"));
         }
@@ -201,12 +226,17 @@ impl<'a> Certificate<'a> {
 
     /// The DNS names and IP addresses among the subject's alternative names.
     pub(crate) fn alternative_names(&self) -> Vec<HostName> {
-        let Ok(Some(names)) = self.x509.subject_alternative_name() else { return Vec::new() };
+        let Ok(Some(names)) = self.x509.subject_alternative_name() else {
+            return Vec::new();
+        };
+
         let host = |name: &GeneralName<'_>| match name {
             GeneralName::DNSName(name) => Some(HostName::Dns((*name).to_owned())),
             GeneralName::IPAddress(bytes) => {
                 let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
-                v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from)).ok().map(HostName::Ip)
+                v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from))
+                    .ok()
+                    .map(HostName::Ip)
             }
             _ => None,
         };
@@ -228,7 +258,9 @@ impl<'a> Certificate<'a> {
         let kind = der::element(self.public_key_info(), 0);
         algorithms.any(|algorithm| {
             kind == Some(algorithm.public_key_alg_id().as_ref())
-                && algorithm.verify_signature(self.public_key(), message, signature).is_ok()
+                && algorithm
+                    .verify_signature(self.public_key(), message, signature)
+                    .is_ok()
         })
     }
 }

@@ -57,20 +57,33 @@ impl<'a> Search<'a> {
         purpose: Purpose,
         now: UnixTime,
     ) -> Search<'a> {
-        Search { trusted, sent, source, purpose, now, signatures: 0, comparisons: 0, failure: None }
+        Search {
+            trusted,
+            sent,
+            source,
+            purpose,
+            now,
+            signatures: 0,
+            comparisons: 0,
+            failure: None,
+        }
     }
 
     /// A valid chain that starts with `leaf` and ends with a trusted CA. The error is about the certificate at fault.
-    pub(crate) fn run(mut self, leaf: &'a Certificate<'a>) -> Result<Vec<&'a Certificate<'a>>, TlsError> {
+    pub(crate) fn run(
+        mut self,
+        leaf: &'a Certificate<'a>,
+    ) -> Result<Vec<&'a Certificate<'a>>, TlsError> {
         let mut chain = vec![leaf];
         if self.complete(&mut chain) {
             return Ok(chain);
         }
         if self.signatures > SIGNATURES_MAX {
-            return Err(
-                leaf.refuse(&format!("has no valid chain within {SIGNATURES_MAX} checks of signatures"))
-            );
+            return Err(leaf.refuse(&format!(
+                "has no valid chain within {SIGNATURES_MAX} checks of signatures"
+            )));
         }
+
         let (_, error) = self.failure.expect("each attempt records why it failed");
         Err(error)
     }
@@ -85,6 +98,7 @@ impl<'a> Search<'a> {
             if !self.is_signed(last, anchor) {
                 continue;
             }
+
             match self.validate(chain, anchor) {
                 Ok(()) => {
                     chain.push(anchor);
@@ -98,6 +112,7 @@ impl<'a> Search<'a> {
             if chain.iter().any(|link| link.der == issuer.der) || !self.is_signed(last, issuer) {
                 continue;
             }
+
             chain.push(issuer);
             if self.complete(chain) {
                 return true;
@@ -114,20 +129,31 @@ impl<'a> Search<'a> {
         if self.signatures > SIGNATURES_MAX {
             return false;
         }
-        let Err(error) = signature::verify(certificate, issuer) else { return true };
+        let Err(error) = signature::verify(certificate, issuer) else {
+            return true;
+        };
+
         self.record(Progress::BadIssuer, || badly_signed(certificate, error));
         false
     }
 
     fn record(&mut self, progress: Progress, error: impl FnOnce() -> TlsError) {
-        if self.failure.as_ref().is_none_or(|(best, _)| progress > *best) {
+        if self
+            .failure
+            .as_ref()
+            .is_none_or(|(best, _)| progress > *best)
+        {
             self.failure = Some((progress, error()));
         }
     }
 
     /// Checks all but the signatures. As in Java, the dates, policies and path length of `anchor` do not count:
     /// the trust store vouches for it.
-    fn validate(&mut self, chain: &[&Certificate<'_>], anchor: &Certificate<'_>) -> Result<(), TlsError> {
+    fn validate(
+        &mut self,
+        chain: &[&Certificate<'_>],
+        anchor: &Certificate<'_>,
+    ) -> Result<(), TlsError> {
         anchor.check_anchor()?;
 
         let mut cas_below = 0;
@@ -137,6 +163,7 @@ impl<'a> Search<'a> {
             if self.source == Source::System {
                 self.check_public(certificate)?;
             }
+
             if depth > 0 {
                 certificate.check_issuer(cas_below)?;
                 self.check_names(certificate, &chain[..depth], true)?;
@@ -154,9 +181,8 @@ impl<'a> Search<'a> {
     /// only the extended key usage keeps such a CA from issuing certificates for any host.
     fn check_public(&self, certificate: &Certificate<'_>) -> Result<(), TlsError> {
         if signature::is_signed_with_sha1(certificate) {
-            return Err(
-                certificate.refuse("is signed with SHA-1, which needs its CA in ssl.truststore.location")
-            );
+            return Err(certificate
+                .refuse("is signed with SHA-1, which needs its CA in ssl.truststore.location"));
         }
         certificate.check_extended_usage(self.purpose)
     }
@@ -168,28 +194,32 @@ impl<'a> Search<'a> {
         below: &[&Certificate<'_>],
         includes_common_name: bool,
     ) -> Result<(), TlsError> {
-        let Some(constraints) = NameConstraints::of(ca)? else { return Ok(()) };
+        let Some(constraints) = NameConstraints::of(ca)? else {
+            return Ok(());
+        };
 
         for (depth, certificate) in below.iter().enumerate() {
             if depth > 0 && certificate.is_self_issued() {
                 continue;
             }
-            let mut all = name_constraints::names_of(certificate)
-                .ok_or_else(|| certificate.refuse("has an invalid name, and its CA has nameConstraints"))?;
+            let mut all = name_constraints::names_of(certificate).ok_or_else(|| {
+                certificate.refuse("has an invalid name, and its CA has nameConstraints")
+            })?;
             if includes_common_name {
                 all.extend(name_constraints::host_in_common_name(certificate));
             }
 
             self.comparisons += all.len() * constraints.subtree_count();
             if self.comparisons > COMPARISONS_MAX {
-                return Err(
-                    certificate.refuse("has too many names to compare with the nameConstraints of its CAs")
-                );
+                return Err(certificate
+                    .refuse("has too many names to compare with the nameConstraints of its CAs"));
             }
             if let Some(name) = all.iter().find(|name| !constraints.allows(name)) {
                 let ca = names::shown(&ca.subject());
-                return Err(certificate
-                    .refuse(&format!("has {} outside the nameConstraints of {ca}", name.describe())));
+                return Err(certificate.refuse(&format!(
+                    "has {} outside the nameConstraints of {ca}",
+                    name.describe()
+                )));
             }
         }
         Ok(())
@@ -200,8 +230,11 @@ fn without_issuer(certificate: &Certificate<'_>) -> TlsError {
     if certificate.is_self_issued() {
         return certificate.refuse("is self-signed and not in the trust store");
     }
+
     let issuer = names::shown(&certificate.issuer());
-    certificate.refuse(&format!("is issued by {issuer}, which does not lead to a CA in the trust store"))
+    certificate.refuse(&format!(
+        "is issued by {issuer}, which does not lead to a CA in the trust store"
+    ))
 }
 
 fn badly_signed(certificate: &Certificate<'_>, error: SignatureError) -> TlsError {

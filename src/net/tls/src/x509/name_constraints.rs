@@ -38,9 +38,16 @@ pub(crate) struct NameConstraints {
 
 impl NameConstraints {
     pub(crate) fn of(ca: &Certificate<'_>) -> Result<Option<NameConstraints>, TlsError> {
-        let invalid = || ca.refuse("has nameConstraints that are invalid or have a minimum or maximum");
-        match ca.x509.get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS).map_err(|_| invalid())? {
-            Some(extension) => NameConstraints::parse(extension.value).map(Some).ok_or_else(invalid),
+        let invalid =
+            || ca.refuse("has nameConstraints that are invalid or have a minimum or maximum");
+        match ca
+            .x509
+            .get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS)
+            .map_err(|_| invalid())?
+        {
+            Some(extension) => NameConstraints::parse(extension.value)
+                .map(Some)
+                .ok_or_else(invalid),
             None => Ok(None),
         }
     }
@@ -54,6 +61,7 @@ impl NameConstraints {
                 1 => &mut constraints.excluded,
                 _ => return None,
             };
+
             for subtree in list.parts()? {
                 let (distances, base) = GeneralName::from_der(subtree.content).ok()?;
                 if !distances.is_empty() && distances != MINIMUM_ZERO {
@@ -62,6 +70,7 @@ impl NameConstraints {
                 subtrees.push(Name::new(&base)?);
             }
         }
+
         Some(constraints)
     }
 
@@ -70,10 +79,17 @@ impl NameConstraints {
     }
 
     pub(crate) fn allows(&self, name: &Name) -> bool {
-        let is_excluded =
-            self.excluded.iter().any(|subtree| name.is_like(subtree) && name.may_be_in(subtree));
-        let mut permitted = self.permitted.iter().filter(|subtree| name.is_like(subtree)).peekable();
-        let is_permitted = permitted.peek().is_none() || permitted.any(|subtree| name.is_in(subtree));
+        let is_excluded = self
+            .excluded
+            .iter()
+            .any(|subtree| name.is_like(subtree) && name.may_be_in(subtree));
+        let mut permitted = self
+            .permitted
+            .iter()
+            .filter(|subtree| name.is_like(subtree))
+            .peekable();
+        let is_permitted =
+            permitted.peek().is_none() || permitted.any(|subtree| name.is_in(subtree));
         is_permitted && !is_excluded
     }
 }
@@ -84,6 +100,7 @@ pub(crate) fn names_of(certificate: &Certificate<'_>) -> Option<Vec<Name>> {
     if !certificate.canonical_subject.is_empty() {
         all.push(Name::Directory(certificate.canonical_subject.clone()));
     }
+
     match certificate.x509.subject_alternative_name().ok()? {
         Some(alternatives) => {
             for name in &alternatives.value.general_names {
@@ -96,6 +113,7 @@ pub(crate) fn names_of(certificate: &Certificate<'_>) -> Option<Vec<Name>> {
             }
         }
     }
+
     Some(all)
 }
 
@@ -104,7 +122,9 @@ pub(crate) fn host_in_common_name(certificate: &Certificate<'_>) -> Option<Name>
     let text = certificate.common_name()?;
     let alternatives = certificate.alternative_names();
     if let Ok(address) = text.parse::<IpAddr>() {
-        let is_replaced = alternatives.iter().any(|name| matches!(name, HostName::Ip(_)));
+        let is_replaced = alternatives
+            .iter()
+            .any(|name| matches!(name, HostName::Ip(_)));
         let octets = match address {
             IpAddr::V4(address) => address.octets().to_vec(),
             IpAddr::V6(address) => address.octets().to_vec(),
@@ -116,7 +136,9 @@ pub(crate) fn host_in_common_name(certificate: &Certificate<'_>) -> Option<Name>
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-*".contains(&byte);
         !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
     };
-    let is_replaced = alternatives.iter().any(|name| matches!(name, HostName::Dns(_)));
+    let is_replaced = alternatives
+        .iter()
+        .any(|name| matches!(name, HostName::Dns(_)));
     (text.split('.').all(is_label) && !is_replaced).then(|| Name::dns(&text))
 }
 
@@ -165,13 +187,15 @@ impl Name {
         match (self, subtree) {
             (Name::Directory(name), Name::Directory(base)) => name.starts_with(base),
             (Name::Dns(name), Name::Dns(base)) => {
-                let is_below = name.strip_suffix(base.as_str()).is_some_and(|start| start.ends_with('.'));
+                let is_below = name
+                    .strip_suffix(base.as_str())
+                    .is_some_and(|start| start.ends_with('.'));
                 is_below || is_host_in(name, base)
             }
             (Name::Email(address), Name::Email(base)) if base.contains('@') => address == base,
-            (Name::Email(address), Name::Email(base)) => {
-                address.rsplit_once('@').is_some_and(|(_, host)| is_host_in(host, base))
-            }
+            (Name::Email(address), Name::Email(base)) => address
+                .rsplit_once('@')
+                .is_some_and(|(_, host)| is_host_in(host, base)),
             (Name::UriHost(host), Name::UriHost(base)) => is_host_in(host, base),
             (Name::Ip(address), Name::Ip(range)) if range.len() == 2 * address.len() => {
                 let (network, mask) = range.split_at(address.len());
@@ -186,7 +210,8 @@ impl Name {
     fn may_be_in(&self, subtree: &Name) -> bool {
         match (self, subtree) {
             (Name::Dns(pattern), Name::Dns(base)) if pattern.contains('*') => {
-                self.is_in(subtree) || HostName::Dns(pattern.clone()).covers(&HostName::Dns(base.clone()))
+                self.is_in(subtree)
+                    || HostName::Dns(pattern.clone()).covers(&HostName::Dns(base.clone()))
             }
             (Name::Other(_), _) => true,
             _ => self.is_in(subtree),
@@ -205,7 +230,9 @@ fn plain_host(host: &str) -> String {
 
 /// A subtree has only the host, which is returned as it is.
 fn host_of_uri(uri: &str) -> &str {
-    let Some((_scheme, rest)) = uri.split_once("://") else { return uri };
+    let Some((_scheme, rest)) = uri.split_once("://") else {
+        return uri;
+    };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let address = authority.rsplit('@').next().unwrap_or_default();
     address.split(':').next().unwrap_or_default()

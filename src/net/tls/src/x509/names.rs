@@ -27,28 +27,38 @@ const SHOWN_MAX: usize = 200;
 
 /// `name` as `X500Principal.getName()` returns it.
 pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
-    let mut parts: Vec<String> =
-        name.iter_rdn().map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+")).collect();
+    let mut parts: Vec<String> = name
+        .iter_rdn()
+        .map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"))
+        .collect();
     parts.reverse();
     parts.join(",")
 }
 
 /// A name of the other side, made safe for a line of a log.
 pub(crate) fn shown(name: &str) -> String {
-    name.chars().take(SHOWN_MAX).map(|c| if c.is_control() { '?' } else { c }).collect()
+    name.chars()
+        .take(SHOWN_MAX)
+        .map(|c| if c.is_control() { '?' } else { c })
+        .collect()
 }
 
 fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     let id = der::dotted(attribute.attr_type());
-    let keyword = KEYWORDS.iter().find(|(known, _)| *known == id).map(|(_, keyword)| *keyword);
+    let keyword = KEYWORDS
+        .iter()
+        .find(|(known, _)| *known == id)
+        .map(|(_, keyword)| *keyword);
     if let Some((keyword, text)) = keyword.zip(text(attribute)) {
         return format!("{keyword}={}", escaped(&text));
     }
+
     let mut written = format!("{}=#", keyword.unwrap_or(&id));
     for byte in attribute.attr_value().to_der_vec().unwrap_or_default() {
         // writing to a string cannot fail
         let _ = write!(written, "{byte:02x}");
     }
+
     written
 }
 
@@ -61,7 +71,10 @@ pub(crate) fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
             Some(value.data.iter().copied().map(char::from).collect())
         }
         Tag::BmpString => {
-            let units = value.data.chunks(2).map(|pair| pair.try_into().ok().map(u16::from_be_bytes));
+            let units = value
+                .data
+                .chunks(2)
+                .map(|pair| pair.try_into().ok().map(u16::from_be_bytes));
             String::from_utf16(&units.collect::<Option<Vec<u16>>>()?).ok()
         }
         _ => None,
@@ -70,7 +83,10 @@ pub(crate) fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
 
 fn escaped(text: &str) -> String {
     const BLANKS: [char; 2] = [' ', '\r'];
-    let inner = text.len() - text.trim_start_matches(BLANKS).len()..text.trim_end_matches(BLANKS).len();
+
+    let inner =
+        text.len() - text.trim_start_matches(BLANKS).len()..text.trim_end_matches(BLANKS).len();
+
     let mut escaped = String::new();
     for (index, c) in text.char_indices() {
         match c {
@@ -79,6 +95,7 @@ fn escaped(text: &str) -> String {
             _ => escaped.push(c),
         }
     }
+
     escaped
 }
 
@@ -98,7 +115,9 @@ struct CanonicalAttribute {
 impl CanonicalName {
     pub(crate) fn new(name: &X509Name<'_>) -> CanonicalName {
         CanonicalName(
-            name.iter_rdn().map(|part| part.iter().map(CanonicalAttribute::new).collect()).collect(),
+            name.iter_rdn()
+                .map(|part| part.iter().map(CanonicalAttribute::new).collect())
+                .collect(),
         )
     }
 
@@ -116,10 +135,19 @@ impl CanonicalAttribute {
     fn new(attribute: &AttributeTypeAndValue<'_>) -> CanonicalAttribute {
         let id = der::dotted(attribute.attr_type());
         let Some(text) = text(attribute) else {
-            return CanonicalAttribute { id, is_text: false, value: attribute.attr_value().data.to_vec() };
+            return CanonicalAttribute {
+                id,
+                is_text: false,
+                value: attribute.attr_value().data.to_vec(),
+            };
         };
+
         let words: Vec<&str> = text.split(' ').filter(|word| !word.is_empty()).collect();
-        CanonicalAttribute { id, is_text: true, value: words.join(" ").to_lowercase().into_bytes() }
+        CanonicalAttribute {
+            id,
+            is_text: true,
+            value: words.join(" ").to_lowercase().into_bytes(),
+        }
     }
 }
 
@@ -142,14 +170,22 @@ impl fmt::Display for HostName {
 impl HostName {
     /// Whether this name of a certificate stands for `host`. A star stands for a part of the first label.
     pub(crate) fn covers(&self, host: &HostName) -> bool {
-        let (HostName::Dns(pattern), HostName::Dns(host)) = (self, host) else { return self == host };
-        let [pattern, host] = [pattern, host].map(|name| name.trim_end_matches('.').to_ascii_lowercase());
-        let (Some((first, domain)), Some((label, of_host))) = (pattern.split_once('.'), host.split_once('.'))
+        let (HostName::Dns(pattern), HostName::Dns(host)) = (self, host) else {
+            return self == host;
+        };
+
+        let [pattern, host] =
+            [pattern, host].map(|name| name.trim_end_matches('.').to_ascii_lowercase());
+        let (Some((first, domain)), Some((label, of_host))) =
+            (pattern.split_once('.'), host.split_once('.'))
         else {
             return pattern == host;
         };
+
         let fits = match first.split_once('*') {
-            Some((start, end)) => label.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+            Some((start, end)) => label
+                .strip_prefix(start)
+                .is_some_and(|rest| rest.ends_with(end)),
             None => first == label,
         };
         fits && domain == of_host
@@ -162,16 +198,28 @@ mod tests {
 
     #[test]
     fn a_star_covers_one_label() {
-        let covers =
-            |pattern: &str, host: &str| HostName::Dns(pattern.into()).covers(&HostName::Dns(host.into()));
-        for (pattern, host) in [("Kafka", "kafka."), ("*.a.b", "x.A.b"), ("k*1.a", "kafka-1.a")] {
+        let covers = |pattern: &str, host: &str| {
+            HostName::Dns(pattern.into()).covers(&HostName::Dns(host.into()))
+        };
+
+        for (pattern, host) in [
+            ("Kafka", "kafka."),
+            ("*.a.b", "x.A.b"),
+            ("k*1.a", "kafka-1.a"),
+        ] {
             assert!(covers(pattern, host), "{pattern} {host}");
         }
-        for (pattern, host) in
-            [("*", "x"), ("*.a.b", "x.y.a.b"), ("*.a.b", "a.b"), ("x.*.b", "x.a.b"), ("ab*ba.c", "aba.c")]
-        {
+
+        for (pattern, host) in [
+            ("*", "x"),
+            ("*.a.b", "x.y.a.b"),
+            ("*.a.b", "a.b"),
+            ("x.*.b", "x.a.b"),
+            ("ab*ba.c", "aba.c"),
+        ] {
             assert!(!covers(pattern, host), "{pattern} {host}");
         }
+
         assert!(!HostName::Dns("127.0.0.1".into()).covers(&HostName::Ip([127, 0, 0, 1].into())));
     }
 }

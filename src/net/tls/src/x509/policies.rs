@@ -32,17 +32,21 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
         let is_renewal = !is_leaf && certificate.is_self_issued();
 
         if extensions.has_critical_qualifiers && !valid.is_empty() {
-            return Err(certificate
-                .refuse("has critical certificatePolicies with qualifiers, which Java refuses too"));
+            return Err(certificate.refuse(
+                "has critical certificatePolicies with qualifiers, which Java refuses too",
+            ));
         }
         valid = narrowed(&valid, extensions.policies, until_no_any > 0 || is_renewal);
 
-        let is_required = match is_leaf {
-            true => until_required <= 1 || extensions.require_after == Some(0),
-            false => until_required == 0,
+        let is_required = if is_leaf {
+            until_required <= 1 || extensions.require_after == Some(0)
+        } else {
+            until_required == 0
         };
         if is_required && valid.is_empty() {
-            return Err(certificate.refuse("has none of the certificatePolicies that its CAs require"));
+            return Err(
+                certificate.refuse("has none of the certificatePolicies that its CAs require")
+            );
         }
         if is_leaf {
             break;
@@ -51,7 +55,9 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
         valid = mapped(&valid, extensions.mappings, until_no_mapping > 0)
             .ok_or_else(|| certificate.refuse("has anyPolicy in its policyMappings"))?;
         let count_down = |remaining: u32, limit: Option<u32>| {
-            remaining.saturating_sub(u32::from(!is_renewal)).min(limit.unwrap_or(u32::MAX))
+            remaining
+                .saturating_sub(u32::from(!is_renewal))
+                .min(limit.unwrap_or(u32::MAX))
         };
         until_required = count_down(until_required, extensions.require_after);
         until_no_mapping = count_down(until_no_mapping, extensions.inhibit_mapping_after);
@@ -61,8 +67,15 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
 }
 
 /// The policies of the CAs above that also hold for a certificate with the policies `own`.
-fn narrowed<'a>(above: &Policies<'a>, own: &'a [PolicyInformation<'a>], allows_any: bool) -> Policies<'a> {
-    let mut own: Policies<'a> = own.iter().map(|policy| policy.policy_id.as_bytes()).collect();
+fn narrowed<'a>(
+    above: &Policies<'a>,
+    own: &'a [PolicyInformation<'a>],
+    allows_any: bool,
+) -> Policies<'a> {
+    let mut own: Policies<'a> = own
+        .iter()
+        .map(|policy| policy.policy_id.as_bytes())
+        .collect();
     let has_any = own.remove(ANY);
     own.retain(|policy| above.contains(policy) || above.contains(ANY));
     if has_any && allows_any {
@@ -85,11 +98,13 @@ fn mapped<'a>(
         if from == ANY || to == ANY {
             return None;
         }
+
         kept.remove(from);
         if is_allowed && (valid.contains(from) || valid.contains(ANY)) {
             renamed.insert(to);
         }
     }
+
     kept.extend(renamed);
     Some(kept)
 }
@@ -110,14 +125,19 @@ impl<'a> Extensions<'a> {
     fn of(certificate: &'a Certificate<'a>) -> Extensions<'a> {
         let is_qualified = |policy: &PolicyInformation<'_>| {
             policy.policy_id.as_bytes() != ANY
-                && policy.policy_qualifiers.as_ref().is_some_and(|all| !all.is_empty())
+                && policy
+                    .policy_qualifiers
+                    .as_ref()
+                    .is_some_and(|all| !all.is_empty())
         };
+
         let mut found = Extensions::default();
         for extension in certificate.x509.extensions() {
             match extension.parsed_extension() {
                 ParsedExtension::CertificatePolicies(policies) => {
                     found.policies = policies;
-                    found.has_critical_qualifiers = extension.critical && policies.iter().any(is_qualified);
+                    found.has_critical_qualifiers =
+                        extension.critical && policies.iter().any(is_qualified);
                 }
                 ParsedExtension::PolicyMappings(mappings) => found.mappings = &mappings.mappings,
                 ParsedExtension::PolicyConstraints(constraints) => {
@@ -131,6 +151,7 @@ impl<'a> Extensions<'a> {
                 _ => {}
             }
         }
+
         found
     }
 }

@@ -6,8 +6,8 @@ use x509_parser::x509::AlgorithmIdentifier;
 
 use crate::der::dotted;
 use crate::x509::algorithms::{
-    ECDSA_WITH_SHA256, ECDSA_WITH_SHA384, ED25519, KeyKind, RSA_PSS, RSA_WITH_SHA1, RSA_WITH_SHA256,
-    RSA_WITH_SHA384, RSA_WITH_SHA512, name,
+    ECDSA_WITH_SHA256, ECDSA_WITH_SHA384, ED25519, KeyKind, RSA_PSS, RSA_WITH_SHA1,
+    RSA_WITH_SHA256, RSA_WITH_SHA384, RSA_WITH_SHA512, name,
 };
 use crate::x509::certificate::Certificate;
 
@@ -23,12 +23,17 @@ pub(crate) enum SignatureError {
 }
 
 /// Whether the key of `issuer` has signed `certificate`.
-pub(crate) fn verify(certificate: &Certificate<'_>, issuer: &Certificate<'_>) -> Result<(), SignatureError> {
+pub(crate) fn verify(
+    certificate: &Certificate<'_>,
+    issuer: &Certificate<'_>,
+) -> Result<(), SignatureError> {
     let x509 = &certificate.x509;
+
     // the algorithm is named twice, and only the name within the certificate is signed
     if x509.signature_algorithm.algorithm != x509.tbs_certificate.signature.algorithm {
         return Err(SignatureError::Wrong);
     }
+
     let algorithm = choose(&x509.tbs_certificate.signature, issuer.key_kind())?;
     UnparsedPublicKey::new(algorithm, issuer.public_key())
         .verify(x509.tbs_certificate.as_ref(), &x509.signature_value.data)
@@ -51,7 +56,10 @@ fn choose(
 
     let is_p384 = key == KeyKind::P384;
     let (needed, verifier): (KeyKind, &dyn VerificationAlgorithm) = match id.as_str() {
-        RSA_WITH_SHA1 => (KeyKind::Rsa, &algorithms::RSA_PKCS1_2048_8192_SHA1_FOR_LEGACY_USE_ONLY),
+        RSA_WITH_SHA1 => (
+            KeyKind::Rsa,
+            &algorithms::RSA_PKCS1_2048_8192_SHA1_FOR_LEGACY_USE_ONLY,
+        ),
         RSA_WITH_SHA256 => (KeyKind::Rsa, &algorithms::RSA_PKCS1_2048_8192_SHA256),
         RSA_WITH_SHA384 => (KeyKind::Rsa, &algorithms::RSA_PKCS1_2048_8192_SHA384),
         RSA_WITH_SHA512 => (KeyKind::Rsa, &algorithms::RSA_PKCS1_2048_8192_SHA512),
@@ -63,14 +71,23 @@ fn choose(
         ED25519 => (KeyKind::Ed25519, &algorithms::ED25519),
         _ => return Err(unsupported()),
     };
-    if key == needed { Ok(verifier) } else { Err(SignatureError::Wrong) }
+    if key == needed {
+        Ok(verifier)
+    } else {
+        Err(SignatureError::Wrong)
+    }
 }
 
 fn choose_pss(algorithm: &AlgorithmIdentifier<'_>) -> Option<&'static dyn VerificationAlgorithm> {
-    let Ok(SignatureAlgorithm::RSASSA_PSS(parameters)) = SignatureAlgorithm::try_from(algorithm) else {
+    let Ok(SignatureAlgorithm::RSASSA_PSS(parameters)) = SignatureAlgorithm::try_from(algorithm)
+    else {
         return None;
     };
-    match (dotted(parameters.hash_algorithm_oid()).as_str(), parameters.salt_length()) {
+
+    match (
+        dotted(parameters.hash_algorithm_oid()).as_str(),
+        parameters.salt_length(),
+    ) {
         ("2.16.840.1.101.3.4.2.1", 32) => Some(&algorithms::RSA_PSS_2048_8192_SHA256),
         ("2.16.840.1.101.3.4.2.2", 48) => Some(&algorithms::RSA_PSS_2048_8192_SHA384),
         ("2.16.840.1.101.3.4.2.3", 64) => Some(&algorithms::RSA_PSS_2048_8192_SHA512),

@@ -39,7 +39,9 @@ impl Verified {
     /// Whether its CAs may issue certificates for `host`.
     pub(crate) fn may_name(&self, host: &str) -> bool {
         let name = Name::dns(host);
-        self.constraints.iter().all(|constraints| constraints.allows(&name))
+        self.constraints
+            .iter()
+            .all(|constraints| constraints.allows(&name))
     }
 }
 
@@ -51,25 +53,46 @@ impl Trust {
     ) -> Trust {
         let mut certificates = Vec::new();
         for der in all {
-            if let Ok(subject) = Certificate::parse(&der).map(|certificate| certificate.canonical_subject) {
+            if let Ok(subject) =
+                Certificate::parse(&der).map(|certificate| certificate.canonical_subject)
+            {
                 certificates.push((subject, der));
             }
         }
+
         let algorithms = provider.signature_verification_algorithms;
-        Trust { certificates, vouches: true, source, accepts_everything: false, algorithms }
+        Trust {
+            certificates,
+            vouches: true,
+            source,
+            accepts_everything: false,
+            algorithms,
+        }
     }
 
     /// Trusts `certificate` and nothing that it has signed.
-    pub(crate) fn only(certificate: CertificateDer<'static>, provider: &Arc<CryptoProvider>) -> Trust {
-        Trust { vouches: false, ..Trust::new(vec![certificate], Source::Settings, provider) }
+    pub(crate) fn only(
+        certificate: CertificateDer<'static>,
+        provider: &Arc<CryptoProvider>,
+    ) -> Trust {
+        Trust {
+            vouches: false,
+            ..Trust::new(vec![certificate], Source::Settings, provider)
+        }
     }
 
     pub(crate) fn everything(provider: &Arc<CryptoProvider>) -> Trust {
-        Trust { accepts_everything: true, ..Trust::new(Vec::new(), Source::Settings, provider) }
+        Trust {
+            accepts_everything: true,
+            ..Trust::new(Vec::new(), Source::Settings, provider)
+        }
     }
 
     pub(crate) fn certificates(&self) -> Vec<Certificate<'_>> {
-        self.certificates.iter().filter_map(|(_, der)| Certificate::parse(der).ok()).collect()
+        self.certificates
+            .iter()
+            .filter_map(|(_, der)| Certificate::parse(der).ok())
+            .collect()
     }
 
     /// Checks everything but the host name.
@@ -89,7 +112,11 @@ impl Trust {
         if let KeyKind::Unsupported(kind) = leaf.key_kind() {
             return Err(leaf.refuse(&format!("has an unsupported kind of key: {kind}")));
         }
-        if self.certificates.iter().any(|(_, trusted)| trusted.as_ref() == der.as_ref()) {
+        if self
+            .certificates
+            .iter()
+            .any(|(_, trusted)| trusted.as_ref() == der.as_ref())
+        {
             return Ok(Verified::default());
         }
         leaf.check_purpose(purpose)?;
@@ -97,10 +124,16 @@ impl Trust {
             return Err(leaf.refuse(&format!("comes with more than {INTERMEDIATES_MAX} others")));
         }
 
-        let sent: Vec<_> = intermediates.iter().filter_map(|der| Certificate::parse(der).ok()).collect();
+        let sent: Vec<_> = intermediates
+            .iter()
+            .filter_map(|der| Certificate::parse(der).ok())
+            .collect();
         let mut trusted = Vec::new();
         for (subject, der) in &self.certificates {
-            let is_named = sent.iter().chain([&leaf]).any(|link| link.canonical_issuer == *subject);
+            let is_named = sent
+                .iter()
+                .chain([&leaf])
+                .any(|link| link.canonical_issuer == *subject);
             if is_named && self.vouches {
                 trusted.push(Certificate::parse(der)?);
             }

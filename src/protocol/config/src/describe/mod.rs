@@ -67,28 +67,55 @@ impl Described {
     /// The entry of a key that this version does not know, set in `sources`.
     fn unknown(name: &str, sources: impl IntoIterator<Item = ConfigSource>) -> Described {
         let name: Cow<'static, str> = name.to_owned().into();
-        let synonym = |source| Synonym { name: name.clone(), value: None, source };
+        let synonym = |source| Synonym {
+            name: name.clone(),
+            value: None,
+            source,
+        };
+
         let synonyms: Vec<Synonym> = sources.into_iter().map(synonym).collect();
-        let source = synonyms.first().map_or(ConfigSource::Default, |first| first.source);
-        Described { name, key: None, value: None, source, synonyms }
+        let source = synonyms
+            .first()
+            .map_or(ConfigSource::Default, |first| first.source);
+        Described {
+            name,
+            key: None,
+            value: None,
+            source,
+            synonyms,
+        }
     }
 }
 
 impl Dynamic<'_> {
     /// The values that are set for `name`, in order of precedence.
     fn all(&self, name: &str) -> impl Iterator<Item = (&str, ConfigSource)> {
-        let own = self.own.get(name).map(|text| (text.as_str(), ConfigSource::DynamicBroker));
-        let cluster = self.cluster.get(name).map(|text| (text.as_str(), ConfigSource::DynamicDefaultBroker));
+        let own = self
+            .own
+            .get(name)
+            .map(|text| (text.as_str(), ConfigSource::DynamicBroker));
+        let cluster = self
+            .cluster
+            .get(name)
+            .map(|text| (text.as_str(), ConfigSource::DynamicDefaultBroker));
         own.into_iter().chain(cluster)
     }
 
     /// The entries that are set for keys that this version does not know.
     fn unknown(self) -> impl Iterator<Item = Described> {
         let names: BTreeSet<&String> = self.own.keys().chain(self.cluster.keys()).collect();
-        let is_unknown =
-            |name: &&String| broker_key(name).or(dynamic_key(name)).or(listener_key(name)).is_none();
-        let sources = move |name: &String| self.all(name).map(|(_, source)| source).collect::<Vec<_>>();
-        names.into_iter().filter(is_unknown).map(move |name| Described::unknown(name, sources(name)))
+        let is_unknown = |name: &&String| {
+            broker_key(name)
+                .or(dynamic_key(name))
+                .or(listener_key(name))
+                .is_none()
+        };
+        let sources =
+            move |name: &String| self.all(name).map(|(_, source)| source).collect::<Vec<_>>();
+        names
+            .into_iter()
+            .filter(is_unknown)
+            .map(move |name| Described::unknown(name, sources(name)))
     }
 }
 
@@ -104,14 +131,27 @@ pub fn describe_topic(
     own: &BTreeMap<String, String>,
     dynamic: Dynamic<'_>,
 ) -> Vec<Described> {
-    describe_resource(settings, (own, ConfigSource::DynamicTopic), dynamic, topic_keys().collect())
+    describe_resource(
+        settings,
+        (own, ConfigSource::DynamicTopic),
+        dynamic,
+        topic_keys().collect(),
+    )
 }
 
 /// As [`describe_topic`], for a group.
 pub fn describe_group(settings: &Settings, own: &BTreeMap<String, String>) -> Vec<Described> {
     let none = BTreeMap::new();
-    let dynamic = Dynamic { own: &none, cluster: &none };
-    describe_resource(settings, (own, ConfigSource::DynamicGroup), dynamic, group_keys().collect())
+    let dynamic = Dynamic {
+        own: &none,
+        cluster: &none,
+    };
+    describe_resource(
+        settings,
+        (own, ConfigSource::DynamicGroup),
+        dynamic,
+        group_keys().collect(),
+    )
 }
 
 fn describe_resource(
@@ -120,8 +160,12 @@ fn describe_resource(
     dynamic: Dynamic<'_>,
     keys: Vec<&'static Key>,
 ) -> Vec<Described> {
-    let shown = keys.iter().filter(|key| !key.is_internal() || own.contains_key(key.name()));
-    let unknown = own.keys().filter(|name| keys.iter().all(|key| key.name() != name.as_str()));
+    let shown = keys
+        .iter()
+        .filter(|key| !key.is_internal() || own.contains_key(key.name()));
+    let unknown = own
+        .keys()
+        .filter(|name| keys.iter().all(|key| key.name() != name.as_str()));
     let mut all: Vec<Described> = shown
         .map(|key| resource_value(settings, (own, source), dynamic, key))
         .chain(unknown.map(|name| Described::unknown(name, [source])))
@@ -140,38 +184,77 @@ fn resource_value(
     let mut in_effect = None;
     let mut add = |name: &'static str, source, text: String, value: Option<String>| {
         in_effect.get_or_insert((value, source));
-        synonyms.push(Synonym { name: name.into(), value: Some(text), source });
+        synonyms.push(Synonym {
+            name: name.into(),
+            value: Some(text),
+            source,
+        });
     };
+
     if let Some(text) = own.get(key.name()) {
         let value = printed(key, text);
-        add(key.name(), own_source, value.clone().unwrap_or_default(), value);
+        add(
+            key.name(),
+            own_source,
+            value.clone().unwrap_or_default(),
+            value,
+        );
     }
+
     let inherited = |name: &str, factor: i64, text: &str| {
-        let value = broker_key(name).map_or_else(|| Some(text.to_owned()), |broker| printed(broker, text));
+        let value =
+            broker_key(name).map_or_else(|| Some(text.to_owned()), |broker| printed(broker, text));
         value.map(|value| scaled(value, factor))
     };
+
     for (name, factor) in key.broker_synonyms() {
         for (text, source) in dynamic.all(name) {
-            add(name, source, text.to_owned(), inherited(name, *factor, text));
+            add(
+                name,
+                source,
+                text.to_owned(),
+                inherited(name, *factor, text),
+            );
         }
     }
+
     for (name, factor) in key.broker_synonyms() {
         if let Some(text) = settings.get(name) {
-            add(name, ConfigSource::StaticBroker, text.to_owned(), inherited(name, *factor, text));
+            add(
+                name,
+                ConfigSource::StaticBroker,
+                text.to_owned(),
+                inherited(name, *factor, text),
+            );
         }
     }
+
     for (name, factor) in key.broker_synonyms() {
         if let Some(text) = broker_key(name).and_then(|key| key.default().text()) {
-            add(name, ConfigSource::Default, text.to_owned(), inherited(name, *factor, text));
+            add(
+                name,
+                ConfigSource::Default,
+                text.to_owned(),
+                inherited(name, *factor, text),
+            );
         }
     }
+
     let (value, source) = match in_effect {
-        Some((_, ConfigSource::Default)) | None => {
-            (key.default().text().map(str::to_owned), ConfigSource::Default)
-        }
+        Some((_, ConfigSource::Default)) | None => (
+            key.default().text().map(str::to_owned),
+            ConfigSource::Default,
+        ),
         Some(in_effect) => in_effect,
     };
-    Described { name: key.name().into(), key: Some(key), value, source, synonyms }
+
+    Described {
+        name: key.name().into(),
+        key: Some(key),
+        value,
+        source,
+        synonyms,
+    }
 }
 
 /// Converts a broker key's value to the unit of the topic key.
@@ -199,19 +282,39 @@ pub fn describe_broker(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Describ
 
 /// The keys that are set with the prefix of a listener.
 fn of_listeners(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
-    let running = dynamic.own.keys().chain(dynamic.cluster.keys()).map(String::as_str);
-    let names: BTreeSet<&str> = running.chain(settings.of_listeners().map(|(name, _, _)| name)).collect();
+    let running = dynamic
+        .own
+        .keys()
+        .chain(dynamic.cluster.keys())
+        .map(String::as_str);
+    let names: BTreeSet<&str> = running
+        .chain(settings.of_listeners().map(|(name, _, _)| name))
+        .collect();
+
     let describe = |name: &str| {
         let key = listener_key(name)?;
-        let in_file = settings.of_listener(name).map(|(text, _)| (text, ConfigSource::StaticBroker));
+        let in_file = settings
+            .of_listener(name)
+            .map(|(text, _)| (text, ConfigSource::StaticBroker));
         let synonym = |(text, source): (&str, ConfigSource)| Synonym {
             name: name.to_owned().into(),
             value: (key.kind() != Kind::Password).then(|| text.to_owned()),
             source,
         };
         let synonyms: Vec<Synonym> = dynamic.all(name).chain(in_file).map(synonym).collect();
-        let Synonym { name, value, source } = synonyms.first()?.clone();
-        Some(Described { name, key: Some(key), value, source, synonyms })
+        let Synonym {
+            name,
+            value,
+            source,
+        } = synonyms.first()?.clone();
+
+        Some(Described {
+            name,
+            key: Some(key),
+            value,
+            source,
+            synonyms,
+        })
     };
     names.into_iter().filter_map(describe).collect()
 }
@@ -219,7 +322,10 @@ fn of_listeners(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
 /// The dynamic defaults of all brokers, in order of names. The values are as they were set, since each broker
 /// parses them itself.
 pub fn describe_cluster(cluster: &BTreeMap<String, String>) -> Vec<Described> {
-    let dynamic = Dynamic { own: &BTreeMap::new(), cluster };
+    let dynamic = Dynamic {
+        own: &BTreeMap::new(),
+        cluster,
+    };
     let all = describe_broker(&Settings::default(), dynamic).into_iter();
     let is_dynamic = |described: &Described| described.source == ConfigSource::DynamicDefaultBroker;
     let only = |mut described: Described| {
@@ -232,14 +338,22 @@ pub fn describe_cluster(cluster: &BTreeMap<String, String>) -> Vec<Described> {
 
 fn broker_value(settings: &Settings, dynamic: Dynamic<'_>, key: &'static Key) -> Described {
     let names = same_in_other_units(key);
-    let running = names.iter().flat_map(|name| dynamic.all(name).map(|(text, source)| (*name, text, source)));
+    let running = names.iter().flat_map(|name| {
+        dynamic
+            .all(name)
+            .map(|(text, source)| (*name, text, source))
+    });
     let mut known: Vec<(&'static str, &str, ConfigSource)> = running.collect();
+
     // a value for this broker, in any unit, overrides one for all brokers
     known.sort_by_key(|(_, _, source)| *source);
-    let set =
-        names.iter().filter_map(|name| Some((*name, in_file(settings, name)?, ConfigSource::StaticBroker)));
-    let default = |name: &&'static str| Some((*name, broker_default(key, name)?, ConfigSource::Default));
+    let set = names
+        .iter()
+        .filter_map(|name| Some((*name, in_file(settings, name)?, ConfigSource::StaticBroker)));
+    let default =
+        |name: &&'static str| Some((*name, broker_default(key, name)?, ConfigSource::Default));
     known.extend(set.chain(names.iter().filter_map(default)));
+
     let is_open = key.kind() != Kind::Password;
     let synonyms: Vec<Synonym> = known
         .into_iter()
@@ -250,11 +364,14 @@ fn broker_value(settings: &Settings, dynamic: Dynamic<'_>, key: &'static Key) ->
             source,
         })
         .collect();
+
     let first = synonyms.first();
     Described {
         name: key.name().into(),
         key: Some(key),
-        value: first.and_then(|first| first.value.as_ref()).and_then(|text| printed(key, text)),
+        value: first
+            .and_then(|first| first.value.as_ref())
+            .and_then(|text| printed(key, text)),
         source: first.map_or(ConfigSource::Default, |first| first.source),
         synonyms,
     }
@@ -266,7 +383,11 @@ fn in_file<'a>(settings: &'a Settings, name: &str) -> Option<&'a str> {
 }
 
 fn broker_default(key: &'static Key, name: &str) -> Option<&'static str> {
-    let of_name = if key.name() == name { Some(key) } else { broker_key(name) };
+    let of_name = if key.name() == name {
+        Some(key)
+    } else {
+        broker_key(name)
+    };
     of_name.and_then(|key| key.default().text())
 }
 
@@ -274,7 +395,10 @@ fn broker_default(key: &'static Key, name: &str) -> Option<&'static str> {
 fn same_in_other_units(key: &'static Key) -> Vec<&'static str> {
     let mut names = topic_keys().map(|topic| topic.broker_synonyms());
     let together = names.find(|names| names.iter().any(|(name, _)| *name == key.name()));
-    together.map_or_else(|| vec![key.name()], |names| names.iter().map(|(name, _)| *name).collect())
+    together.map_or_else(
+        || vec![key.name()],
+        |names| names.iter().map(|(name, _)| *name).collect(),
+    )
 }
 
 /// The default of a topic, group or dynamic broker key whose value is a list, separated by commas. `None` for
@@ -292,13 +416,26 @@ mod tests {
     use super::*;
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+        pairs
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect()
     }
 
     fn retention(node: &Settings, own: &[(&str, &str)], cluster: &[(&str, &str)]) -> Described {
-        let (none, cluster) = (map(&[]), map(cluster));
-        let all = describe_topic(node, &map(own), Dynamic { own: &none, cluster: &cluster });
-        all.into_iter().find(|described| described.name == "retention.ms").unwrap()
+        let none = map(&[]);
+        let cluster = map(cluster);
+        let all = describe_topic(
+            node,
+            &map(own),
+            Dynamic {
+                own: &none,
+                cluster: &cluster,
+            },
+        );
+        all.into_iter()
+            .find(|described| described.name == "retention.ms")
+            .unwrap()
     }
 
     #[test]
@@ -308,39 +445,85 @@ mod tests {
             let described = retention(&node, own, cluster);
             (described.value.unwrap(), described.source)
         };
-        let (own, cluster) = (("retention.ms", "5"), ("log.retention.ms", "6"));
-        assert_eq!(shown(&[own], &[cluster]), ("5".to_owned(), ConfigSource::DynamicTopic));
-        assert_eq!(shown(&[], &[cluster]), ("6".to_owned(), ConfigSource::DynamicDefaultBroker));
-        assert_eq!(shown(&[], &[]), ("7200000".to_owned(), ConfigSource::StaticBroker));
+        let own = ("retention.ms", "5");
+        let cluster = ("log.retention.ms", "6");
+        assert_eq!(
+            shown(&[own], &[cluster]),
+            ("5".to_owned(), ConfigSource::DynamicTopic)
+        );
+        assert_eq!(
+            shown(&[], &[cluster]),
+            ("6".to_owned(), ConfigSource::DynamicDefaultBroker)
+        );
+        assert_eq!(
+            shown(&[], &[]),
+            ("7200000".to_owned(), ConfigSource::StaticBroker)
+        );
+
         let of_none = retention(&Settings::default(), &[], &[]);
-        assert_eq!((of_none.value.as_deref(), of_none.source), (Some("604800000"), ConfigSource::Default));
+        assert_eq!(
+            (of_none.value.as_deref(), of_none.source),
+            (Some("604800000"), ConfigSource::Default)
+        );
+
         let all = retention(&node, &[own], &[cluster]).synonyms;
-        let all: Vec<(&str, Option<&str>)> =
-            all.iter().map(|synonym| (synonym.name.as_ref(), synonym.value.as_deref())).collect();
+        let all: Vec<(&str, Option<&str>)> = all
+            .iter()
+            .map(|synonym| (synonym.name.as_ref(), synonym.value.as_deref()))
+            .collect();
+
         let hours = "log.retention.hours";
         assert_eq!(
             all[..3],
-            [("retention.ms", Some("5")), ("log.retention.ms", Some("6")), (hours, Some("2"))]
+            [
+                ("retention.ms", Some("5")),
+                ("log.retention.ms", Some("6")),
+                (hours, Some("2"))
+            ]
         );
+
         assert_eq!(all.last(), Some(&(hours, Some("168"))));
     }
 
     #[test]
     fn all_public_keys_are_shown_without_passwords() {
         let none = map(&[]);
-        let none = Dynamic { own: &none, cluster: &none };
-        assert_eq!(describe_topic(&Settings::default(), none.own, none).len(), 37);
+        let none = Dynamic {
+            own: &none,
+            cluster: &none,
+        };
+        assert_eq!(
+            describe_topic(&Settings::default(), none.own, none).len(),
+            37
+        );
+
         let node = Settings::of(&[("ssl.key.password", "secret"), ("num.partitions", "3")]);
         let all = describe_broker(&node, none);
-        assert_eq!(all.len(), 350 + own_keys().filter(|key| !key.is_internal()).count());
+        assert_eq!(
+            all.len(),
+            350 + own_keys().filter(|key| !key.is_internal()).count()
+        );
+
         let find = |name: &str| all.iter().find(|described| described.name == name).unwrap();
         let password = find("ssl.key.password");
-        assert!(password.is_sensitive() && password.value.is_none() && password.synonyms[0].value.is_none());
+        assert!(
+            password.is_sensitive()
+                && password.value.is_none()
+                && password.synonyms[0].value.is_none()
+        );
         assert_eq!(password.source, ConfigSource::StaticBroker);
+
         let partitions = find("num.partitions");
-        assert_eq!((partitions.value.as_deref(), partitions.source), (Some("3"), ConfigSource::StaticBroker));
-        let before: Vec<Option<&str>> =
-            partitions.synonyms.iter().map(|synonym| synonym.value.as_deref()).collect();
+        assert_eq!(
+            (partitions.value.as_deref(), partitions.source),
+            (Some("3"), ConfigSource::StaticBroker)
+        );
+
+        let before: Vec<Option<&str>> = partitions
+            .synonyms
+            .iter()
+            .map(|synonym| synonym.value.as_deref())
+            .collect();
         assert_eq!(before, [Some("3"), Some("1")]);
     }
 
@@ -349,38 +532,89 @@ mod tests {
         let cluster = map(&[("min.insync.replicas", "2")]);
         let own = map(&[("leader.replication.throttled.rate", "1000")]);
         let node = Settings::of(&[("min.insync.replicas", "3")]);
-        let all = describe_broker(&node, Dynamic { own: &own, cluster: &cluster });
+        let all = describe_broker(
+            &node,
+            Dynamic {
+                own: &own,
+                cluster: &cluster,
+            },
+        );
         let find = |name: &str| all.iter().find(|described| described.name == name).unwrap();
-        let (minimum, rate) = (find("min.insync.replicas"), find("leader.replication.throttled.rate"));
-        let sources: Vec<ConfigSource> = minimum.synonyms.iter().map(|synonym| synonym.source).collect();
+        let minimum = find("min.insync.replicas");
+        let rate = find("leader.replication.throttled.rate");
+        let sources: Vec<ConfigSource> = minimum
+            .synonyms
+            .iter()
+            .map(|synonym| synonym.source)
+            .collect();
         use ConfigSource::{Default, DynamicBroker, DynamicDefaultBroker, StaticBroker};
-        assert_eq!((rate.value.as_deref(), rate.source), (Some("1000"), DynamicBroker));
+
+        assert_eq!(
+            (rate.value.as_deref(), rate.source),
+            (Some("1000"), DynamicBroker)
+        );
         assert_eq!(minimum.value.as_deref(), Some("2"));
         assert_eq!(sources, [DynamicDefaultBroker, StaticBroker, Default]);
+
         let alone = describe_cluster(&cluster);
-        assert_eq!((alone.len(), alone[0].value.as_deref(), alone[0].synonyms.len()), (1, Some("2"), 1));
+        assert_eq!(
+            (
+                alone.len(),
+                alone[0].value.as_deref(),
+                alone[0].synonyms.len()
+            ),
+            (1, Some("2"), 1)
+        );
+
         assert_eq!(describe_cluster(&map(&[])), []);
     }
 
     #[test]
     fn values_are_normalised_and_synonyms_are_as_they_were_set() {
-        let node = Settings::of(&[("log.roll.hours", "003"), ("log.cleaner.min.cleanable.ratio", ".50")]);
-        let own =
-            map(&[("preallocate", " TRUE "), ("cleanup.policy", "compact , delete"), ("flush.ms", "soon")]);
+        let node = Settings::of(&[
+            ("log.roll.hours", "003"),
+            ("log.cleaner.min.cleanable.ratio", ".50"),
+        ]);
+        let own = map(&[
+            ("preallocate", " TRUE "),
+            ("cleanup.policy", "compact , delete"),
+            ("flush.ms", "soon"),
+        ]);
         let none = map(&[]);
-        let dynamic = Dynamic { own: &none, cluster: &none };
+        let dynamic = Dynamic {
+            own: &none,
+            cluster: &none,
+        };
+
         let value = |all: &[Described], name: &str| {
             let one = all.iter().find(|described| described.name == name).unwrap();
-            let first = one.synonyms.first().and_then(|synonym| synonym.value.clone());
-            (one.value.clone().unwrap_or_default(), first.unwrap_or_default())
+            let first = one
+                .synonyms
+                .first()
+                .and_then(|synonym| synonym.value.clone());
+            (
+                one.value.clone().unwrap_or_default(),
+                first.unwrap_or_default(),
+            )
         };
         let pair = |value: &str, first: &str| (value.to_owned(), first.to_owned());
         let topic = describe_topic(&node, &own, dynamic);
         assert_eq!(value(&topic, "preallocate"), pair("true", "true"));
-        assert_eq!(value(&topic, "cleanup.policy"), pair("compact,delete", "compact,delete"));
+        assert_eq!(
+            value(&topic, "cleanup.policy"),
+            pair("compact,delete", "compact,delete")
+        );
         assert_eq!(value(&topic, "segment.ms"), pair("10800000", "003"));
-        assert_eq!(value(&topic, "min.cleanable.dirty.ratio"), pair("0.5", ".50"));
-        assert_eq!(value(&topic, "flush.ms"), pair("soon", "soon"), "an invalid value is unchanged");
+        assert_eq!(
+            value(&topic, "min.cleanable.dirty.ratio"),
+            pair("0.5", ".50")
+        );
+        assert_eq!(
+            value(&topic, "flush.ms"),
+            pair("soon", "soon"),
+            "an invalid value is unchanged"
+        );
+
         let broker = describe_broker(&node, dynamic);
         assert_eq!(value(&broker, "log.roll.hours"), pair("3", "003"));
         let cluster = describe_cluster(&map(&[("log.retention.ms", "007")]));
@@ -394,15 +628,29 @@ mod tests {
     #[test]
     fn keys_in_other_units_are_synonyms() {
         let node = Settings::of(&[("log.retention.hours", "7")]);
-        let (none, cluster) = (map(&[]), map(&[("log.retention.ms", "5")]));
-        let all = describe_broker(&node, Dynamic { own: &none, cluster: &cluster });
+        let none = map(&[]);
+        let cluster = map(&[("log.retention.ms", "5")]);
+        let all = describe_broker(
+            &node,
+            Dynamic {
+                own: &none,
+                cluster: &cluster,
+            },
+        );
+
         let names = |name: &str| -> Vec<String> {
             let described = all.iter().find(|described| described.name == name).unwrap();
-            let shown = |synonym: &Synonym| format!("{}={}", synonym.name, synonym.value.as_deref().unwrap());
+            let shown = |synonym: &Synonym| {
+                format!("{}={}", synonym.name, synonym.value.as_deref().unwrap())
+            };
             described.synonyms.iter().map(shown).collect()
         };
+
         let hours = ["log.retention.hours=7", "log.retention.hours=168"];
-        assert_eq!(names("log.retention.ms"), ["log.retention.ms=5", hours[0], hours[1]]);
+        assert_eq!(
+            names("log.retention.ms"),
+            ["log.retention.ms=5", hours[0], hours[1]]
+        );
         assert_eq!(names("log.retention.hours"), hours);
         assert_eq!(names("log.retention.minutes"), [""; 0]);
     }
@@ -410,7 +658,14 @@ mod tests {
     #[test]
     fn the_node_id_is_shown_under_both_names() {
         let none = map(&[]);
-        let all = describe_broker(&Settings::of(&[("node.id", "3")]), Dynamic { own: &none, cluster: &none });
+        let all = describe_broker(
+            &Settings::of(&[("node.id", "3")]),
+            Dynamic {
+                own: &none,
+                cluster: &none,
+            },
+        );
+
         for name in ["broker.id", "node.id"] {
             let described = all.iter().find(|described| described.name == name).unwrap();
             assert_eq!(
@@ -422,22 +677,57 @@ mod tests {
 
     #[test]
     fn unknown_stored_keys_are_shown_without_values() {
-        let (none, stored) = (map(&[]), map(&[("message.format.version", "3.0"), ("segment.ms", "5")]));
-        let topic = describe_topic(&Settings::default(), &stored, Dynamic { own: &none, cluster: &none });
-        let broker = describe_broker(&Settings::default(), Dynamic { own: &stored, cluster: &stored });
+        let none = map(&[]);
+        let stored = map(&[("message.format.version", "3.0"), ("segment.ms", "5")]);
+        let topic = describe_topic(
+            &Settings::default(),
+            &stored,
+            Dynamic {
+                own: &none,
+                cluster: &none,
+            },
+        );
+
+        let broker = describe_broker(
+            &Settings::default(),
+            Dynamic {
+                own: &stored,
+                cluster: &stored,
+            },
+        );
+
         use ConfigSource::{DynamicBroker, DynamicDefaultBroker, DynamicTopic};
+
         let shown = [
             (topic, vec![DynamicTopic]),
             (broker, vec![DynamicBroker, DynamicDefaultBroker]),
             (describe_cluster(&stored), vec![DynamicDefaultBroker]),
         ];
+
         for (all, sources) in shown {
             assert!(all.is_sorted_by_key(|described| described.name.clone()));
-            let unknown = all.iter().find(|described| described.name == "message.format.version").unwrap();
+            let unknown = all
+                .iter()
+                .find(|described| described.name == "message.format.version")
+                .unwrap();
             assert!(unknown.key.is_none() && unknown.is_sensitive() && unknown.value.is_none());
             assert_eq!(unknown.source, sources[0]);
-            assert_eq!(unknown.synonyms.iter().map(|synonym| synonym.source).collect::<Vec<_>>(), sources);
-            assert!(unknown.synonyms.iter().all(|synonym| synonym.value.is_none()));
+
+            assert_eq!(
+                unknown
+                    .synonyms
+                    .iter()
+                    .map(|synonym| synonym.source)
+                    .collect::<Vec<_>>(),
+                sources
+            );
+
+            assert!(
+                unknown
+                    .synonyms
+                    .iter()
+                    .all(|synonym| synonym.value.is_none())
+            );
         }
     }
 

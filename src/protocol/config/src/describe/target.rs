@@ -36,9 +36,9 @@ impl<'a> DescribeTarget<'a> {
             BROKER if name.is_empty() => Ok(DescribeTarget::AllBrokers),
             BROKER => match name.parse::<i32>() {
                 Ok(id) if id == node.get() => Ok(DescribeTarget::ThisNode),
-                Ok(_) => {
-                    Err(format!("Unexpected broker id, expected {node} or empty string, but received {name}"))
-                }
+                Ok(_) => Err(format!(
+                    "Unexpected broker id, expected {node} or empty string, but received {name}"
+                )),
                 Err(_) => Err(format!("Broker id must be an integer, but it is: {name}")),
             },
             other => Err(format!("Unsupported resource type: {other}")),
@@ -47,13 +47,15 @@ impl<'a> DescribeTarget<'a> {
 
     /// Whether the key `name` cannot be changed while the broker runs.
     pub fn is_read_only(self, name: &str) -> bool {
-        !matches!(self, DescribeTarget::Topic(_) | DescribeTarget::Group(_)) && dynamic_key(name).is_none()
+        !matches!(self, DescribeTarget::Topic(_) | DescribeTarget::Group(_))
+            && dynamic_key(name).is_none()
     }
 }
 
 /// The entries of `all` whose names are in `keys`, in the order of `all`; all of them if `keys` is empty.
 pub fn only_named(all: Vec<Described>, keys: &[&str]) -> Vec<Described> {
-    let is_named = |described: &Described| keys.is_empty() || keys.contains(&described.name.as_ref());
+    let is_named =
+        |described: &Described| keys.is_empty() || keys.contains(&described.name.as_ref());
     all.into_iter().filter(is_named).collect()
 }
 
@@ -66,15 +68,29 @@ mod tests {
 
     #[test]
     fn topics_all_brokers_and_this_broker_can_be_described() {
-        assert_eq!(DescribeTarget::of(2, "letters", NODE), Ok(DescribeTarget::Topic("letters")));
+        assert_eq!(
+            DescribeTarget::of(2, "letters", NODE),
+            Ok(DescribeTarget::Topic("letters"))
+        );
         assert_eq!(
             DescribeTarget::of(2, "", NODE),
             Ok(DescribeTarget::Topic("")),
             "the name is checked elsewhere"
         );
-        assert_eq!(DescribeTarget::of(4, "", NODE), Ok(DescribeTarget::AllBrokers));
-        assert_eq!(DescribeTarget::of(4, "7", NODE), Ok(DescribeTarget::ThisNode));
-        let all = [DescribeTarget::Topic("letters"), DescribeTarget::AllBrokers, DescribeTarget::ThisNode];
+        assert_eq!(
+            DescribeTarget::of(4, "", NODE),
+            Ok(DescribeTarget::AllBrokers)
+        );
+        assert_eq!(
+            DescribeTarget::of(4, "7", NODE),
+            Ok(DescribeTarget::ThisNode)
+        );
+
+        let all = [
+            DescribeTarget::Topic("letters"),
+            DescribeTarget::AllBrokers,
+            DescribeTarget::ThisNode,
+        ];
         let read_only = |name| all.map(|resource| resource.is_read_only(name));
         assert_eq!(read_only("num.partitions"), [false, true, true]);
         assert_eq!(read_only("log.retention.ms"), [false; 3]);
@@ -82,20 +98,44 @@ mod tests {
 
     #[test]
     fn other_resources_are_refused_with_kafkas_messages() {
-        let message = |kind, name| DescribeTarget::of(kind, name, NODE).expect_err("the resource is invalid");
-        assert_eq!(message(4, "8"), "Unexpected broker id, expected 7 or empty string, but received 8");
-        assert_eq!(message(4, "seven"), "Broker id must be an integer, but it is: seven");
+        let message =
+            |kind, name| DescribeTarget::of(kind, name, NODE).expect_err("the resource is invalid");
+        assert_eq!(
+            message(4, "8"),
+            "Unexpected broker id, expected 7 or empty string, but received 8"
+        );
+        assert_eq!(
+            message(4, "seven"),
+            "Broker id must be an integer, but it is: seven"
+        );
+
         for kind in [i8::MIN, -1, 0, 1, 3, 8, 16, i8::MAX] {
-            assert_eq!(message(kind, "letters"), format!("Unsupported resource type: {kind}"));
+            assert_eq!(
+                message(kind, "letters"),
+                format!("Unsupported resource type: {kind}")
+            );
         }
     }
 
     #[test]
     fn only_requested_keys_are_shown_and_unknown_ones_are_ignored() {
         let none = Default::default();
-        let all = || describe_topic(&Settings::default(), &none, Dynamic { own: &none, cluster: &none });
+        let all = || {
+            describe_topic(
+                &Settings::default(),
+                &none,
+                Dynamic {
+                    own: &none,
+                    cluster: &none,
+                },
+            )
+        };
+
         let names = |keys: &[&str]| -> Vec<String> {
-            only_named(all(), keys).into_iter().map(|described| described.name.into_owned()).collect()
+            only_named(all(), keys)
+                .into_iter()
+                .map(|described| described.name.into_owned())
+                .collect()
         };
         assert_eq!(
             names(&["retention.ms", "cleanup.policy", "no.such.key"]),

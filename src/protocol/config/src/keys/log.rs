@@ -1,6 +1,8 @@
 //! The table of Kafka 4.4.0's broker keys for logs, topics and retention.
 
-use crate::key::Check::{Any, AtLeast, Between, BetweenReal, Each, GzipLevel, Items, OneOf, SomeItems};
+use crate::key::Check::{
+    Any, AtLeast, Between, BetweenReal, Each, GzipLevel, Items, OneOf, SomeItems,
+};
 use crate::key::Default::{Null, Text};
 use crate::key::{Key, Kind, key};
 

@@ -17,12 +17,24 @@ mod transactions;
 
 pub(crate) use cluster::RACK_SELECTOR;
 
-const BROKER: [&[Key]; 7] =
-    [cluster::KEYS, groups::KEYS, log::KEYS, network::KEYS, security::KEYS, tiered::KEYS, transactions::KEYS];
+const BROKER: [&[Key]; 7] = [
+    cluster::KEYS,
+    groups::KEYS,
+    log::KEYS,
+    network::KEYS,
+    security::KEYS,
+    tiered::KEYS,
+    transactions::KEYS,
+];
 
 /// Prefixes of keys that Kafka passes on to a listener, a plug-in or a configuration provider, whatever
 /// follows.
-const OPEN_PREFIXES: [&str; 4] = ["listener.name.", "config.providers.", "rlmm.config.", "rsm.config."];
+const OPEN_PREFIXES: [&str; 4] = [
+    "listener.name.",
+    "config.providers.",
+    "rlmm.config.",
+    "rsm.config.",
+];
 
 /// The prefix of settings for one listener. The listener's name follows in lower case.
 const LISTENER_PREFIX: &str = "listener.name.";
@@ -53,8 +65,13 @@ pub fn own_keys() -> impl Iterator<Item = &'static Key> {
 /// Milena's own is one of them unless it is excepted here.
 pub fn security_keys() -> impl Iterator<Item = &'static Key> {
     const OTHERS: [&str; 3] = ["http.listeners", "milena.log.", "milena.registry."];
+
     let own = own_keys().filter(|key| !OTHERS.iter().any(|other| key.name().starts_with(other)));
-    let all = security::KEYS.iter().chain(own).chain(broker_key("listener.security.protocol.map"));
+    let all = security::KEYS
+        .iter()
+        .chain(own)
+        .chain(broker_key("listener.security.protocol.map"));
+
     // A class has no effect, but is refused where it would.
     all.filter(|key| key.own_effect().is_some() || key.kind() == Kind::Class)
 }
@@ -67,7 +84,10 @@ pub(crate) fn security_key(name: &str) -> Option<&'static Key> {
 
 /// The broker key `name`.
 pub fn broker_key(name: &str) -> Option<&'static Key> {
-    BROKER.into_iter().chain([own::KEYS]).find_map(|keys| find(keys, name))
+    BROKER
+        .into_iter()
+        .chain([own::KEYS])
+        .find_map(|keys| find(keys, name))
 }
 
 /// The key of a setting `listener.name.NAME.KEY`, if it can be set for one listener.
@@ -78,26 +98,40 @@ pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
 /// The listener in such a setting, in lower case and perhaps followed by a mechanism, and the key.
 pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
     let rest = name.strip_prefix(LISTENER_PREFIX)?;
-    let is_of_listeners =
-        |key: &str| key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key);
-    let splits = rest.match_indices('.').map(|(dot, _)| (&rest[..dot], &rest[dot + 1..]));
-    splits.filter(|(_, key)| is_of_listeners(key)).find_map(|(scope, key)| Some((scope, broker_key(key)?)))
+    let is_of_listeners = |key: &str| {
+        key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key)
+    };
+    let splits = rest
+        .match_indices('.')
+        .map(|(dot, _)| (&rest[..dot], &rest[dot + 1..]));
+    splits
+        .filter(|(_, key)| is_of_listeners(key))
+        .find_map(|(scope, key)| Some((scope, broker_key(key)?)))
 }
 
 /// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a replication
 /// quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
 pub fn dynamic_key(name: &str) -> Option<&'static Key> {
-    let is_inherited =
-        || topic_keys().any(|key| key.broker_synonyms().first().is_some_and(|(first, _)| *first == name));
+    let is_inherited = || {
+        topic_keys().any(|key| {
+            key.broker_synonyms()
+                .first()
+                .is_some_and(|(first, _)| *first == name)
+        })
+    };
     let is_taken = || name == "cordoned.log.dirs" || is_inherited();
     let is_store = || listener_key(name).filter(|key| is_dynamic(key));
-    find(dynamic::KEYS, name).or_else(|| broker_key(name).filter(|_| is_taken())).or_else(is_store)
+    find(dynamic::KEYS, name)
+        .or_else(|| broker_key(name).filter(|_| is_taken()))
+        .or_else(is_store)
 }
 
 /// Whether `key` can be changed for a listener while the broker runs.
 pub(crate) fn is_dynamic(key: &Key) -> bool {
     let name = key.name();
-    name == "ssl.key.password" || name.starts_with("ssl.keystore.") || name.starts_with("ssl.truststore.")
+    name == "ssl.key.password"
+        || name.starts_with("ssl.keystore.")
+        || name.starts_with("ssl.truststore.")
 }
 
 /// The keys that can only be set dynamically, in order of names.
@@ -128,7 +162,9 @@ pub(crate) fn is_open(name: &str) -> bool {
 /// Whether `name` was a key of an earlier Kafka release.
 pub(crate) fn is_removed(name: &str) -> bool {
     removed::KEYS.binary_search(&name).is_ok()
-        || removed::PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || removed::PREFIXES
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
 }
 
 impl Key {
@@ -139,7 +175,8 @@ impl Key {
 
     /// The documentation of the key.
     pub fn documentation(&self) -> &'static str {
-        self.effect().unwrap_or("A key of Kafka 4.4 that has no effect in Milena yet.")
+        self.effect()
+            .unwrap_or("A key of Kafka 4.4 that has no effect in Milena yet.")
     }
 
     fn effect(&self) -> Option<&'static str> {
@@ -149,12 +186,18 @@ impl Key {
 
 /// The documentation of the topic key whose default the broker key `name` sets, if it has an effect.
 fn effect_on_topics(name: &str) -> Option<&'static str> {
-    let inherits = |key: &&Key| key.broker_synonyms().iter().any(|(broker, _)| *broker == name);
+    let inherits = |key: &&Key| {
+        key.broker_synonyms()
+            .iter()
+            .any(|(broker, _)| *broker == name)
+    };
     topic_keys().filter(inherits).find_map(Key::own_effect)
 }
 
 fn find(keys: &'static [Key], name: &str) -> Option<&'static Key> {
-    keys.binary_search_by(|key| key.name().cmp(name)).ok().map(|index| &keys[index])
+    keys.binary_search_by(|key| key.name().cmp(name))
+        .ok()
+        .map(|index| &keys[index])
 }
 
 #[cfg(test)]
@@ -176,33 +219,55 @@ mod tests {
             assert_eq!(broker_key(key.name()), Some(key), "{}", key.name());
             assert!(!is_removed(key.name()), "{}", key.name());
         }
+
         for key in topic_keys() {
             assert_eq!(topic_key(key.name()), Some(key), "{}", key.name());
         }
-        assert_eq!(group_keys().filter(|key| group_key(key.name()) == Some(key)).count(), 27);
+
+        assert_eq!(
+            group_keys()
+                .filter(|key| group_key(key.name()) == Some(key))
+                .count(),
+            27
+        );
         assert_eq!(broker_key("no.such.key"), None);
     }
 
     #[test]
     fn removed_keys_are_found() {
         assert!(removed::KEYS.is_sorted());
-        assert!(is_removed("host.name") && is_removed("zookeeper.connect") && !is_removed("log.dirs"));
+        assert!(
+            is_removed("host.name") && is_removed("zookeeper.connect") && !is_removed("log.dirs")
+        );
     }
 
     #[test]
     fn topic_defaults_and_replication_quotas_are_dynamic() {
-        for name in ["log.retention.ms", "message.max.bytes", "leader.replication.throttled.rate"] {
+        for name in [
+            "log.retention.ms",
+            "message.max.bytes",
+            "leader.replication.throttled.rate",
+        ] {
             assert_eq!(dynamic_key(name).map(Key::name), Some(name));
         }
-        for name in ["log.retention.hours", "num.partitions", "retention.ms", "no.such.key"] {
+
+        for name in [
+            "log.retention.hours",
+            "num.partitions",
+            "retention.ms",
+            "no.such.key",
+        ] {
             assert_eq!(dynamic_key(name), None, "{name}");
         }
     }
 
     #[test]
     fn every_default_is_valid() {
-        for key in
-            broker_keys().chain(own_keys()).chain(running_keys()).chain(topic_keys()).chain(group_keys())
+        for key in broker_keys()
+            .chain(own_keys())
+            .chain(running_keys())
+            .chain(topic_keys())
+            .chain(group_keys())
         {
             for default in [key.default(), key.kafka_default()] {
                 if let Default::Text(text) = default {
@@ -218,7 +283,11 @@ mod tests {
             for (name, factor) in key.broker_synonyms() {
                 let broker = broker_key(name).unwrap_or_else(|| panic!("{name}"));
                 assert!(*factor >= 1);
-                assert!(*factor == 1 || matches!(key.kind(), crate::Kind::Long), "{name}");
+                assert!(
+                    *factor == 1 || matches!(key.kind(), crate::Kind::Long),
+                    "{name}"
+                );
+
                 // if the broker key allows more values, the topic value must be checked when it is used
                 let same = broker.check() == key.check() || broker.check() == crate::Check::Any;
                 assert!(same || *factor > 1, "{name} and {}", key.name());

@@ -1,6 +1,8 @@
 //! The table of Kafka 4.4.0's topic keys, with the broker keys that set their defaults.
 
-use crate::key::Check::{Any, AtLeast, Between, BetweenReal, Each, GzipLevel, OneOf, ThrottledReplicas};
+use crate::key::Check::{
+    Any, AtLeast, Between, BetweenReal, Each, GzipLevel, OneOf, ThrottledReplicas,
+};
 use crate::key::Default::{Null, Text};
 use crate::key::{Key, Kind, key};
 use crate::subject_strategy::STRATEGIES;

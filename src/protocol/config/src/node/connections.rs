@@ -32,11 +32,16 @@ impl ConnectionsConfig {
         warnings: &mut Vec<String>,
     ) -> ConnectionsConfig {
         let overrides = settings.value("max.connections.per.ip.overrides");
-        let overrides = overrides.text().unwrap_or_default().split(',').filter_map(|entry| {
-            let (host, most) = entry.trim().rsplit_once(':')?;
-            // a negative number allows no connections
-            Some((host.to_owned(), most.trim().parse().unwrap_or(0)))
-        });
+        let overrides = overrides
+            .text()
+            .unwrap_or_default()
+            .split(',')
+            .filter_map(|entry| {
+                let (host, most) = entry.trim().rsplit_once(':')?;
+                // a negative number allows no connections
+                Some((host.to_owned(), most.trim().parse().unwrap_or(0)))
+            });
+
         let mut config = ConnectionsConfig {
             max: size(settings, "max.connections"),
             max_per_address: size(settings, "max.connections.per.ip"),
@@ -45,26 +50,40 @@ impl ConnectionsConfig {
             listener_max: BTreeMap::new(),
             listener_rate: BTreeMap::new(),
         };
+
         for (name, text, origin) in settings.of_listeners() {
-            let Some((listener, key)) = keys::split_listener_key(name) else { continue };
+            let Some((listener, key)) = keys::split_listener_key(name) else {
+                continue;
+            };
             if !key.name().starts_with("max.") {
                 continue;
             }
+
             let listener = listener.to_ascii_uppercase();
             if !network.listeners.iter().any(|own| own.name == listener) {
-                warnings.push(format!("{origin}: `{name}` has no effect, as `listeners` has no {listener}"));
+                warnings.push(format!(
+                    "{origin}: `{name}` has no effect, as `listeners` has no {listener}"
+                ));
                 continue;
             }
-            let number = Value::parse(key, text).ok().and_then(|value| value.number()).unwrap_or(0);
+
+            let number = Value::parse(key, text)
+                .ok()
+                .and_then(|value| value.number())
+                .unwrap_or(0);
+
             match key.name() {
                 "max.connections" => {
-                    config.listener_max.insert(listener, usize::try_from(number).unwrap_or(0));
+                    config
+                        .listener_max
+                        .insert(listener, usize::try_from(number).unwrap_or(0));
                 }
                 _ => {
                     config.listener_rate.insert(listener, rate(number));
                 }
             }
         }
+
         config
     }
 
@@ -75,11 +94,16 @@ impl ConnectionsConfig {
 
     /// The most new connections per second of `listener`.
     pub fn rate_of(&self, listener: &str) -> Option<u32> {
-        self.listener_rate.get(listener).copied().unwrap_or(self.rate)
+        self.listener_rate
+            .get(listener)
+            .copied()
+            .unwrap_or(self.rate)
     }
 }
 
 /// Kafka's default, the largest integer, means no limit.
 fn rate(number: i64) -> Option<u32> {
-    u32::try_from(number).ok().filter(|rate| *rate < i32::MAX as u32)
+    u32::try_from(number)
+        .ok()
+        .filter(|rate| *rate < i32::MAX as u32)
 }

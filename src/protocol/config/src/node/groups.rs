@@ -56,7 +56,9 @@ impl GroupsConfig {
             offsets_retention_check_interval: ms("offsets.retention.check.interval.ms"),
             commit_timeout: ms("offsets.commit.timeout.ms"),
             load_buffer_bytes: count("offsets.load.buffer.size"),
-            compression: codec.and_then(Compression::from_id).expect("the codec was checked"),
+            compression: codec
+                .and_then(Compression::from_id)
+                .expect("the codec was checked"),
             topic_partitions: int(settings, "offsets.topic.num.partitions"),
             topic_replication_factor: i16::try_from(long(settings, REPLICATION_FACTOR))
                 .expect("a 16-bit type"),

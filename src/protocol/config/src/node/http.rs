@@ -74,9 +74,17 @@ impl HttpConfig {
     /// Reads the settings. Fails for an unknown service, an invalid address, or a user without a password.
     pub fn new(settings: &Settings) -> Result<HttpConfig, ConfigError> {
         let listeners = settings.value("http.listeners");
-        let listeners: Result<Vec<_>, _> = listeners.list().iter().map(|text| listener(text)).collect();
+        let listeners: Result<Vec<_>, _> =
+            listeners.list().iter().map(|text| listener(text)).collect();
         let listeners = listeners.map_err(|reason| settings.refuse("http.listeners", reason))?;
-        let of = |service| listeners.iter().filter(|one| one.0 == service).map(|one| one.1.clone()).collect();
+        let of = |service| {
+            listeners
+                .iter()
+                .filter(|one| one.0 == service)
+                .map(|one| one.1.clone())
+                .collect()
+        };
+
         Ok(HttpConfig {
             registry: of("registry"),
             connect: of("connect"),
@@ -84,7 +92,10 @@ impl HttpConfig {
             sql: of("sql"),
             sql_config: settings.get("milena.sql.config").map(str::to_owned),
             allowed_hosts: allowed_hosts(settings)?,
-            allowed_origins: settings.value("milena.http.allowed.origins").list().to_vec(),
+            allowed_origins: settings
+                .value("milena.http.allowed.origins")
+                .list()
+                .to_vec(),
             max_connections: size(settings, "milena.http.max.connections"),
             max_request_bytes: size(settings, "milena.http.max.request.bytes"),
             max_requests: size(settings, "milena.http.max.requests"),
@@ -96,7 +107,10 @@ impl HttpConfig {
                 Some("none") => HttpAuthentication::None,
                 _ => HttpAuthentication::Auto,
             },
-            sasl_mechanisms: settings.value("milena.http.sasl.mechanisms").list().to_vec(),
+            sasl_mechanisms: settings
+                .value("milena.http.sasl.mechanisms")
+                .list()
+                .to_vec(),
             login_cache: millis(settings, "milena.http.login.cache.ms"),
         })
     }
@@ -105,39 +119,61 @@ impl HttpConfig {
 /// The service and its address.
 fn listener(text: &str) -> Result<(&'static str, Endpoint), String> {
     const EXPECTED: &str = "expected registry://host:port, connect://host:port or sql://host:port";
-    let (name, address) =
-        text.split_once("://").ok_or_else(|| format!("`{text}` names no service; {EXPECTED}"))?;
-    let service =
-        ["registry", "connect", "sql"].into_iter().find(|service| service.eq_ignore_ascii_case(name));
-    Ok((service.ok_or_else(|| format!("`{name}` is not a service; {EXPECTED}"))?, Endpoint::parse(address)?))
+
+    let (name, address) = text
+        .split_once("://")
+        .ok_or_else(|| format!("`{text}` names no service; {EXPECTED}"))?;
+    let service = ["registry", "connect", "sql"]
+        .into_iter()
+        .find(|service| service.eq_ignore_ascii_case(name));
+    Ok((
+        service.ok_or_else(|| format!("`{name}` is not a service; {EXPECTED}"))?,
+        Endpoint::parse(address)?,
+    ))
 }
 
 /// A URL or a pattern would never match, so it is an error.
 fn allowed_hosts(settings: &Settings) -> Result<Vec<String>, ConfigError> {
     const KEY: &str = "milena.http.allowed.hosts";
+
     let hosts = settings.value(KEY).list().to_vec();
     for host in &hosts {
-        let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+        let is_name = host
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
         if !is_name && host != "*" {
             return Err(settings.refuse(KEY, "expected host names such as kafka.example.com, or *"));
         }
     }
+
     Ok(hosts)
 }
 
 /// An empty value is an error: a secret that was not filled in must not switch authentication off.
 fn users(settings: &Settings) -> Result<Vec<HttpUser>, ConfigError> {
     const KEY: &str = "milena.http.users";
+
     let user = |(index, text): (usize, &str)| match text.trim().split_once(':') {
-        Some((name, password)) if !name.is_empty() && !password.is_empty() => {
-            Ok(HttpUser { name: name.to_owned(), password: password.to_owned() })
-        }
+        Some((name, password)) if !name.is_empty() && !password.is_empty() => Ok(HttpUser {
+            name: name.to_owned(),
+            password: password.to_owned(),
+        }),
         _ => Err(ConfigError::Invalid {
             origin: settings.origin(KEY),
-            invalid: InvalidConfig::Conflict(format!("entry {} of {KEY} is not name:password", index + 1)),
+            invalid: InvalidConfig::Conflict(format!(
+                "entry {} of {KEY} is not name:password",
+                index + 1
+            )),
         }),
     };
-    settings.get(KEY).into_iter().flat_map(|all| all.split(',')).enumerate().map(user).collect()
+
+    settings
+        .get(KEY)
+        .into_iter()
+        .flat_map(|all| all.split(','))
+        .enumerate()
+        .map(user)
+        .collect()
 }
 
 #[cfg(test)]
@@ -146,12 +182,22 @@ mod tests {
 
     #[test]
     fn invalid_listeners_and_users_are_refused_without_showing_passwords() {
-        let refused = |key, value| HttpConfig::new(&Settings::of(&[(key, value)])).unwrap_err().to_string();
+        let refused = |key, value| {
+            HttpConfig::new(&Settings::of(&[(key, value)]))
+                .unwrap_err()
+                .to_string()
+        };
         assert!(refused("http.listeners", "http://:8081").contains("`http` is not a service"));
         assert!(refused("http.listeners", "registry://host").contains("is not host:port"));
-        assert!(refused("milena.http.allowed.hosts", "http://a.test").contains("expected host names"));
+        assert!(
+            refused("milena.http.allowed.hosts", "http://a.test").contains("expected host names")
+        );
         assert!(refused("milena.http.users", "").contains("entry 1"));
+
         let message = refused("milena.http.users", "ann:secret,secret");
-        assert!(message.contains("entry 2") && !message.contains("secret"), "{message}");
+        assert!(
+            message.contains("entry 2") && !message.contains("secret"),
+            "{message}"
+        );
     }
 }

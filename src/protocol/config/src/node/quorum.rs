@@ -54,9 +54,13 @@ pub struct QuorumConfig {
 impl QuorumConfig {
     /// The addresses at which the quorum is looked for: the bootstrap servers, or else the voters.
     pub fn servers(&self) -> Vec<Endpoint> {
-        match self.bootstrap_servers.is_empty() {
-            true => self.voters.iter().map(|voter| voter.endpoint.clone()).collect(),
-            false => self.bootstrap_servers.clone(),
+        if self.bootstrap_servers.is_empty() {
+            self.voters
+                .iter()
+                .map(|voter| voter.endpoint.clone())
+                .collect()
+        } else {
+            self.bootstrap_servers.clone()
         }
     }
 
@@ -66,34 +70,49 @@ impl QuorumConfig {
         node_id: NodeId,
         network: &Network,
     ) -> Result<QuorumConfig, ConfigError> {
-        let voters: Result<Vec<Voter>, String> =
-            settings.value(VOTERS).list().iter().map(|text| Voter::parse(text)).collect();
+        let voters: Result<Vec<Voter>, String> = settings
+            .value(VOTERS)
+            .list()
+            .iter()
+            .map(|text| Voter::parse(text))
+            .collect();
         let voters = voters.map_err(|reason| settings.refuse(VOTERS, reason))?;
-        let servers: Result<Vec<Endpoint>, String> =
-            settings.value(SERVERS).list().iter().map(|text| Endpoint::parse(text)).collect();
+        let servers: Result<Vec<Endpoint>, String> = settings
+            .value(SERVERS)
+            .list()
+            .iter()
+            .map(|text| Endpoint::parse(text))
+            .collect();
         let bootstrap_servers = servers.map_err(|reason| settings.refuse(SERVERS, reason))?;
         check_voters(settings, roles, node_id, &voters)?;
+
         let names_only_itself = voters.iter().all(|voter| voter.id == node_id)
-            && bootstrap_servers.iter().all(|server| network.is_own(server));
+            && bootstrap_servers
+                .iter()
+                .all(|server| network.is_own(server));
+
         let config = QuorumConfig {
             voters,
             bootstrap_servers,
             auto_join: flag(settings, "controller.quorum.auto.join.enable"),
             // with a timeout of 0, a node would start elections and give them up without end
-            election_timeout: millis(settings, "controller.quorum.election.timeout.ms").max(TIMEOUT_MIN),
+            election_timeout: millis(settings, "controller.quorum.election.timeout.ms")
+                .max(TIMEOUT_MIN),
             election_backoff_max: millis(settings, "controller.quorum.election.backoff.max.ms"),
             fetch_timeout: millis(settings, "controller.quorum.fetch.timeout.ms"),
-            request_timeout: millis(settings, "controller.quorum.request.timeout.ms").max(TIMEOUT_MIN),
+            request_timeout: millis(settings, "controller.quorum.request.timeout.ms")
+                .max(TIMEOUT_MIN),
             retry_backoff: millis(settings, "controller.quorum.retry.backoff.ms"),
             fetch_max_bytes: int(settings, "controller.quorum.fetch.max.bytes"),
             segment_bytes: match settings.get("internal.metadata.log.segment.bytes") {
-                Some(_) => {
-                    usize::try_from(int(settings, "internal.metadata.log.segment.bytes")).unwrap_or(0).max(1)
-                }
+                Some(_) => usize::try_from(int(settings, "internal.metadata.log.segment.bytes"))
+                    .unwrap_or(0)
+                    .max(1),
                 None => size(settings, "metadata.log.segment.bytes"),
             },
             segment_ms: long(settings, "metadata.log.segment.ms"),
-            snapshot_bytes: size(settings, "metadata.log.max.record.bytes.between.snapshots") as u64,
+            snapshot_bytes: size(settings, "metadata.log.max.record.bytes.between.snapshots")
+                as u64,
             snapshot_interval: Some(millis(settings, "metadata.log.max.snapshot.interval.ms"))
                 .filter(|interval| !interval.is_zero()),
             retention_bytes: u64::try_from(long(settings, "metadata.max.retention.bytes")).ok(),
@@ -105,13 +124,20 @@ impl QuorumConfig {
     }
 
     /// Checks that a node which is not alone can reach the quorum, and that a controller can be reached.
-    fn check_cluster(&self, settings: &Settings, roles: Roles, network: &Network) -> Result<(), ConfigError> {
+    fn check_cluster(
+        &self,
+        settings: &Settings,
+        roles: Roles,
+        network: &Network,
+    ) -> Result<(), ConfigError> {
         if !roles.controller && self.servers().is_empty() {
-            let reason = "a node without the controller role needs this key or controller.quorum.voters";
+            let reason =
+                "a node without the controller role needs this key or controller.quorum.voters";
             return Err(settings.refuse(SERVERS, reason));
         }
         if roles.controller && !self.is_own && network.controllers.is_empty() {
-            let reason = "a controller in a cluster needs a listener that is in controller.listener.names";
+            let reason =
+                "a controller in a cluster needs a listener that is in controller.listener.names";
             return Err(settings.refuse("listeners", reason));
         }
         Ok(())
@@ -128,6 +154,7 @@ fn check_voters(
     if distinct.len() < voters.len() {
         return Err(settings.refuse(VOTERS, "a voter occurs twice"));
     }
+
     match (roles.controller, distinct.contains(&node_id)) {
         (true, false) if !voters.is_empty() => {
             Err(settings.refuse(VOTERS, format!("this controller, node {node_id}, is not among the voters")))

@@ -21,9 +21,11 @@ impl RegistryConfig {
     pub fn new(settings: &Settings) -> Result<RegistryConfig, ConfigError> {
         const TOPIC: &str = "milena.registry.topic";
         const FACTOR: &str = "milena.registry.replication.factor";
+
         let text = |key| settings.value(key).text().unwrap_or_default().to_owned();
         Ok(RegistryConfig {
-            topic: TopicName::new(&text(TOPIC)).map_err(|error| settings.refuse(TOPIC, error.to_string()))?,
+            topic: TopicName::new(&text(TOPIC))
+                .map_err(|error| settings.refuse(TOPIC, error.to_string()))?,
             replication_factor: settings.get(FACTOR).map(|_| int(settings, FACTOR) as i16),
             compatibility_level: text("milena.registry.compatibility.level").to_ascii_uppercase(),
         })

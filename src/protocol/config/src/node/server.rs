@@ -13,8 +13,9 @@ use crate::node_limits::check_node;
 use crate::roles::{Roles, roles};
 use crate::settings::{flag, int, long, millis, size};
 use crate::{
-    ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin, QuorumConfig,
-    RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings, TopicConfig, TransactionsConfig,
+    ConfigError, ConnectionsConfig, GroupsConfig, HttpConfig, InvalidConfig, Listener, Origin,
+    QuorumConfig, RegistryConfig, ReplicationConfig, SecurityConfig, Setting, Settings,
+    TopicConfig, TransactionsConfig,
 };
 
 /// A node's configuration.
@@ -138,7 +139,13 @@ const CLEANER_BACKOFF_MIN: Duration = Duration::from_millis(100);
 
 impl CleanerConfig {
     fn new(settings: &Settings) -> CleanerConfig {
-        let real = |key: &str| settings.value(key).real().expect("a key with a real type and default");
+        let real = |key: &str| {
+            settings
+                .value(key)
+                .real()
+                .expect("a key with a real type and default")
+        };
+
         CleanerConfig {
             enabled: flag(settings, "log.cleaner.enable"),
             backoff: Duration::from_millis(size(settings, "log.cleaner.backoff.ms") as u64)
@@ -189,6 +196,7 @@ impl ServerConfig {
     ) -> Result<(ServerConfig, Vec<String>), ConfigError> {
         let (mut settings, mut warnings) = Settings::from(settings)?;
         check_node(&settings)?;
+
         let roles = roles(&settings);
         let mut network = Network::new(&settings, roles)?;
         let node_id = NodeId(int(&settings, "node.id"));
@@ -197,8 +205,10 @@ impl ServerConfig {
             groups::adapt_to_single_node(&mut settings);
             transactions::adapt_to_single_node(&mut settings);
         }
+
         network.advertise_wildcards(&settings, &quorum.servers(), quorum.is_own, &mut warnings)?;
         check_early_start(&settings, &network)?;
+
         let connections = ConnectionsConfig::new(&settings, &network, &mut warnings);
         let security = SecurityConfig::new(&settings, &network, &mut warnings)?;
         let log_dirs = log_dirs(&settings);
@@ -214,8 +224,13 @@ impl ServerConfig {
             quorum,
             metadata_log_dir: metadata_log_dir(&settings, &log_dirs),
             log_dirs,
-            rack: settings.value("broker.rack").text().filter(|rack| !rack.is_empty()).map(str::to_owned),
-            rack_aware_reads: settings.value("replica.selector.class").text() == Some(RACK_SELECTOR),
+            rack: settings
+                .value("broker.rack")
+                .text()
+                .filter(|rack| !rack.is_empty())
+                .map(str::to_owned),
+            rack_aware_reads: settings.value("replica.selector.class").text()
+                == Some(RACK_SELECTOR),
             max_partitions_described: size(&settings, "max.request.partition.size.limit"),
             num_partitions: int(&settings, "num.partitions"),
             default_replication_factor: replication_factor(&settings)?,
@@ -230,7 +245,9 @@ impl ServerConfig {
             checkpoint_interval: millis(&settings, "log.flush.offset.checkpoint.interval.ms"),
             delete_topics: flag(&settings, "delete.topic.enable"),
             retention_check_interval: span(&settings, "log.retention.check.interval.ms")?,
-            initial_task_delay: Duration::from_millis(size(&settings, "log.initial.task.delay.ms") as u64),
+            initial_task_delay: Duration::from_millis(
+                size(&settings, "log.initial.task.delay.ms") as u64
+            ),
             producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
             controlled_shutdown: flag(&settings, "controlled.shutdown.enable"),
             broker_heartbeat_interval: span(&settings, "broker.heartbeat.interval.ms")?,
@@ -256,12 +273,16 @@ impl ServerConfig {
 
     /// The listeners of `listeners` that brokers and clients use.
     pub fn broker_listeners(&self) -> impl Iterator<Item = &Listener> {
-        self.listeners.iter().filter(|listener| !self.is_controllers(listener))
+        self.listeners
+            .iter()
+            .filter(|listener| !self.is_controllers(listener))
     }
 
     /// The listeners of `listeners` that controllers use.
     pub fn controller_listeners(&self) -> impl Iterator<Item = &Listener> {
-        self.listeners.iter().filter(|listener| self.is_controllers(listener))
+        self.listeners
+            .iter()
+            .filter(|listener| self.is_controllers(listener))
     }
 
     fn is_controllers(&self, listener: &Listener) -> bool {
@@ -293,10 +314,15 @@ fn log_dirs(settings: &Settings) -> Vec<String> {
 /// As in Kafka, names are compared as written, with listener names in upper case.
 fn check_early_start(settings: &Settings, network: &Network) -> Result<(), ConfigError> {
     const KEY: &str = "early.start.listeners";
+
     let known = |name: &String| {
         network.controller_names.contains(name)
-            || network.listeners.iter().any(|listener| listener.name == *name)
+            || network
+                .listeners
+                .iter()
+                .any(|listener| listener.name == *name)
     };
+
     match settings.value(KEY).list().iter().find(|name| !known(name)) {
         None => Ok(()),
         Some(name) => {
@@ -313,7 +339,9 @@ fn check_early_start(settings: &Settings, network: &Network) -> Result<(), Confi
 
 fn replication_factor(settings: &Settings) -> Result<i16, ConfigError> {
     const KEY: &str = "default.replication.factor";
-    let factor = i16::try_from(int(settings, KEY)).ok().filter(|factor| *factor >= 1);
+    let factor = i16::try_from(int(settings, KEY))
+        .ok()
+        .filter(|factor| *factor >= 1);
     factor.ok_or_else(|| settings.refuse(KEY, "Value must be between 1 and 32767"))
 }
 
@@ -324,7 +352,9 @@ fn leader_balance_interval(settings: &Settings) -> Option<Duration> {
 
 /// The budget must be at least the largest request, which could not be read otherwise.
 fn request_budget(settings: &Settings, largest: usize) -> usize {
-    let bytes = usize::try_from(long(settings, "queued.max.request.bytes")).ok().filter(|bytes| *bytes > 0);
+    let bytes = usize::try_from(long(settings, "queued.max.request.bytes"))
+        .ok()
+        .filter(|bytes| *bytes > 0);
     bytes.unwrap_or(QUEUED_MAX_REQUEST_BYTES).max(largest)
 }
 
@@ -336,11 +366,17 @@ fn metadata_log_dir(settings: &Settings, log_dirs: &[String]) -> String {
 }
 
 fn connections_max_idle(settings: &Settings) -> Option<Duration> {
-    u64::try_from(long(settings, "connections.max.idle.ms")).ok().map(Duration::from_millis)
+    u64::try_from(long(settings, "connections.max.idle.ms"))
+        .ok()
+        .map(Duration::from_millis)
 }
 
 /// A duration that must not be zero.
 fn span(settings: &Settings, key: &str) -> Result<Duration, ConfigError> {
-    let millis = u64::try_from(long(settings, key)).ok().filter(|millis| *millis > 0);
-    millis.map(Duration::from_millis).ok_or_else(|| settings.refuse(key, "Value must be at least 1"))
+    let millis = u64::try_from(long(settings, key))
+        .ok()
+        .filter(|millis| *millis > 0);
+    millis
+        .map(Duration::from_millis)
+        .ok_or_else(|| settings.refuse(key, "Value must be at least 1"))
 }

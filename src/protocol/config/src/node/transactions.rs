@@ -37,8 +37,11 @@ impl TransactionsConfig {
             max_timeout: ms("transaction.max.timeout.ms"),
             id_expiration: ms("transactional.id.expiration.ms"),
             allows_two_phase_commit: flag(settings, "transaction.two.phase.commit.enable"),
-            load_buffer_bytes: usize::try_from(long(settings, "transaction.state.log.load.buffer.size"))
-                .unwrap_or(0),
+            load_buffer_bytes: usize::try_from(long(
+                settings,
+                "transaction.state.log.load.buffer.size",
+            ))
+            .unwrap_or(0),
             topic_partitions: int(settings, "transaction.state.log.num.partitions"),
             topic_replication_factor: i16::try_from(long(settings, REPLICATION_FACTOR))
                 .expect("a 16-bit type"),

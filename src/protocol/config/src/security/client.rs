@@ -19,33 +19,57 @@ impl ClientSecuritySettings {
     pub fn from_properties(
         properties: &BTreeMap<String, String>,
     ) -> Result<ClientSecuritySettings, InvalidConfig> {
-        let get = |key, default| properties.get(key).map_or(default, |text: &String| text.trim());
+        let get = |key, default| {
+            properties
+                .get(key)
+                .map_or(default, |text: &String| text.trim())
+        };
         let invalid = |key, value: &str, expected: &str| InvalidConfig::Value {
             key,
             value: value.to_owned(),
             expected: expected.to_owned(),
         };
+
         let name = get("security.protocol", "PLAINTEXT");
         let protocol = SecurityProtocol::from_name(name).ok_or_else(|| {
-            invalid("security.protocol", name, "it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
+            invalid(
+                "security.protocol",
+                name,
+                "it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+            )
         })?;
+
         let sasl = || {
             let name = get("sasl.mechanism", "GSSAPI");
-            let mechanism =
-                sasl::mechanism(name).map_err(|expected| invalid("sasl.mechanism", name, expected))?;
-            let values = properties.iter().filter(|(key, _)| key.starts_with("sasl."));
-            let values = values.map(|(key, value)| (key.clone(), value.trim().to_owned())).collect();
-            Ok(SaslSettings { mechanism: mechanism.to_owned(), values, max_reauth: None })
+            let mechanism = sasl::mechanism(name)
+                .map_err(|expected| invalid("sasl.mechanism", name, expected))?;
+            let values = properties
+                .iter()
+                .filter(|(key, _)| key.starts_with("sasl."));
+            let values = values
+                .map(|(key, value)| (key.clone(), value.trim().to_owned()))
+                .collect();
+            Ok(SaslSettings {
+                mechanism: mechanism.to_owned(),
+                values,
+                max_reauth: None,
+            })
         };
+
         Ok(ClientSecuritySettings {
-            tls: protocol.uses_tls().then(|| TlsSettings::from_properties(properties)).transpose()?,
+            tls: protocol
+                .uses_tls()
+                .then(|| TlsSettings::from_properties(properties))
+                .transpose()?,
             sasl: protocol.uses_sasl().then(sasl).transpose()?,
         })
     }
 
     /// Whether `key` is one of a client's security keys.
     pub fn is_key(key: &str) -> bool {
-        ["security.", "ssl.", "sasl."].iter().any(|prefix| key.starts_with(prefix))
+        ["security.", "ssl.", "sasl."]
+            .iter()
+            .any(|prefix| key.starts_with(prefix))
     }
 
     /// `security.protocol`.

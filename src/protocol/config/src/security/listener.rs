@@ -23,7 +23,11 @@ impl ListenerSecuritySettings {
 
     /// Whether every client must prove its identity.
     pub fn authenticates(&self) -> bool {
-        !self.sasl.is_empty() || self.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required)
+        !self.sasl.is_empty()
+            || self
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.client_auth == ClientAuth::Required)
     }
 }
 
@@ -43,9 +47,12 @@ impl OfListener<'_> {
     /// The settings for accepting connections.
     pub(super) fn server(self) -> Result<ListenerSecuritySettings, ConfigError> {
         if self.protocol != SecurityProtocol::Plaintext {
-            Source::Node(self.settings, &[self.prefix()])
-                .class("principal.builder.class", Some("DefaultKafkaPrincipalBuilder"))?;
+            Source::Node(self.settings, &[self.prefix()]).class(
+                "principal.builder.class",
+                Some("DefaultKafkaPrincipalBuilder"),
+            )?;
         }
+
         let tls = self.tls()?;
         if tls.as_ref().is_some_and(|tls| !tls.has_key()) {
             return Err(ConfigError::Contradiction(format!(
@@ -54,8 +61,16 @@ impl OfListener<'_> {
                 self.protocol.name()
             )));
         }
-        let mechanisms = if self.protocol.uses_sasl() { self.mechanisms()? } else { Vec::new() };
-        let sasl = mechanisms.into_iter().map(|mechanism| self.sasl(mechanism)).collect::<Result<_, _>>()?;
+
+        let mechanisms = if self.protocol.uses_sasl() {
+            self.mechanisms()?
+        } else {
+            Vec::new()
+        };
+        let sasl = mechanisms
+            .into_iter()
+            .map(|mechanism| self.sasl(mechanism))
+            .collect::<Result<_, _>>()?;
         Ok(ListenerSecuritySettings { tls, sasl })
     }
 
@@ -66,20 +81,28 @@ impl OfListener<'_> {
         if !self.protocol.uses_sasl() {
             return Ok(ClientSecuritySettings { tls, sasl: None });
         }
+
         let mechanism = match self.settings.get(mechanism_key) {
-            Some(name) => sasl::mechanism(name).map_err(|why| self.settings.refuse(mechanism_key, why))?,
+            Some(name) => {
+                sasl::mechanism(name).map_err(|why| self.settings.refuse(mechanism_key, why))?
+            }
             None => self.mechanisms()?[0],
         };
-        Ok(ClientSecuritySettings { tls, sasl: Some(self.sasl(mechanism)?) })
+        Ok(ClientSecuritySettings {
+            tls,
+            sasl: Some(self.sasl(mechanism)?),
+        })
     }
 
     pub(super) fn tls(self) -> Result<Option<TlsSettings>, Refusal> {
         if !self.protocol.uses_tls() {
             return Ok(None);
         }
+
         let prefixes = [self.prefix()];
         let source = Source::Node(self.settings, &prefixes);
         let mut tls = TlsSettings::read(source)?;
+
         // KIP-684: the node's value is meant for SSL listeners only
         if self.protocol.uses_sasl() && source.find_prefixed("ssl.client.auth").is_none() {
             tls.client_auth = ClientAuth::None;
@@ -100,22 +123,32 @@ impl OfListener<'_> {
                 self.protocol.name()
             )));
         }
-        let parse = |name: &String| sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why));
+
+        let parse =
+            |name: &String| sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why));
         Ok(names.iter().map(parse).collect::<Result<_, _>>()?)
     }
 
     fn sasl(self, mechanism: &str) -> Result<SaslSettings, Refusal> {
-        let prefixes = [format!("{}{}.", self.prefix(), mechanism.to_ascii_lowercase()), self.prefix()];
+        let prefixes = [
+            format!("{}{}.", self.prefix(), mechanism.to_ascii_lowercase()),
+            self.prefix(),
+        ];
         let source = Source::Node(self.settings, &prefixes);
         let find = |name: &str| match name {
             // as in Kafka, a JAAS entry counts only under the prefix of its mechanism
             "sasl.jaas.config" => Source::Node(self.settings, &prefixes[..1]).find_prefixed(name),
             _ => source.find(name),
         };
-        let names = broker_keys().map(|key| key.name()).filter(|name| name.starts_with("sasl."));
+
+        let names = broker_keys()
+            .map(|key| key.name())
+            .filter(|name| name.starts_with("sasl."));
         Ok(SaslSettings {
             mechanism: mechanism.to_owned(),
-            values: names.filter_map(|name| Some((name.to_owned(), find(name)?.0.to_owned()))).collect(),
+            values: names
+                .filter_map(|name| Some((name.to_owned(), find(name)?.0.to_owned())))
+                .collect(),
             max_reauth: source.millis("connections.max.reauth.ms")?,
         })
     }
@@ -129,6 +162,12 @@ impl Settings {
         name: &str,
         protocol: SecurityProtocol,
     ) -> Result<Option<TlsSettings>, InvalidConfig> {
-        OfListener { settings: self, name, protocol }.tls().map_err(|refusal| refusal.invalid)
+        OfListener {
+            settings: self,
+            name,
+            protocol,
+        }
+        .tls()
+        .map_err(|refusal| refusal.invalid)
     }
 }

@@ -103,23 +103,42 @@ impl SecurityConfig {
         ] {
             source.class(key, None)?;
         }
+
         let mut listeners = BTreeMap::new();
         for listener in &network.listeners {
-            let of = OfListener { settings, name: &listener.name, protocol: listener.security };
+            let of = OfListener {
+                settings,
+                name: &listener.name,
+                protocol: listener.security,
+            };
             listeners.insert(listener.name.clone(), of.server()?);
         }
+
         let client = |name: &str, protocol, key| {
-            let client = OfListener { settings, name, protocol }.client(key)?;
+            let client = OfListener {
+                settings,
+                name,
+                protocol,
+            }
+            .client(key)?;
+
             let enabled = listeners.get(name).map(|listener| &listener.sasl);
             match client.sasl.as_ref().zip(enabled) {
-                Some((own, enabled)) if enabled.iter().all(|one| one.mechanism != own.mechanism) => {
-                    Err(settings
-                        .refuse(key, format!("it must be in sasl.enabled.mechanisms of listener {name}")))
+                Some((own, enabled))
+                    if enabled.iter().all(|one| one.mechanism != own.mechanism) =>
+                {
+                    Err(settings.refuse(
+                        key,
+                        format!("it must be in sasl.enabled.mechanisms of listener {name}"),
+                    ))
                 }
                 _ => Ok(client),
             }
         };
-        let between_brokers = listeners.get(&network.inter_broker).map(ListenerSecuritySettings::protocol);
+
+        let between_brokers = listeners
+            .get(&network.inter_broker)
+            .map(ListenerSecuritySettings::protocol);
         let between_brokers = between_brokers.unwrap_or(SecurityProtocol::Plaintext);
         let controller = network.controller_names.first().map_or("", String::as_str);
         let config = SecurityConfig {
@@ -135,7 +154,10 @@ impl SecurityConfig {
             )?,
             listeners,
             jaas_file: source.text("java.security.auth.login.config"),
-            failed_authentication_delay: millis(settings, "connection.failed.authentication.delay.ms"),
+            failed_authentication_delay: millis(
+                settings,
+                "connection.failed.authentication.delay.ms",
+            ),
             sasl_max_receive_size: usize::try_from(int(settings, "sasl.server.max.receive.size"))
                 .unwrap_or(size(settings, "socket.request.max.bytes")),
             authorizer: authorizer(settings)?,
@@ -143,7 +165,10 @@ impl SecurityConfig {
                 secret_key: source.secret("delegation.token.secret.key"),
                 max_lifetime: millis(settings, "delegation.token.max.lifetime.ms"),
                 expiry_time: millis(settings, "delegation.token.expiry.time.ms"),
-                expiry_check_interval: millis(settings, "delegation.token.expiry.check.interval.ms"),
+                expiry_check_interval: millis(
+                    settings,
+                    "delegation.token.expiry.check.interval.ms",
+                ),
             },
             quota_window: window(settings, "quota.window"),
             controller_quota_window: window(settings, "controller.quota.window"),
@@ -157,26 +182,44 @@ impl SecurityConfig {
 
 fn window(settings: &Settings, prefix: &str) -> QuotaWindow {
     let number = |name: &str| int(settings, &format!("{prefix}.{name}")).unsigned_abs();
-    QuotaWindow { samples: number("num"), size: Duration::from_secs(number("size.seconds").into()) }
+    QuotaWindow {
+        samples: number("num"),
+        size: Duration::from_secs(number("size.seconds").into()),
+    }
 }
 
 fn authorizer(settings: &Settings) -> Result<Option<AuthorizerSettings>, ConfigError> {
     const KEY: &str = "authorizer.class.name";
+
     match settings.get(KEY) {
         None | Some("") => return Ok(None),
         Some(STANDARD_AUTHORIZER) => {}
         Some(_) => {
-            let expected = format!("Milena cannot load Java classes; only {STANDARD_AUTHORIZER} is built in");
+            let expected =
+                format!("Milena cannot load Java classes; only {STANDARD_AUTHORIZER} is built in");
             return Err(settings.refuse(KEY, expected));
         }
     }
-    let users = settings.get("super.users").unwrap_or_default().split(';').map(str::trim);
-    let super_users: Vec<String> = users.filter(|user| !user.is_empty()).map(str::to_owned).collect();
+
+    let users = settings
+        .get("super.users")
+        .unwrap_or_default()
+        .split(';')
+        .map(str::trim);
+    let super_users: Vec<String> = users
+        .filter(|user| !user.is_empty())
+        .map(str::to_owned)
+        .collect();
     if let Some(wrong) = super_users.iter().find(|user| !user.contains(':')) {
-        let expected =
-            format!("`{wrong}` is not a principal such as User:ann; separate several with semicolons");
+        let expected = format!(
+            "`{wrong}` is not a principal such as User:ann; separate several with semicolons"
+        );
         return Err(settings.refuse("super.users", expected));
     }
+
     let allow_everyone_if_no_acl_found = flag(settings, "allow.everyone.if.no.acl.found");
-    Ok(Some(AuthorizerSettings { super_users, allow_everyone_if_no_acl_found }))
+    Ok(Some(AuthorizerSettings {
+        super_users,
+        allow_everyone_if_no_acl_found,
+    }))
 }

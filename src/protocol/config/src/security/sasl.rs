@@ -30,9 +30,12 @@ impl fmt::Debug for SaslSettings {
 
 /// The supported mechanism `name`, or what is expected instead.
 pub(crate) fn mechanism(name: &str) -> Result<&'static str, &'static str> {
-    let supported = MECHANISMS.into_iter().find(|mechanism| mechanism.eq_ignore_ascii_case(name));
-    supported.ok_or(match name.eq_ignore_ascii_case("GSSAPI") {
-        true => "GSSAPI (Kerberos) is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
-        false => "the mechanisms are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER",
+    let supported = MECHANISMS
+        .into_iter()
+        .find(|mechanism| mechanism.eq_ignore_ascii_case(name));
+    supported.ok_or(if name.eq_ignore_ascii_case("GSSAPI") {
+        "GSSAPI (Kerberos) is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+    } else {
+        "the mechanisms are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER"
     })
 }

@@ -33,17 +33,23 @@ impl<'a> Source<'a> {
     /// The text that `name` is set to, even if it is empty.
     pub(super) fn find(self, name: &str) -> Option<(&'a str, Origin)> {
         match self {
-            Source::Client(properties) => properties.get(name).map(|text| (text.trim(), Origin::Default)),
-            Source::Node(settings, _) => {
-                self.find_prefixed(name).or_else(|| Some((settings.get(name)?, settings.origin(name))))
-            }
+            Source::Client(properties) => properties
+                .get(name)
+                .map(|text| (text.trim(), Origin::Default)),
+            Source::Node(settings, _) => self
+                .find_prefixed(name)
+                .or_else(|| Some((settings.get(name)?, settings.origin(name)))),
         }
     }
 
     /// As [`Source::find`], but only under a prefix.
     pub(super) fn find_prefixed(self, name: &str) -> Option<(&'a str, Origin)> {
-        let Source::Node(settings, prefixes) = self else { return None };
-        prefixes.iter().find_map(|prefix| settings.of_listener(&format!("{prefix}{name}")))
+        let Source::Node(settings, prefixes) = self else {
+            return None;
+        };
+        prefixes
+            .iter()
+            .find_map(|prefix| settings.of_listener(&format!("{prefix}{name}")))
     }
 
     /// The value of `name`, or its default.
@@ -59,7 +65,10 @@ impl<'a> Source<'a> {
 
     /// The text of `name`, or its default. `None` if it is empty.
     pub(super) fn text(self, name: &str) -> Option<String> {
-        let text = self.find(name).map(|(text, _)| text).or(key(name).default().text());
+        let text = self
+            .find(name)
+            .map(|(text, _)| text)
+            .or(key(name).default().text());
         text.filter(|text| !text.is_empty()).map(str::to_owned)
     }
 
@@ -77,33 +86,57 @@ impl<'a> Source<'a> {
 
     /// A number of milliseconds. `None` if it is not set or not positive.
     pub(super) fn millis(self, name: &str) -> Result<Option<Duration>, Refusal> {
-        let number = self.value(name)?.number().and_then(|number| u64::try_from(number).ok());
-        Ok(number.filter(|number| *number > 0).map(Duration::from_millis))
+        let number = self
+            .value(name)?
+            .number()
+            .and_then(|number| u64::try_from(number).ok());
+        Ok(number
+            .filter(|number| *number > 0)
+            .map(Duration::from_millis))
     }
 
     /// Refuses a Java class in `name`, unless it is Kafka's class with the simple name `built_in`.
     pub(super) fn class(self, name: &str, built_in: Option<&str>) -> Result<(), Refusal> {
-        let Some(class) = self.text(name) else { return Ok(()) };
-        let simple = class.strip_prefix("org.apache.kafka.").and_then(|rest| rest.rsplit('.').next());
-        match simple.is_some() && simple == built_in {
-            true => Ok(()),
-            false => Err(self.refuse(name, "Milena cannot load Java classes; remove this setting")),
+        let Some(class) = self.text(name) else {
+            return Ok(());
+        };
+
+        let simple = class
+            .strip_prefix("org.apache.kafka.")
+            .and_then(|rest| rest.rsplit('.').next());
+        if simple.is_some() && simple == built_in {
+            Ok(())
+        } else {
+            Err(self.refuse(name, "Milena cannot load Java classes; remove this setting"))
         }
     }
 
     /// The error for the value of `name`, which must not be a secret.
     pub(super) fn refuse(self, name: &str, expected: impl Into<String>) -> Refusal {
         let value = self.text(name).unwrap_or_default();
-        let origin = self.find(name).map_or(Origin::Default, |(_, origin)| origin);
-        let invalid =
-            InvalidConfig::Value { key: key(name).name(), value: value.clone(), expected: expected.into() };
-        Refusal { invalid: hide_provided(&origin, &value, invalid), origin }
+        let origin = self
+            .find(name)
+            .map_or(Origin::Default, |(_, origin)| origin);
+        let invalid = InvalidConfig::Value {
+            key: key(name).name(),
+            value: value.clone(),
+            expected: expected.into(),
+        };
+        Refusal {
+            invalid: hide_provided(&origin, &value, invalid),
+            origin,
+        }
     }
 
     /// An error that says `sentence`, at the place where `name` is set.
     pub(super) fn conflict(self, name: &str, sentence: impl Into<String>) -> Refusal {
-        let origin = self.find(name).map_or(Origin::Default, |(_, origin)| origin);
-        Refusal { origin, invalid: InvalidConfig::Conflict(sentence.into()) }
+        let origin = self
+            .find(name)
+            .map_or(Origin::Default, |(_, origin)| origin);
+        Refusal {
+            origin,
+            invalid: InvalidConfig::Conflict(sentence.into()),
+        }
     }
 }
 

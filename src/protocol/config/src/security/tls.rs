@@ -60,7 +60,9 @@ impl Default for TlsSettings {
 
 impl TlsSettings {
     /// Reads the `ssl.*` keys among `properties`. Other keys are ignored.
-    pub fn from_properties(properties: &BTreeMap<String, String>) -> Result<TlsSettings, InvalidConfig> {
+    pub fn from_properties(
+        properties: &BTreeMap<String, String>,
+    ) -> Result<TlsSettings, InvalidConfig> {
         TlsSettings::read(Source::Client(properties)).map_err(|refusal| refusal.invalid)
     }
 
@@ -72,6 +74,7 @@ impl TlsSettings {
     pub(super) fn read(source: Source<'_>) -> Result<TlsSettings, Refusal> {
         source.class("ssl.engine.factory.class", Some("DefaultSslEngineFactory"))?;
         check_stores(source)?;
+
         Ok(TlsSettings {
             keystore_location: source.text("ssl.keystore.location"),
             keystore_password: source.secret("ssl.keystore.password"),
@@ -89,7 +92,9 @@ impl TlsSettings {
             enabled_protocols: source.list("ssl.enabled.protocols")?,
             cipher_suites: source.list("ssl.cipher.suites")?,
             checks_host_name: checks_host_name(source)?,
-            principal_mapping_rules: source.text("ssl.principal.mapping.rules").unwrap_or_default(),
+            principal_mapping_rules: source
+                .text("ssl.principal.mapping.rules")
+                .unwrap_or_default(),
             allows_dn_changes: source.flag("ssl.allow.dn.changes")?,
             allows_san_changes: source.flag("ssl.allow.san.changes")?,
         })
@@ -100,19 +105,26 @@ impl TlsSettings {
 fn check_stores(source: Source<'_>) -> Result<(), Refusal> {
     const KEY: &str = "ssl.keystore.key";
     const CHAIN: &str = "ssl.keystore.certificate.chain";
+
     let is_set = |name| source.text(name).is_some();
     for (one, other) in [(KEY, CHAIN), (CHAIN, KEY)] {
         if is_set(one) && !is_set(other) {
             return Err(source.conflict(one, format!("{one} is set, so {other} must be set too")));
         }
     }
-    for (text, file) in
-        [(KEY, "ssl.keystore.location"), ("ssl.truststore.certificates", "ssl.truststore.location")]
-    {
+
+    for (text, file) in [
+        (KEY, "ssl.keystore.location"),
+        ("ssl.truststore.certificates", "ssl.truststore.location"),
+    ] {
         if is_set(text) && is_set(file) {
-            return Err(source.conflict(text, format!("{text} and {file} are both set; remove one of them")));
+            return Err(source.conflict(
+                text,
+                format!("{text} and {file} are both set; remove one of them"),
+            ));
         }
     }
+
     Ok(())
 }
 
@@ -128,17 +140,30 @@ fn checks_host_name(source: Source<'_>) -> Result<bool, Refusal> {
 /// The settings in `milena.http.ssl.*`. `None` if there are none.
 pub(crate) fn http_tls(settings: &Settings) -> Result<Option<TlsSettings>, ConfigError> {
     const PREFIX: &str = "milena.http.";
-    let set = settings.iter().filter(|(name, _, _)| name.starts_with("milena.http.ssl."));
+
+    let set = settings
+        .iter()
+        .filter(|(name, _, _)| name.starts_with("milena.http.ssl."));
     let set: Vec<_> = set.collect();
-    let Some((first, _, origin)) = set.first() else { return Ok(None) };
-    let plain = set.iter().map(|(name, text, _)| (name[PREFIX.len()..].to_owned(), (*text).to_owned()));
+    let Some((first, _, origin)) = set.first() else {
+        return Ok(None);
+    };
+
+    let plain = set
+        .iter()
+        .map(|(name, text, _)| (name[PREFIX.len()..].to_owned(), (*text).to_owned()));
     let refuse = |sentence: String| ConfigError::Invalid {
         origin: (*origin).clone(),
         invalid: InvalidConfig::Conflict(sentence),
     };
+
     match TlsSettings::from_properties(&plain.collect()) {
         Ok(tls) if tls.has_key() => Ok(Some(tls)),
-        Ok(_) => Err(refuse(format!("{first} is set, so milena.http.ssl.keystore.location must be set too"))),
-        Err(invalid) => Err(refuse(invalid.to_string().replace("ssl.", "milena.http.ssl."))),
+        Ok(_) => Err(refuse(format!(
+            "{first} is set, so milena.http.ssl.keystore.location must be set too"
+        ))),
+        Err(invalid) => Err(refuse(
+            invalid.to_string().replace("ssl.", "milena.http.ssl."),
+        )),
     }
 }

@@ -9,7 +9,8 @@ use crate::{ConfigError, InvalidConfig, Origin, SecurityProtocol, Settings, keys
 
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const JAAS: &str = "sasl.jaas.config";
-const NEEDS_PREFIX: &str = "a node reads it only as listener.name.LISTENER.MECHANISM.sasl.jaas.config";
+const NEEDS_PREFIX: &str =
+    "a node reads it only as listener.name.LISTENER.MECHANISM.sasl.jaas.config";
 
 /// Fails for a key whose protection is missing, and adds a warning for each other key without effect.
 pub(super) fn check(
@@ -18,17 +19,32 @@ pub(super) fn check(
     network: &Network,
     warnings: &mut Vec<String>,
 ) -> Result<(), ConfigError> {
-    let node = Node { config, settings, network };
+    let node = Node {
+        config,
+        settings,
+        network,
+    };
     let mut unused = node.unused_keys();
     for (name, value, origin) in settings.of_listeners() {
         unused.extend(node.unused_listener_key(name, value, origin));
     }
 
-    for Unused { name, origin, reason, loses_protection } in unused {
+    for Unused {
+        name,
+        origin,
+        reason,
+        loses_protection,
+    } in unused
+    {
         if loses_protection {
-            let sentence = format!("`{name}` would have no effect, as {reason}; correct or remove it");
-            return Err(ConfigError::Invalid { origin, invalid: InvalidConfig::Conflict(sentence) });
+            let sentence =
+                format!("`{name}` would have no effect, as {reason}; correct or remove it");
+            return Err(ConfigError::Invalid {
+                origin,
+                invalid: InvalidConfig::Conflict(sentence),
+            });
         }
+
         warnings.push(format!("{origin}: `{name}` has no effect, as {reason}"));
     }
     Ok(())
@@ -75,13 +91,20 @@ impl Node<'_> {
             let listeners = &self.config.listeners;
             let skips = |(name, listener): (&String, &ListenerSecuritySettings)| {
                 let own = format!("listener.name.{}.{CLIENT_AUTH}", name.to_ascii_lowercase());
-                listener.protocol() == SecurityProtocol::SaslSsl && self.settings.of_listener(&own).is_none()
+                listener.protocol() == SecurityProtocol::SaslSsl
+                    && self.settings.of_listener(&own).is_none()
             };
-            let applies = listeners.values().any(|listener| listener.protocol() == SecurityProtocol::Ssl);
+            let applies = listeners
+                .values()
+                .any(|listener| listener.protocol() == SecurityProtocol::Ssl);
 
             if !self.network.uses_tls() {
                 // A controller may share its file with brokers that have TLS.
-                add(CLIENT_AUTH, "no listener uses TLS", self.is_broker() && !self.network.uses_sasl());
+                add(
+                    CLIENT_AUTH,
+                    "no listener uses TLS",
+                    self.is_broker() && !self.network.uses_sasl(),
+                );
             } else if !applies && listeners.iter().any(skips) {
                 add(
                     CLIENT_AUTH,
@@ -115,35 +138,52 @@ impl Node<'_> {
         let (reason, loses_protection) = match self.network.protocol_of(listener) {
             None => {
                 let is_misspelt = !self.is_of_other_nodes(listener)
-                    && self.config.listeners.keys().any(|other| is_lacked_by(other));
+                    && self
+                        .config
+                        .listeners
+                        .keys()
+                        .any(|other| is_lacked_by(other));
                 (format!("`listeners` has no {listener}"), is_misspelt)
             }
-            Some(protocol) if !uses(protocol, key) => {
-                (format!("{listener} is {}", protocol.name()), key == CLIENT_AUTH && value == "required")
-            }
-            Some(_) if name != name.to_ascii_lowercase() => {
-                ("its prefix is not in lower case".to_owned(), is_lacked_by(listener))
-            }
+            Some(protocol) if !uses(protocol, key) => (
+                format!("{listener} is {}", protocol.name()),
+                key == CLIENT_AUTH && value == "required",
+            ),
+            Some(_) if name != name.to_ascii_lowercase() => (
+                "its prefix is not in lower case".to_owned(),
+                is_lacked_by(listener),
+            ),
             Some(_) if mechanism == Some("GSSAPI") => ("GSSAPI is not supported".to_owned(), false),
-            Some(_) if mechanism.is_some() && !takes_mechanism => {
-                ("its prefix must not name a mechanism".to_owned(), self.lacks(listener, None, key, value))
-            }
+            Some(_) if mechanism.is_some() && !takes_mechanism => (
+                "its prefix must not name a mechanism".to_owned(),
+                self.lacks(listener, None, key, value),
+            ),
             Some(_) if key == JAAS && mechanism.is_none() => (NEEDS_PREFIX.to_owned(), false),
             Some(_) => return None,
         };
-        Some(Unused { name: name.to_owned(), origin: origin.clone(), reason, loses_protection })
+        Some(Unused {
+            name: name.to_owned(),
+            origin: origin.clone(),
+            reason,
+            loses_protection,
+        })
     }
 
     /// Whether the listener `name` would use `key=value`, and has neither this value nor one of its own.
     fn lacks(&self, name: &str, mechanism: Option<&str>, key: &str, value: &str) -> bool {
-        let Some(listener) = self.config.listeners.get(name) else { return false };
+        let Some(listener) = self.config.listeners.get(name) else {
+            return false;
+        };
         // The content of a store decides its type.
         let matters = keys::security_key(key).is_some() && !key.ends_with("store.type");
         if !matters || value.is_empty() || !uses(listener.protocol(), key) {
             return false;
         }
         if key == CLIENT_AUTH {
-            let requires = listener.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+            let requires = listener
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.client_auth == ClientAuth::Required);
             return value == "required" && !requires;
         }
 
@@ -158,7 +198,8 @@ impl Node<'_> {
         let mut enabled = listener.sasl.iter().map(|sasl| sasl.mechanism.as_str());
         enabled.any(|enabled| {
             let of_mechanism = format!("{own}{}.", enabled.to_ascii_lowercase());
-            mechanism.is_none_or(|meant| meant == enabled) && lacks_under(&[of_mechanism, own.clone()])
+            mechanism.is_none_or(|meant| meant == enabled)
+                && lacks_under(&[of_mechanism, own.clone()])
         })
     }
 
@@ -166,11 +207,18 @@ impl Node<'_> {
     /// broker's key with such a prefix may have the protocol in place of the listener.
     fn is_of_other_nodes(&self, listener: &str) -> bool {
         let is_protocol = SecurityProtocol::from_name(listener).is_some();
-        self.network.mapped_names.iter().any(|name| name == listener) && !(is_protocol && self.is_broker())
+        self.network
+            .mapped_names
+            .iter()
+            .any(|name| name == listener)
+            && !(is_protocol && self.is_broker())
     }
 
     fn is_broker(&self) -> bool {
-        self.network.listeners.iter().any(|listener| !self.network.controller_names.contains(&listener.name))
+        self.network
+            .listeners
+            .iter()
+            .any(|listener| !self.network.controller_names.contains(&listener.name))
     }
 }
 

@@ -35,7 +35,12 @@ impl NodeSettings {
         environment.keep_protection_of(&file);
         environment.listen_as_advertised(&[file.as_slice(), flags.as_slice()].concat());
 
-        let all = [file.as_slice(), environment.settings.as_slice(), flags.as_slice()].concat();
+        let all = [
+            file.as_slice(),
+            environment.settings.as_slice(),
+            flags.as_slice(),
+        ]
+        .concat();
         let network = network_of(all, sources)?;
         environment.adapt_to(&network);
         // A key with a corrected prefix may now be one of the file.
@@ -58,14 +63,25 @@ impl NodeSettings {
         }
 
         let settings = resolve_providers(layers.all().cloned().collect(), sources)?;
-        Ok(NodeSettings { settings, warnings, first_start })
+        Ok(NodeSettings {
+            settings,
+            warnings,
+            first_start,
+        })
     }
 }
 
 /// The listeners that `settings` describe. The keys of TLS and SASL are not complete yet, and are not checked.
-fn network_of(mut settings: Vec<Setting>, sources: &dyn ConfigSources) -> Result<Network, ConfigError> {
+fn network_of(
+    mut settings: Vec<Setting>,
+    sources: &dyn ConfigSources,
+) -> Result<Network, ConfigError> {
     const INCOMPLETE: [&str; 3] = ["listener.name.", "sasl.", "ssl."];
-    settings.retain(|setting| !INCOMPLETE.iter().any(|prefix| setting.key.starts_with(prefix)));
+    settings.retain(|setting| {
+        !INCOMPLETE
+            .iter()
+            .any(|prefix| setting.key.starts_with(prefix))
+    });
 
     let (settings, _) = Settings::from(resolve_providers(settings, sources)?)?;
     Network::new(&settings, roles(&settings))

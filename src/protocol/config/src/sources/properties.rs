@@ -14,8 +14,15 @@ pub fn read_properties(bytes: &[u8], name: &str) -> Result<Vec<Setting>, ConfigE
     if let Some(zero) = text.find('\0') {
         let line = natural_lines(&text[..zero]).count();
         let reason = "the file contains a zero byte: save the file as UTF-8 text";
-        return Err(ConfigError::Syntax { origin: Origin::File { name: name.into(), line }, reason });
+        return Err(ConfigError::Syntax {
+            origin: Origin::File {
+                name: name.into(),
+                line,
+            },
+            reason,
+        });
     }
+
     parse_properties(&text, name)
 }
 
@@ -31,15 +38,25 @@ pub(crate) fn decode(bytes: &[u8]) -> String {
 
 /// Invalid parts become replacement characters.
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let units: Vec<u16> =
-        bytes.chunks(2).map(|pair| unit([pair[0], pair.get(1).copied().unwrap_or(0)])).collect();
+    let units: Vec<u16> = bytes
+        .chunks(2)
+        .map(|pair| unit([pair[0], pair.get(1).copied().unwrap_or(0)]))
+        .collect();
     String::from_utf16_lossy(&units)
 }
 
 fn utf8_or_latin1(bytes: &[u8]) -> String {
-    let latin1 = |line: &[u8]| line.iter().map(|byte| char::from(*byte)).collect::<String>();
-    let line = |line| std::str::from_utf8(line).map_or_else(|_| Cow::Owned(latin1(line)), Cow::Borrowed);
-    bytes.split_inclusive(|byte| *byte == b'\n').map(line).collect()
+    let latin1 = |line: &[u8]| {
+        line.iter()
+            .map(|byte| char::from(*byte))
+            .collect::<String>()
+    };
+    let line =
+        |line| std::str::from_utf8(line).map_or_else(|_| Cow::Owned(latin1(line)), Cow::Borrowed);
+    bytes
+        .split_inclusive(|byte| *byte == b'\n')
+        .map(line)
+        .collect()
 }
 
 /// Parses `text`, the content of the file `name`. The settings are in file order.
@@ -47,15 +64,25 @@ pub fn parse_properties(text: &str, name: &str) -> Result<Vec<Setting>, ConfigEr
     let name: Arc<str> = name.into();
     let mut settings = Vec::new();
     for (line, logical) in logical_lines(text) {
-        let origin = Origin::File { name: name.clone(), line };
+        let origin = Origin::File {
+            name: name.clone(),
+            line,
+        };
+
         let (key, value) = split(&logical);
         settings.push(Setting {
-            key: unescape(key).map_err(|reason| ConfigError::Syntax { origin: origin.clone(), reason })?,
-            value: unescape(value)
-                .map_err(|reason| ConfigError::Syntax { origin: origin.clone(), reason })?,
+            key: unescape(key).map_err(|reason| ConfigError::Syntax {
+                origin: origin.clone(),
+                reason,
+            })?,
+            value: unescape(value).map_err(|reason| ConfigError::Syntax {
+                origin: origin.clone(),
+                reason,
+            })?,
             origin,
         });
     }
+
     Ok(settings)
 }
 
@@ -67,7 +94,10 @@ pub fn parse_set(text: &str) -> Result<Setting, ConfigError> {
             value: value.trim().to_owned(),
             origin: Origin::CommandLine,
         }),
-        _ => Err(ConfigError::Syntax { origin: Origin::CommandLine, reason: "expected key=value" }),
+        _ => Err(ConfigError::Syntax {
+            origin: Origin::CommandLine,
+            reason: "expected key=value",
+        }),
     }
 }
 
@@ -84,6 +114,7 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             None if line.is_empty() || line.starts_with(['#', '!']) => continue,
             None => (index + 1, String::new()),
         };
+
         let backslashes = line.bytes().rev().take_while(|byte| *byte == b'\\').count();
         if backslashes % 2 == 1 {
             logical.push_str(&line[..line.len() - 1]);
@@ -93,13 +124,15 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             lines.push((start, logical));
         }
     }
+
     lines.extend(open);
     lines
 }
 
 /// Splits at `\n`, `\r` and `\r\n`, like Java.
 fn natural_lines(text: &str) -> impl Iterator<Item = &str> {
-    text.split('\n').flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
+    text.split('\n')
+        .flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
 }
 
 fn is_blank(c: char) -> bool {
@@ -144,15 +177,20 @@ fn unescape(text: &str) -> Result<String, &'static str> {
         };
         units.extend_from_slice(c.encode_utf16(&mut [0; 2]));
     }
+
     String::from_utf16(&units).map_err(|_| "a \\u escape is an unpaired surrogate")
 }
 
 fn unicode(chars: &mut std::str::Chars<'_>) -> Result<u16, &'static str> {
     let mut unit = 0;
     for _ in 0..4 {
-        let digit = chars.next().and_then(|c| c.to_digit(16)).ok_or("\\u needs four hexadecimal digits")?;
+        let digit = chars
+            .next()
+            .and_then(|c| c.to_digit(16))
+            .ok_or("\\u needs four hexadecimal digits")?;
         unit = unit << 4 | digit as u16;
     }
+
     Ok(unit)
 }
 
@@ -163,7 +201,10 @@ mod tests {
 
     fn pairs(text: &str) -> Vec<(String, String)> {
         let settings = parse_properties(text, "test").unwrap();
-        settings.into_iter().map(|setting| (setting.key, setting.value)).collect()
+        settings
+            .into_iter()
+            .map(|setting| (setting.key, setting.value))
+            .collect()
     }
 
     fn pair(key: &str, value: &str) -> (String, String) {
@@ -194,10 +235,18 @@ mod tests {
     fn all_common_encodings_are_read() {
         let text = "# Größe\r\nlog.dirs=/data/größe\r\n";
         let utf16 = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
-            std::iter::once('\u{feff}').chain(text.chars()).flat_map(|c| unit(c as u16)).collect()
+            std::iter::once('\u{feff}')
+                .chain(text.chars())
+                .flat_map(|c| unit(c as u16))
+                .collect()
         };
         let latin1: Vec<u8> = text.chars().map(|c| c as u8).collect();
-        let mixed = [&latin1[..latin1.len() / 3], &text.as_bytes()[text.len() / 3..]].concat();
+        let mixed = [
+            &latin1[..latin1.len() / 3],
+            &text.as_bytes()[text.len() / 3..],
+        ]
+        .concat();
+
         let marked = [b"\xef\xbb\xbf", text.as_bytes()].concat();
         for bytes in [
             text.as_bytes().to_vec(),
@@ -208,39 +257,64 @@ mod tests {
             utf16(u16::to_be_bytes),
         ] {
             let settings = read_properties(&bytes, "f").unwrap();
-            let values: Vec<&str> = settings.iter().map(|setting| setting.value.as_str()).collect();
+            let values: Vec<&str> = settings
+                .iter()
+                .map(|setting| setting.value.as_str())
+                .collect();
             assert_eq!(values, ["/data/größe"], "{bytes:x?}");
         }
+
         let unmarked = &utf16(u16::to_le_bytes)[2..];
         let refused = read_properties(unmarked, "f").unwrap_err().to_string();
-        assert_eq!(refused, "f line 1: the file contains a zero byte: save the file as UTF-8 text");
+        assert_eq!(
+            refused,
+            "f line 1: the file contains a zero byte: save the file as UTF-8 text"
+        );
     }
 
     #[test]
     fn a_continuation_is_never_a_comment_and_may_be_missing() {
-        assert_eq!(pairs("a=1\\\n#2\nb=3\\"), [pair("a", "1#2"), pair("b", "3")]);
+        assert_eq!(
+            pairs("a=1\\\n#2\nb=3\\"),
+            [pair("a", "1#2"), pair("b", "3")]
+        );
     }
 
     #[test]
     fn a_settings_line_number_is_that_of_its_first_line() {
         let settings = parse_properties("\n#\na=1\\\n2\n\nb=3", "server.properties").unwrap();
-        let places: Vec<String> = settings.iter().map(|setting| setting.origin.to_string()).collect();
-        assert_eq!(places, ["server.properties line 3", "server.properties line 6"]);
+        let places: Vec<String> = settings
+            .iter()
+            .map(|setting| setting.origin.to_string())
+            .collect();
+        assert_eq!(
+            places,
+            ["server.properties line 3", "server.properties line 6"]
+        );
     }
 
     #[test]
     fn invalid_escapes_are_reported_with_their_line() {
         let error = parse_properties("a=1\nb=\\u12", "f").unwrap_err();
-        assert_eq!(error.to_string(), "f line 2: \\u needs four hexadecimal digits");
+        assert_eq!(
+            error.to_string(),
+            "f line 2: \\u needs four hexadecimal digits"
+        );
         assert!(parse_properties("a=\\ud800", "f").is_err());
     }
 
     #[test]
     fn command_line_arguments_are_key_and_value() {
         let setting = parse_set("log.dirs = /a,/b").unwrap();
-        assert_eq!((setting.key.as_str(), setting.value.as_str()), ("log.dirs", "/a,/b"));
+        assert_eq!(
+            (setting.key.as_str(), setting.value.as_str()),
+            ("log.dirs", "/a,/b")
+        );
         assert_eq!(parse_set("a=b=c").unwrap().value, "b=c");
-        assert_eq!(parse_set("nothing").unwrap_err().to_string(), "--set: expected key=value");
+        assert_eq!(
+            parse_set("nothing").unwrap_err().to_string(),
+            "--set: expected key=value"
+        );
     }
 
     proptest! {

@@ -38,27 +38,42 @@ pub fn resolve_providers(
     for setting in &mut settings {
         read_password(setting, sources)?;
     }
+
     let providers = providers(&settings)?;
     if providers.is_empty() {
         return Ok(settings);
     }
+
     for index in 0..settings.len() {
-        let is_overridden = settings[index + 1..].iter().any(|later| later.key == settings[index].key);
+        let is_overridden = settings[index + 1..]
+            .iter()
+            .any(|later| later.key == settings[index].key);
         if !is_overridden && settings[index].value.contains("${") {
             resolve(&mut settings[index], &providers, sources)?;
         }
     }
+
     Ok(settings)
 }
 
 fn read_password(setting: &mut Setting, sources: &dyn ConfigSources) -> Result<(), ConfigError> {
-    let Some(key) = password_in_file(&setting.key).filter(|_| setting.origin.variable().is_some()) else {
+    let Some(key) = password_in_file(&setting.key).filter(|_| setting.origin.variable().is_some())
+    else {
         return Ok(());
     };
+
     let path = format!("{SECRETS}/{}", setting.value.trim());
-    let bytes = sources.file(&path).and_then(|bytes| bytes.ok_or_else(|| "there is no such file".to_owned()));
+    let bytes = sources
+        .file(&path)
+        .and_then(|bytes| bytes.ok_or_else(|| "there is no such file".to_owned()));
+
     // the name is not shown, since the password itself may have been put there
-    let bytes = bytes.map_err(|_| refuse(setting, &format!("it must name a readable file in {SECRETS}")))?;
+    let bytes = bytes.map_err(|_| {
+        refuse(
+            setting,
+            &format!("it must name a readable file in {SECRETS}"),
+        )
+    })?;
     setting.key = key;
     setting.value = String::from_utf8_lossy(&bytes).trim().to_owned();
     Ok(())
@@ -82,25 +97,59 @@ enum Kind {
 }
 
 fn providers(settings: &[Setting]) -> Result<Vec<Provider>, ConfigError> {
-    let Some(all) = last(settings, PROVIDERS) else { return Ok(Vec::new()) };
-    let names = all.value.split(',').map(str::trim).filter(|name| !name.is_empty());
-    names.map(|name| Ok(Provider { name: name.to_owned(), kind: kind(settings, name)? })).collect()
+    let Some(all) = last(settings, PROVIDERS) else {
+        return Ok(Vec::new());
+    };
+
+    let names = all
+        .value
+        .split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty());
+
+    names
+        .map(|name| {
+            Ok(Provider {
+                name: name.to_owned(),
+                kind: kind(settings, name)?,
+            })
+        })
+        .collect()
 }
 
 fn kind(settings: &[Setting], name: &str) -> Result<Kind, ConfigError> {
     let of_provider = |key: &str| last(settings, &format!("{PROVIDERS}.{name}.{key}"));
-    let Some(class) = of_provider("class") else { return Ok(Kind::Nothing) };
-    let paths = || {
-        of_provider("param.allowed.paths").map(AllowedPaths::new).transpose().map(Option::unwrap_or_default)
+    let Some(class) = of_provider("class") else {
+        return Ok(Kind::Nothing);
     };
-    match class.value.trim().strip_prefix("org.apache.kafka.common.config.provider.") {
+
+    let paths = || {
+        of_provider("param.allowed.paths")
+            .map(AllowedPaths::new)
+            .transpose()
+            .map(Option::unwrap_or_default)
+    };
+
+    match class
+        .value
+        .trim()
+        .strip_prefix("org.apache.kafka.common.config.provider.")
+    {
         Some("EnvVarConfigProvider") => {
             let Some(pattern) = of_provider("param.allowlist.pattern") else {
-                return Ok(Kind::Environment(Pattern::new("(?s).*").expect("a constant pattern")));
+                return Ok(Kind::Environment(
+                    Pattern::new("(?s).*").expect("a constant pattern"),
+                ));
             };
+
             Pattern::new(&pattern.value)
                 .map(Kind::Environment)
-                .map_err(|error| refuse(pattern, &format!("it is not a valid regular expression: {error}")))
+                .map_err(|error| {
+                    refuse(
+                        pattern,
+                        &format!("it is not a valid regular expression: {error}"),
+                    )
+                })
         }
         Some("FileConfigProvider") => Ok(Kind::File(paths()?)),
         Some("DirectoryConfigProvider") => Ok(Kind::Directory(paths()?)),
@@ -117,8 +166,13 @@ fn last<'s>(settings: &'s [Setting], key: &str) -> Option<&'s Setting> {
 }
 
 fn refuse(setting: &Setting, reason: &str) -> ConfigError {
-    let (key, origin) = (setting.key.clone(), setting.origin.clone());
-    ConfigError::Provider { key, origin, reason: reason.to_owned() }
+    let key = setting.key.clone();
+    let origin = setting.origin.clone();
+    ConfigError::Provider {
+        key,
+        origin,
+        reason: reason.to_owned(),
+    }
 }
 
 /// The directories that a provider may read from. Empty: all.
@@ -127,12 +181,24 @@ struct AllowedPaths(Vec<Vec<String>>);
 
 impl AllowedPaths {
     fn new(setting: &Setting) -> Result<AllowedPaths, ConfigError> {
-        let paths = setting.value.split(',').map(str::trim).filter(|path| !path.is_empty());
-        let absolute = |path: &str| match path.starts_with('/') {
-            true => Ok(normal(path)),
-            false => Err(refuse(setting, "each path must begin with a slash")),
+        let paths = setting
+            .value
+            .split(',')
+            .map(str::trim)
+            .filter(|path| !path.is_empty());
+
+        let absolute = |path: &str| {
+            if path.starts_with('/') {
+                Ok(normal(path))
+            } else {
+                Err(refuse(setting, "each path must begin with a slash"))
+            }
         };
-        paths.map(absolute).collect::<Result<_, _>>().map(AllowedPaths)
+
+        paths
+            .map(absolute)
+            .collect::<Result<_, _>>()
+            .map(AllowedPaths)
     }
 
     /// The path to open for `path`, if it is allowed. As in Kafka, that is the one that was checked: after a
@@ -141,8 +207,10 @@ impl AllowedPaths {
         if self.0.is_empty() {
             return Some(path.to_owned());
         }
+
         let names = normal(path);
-        let is_allowed = path.starts_with('/') && self.0.iter().any(|allowed| names.starts_with(allowed));
+        let is_allowed =
+            path.starts_with('/') && self.0.iter().any(|allowed| names.starts_with(allowed));
         is_allowed.then(|| format!("/{}", names.join("/")))
     }
 }
@@ -177,8 +245,14 @@ fn next_variable(value: &str, from: usize) -> Option<Variable<'_>> {
             from = start + 2;
             continue;
         };
+
         let (path, key) = rest.split_once(':').unwrap_or(("", rest));
-        return Some(Variable { at: start..end + 1, provider, path, key });
+        return Some(Variable {
+            at: start..end + 1,
+            provider,
+            path,
+            key,
+        });
     }
 }
 
@@ -188,13 +262,20 @@ fn resolve(
     sources: &dyn ConfigSources,
 ) -> Result<(), ConfigError> {
     let value = setting.value.clone();
-    let (mut resolved, mut done, mut is_provided) = (String::new(), 0, false);
+    let mut resolved = String::new();
+    let mut done = 0;
+    let mut is_provided = false;
     while let Some(variable) = next_variable(&value, done) {
         resolved.push_str(&value[done..variable.at.start]);
         done = variable.at.end;
         let written = &value[variable.at.clone()];
-        let provider = providers.iter().find(|provider| provider.name == variable.provider);
-        let found = provider.map_or(Ok(None), |provider| provider.kind.get(&variable, sources).map(Some));
+
+        let provider = providers
+            .iter()
+            .find(|provider| provider.name == variable.provider);
+        let found = provider.map_or(Ok(None), |provider| {
+            provider.kind.get(&variable, sources).map(Some)
+        });
         match found {
             Ok(Some(found)) => {
                 resolved.push_str(&found);
@@ -204,23 +285,36 @@ fn resolve(
             // Kafka would use the text itself as the value, for example as the name of a directory
             Err(Missing::Unset(_)) if !is_read(&setting.key) => resolved.push_str(written),
             Err(Missing::Unset(reason) | Missing::Unreadable(reason)) => {
-                let (key, origin) = (setting.key.clone(), setting.origin.clone());
-                return Err(ConfigError::Variable { key, origin, variable: written.to_owned(), reason });
+                let key = setting.key.clone();
+                let origin = setting.origin.clone();
+                return Err(ConfigError::Variable {
+                    key,
+                    origin,
+                    variable: written.to_owned(),
+                    reason,
+                });
             }
         }
     }
+
     resolved.push_str(&value[done..]);
     if is_provided {
         let origin = std::mem::replace(&mut setting.origin, Origin::Default);
-        setting.origin = Origin::Provided { origin: Box::new(origin), written: value.into() };
+        setting.origin = Origin::Provided {
+            origin: Box::new(origin),
+            written: value.into(),
+        };
         setting.value = resolved;
     }
+
     Ok(())
 }
 
 /// Whether `key` has an effect in Milena.
 fn is_read(key: &str) -> bool {
-    listener_key(key).or_else(|| broker_key(key)).is_some_and(|key| key.has_effect())
+    listener_key(key)
+        .or_else(|| broker_key(key))
+        .is_some_and(|key| key.has_effect())
 }
 
 /// Why a variable has no value.
@@ -233,7 +327,12 @@ enum Missing {
 
 impl Kind {
     fn get(&self, variable: &Variable<'_>, sources: &dyn ConfigSources) -> Result<String, Missing> {
-        let Variable { path, key, provider, .. } = variable;
+        let Variable {
+            path,
+            key,
+            provider,
+            ..
+        } = variable;
         let unset = |reason: String| Err(Missing::Unset(reason));
         let allowed = |paths: &AllowedPaths| match paths.admit(path) {
             Some(admitted) => Ok(admitted),
@@ -241,15 +340,20 @@ impl Kind {
                 "config.providers.{provider}.param.allowed.paths does not allow {path}"
             ))),
         };
+
         match self {
             Kind::Nothing => unset(format!("config.providers.{provider}.class is not set")),
-            Kind::Environment(_) if !path.is_empty() => {
-                Err(Missing::Unreadable("an environment variable has no path".to_owned()))
-            }
+            Kind::Environment(_) if !path.is_empty() => Err(Missing::Unreadable(
+                "an environment variable has no path".to_owned(),
+            )),
             Kind::Environment(allowed)
-                if !allowed.matches(key).map_err(|error| Missing::Unreadable(error.to_string()))? =>
+                if !allowed
+                    .matches(key)
+                    .map_err(|error| Missing::Unreadable(error.to_string()))? =>
             {
-                unset(format!("config.providers.{provider}.param.allowlist.pattern does not allow {key}"))
+                unset(format!(
+                    "config.providers.{provider}.param.allowlist.pattern does not allow {key}"
+                ))
             }
             Kind::Environment(_) => match sources.variable(key) {
                 Some(value) => Ok(value),
@@ -257,11 +361,13 @@ impl Kind {
             },
             Kind::File(paths) => {
                 let path = &allowed(paths)?;
+                let bytes = sources
+                    .file(path)
+                    .map_err(|error| Missing::Unreadable(format!("{path}: {error}")))?;
                 let bytes =
-                    sources.file(path).map_err(|error| Missing::Unreadable(format!("{path}: {error}")))?;
-                let bytes = bytes.ok_or_else(|| Missing::Unreadable(format!("there is no file {path}")))?;
-                let settings =
-                    read_properties(&bytes, path).map_err(|error| Missing::Unreadable(error.to_string()))?;
+                    bytes.ok_or_else(|| Missing::Unreadable(format!("there is no file {path}")))?;
+                let settings = read_properties(&bytes, path)
+                    .map_err(|error| Missing::Unreadable(error.to_string()))?;
                 match last(&settings, key) {
                     Some(setting) => Ok(setting.value.clone()),
                     None => unset(format!("{path} does not set {key}")),
@@ -270,12 +376,14 @@ impl Kind {
             Kind::Directory(paths) => {
                 let path = allowed(paths)?;
                 let file = format!("{path}/{key}");
-                let bytes = match key.contains('/') || matches!(*key, "" | "." | "..") {
-                    true => None,
-                    false => sources
+                let bytes = if key.contains('/') || matches!(*key, "" | "." | "..") {
+                    None
+                } else {
+                    sources
                         .file(&file)
-                        .map_err(|error| Missing::Unreadable(format!("{file}: {error}")))?,
+                        .map_err(|error| Missing::Unreadable(format!("{file}: {error}")))?
                 };
+
                 match bytes {
                     Some(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
                     None => unset(format!("there is no file {file}")),
@@ -328,7 +436,10 @@ mod tests {
 
     fn dirs(value: &str) -> String {
         let config = load(&format!("{PROVIDERS}log.dirs={value}"));
-        config.unwrap_or_else(|error| panic!("{error}")).log_dirs.join(",")
+        config
+            .unwrap_or_else(|error| panic!("{error}"))
+            .log_dirs
+            .join(",")
     }
 
     fn refused(text: &str) -> String {
@@ -342,16 +453,31 @@ mod tests {
         assert_eq!(dirs("${file:/secrets/all.properties:data}"), "/from/file");
         assert_eq!(dirs("${file:/secrets/all.properties:a:b}"), "/colon");
         assert_eq!(dirs("${dir:/secrets:data}"), "/from/directory");
-        let settings = resolve_providers(parse_properties(PROVIDERS, "f").unwrap(), &Fixed).unwrap();
-        assert_eq!(ServerConfig::new(settings).unwrap().1, [""; 0], "no warnings");
+
+        let settings =
+            resolve_providers(parse_properties(PROVIDERS, "f").unwrap(), &Fixed).unwrap();
+        assert_eq!(
+            ServerConfig::new(settings).unwrap().1,
+            [""; 0],
+            "no warnings"
+        );
     }
 
     #[test]
     fn other_text_is_unchanged() {
-        assert_eq!(dirs("${vault:DATA}"), "${vault:DATA}", "an unknown provider");
+        assert_eq!(
+            dirs("${vault:DATA}"),
+            "${vault:DATA}",
+            "an unknown provider"
+        );
         assert_eq!(dirs("${DATA}${env:DATA}$"), "${DATA}/var/data$");
+
         let config = load("log.dirs=${env:DATA}").unwrap();
-        assert_eq!(config.log_dirs, ["${env:DATA}"], "no providers are configured");
+        assert_eq!(
+            config.log_dirs,
+            ["${env:DATA}"],
+            "no providers are configured"
+        );
         let unread = load(&format!("{PROVIDERS}ssl.provider=${{env:NO}}")).unwrap();
         assert_eq!(unread.settings.get("ssl.provider"), Some("${env:NO}"));
     }
@@ -362,17 +488,32 @@ mod tests {
             ("${env:NO}", "the environment variable NO is not set"),
             ("${env:/path:DATA}", "an environment variable has no path"),
             ("${none:DATA}", "config.providers.none.class is not set"),
-            ("${file:/secrets/all.properties:no}", "/secrets/all.properties does not set no"),
+            (
+                "${file:/secrets/all.properties:no}",
+                "/secrets/all.properties does not set no",
+            ),
             ("${file:/no:data}", "there is no file /no"),
-            ("${file:/secrets/locked:data}", "/secrets/locked: permission denied"),
-            ("${dir:/secrets:../secrets/data}", "there is no file /secrets/../secrets/data"),
+            (
+                "${file:/secrets/locked:data}",
+                "/secrets/locked: permission denied",
+            ),
+            (
+                "${dir:/secrets:../secrets/data}",
+                "there is no file /secrets/../secrets/data",
+            ),
         ] {
             assert_eq!(
                 refused(&format!("log.dirs={value}")),
                 format!("f line 5: `log.dirs` contains {value}, but {reason}")
             );
         }
-        assert_eq!(load(&format!("{PROVIDERS}log.dirs=${{env:NO}}\nlog.dirs=a")).unwrap().log_dirs, ["a"]);
+
+        assert_eq!(
+            load(&format!("{PROVIDERS}log.dirs=${{env:NO}}\nlog.dirs=a"))
+                .unwrap()
+                .log_dirs,
+            ["a"]
+        );
     }
 
     #[test]
@@ -387,21 +528,37 @@ mod tests {
     fn parameters_restrict_what_a_provider_reads() {
         let pattern = "config.providers.env.param.allowlist.pattern=DA.*\n";
         assert_eq!(
-            load(&format!("{PROVIDERS}{pattern}log.dirs=${{env:DATA}}")).unwrap().log_dirs,
+            load(&format!("{PROVIDERS}{pattern}log.dirs=${{env:DATA}}"))
+                .unwrap()
+                .log_dirs,
             ["/var/data"]
         );
-        let message = refused("config.providers.env.param.allowlist.pattern=AT\nlog.dirs=${env:DATA}");
-        assert!(message.contains("allowlist.pattern does not allow DATA"), "{message}");
+
+        let message =
+            refused("config.providers.env.param.allowlist.pattern=AT\nlog.dirs=${env:DATA}");
+        assert!(
+            message.contains("allowlist.pattern does not allow DATA"),
+            "{message}"
+        );
         let paths = "config.providers.dir.param.allowed.paths=/other,/secrets/deep\n";
+
         for path in ["/secrets", "/other/../secrets", "secrets/deep"] {
             let message = refused(&format!("{paths}log.dirs=${{dir:{path}:data}}"));
-            assert!(message.contains("allowed.paths does not allow"), "{message}");
+            assert!(
+                message.contains("allowed.paths does not allow"),
+                "{message}"
+            );
         }
-        assert!(refused("config.providers.dir.param.allowed.paths=a").contains("must begin with a slash"));
+
+        assert!(
+            refused("config.providers.dir.param.allowed.paths=a")
+                .contains("must begin with a slash")
+        );
         assert!(
             refused("config.providers.env.param.allowlist.pattern=(")
                 .contains("not a valid regular expression")
         );
+
         let vault = "config.providers=v\nconfig.providers.v.class=com.example.Vault";
         assert!(
             load(vault)
@@ -430,7 +587,10 @@ mod tests {
             "authorizer.class.name=${env:PASSWORD}",
         ] {
             let message = refused(text);
-            assert!(message.contains("${env:PASSWORD}") && !message.contains("hunter2"), "{message}");
+            assert!(
+                message.contains("${env:PASSWORD}") && !message.contains("hunter2"),
+                "{message}"
+            );
         }
     }
 }

@@ -23,11 +23,17 @@ pub struct StoredConfig {
 impl TopicConfig {
     /// The configuration of a topic with the stored settings `own`, on a node with `settings`, which already
     /// contain the valid part of `dynamic`.
-    pub fn stored(settings: &Settings, dynamic: Dynamic<'_>, own: &BTreeMap<String, String>) -> StoredConfig {
+    pub fn stored(
+        settings: &Settings,
+        dynamic: Dynamic<'_>,
+        own: &BTreeMap<String, String>,
+    ) -> StoredConfig {
         let (mut config, mut problems) = lenient(settings, dynamic, own);
         problems.extend(check_topic(settings, &config).err());
         // the minimum lag wins, since compacting too late does no harm
-        config.max_compaction_lag_ms = config.max_compaction_lag_ms.max(config.min_compaction_lag_ms);
+        config.max_compaction_lag_ms = config
+            .max_compaction_lag_ms
+            .max(config.min_compaction_lag_ms);
         StoredConfig { config, problems }
     }
 
@@ -42,11 +48,20 @@ impl TopicConfig {
         for (name, value) in after.iter().filter(is_changed) {
             validate_topic_config(name, value)?;
         }
+
         let none = BTreeMap::new();
         let conflict = |own| {
-            let (config, _) = lenient(settings, Dynamic { own: &none, cluster: &none }, own);
+            let (config, _) = lenient(
+                settings,
+                Dynamic {
+                    own: &none,
+                    cluster: &none,
+                },
+                own,
+            );
             check_topic(settings, &config).err()
         };
+
         match conflict(after) {
             Some(new) if conflict(before).as_ref() != Some(&new) => Err(new),
             _ => Ok(()),
@@ -60,28 +75,46 @@ fn lenient(
     dynamic: Dynamic<'_>,
     own: &BTreeMap<String, String>,
 ) -> (TopicConfig, Vec<InvalidConfig>) {
-    let (mut values, mut problems, mut deletes_nothing) = (Vec::new(), Vec::new(), false);
+    let mut values = Vec::new();
+    let mut problems = Vec::new();
+    let mut deletes_nothing = false;
+
     for (name, text) in own {
         let Some(key) = topic_key(name) else {
             problems.push(InvalidConfig::UnknownKey(name.clone()));
             continue;
         };
+
         match readable(key, text).and_then(|text| value(key, &text)) {
             Ok(value) => values.push((key.name(), value)),
             Err(problem) => problems.push(problem),
         }
     }
+
     for key in topic_keys() {
-        let is_unreadable = match own.contains_key(key.name()) {
-            true => !values.iter().any(|(name, _)| *name == key.name()),
-            false => dynamic.is_unreadable(key),
+        let is_unreadable = if own.contains_key(key.name()) {
+            !values.iter().any(|(name, _)| *name == key.name())
+        } else {
+            dynamic.is_unreadable(key)
         };
+
         if is_unreadable {
             deletes_nothing |= DELETING.contains(&key.name());
             values.extend(safe_value(key.name()).map(|value| (key.name(), value)));
         }
     }
-    (TopicConfig { deletes_nothing, ..Lookup { settings, own: values }.build() }, problems)
+
+    (
+        TopicConfig {
+            deletes_nothing,
+            ..Lookup {
+                settings,
+                own: values,
+            }
+            .build()
+        },
+        problems,
+    )
 }
 
 fn value(key: &'static Key, text: &str) -> Result<Value, InvalidConfig> {
@@ -108,13 +141,20 @@ mod tests {
     use crate::CleanupPolicy;
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+        pairs
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+            .collect()
     }
 
     /// The configuration of a topic with the settings `own` in a cluster with the dynamic defaults `cluster`.
     fn stored(cluster: &[(&str, &str)], own: &[(&str, &str)]) -> StoredConfig {
-        let (none, cluster) = (map(&[]), map(cluster));
-        let dynamic = Dynamic { own: &none, cluster: &cluster };
+        let none = map(&[]);
+        let cluster = map(cluster);
+        let dynamic = Dynamic {
+            own: &none,
+            cluster: &cluster,
+        };
         TopicConfig::stored(&Settings::default().under(dynamic), dynamic, &map(own))
     }
 
@@ -124,12 +164,20 @@ mod tests {
 
     #[test]
     fn unknown_keys_are_ignored() {
-        let known = [("cleanup.policy", "compact"), ("retention.ms", "-1"), ("min.insync.replicas", "2")];
-        let of_kafka_3 = [("message.format.version", "3.0-IV1"), ("message.downconversion.enable", "true")];
+        let known = [
+            ("cleanup.policy", "compact"),
+            ("retention.ms", "-1"),
+            ("min.insync.replicas", "2"),
+        ];
+        let of_kafka_3 = [
+            ("message.format.version", "3.0-IV1"),
+            ("message.downconversion.enable", "true"),
+        ];
         let alone = stored(&[], &known);
         let together = stored(&[], &[known.as_slice(), &of_kafka_3].concat());
         assert_eq!(together.config, alone.config);
         assert_eq!(alone.problems, []);
+
         assert_eq!(
             problems(&together),
             [
@@ -137,8 +185,19 @@ mod tests {
                 "Unknown topic config name: message.format.version"
             ]
         );
-        assert_eq!(alone.config.cleanup_policy, CleanupPolicy { delete: false, compact: true });
-        assert_eq!((alone.config.retention_ms, alone.config.min_insync_replicas), (-1, 2));
+
+        assert_eq!(
+            alone.config.cleanup_policy,
+            CleanupPolicy {
+                delete: false,
+                compact: true
+            }
+        );
+
+        assert_eq!(
+            (alone.config.retention_ms, alone.config.min_insync_replicas),
+            (-1, 2)
+        );
     }
 
     #[test]
@@ -146,20 +205,44 @@ mod tests {
         for name in DELETING {
             let of_topic = stored(&[], &[(name, "1 week"), ("segment.ms", "7")]);
             assert!(of_topic.config.deletes_nothing, "{name}");
-            assert_eq!((of_topic.problems.len(), of_topic.config.segment_ms), (1, 7), "{name}");
+            assert_eq!(
+                (of_topic.problems.len(), of_topic.config.segment_ms),
+                (1, 7),
+                "{name}"
+            );
+
             let (inherited, _) = topic_key(name).unwrap().broker_synonyms()[0];
-            assert!(stored(&[(inherited, "1 week")], &[]).config.deletes_nothing, "{inherited}");
+            assert!(
+                stored(&[(inherited, "1 week")], &[]).config.deletes_nothing,
+                "{inherited}"
+            );
+
             let own = topic_key(name).unwrap().default().text().unwrap();
             let readable = stored(&[(inherited, "1 week")], &[(name, own)]);
-            assert!(!readable.config.deletes_nothing, "the topic's own {name} is valid");
+            assert!(
+                !readable.config.deletes_nothing,
+                "the topic's own {name} is valid"
+            );
         }
+
         assert!(
-            stored(&[("log.retention.ms", "0")], &[]).config.deletes_nothing,
+            stored(&[("log.retention.ms", "0")], &[])
+                .config
+                .deletes_nothing,
             "0 is invalid for a broker"
         );
-        assert!(!stored(&[], &[("retention.ms", "0")]).config.deletes_nothing, "0 is valid for a topic");
         assert!(
-            !stored(&[("log.retention.ms", "-1")], &[("x", "y"), ("segment.ms", "z")]).config.deletes_nothing
+            !stored(&[], &[("retention.ms", "0")]).config.deletes_nothing,
+            "0 is valid for a topic"
+        );
+
+        assert!(
+            !stored(
+                &[("log.retention.ms", "-1")],
+                &[("x", "y"), ("segment.ms", "z")]
+            )
+            .config
+            .deletes_nothing
         );
     }
 
@@ -172,6 +255,7 @@ mod tests {
             "unclean.leader.election.enable",
             "segment.ms",
         ];
+
         let cluster = [
             ("log.flush.interval.messages", "9"),
             ("log.flush.interval.ms", "1000"),
@@ -179,29 +263,58 @@ mod tests {
             ("unclean.leader.election.enable", "true"),
             ("log.roll.ms", "8"),
         ];
+
         let stored = stored(&cluster, &unreadable.map(|name| (name, "?")));
         let config = &stored.config;
-        assert_eq!((config.flush_messages, config.flush_ms, config.min_insync_replicas), (1, 0, i32::MAX));
-        assert_eq!((config.unclean_leader_election, config.segment_ms), (false, 8));
+        assert_eq!(
+            (
+                config.flush_messages,
+                config.flush_ms,
+                config.min_insync_replicas
+            ),
+            (1, 0, i32::MAX)
+        );
+
+        assert_eq!(
+            (config.unclean_leader_election, config.segment_ms),
+            (false, 8)
+        );
         assert_eq!(stored.problems.len(), 5);
     }
 
     #[test]
     fn numbers_outside_the_limits_are_replaced_by_the_limit() {
-        let own = stored(&[], &[("segment.bytes", "1000"), ("compression.lz4.level", "99")]);
-        assert_eq!((own.config.segment_bytes, own.problems), (1_048_576, vec![]));
+        let own = stored(
+            &[],
+            &[("segment.bytes", "1000"), ("compression.lz4.level", "99")],
+        );
+        assert_eq!(
+            (own.config.segment_bytes, own.problems),
+            (1_048_576, vec![])
+        );
+
         let inherited = stored(&[("log.segment.bytes", "1000"), ("log.roll.ms", "0")], &[]);
-        assert_eq!((inherited.config.segment_bytes, inherited.config.segment_ms), (1_048_576, 1));
+        assert_eq!(
+            (inherited.config.segment_bytes, inherited.config.segment_ms),
+            (1_048_576, 1)
+        );
     }
 
     #[test]
     fn conflicting_values_are_still_applied() {
-        let lags =
-            [("min.compaction.lag.ms", "10"), ("max.compaction.lag.ms", "5"), ("cleanup.policy", "compact")];
+        let lags = [
+            ("min.compaction.lag.ms", "10"),
+            ("max.compaction.lag.ms", "5"),
+            ("cleanup.policy", "compact"),
+        ];
         let stored = stored(&[], &lags);
         assert!(problems(&stored)[0].starts_with("conflict topic config setting"));
+
         let config = stored.config;
-        assert_eq!((config.min_compaction_lag_ms, config.max_compaction_lag_ms), (10, 10));
+        assert_eq!(
+            (config.min_compaction_lag_ms, config.max_compaction_lag_ms),
+            (10, 10)
+        );
         assert!(config.cleanup_policy.compact && !config.cleanup_policy.delete);
     }
 
@@ -213,6 +326,7 @@ mod tests {
             ("max.compaction.lag.ms", "5"),
             ("segment.ms", "?"),
         ];
+
         let change = |changed: &[(&str, &str)], removed: &[&str]| {
             let mut after = map(&before);
             after.extend(map(changed));
@@ -223,9 +337,15 @@ mod tests {
         assert_eq!(change(&[("retention.ms", "5")], &[]), "changed");
         assert_eq!(change(&[], &["x", "segment.ms"]), "changed");
         assert_eq!(change(&[("x", "2")], &[]), "Unknown topic config name: x");
-        assert_eq!(change(&[("y", "1")], &["x"]), "Unknown topic config name: y");
+        assert_eq!(
+            change(&[("y", "1")], &["x"]),
+            "Unknown topic config name: y"
+        );
         assert!(change(&[("segment.ms", "!")], &[]).starts_with("Invalid value !"));
-        assert!(change(&[("min.compaction.lag.ms", "11")], &[]).contains("(11) > max.compaction.lag.ms (5)"));
+        assert!(
+            change(&[("min.compaction.lag.ms", "11")], &[])
+                .contains("(11) > max.compaction.lag.ms (5)")
+        );
         assert_eq!(change(&[("min.compaction.lag.ms", "4")], &[]), "changed");
     }
 }

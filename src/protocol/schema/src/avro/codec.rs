@@ -28,25 +28,37 @@ pub struct AvroCodec {
 
 impl fmt::Debug for AvroCodec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("AvroCodec").field(&self.model.name()).finish()
+        f.debug_tuple("AvroCodec")
+            .field(&self.model.name())
+            .finish()
     }
 }
 
 impl AvroCodec {
     /// Fails if `schema` is not Avro.
     pub fn new(schema: &Schema) -> Result<AvroCodec, Error> {
-        let Some(model) = schema.avro() else { refuse!("the schema type is {}, not AVRO", schema.format()) };
+        let Some(model) = schema.avro() else {
+            refuse!("the schema type is {}, not AVRO", schema.format())
+        };
+
         Ok(AvroCodec {
             model,
-            library: apache_avro::Schema::parse_str(&schema.formatted("resolved")).map_err(Error::new),
+            library: apache_avro::Schema::parse_str(&schema.formatted("resolved"))
+                .map_err(Error::new),
         })
     }
 
     /// The bytes that follow the schema id. Fails if `value` does not fit the schema.
     pub fn encode<T: Serialize>(&self, value: &T) -> Result<Vec<u8>, Error> {
-        let writer = GenericDatumWriter::builder(self.library()?).build().map_err(Error::new)?;
+        let writer = GenericDatumWriter::builder(self.library()?)
+            .build()
+            .map_err(Error::new)?;
         let bytes = writer.write_ser_to_vec(value).map_err(Error::new)?;
-        Ok(if self.is_raw() { Input(&bytes).bytes()?.to_vec() } else { bytes })
+        Ok(if self.is_raw() {
+            Input(&bytes).bytes()?.to_vec()
+        } else {
+            bytes
+        })
     }
 
     /// Reads what was written with this schema. With a `reader`, its defaults, aliases and promotions apply.
@@ -60,11 +72,14 @@ impl AvroCodec {
             bytes = Cow::Owned(Vec::new());
             put_bytes(payload, bytes.to_mut());
         }
+
         if let Some(reader) = reader {
             bytes = Cow::Owned(self.model.resolve(&bytes, &reader.model)?);
         }
-        let reader =
-            GenericDatumReader::builder(reader.unwrap_or(self).library()?).build().map_err(Error::new)?;
+
+        let reader = GenericDatumReader::builder(reader.unwrap_or(self).library()?)
+            .build()
+            .map_err(Error::new)?;
         reader.read_deser(&mut &*bytes).map_err(Error::new)
     }
 

@@ -18,7 +18,8 @@ impl Rules for AvroRules<'_> {
     type Pair = Pair;
 
     fn judge(&self, &(reader_id, writer_id): &Pair, out: &mut Comparison<Pair>) {
-        let (reader, writer) = (&self.reader.types[reader_id], &self.writer.types[writer_id]);
+        let reader = &self.reader.types[reader_id];
+        let writer = &self.writer.types[writer_id];
         match (&reader.kind, &writer.kind) {
             (_, Kind::Union(branches)) => {
                 for branch in branches {
@@ -26,13 +27,19 @@ impl Rules for AvroRules<'_> {
                 }
             }
             (Kind::Union(branches), _) => self.union(branches, writer_id, out),
-            (Kind::Array(reader), Kind::Array(writer)) => _ = out.require("items", (*reader, *writer)),
+            (Kind::Array(reader), Kind::Array(writer)) => {
+                _ = out.require("items", (*reader, *writer))
+            }
             (Kind::Map(reader), Kind::Map(writer)) => _ = out.require("values", (*reader, *writer)),
             _ if kinds_match(reader, writer) => same_kind(reader, writer, out),
             _ => out.refuse(
                 "",
                 "TYPE_MISMATCH",
-                format!("the reader expects {} but the writer writes {}", describe(reader), describe(writer)),
+                format!(
+                    "the reader expects {} but the writer writes {}",
+                    describe(reader),
+                    describe(writer)
+                ),
                 [
                     "Keep the type, or use a union of the old and the new type",
                     "Keep the type, and add a new field for the new type",
@@ -49,6 +56,7 @@ impl AvroRules<'_> {
         for branch in branches {
             let reader = &self.reader.types[*branch];
             out.spend(1 + reader.aliases.len());
+
             if kinds_match(reader, writer) && names_match(reader, writer) {
                 if out.holds((*branch, writer_id)) {
                     return;
@@ -56,12 +64,20 @@ impl AvroRules<'_> {
                 closest.get_or_insert(*branch);
             }
         }
+
         out.refuse(
             "",
             "MISSING_UNION_BRANCH",
-            format!("no branch of the reader's union can read the writer's {}", describe(writer)),
-            ["Keep a branch that reads it", "Write the new type in a new field"],
+            format!(
+                "no branch of the reader's union can read the writer's {}",
+                describe(writer)
+            ),
+            [
+                "Keep a branch that reads it",
+                "Write the new type in a new field",
+            ],
         );
+
         if let Some(branch) = closest {
             out.require("", (branch, writer_id));
         }
@@ -69,7 +85,11 @@ impl AvroRules<'_> {
 }
 
 fn describe(of: &Type) -> String {
-    if of.name.is_empty() { of.kind.name().into() } else { format!("{} `{}`", of.kind.name(), of.name) }
+    if of.name.is_empty() {
+        of.kind.name().into()
+    } else {
+        format!("{} `{}`", of.kind.name(), of.name)
+    }
 }
 
 pub(super) fn kinds_match(reader: &Type, writer: &Type) -> bool {
@@ -84,23 +104,33 @@ pub(super) fn kinds_match(reader: &Type, writer: &Type) -> bool {
 }
 
 pub(super) fn names_match(reader: &Type, writer: &Type) -> bool {
-    split_name(&reader.name).1 == split_name(&writer.name).1 || reader.aliases.contains(&writer.name)
+    split_name(&reader.name).1 == split_name(&writer.name).1
+        || reader.aliases.contains(&writer.name)
 }
 
 fn same_kind(reader: &Type, writer: &Type, out: &mut Comparison<Pair>) {
     out.spend(reader.aliases.len());
     if !names_match(reader, writer) {
-        let problem = format!("the reader calls the type `{}` and the writer `{}`", reader.name, writer.name);
+        let problem = format!(
+            "the reader calls the type `{}` and the writer `{}`",
+            reader.name, writer.name
+        );
+
         out.refuse(
             "",
             "NAME_MISMATCH",
             problem,
-            ["Keep the name, or list the old full name in `aliases`", "Keep the name"],
+            [
+                "Keep the name, or list the old full name in `aliases`",
+                "Keep the name",
+            ],
         );
     }
+
     match (&reader.kind, &writer.kind) {
         (Kind::Fixed(expected), Kind::Fixed(written)) if expected != written => {
-            let problem = format!("the reader expects {expected} bytes but the writer writes {written}");
+            let problem =
+                format!("the reader expects {expected} bytes but the writer writes {written}");
             out.refuse(
                 "",
                 "FIXED_SIZE_MISMATCH",
@@ -108,16 +138,32 @@ fn same_kind(reader: &Type, writer: &Type, out: &mut Comparison<Pair>) {
                 ["Keep the size, and add a new field for the new size"; 2],
             );
         }
-        (Kind::Enum { symbols: known, default: None }, Kind::Enum { symbols: written, .. }) => {
+        (
+            Kind::Enum {
+                symbols: known,
+                default: None,
+            },
+            Kind::Enum {
+                symbols: written, ..
+            },
+        ) => {
             out.spend(known.len() + written.len());
             let known: BTreeSet<_> = known.iter().collect();
-            let missing: Vec<_> =
-                written.iter().filter(|symbol| !known.contains(symbol)).map(String::as_str).collect();
+            let missing: Vec<_> = written
+                .iter()
+                .filter(|symbol| !known.contains(symbol))
+                .map(String::as_str)
+                .collect();
+
             if !missing.is_empty() {
                 out.refuse(
                     "",
                     "MISSING_ENUM_SYMBOLS",
-                    format!("the reader's enum `{}` lacks {}", reader.name, excerpt(missing.join(", "))),
+                    format!(
+                        "the reader's enum `{}` lacks {}",
+                        reader.name,
+                        excerpt(missing.join(", "))
+                    ),
                     [
                         "Keep the symbols, or give the enum a `default`",
                         "Symbols can be added only if the readers' enum has a `default`",
@@ -131,10 +177,18 @@ fn same_kind(reader: &Type, writer: &Type, out: &mut Comparison<Pair>) {
 
 fn fields(expected: &[Field], written: &[Field], out: &mut Comparison<Pair>) {
     out.spend(written.len());
-    let written: BTreeMap<_, _> = written.iter().map(|field| (&field.name, field.of)).collect();
+    let written: BTreeMap<_, _> = written
+        .iter()
+        .map(|field| (&field.name, field.of))
+        .collect();
+
     for field @ Field { name, .. } in expected {
         out.spend(1 + field.aliases.len());
-        let mut sources = [name].into_iter().chain(&field.aliases).filter_map(|name| written.get(name));
+        let mut sources = [name]
+            .into_iter()
+            .chain(&field.aliases)
+            .filter_map(|name| written.get(name));
+
         match (sources.next(), sources.next()) {
             (Some(source), None) => _ = out.require(name, (field.of, *source)),
             (Some(_), Some(_)) => out.refuse(

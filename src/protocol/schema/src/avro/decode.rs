@@ -21,15 +21,27 @@ struct Decoder<'a> {
 
 impl Avro {
     pub(crate) fn decode(&self, payload: &[u8]) -> Result<String> {
-        let mut decoder = Decoder { avro: self, input: Input(payload), out: String::new() };
+        let mut decoder = Decoder {
+            avro: self,
+            input: Input(payload),
+            out: String::new(),
+        };
+
         match &self.types[self.root] {
             // Confluent's serialisers write top-level bytes without their length.
-            root @ Type { kind: Kind::Bytes, .. } => decoder.bytes(root, payload.len())?,
+            root @ Type {
+                kind: Kind::Bytes, ..
+            } => decoder.bytes(root, payload.len())?,
             _ => decoder.value(self.root, 0)?,
         }
+
         if !decoder.input.0.is_empty() {
-            refuse!("{} bytes remain after the end of the value", decoder.input.0.len());
+            refuse!(
+                "{} bytes remain after the end of the value",
+                decoder.input.0.len()
+            );
         }
+
         Ok(decoder.out)
     }
 }
@@ -63,12 +75,16 @@ impl Decoder<'_> {
             Some((_, scale)) if size <= MAX_DECIMAL_BYTES => {
                 self.put(Decimal::from_be_bytes_unlimited(bytes, scale.into()).to_java_string())
             }
-            _ => self.put(Quoted(&bytes.iter().copied().map(char::from).collect::<String>())),
+            _ => self.put(Quoted(
+                &bytes.iter().copied().map(char::from).collect::<String>(),
+            )),
         }
     }
 
     fn value(&mut self, id: TypeId, depth: usize) -> Result<()> {
-        let (of, depth) = (&self.avro.types[id], deeper(depth)?);
+        let of = &self.avro.types[id];
+        let depth = deeper(depth)?;
+
         match &of.kind {
             Kind::Null | Kind::Undefined => self.put("null"),
             Kind::Boolean => {
@@ -110,15 +126,25 @@ impl Decoder<'_> {
             Kind::Record { fields, .. } => {
                 self.put('{')?;
                 for (index, field) in fields.iter().enumerate() {
-                    self.put(format_args!("{}\"{}\":", if index == 0 { "" } else { "," }, field.name))?;
-                    self.value(field.of, depth).map_err(|error| error.within(&field.name))?;
+                    self.put(format_args!(
+                        "{}\"{}\":",
+                        if index == 0 { "" } else { "," },
+                        field.name
+                    ))?;
+                    self.value(field.of, depth)
+                        .map_err(|error| error.within(&field.name))?;
                 }
+
                 self.put('}')
             }
         }
     }
 
-    fn blocks(&mut self, [open, close]: [char; 2], item: impl Fn(&mut Self) -> Result<()>) -> Result<()> {
+    fn blocks(
+        &mut self,
+        [open, close]: [char; 2],
+        item: impl Fn(&mut Self) -> Result<()>,
+    ) -> Result<()> {
         self.put(open)?;
         let mut separator = "";
         while let count @ 1.. = self.input.limited_block()? {

@@ -68,6 +68,7 @@ impl<'a> Input<'a> {
             }
             shift += 7;
         }
+
         Err(Malformed::LongNumber)
     }
 
@@ -81,7 +82,10 @@ impl<'a> Input<'a> {
     #[inline]
     pub fn choice<'t, T>(&mut self, alternatives: &'t [T]) -> Result<&'t T, Malformed> {
         let index = self.size()?;
-        alternatives.get(index).ok_or(Malformed::Index { index, count: alternatives.len() })
+        alternatives.get(index).ok_or(Malformed::Index {
+            index,
+            count: alternatives.len(),
+        })
     }
 
     /// A value of the type `bytes`.

@@ -110,7 +110,10 @@ impl Avro {
 
     /// The branches of a union other than `null`.
     pub fn without_null(&self, branches: &[TypeId]) -> impl Iterator<Item = TypeId> {
-        branches.iter().copied().filter(|branch| !matches!(self[*branch].kind, Kind::Null))
+        branches
+            .iter()
+            .copied()
+            .filter(|branch| !matches!(self[*branch].kind, Kind::Null))
     }
 
     /// The one branch beside `null`, if the union has no others.
@@ -127,7 +130,11 @@ impl Avro {
     }
 
     pub(crate) fn field_names(&self) -> BTreeSet<String> {
-        self[self.root].fields().iter().map(|field| field.name.clone()).collect()
+        self[self.root]
+            .fields()
+            .iter()
+            .map(|field| field.name.clone())
+            .collect()
     }
 }
 
@@ -143,7 +150,11 @@ impl Index<TypeId> for Avro {
 impl Type {
     /// Its full name, or its kind if it has none.
     pub fn label(&self) -> &str {
-        if self.name.is_empty() { self.kind.name() } else { &self.name }
+        if self.name.is_empty() {
+            self.kind.name()
+        } else {
+            &self.name
+        }
     }
 
     /// Its name without the namespace, or its kind if it has none.
@@ -153,7 +164,11 @@ impl Type {
 
     /// The fields of a record; none for other types.
     pub fn fields(&self) -> &[Field] {
-        if let Kind::Record { fields, .. } = &self.kind { fields } else { &[] }
+        if let Kind::Record { fields, .. } = &self.kind {
+            fields
+        } else {
+            &[]
+        }
     }
 
     /// An object of the attributes that the specification does not reserve, in the order of the schema.
@@ -185,7 +200,11 @@ impl Type {
     pub(super) fn decimal(&self) -> Option<(u32, u32)> {
         self.logical_type().filter(|name| *name == "decimal")?;
         let precision: u32 = self.number("precision")?;
-        let scale = self.properties.get("scale").map_or(Some(0), Json::as_number)?;
+        let scale = self
+            .properties
+            .get("scale")
+            .map_or(Some(0), Json::as_number)?;
+
         let fits = match self.kind {
             Kind::Bytes => true,
             Kind::Fixed(size) => {

@@ -9,8 +9,18 @@ use crate::Dependency;
 use crate::document::{Json, Object};
 use crate::error::{Error, Result, check_name_length, excerpt, refuse};
 
-const TYPE_ATTRIBUTES: &[&str] =
-    &["type", "name", "namespace", "doc", "aliases", "fields", "symbols", "items", "values", "size"];
+const TYPE_ATTRIBUTES: &[&str] = &[
+    "type",
+    "name",
+    "namespace",
+    "doc",
+    "aliases",
+    "fields",
+    "symbols",
+    "items",
+    "values",
+    "size",
+];
 const FIELD_ATTRIBUTES: &[&str] = &["name", "type", "doc", "default", "order", "aliases"];
 
 #[derive(Default)]
@@ -26,29 +36,51 @@ struct Parser {
 
 impl Avro {
     pub(crate) fn parse(text: &str, dependencies: &[Dependency]) -> Result<Avro> {
-        let mut parser = Parser { importing: true, ..Parser::default() };
+        let mut parser = Parser {
+            importing: true,
+            ..Parser::default()
+        };
+
         for dependency in dependencies {
-            parser.document(&dependency.text).map_err(|error| error.in_reference(&dependency.name))?;
+            parser
+                .document(&dependency.text)
+                .map_err(|error| error.in_reference(&dependency.name))?;
         }
+
         parser.importing = false;
         parser.avro.root = parser.document(text)?;
+
         let avro = parser.avro;
-        if let Some(id) = avro.types.iter().position(|of| matches!(of.kind, Kind::Undefined)) {
+        if let Some(id) = avro
+            .types
+            .iter()
+            .position(|of| matches!(of.kind, Kind::Undefined))
+        {
             return Err(avro.undefined(id));
         }
+
         for (first, second) in parser.repeated {
             if avro.outline(first)? != avro.outline(second)? {
-                refuse!("`{}` is defined differently in a referenced schema", avro.types[first].name);
+                refuse!(
+                    "`{}` is defined differently in a referenced schema",
+                    avro.types[first].name
+                );
             }
         }
+
         Ok(avro)
     }
 
     fn undefined(&self, id: TypeId) -> Error {
         let name = &self.types[id].name;
-        let error =
-            Error::new(format!("the type `{name}` is not defined in the schema or in its references"));
-        let mut fields = self.types.iter().flat_map(|of| of.fields().iter().map(move |field| (of, field)));
+        let error = Error::new(format!(
+            "the type `{name}` is not defined in the schema or in its references"
+        ));
+        let mut fields = self
+            .types
+            .iter()
+            .flat_map(|of| of.fields().iter().map(move |field| (of, field)));
+
         match fields.find(|(_, field)| self.mentions(field.of, id)) {
             Some((record, field)) => error.within(&field.name).within(&record.name),
             None => error,
@@ -82,10 +114,16 @@ impl Parser {
             Json::String(name) => return self.by_name(name, namespace),
             Json::Array(branches) => return self.union(branches, namespace),
             Json::Object(object) => object,
-            other => refuse!("a type is a name in quotes, an object or an array, not {}", excerpt(other)),
+            other => refuse!(
+                "a type is a name in quotes, an object or an array, not {}",
+                excerpt(other)
+            ),
         };
+
         let kind = match text(object, "type")? {
-            kind @ ("record" | "error" | "enum" | "fixed") => return self.named(kind, object, namespace),
+            kind @ ("record" | "error" | "enum" | "fixed") => {
+                return self.named(kind, object, namespace);
+            }
             "array" => Kind::Array(self.any(required(object, "items")?, namespace)?),
             "map" => Kind::Map(self.any(required(object, "values")?, namespace)?),
             name => match Kind::primitive(name) {
@@ -93,14 +131,23 @@ impl Parser {
                 None => return self.by_name(name, namespace),
             },
         };
+
         let properties = properties(object, |key| TYPE_ATTRIBUTES.contains(&key));
-        Ok(self.add(Type { kind, properties, ..Type::default() }))
+        Ok(self.add(Type {
+            kind,
+            properties,
+            ..Type::default()
+        }))
     }
 
     fn by_name(&mut self, name: &str, namespace: &str) -> Result<TypeId> {
         if let Some(kind) = Kind::primitive(name) {
-            return Ok(self.add(Type { kind, ..Type::default() }));
+            return Ok(self.add(Type {
+                kind,
+                ..Type::default()
+            }));
         }
+
         let full = full_name(name, namespace)?;
         let known = self.names.get(&full).or(self.names.get(name)).copied();
         Ok(known.unwrap_or_else(|| self.declare(&full)))
@@ -110,7 +157,11 @@ impl Parser {
         if let Some(id) = self.names.get(name) {
             return *id;
         }
-        let id = self.add(Type { name: name.into(), ..Type::default() });
+
+        let id = self.add(Type {
+            name: name.into(),
+            ..Type::default()
+        });
         self.names.insert(name.into(), id);
         id
     }
@@ -119,44 +170,72 @@ impl Parser {
         if branches.iter().any(|branch| branch.as_array().is_some()) {
             refuse!("a union cannot directly contain a union");
         }
-        let branches =
-            branches.iter().map(|branch| self.any(branch, namespace)).collect::<Result<Vec<_>>>()?;
-        distinct("union branch", branches.iter().map(|branch| self.avro.types[*branch].label()))?;
-        Ok(self.add(Type { kind: Kind::Union(branches), ..Type::default() }))
+
+        let branches = branches
+            .iter()
+            .map(|branch| self.any(branch, namespace))
+            .collect::<Result<Vec<_>>>()?;
+        distinct(
+            "union branch",
+            branches
+                .iter()
+                .map(|branch| self.avro.types[*branch].label()),
+        )?;
+        Ok(self.add(Type {
+            kind: Kind::Union(branches),
+            ..Type::default()
+        }))
     }
 
     fn named(&mut self, kind: &str, object: &Object, namespace: &str) -> Result<TypeId> {
-        let name = full_name(text(object, "name")?, object.text("namespace").unwrap_or(namespace))?;
+        let name = full_name(
+            text(object, "name")?,
+            object.text("namespace").unwrap_or(namespace),
+        )?;
         check_name(split_name(&name).1)?;
         if Kind::primitive(&name).is_some() {
             refuse!("the name `{name}` is reserved for a primitive type");
         }
+
         let id = self.declare(&name);
         if !self.defined.insert(id) {
             refuse!("`{name}` is defined twice; refer to it by its name the second time");
         }
-        let definition = self.definition(kind, &name, object).map_err(|error| error.within(&name))?;
+
+        let definition = self
+            .definition(kind, &name, object)
+            .map_err(|error| error.within(&name))?;
         if matches!(self.avro.types[id].kind, Kind::Undefined) {
             self.avro.types[id] = definition;
         } else {
             let second = self.add(definition);
             self.repeated.push((id, second));
         }
+
         Ok(id)
     }
 
     fn definition(&mut self, kind: &str, name: &str, object: &Object) -> Result<Type> {
         let namespace = split_name(name).0;
-        let properties =
-            properties(object, |key| TYPE_ATTRIBUTES.contains(&key) || (kind, key) == ("enum", "default"));
+        let properties = properties(object, |key| {
+            TYPE_ATTRIBUTES.contains(&key) || (kind, key) == ("enum", "default")
+        });
+
         let kind = match kind {
             "enum" => enumeration(object)?,
-            "fixed" => match required(object, "size")?.as_number::<i32>().map(usize::try_from) {
+            "fixed" => match required(object, "size")?
+                .as_number::<i32>()
+                .map(usize::try_from)
+            {
                 Some(Ok(size)) => Kind::Fixed(size),
                 _ => refuse!("`size` must be a number of bytes"),
             },
-            _ => Kind::Record { fields: self.fields(object, namespace)?, error: kind == "error" },
+            _ => Kind::Record {
+                fields: self.fields(object, namespace)?,
+                error: kind == "error",
+            },
         };
+
         Ok(Type {
             kind,
             name: name.into(),
@@ -168,32 +247,46 @@ impl Parser {
     }
 
     fn fields(&mut self, record: &Object, namespace: &str) -> Result<Vec<Field>> {
-        let Some(list) = required(record, "fields")?.as_array() else { refuse!("`fields` must be an array") };
+        let Some(list) = required(record, "fields")?.as_array() else {
+            refuse!("`fields` must be an array")
+        };
+
         let mut fields = Vec::new();
         for (number, json) in (1..).zip(list) {
-            let Some((object, name)) =
-                json.as_object().and_then(|object| Some((object, object.text("name")?)))
+            let Some((object, name)) = json
+                .as_object()
+                .and_then(|object| Some((object, object.text("name")?)))
             else {
                 refuse!("field {number} must be an object with a `name`");
             };
+
             check_name(name)?;
-            fields.push(self.field(name, object, namespace).map_err(|error| error.within(name))?);
+            fields.push(
+                self.field(name, object, namespace)
+                    .map_err(|error| error.within(name))?,
+            );
         }
+
         distinct("field", fields.iter().map(|field| field.name.as_str()))?;
         Ok(fields)
     }
 
     fn field(&mut self, name: &str, object: &Object, namespace: &str) -> Result<Field> {
         let of = self.any(required(object, "type")?, namespace)?;
-        let order = object.text("order").map(str::to_ascii_lowercase).filter(|order| order != "ascending");
+        let order = object
+            .text("order")
+            .map(str::to_ascii_lowercase)
+            .filter(|order| order != "ascending");
         if !matches!(order.as_deref(), None | Some("descending" | "ignore")) {
             refuse!("`order` must be ascending, descending or ignore");
         }
+
         // Java takes "1.5" as the default of a float, and stores the number.
         let quoted_number = object
             .text("default")
             .filter(|_| matches!(self.avro.types[of].kind, Kind::Float | Kind::Double))
             .and_then(|text| text.parse().ok().filter(|number: &f64| number.is_finite()));
+
         Ok(Field {
             name: name.into(),
             of,
@@ -203,7 +296,9 @@ impl Parser {
                 .map(Json::Number)
                 .or_else(|| object.get("default").cloned()),
             order,
-            aliases: aliases(object, |alias| check_name_length(alias).map(|()| alias.into()))?,
+            aliases: aliases(object, |alias| {
+                check_name_length(alias).map(|()| alias.into())
+            })?,
             properties: properties(object, |key| FIELD_ATTRIBUTES.contains(&key)),
         })
     }
@@ -213,12 +308,18 @@ fn enumeration(object: &Object) -> Result<Kind> {
     let Some(symbols) = required(object, "symbols")?.as_strings() else {
         refuse!("`symbols` must be an array of strings")
     };
+
     symbols.iter().try_for_each(|symbol| check_name(symbol))?;
     distinct("symbol", symbols.iter().copied())?;
+
     let default = object.text("default");
     if let Some(default) = default.filter(|default| !symbols.contains(default)) {
-        refuse!("the default `{}` is not one of the symbols", excerpt(default));
+        refuse!(
+            "the default `{}` is not one of the symbols",
+            excerpt(default)
+        );
     }
+
     Ok(Kind::Enum {
         symbols: symbols.into_iter().map(String::from).collect(),
         default: default.map(String::from),
@@ -226,22 +327,37 @@ fn enumeration(object: &Object) -> Result<Kind> {
 }
 
 fn required<'a>(object: &'a Object, key: &str) -> Result<&'a Json> {
-    object.get(key).ok_or_else(|| Error::new(format!("the attribute `{key}` is missing")))
+    object
+        .get(key)
+        .ok_or_else(|| Error::new(format!("the attribute `{key}` is missing")))
 }
 
 fn text<'a>(object: &'a Object, key: &str) -> Result<&'a str> {
-    required(object, key)?.as_str().ok_or_else(|| Error::new(format!("`{key}` must be a string")))
+    required(object, key)?
+        .as_str()
+        .ok_or_else(|| Error::new(format!("`{key}` must be a string")))
 }
 
 fn properties(object: &Object, reserved: impl Fn(&str) -> bool) -> Object {
-    object.entries().filter(|(key, _)| !reserved(key)).map(|(key, value)| (key, value.clone())).collect()
+    object
+        .entries()
+        .filter(|(key, _)| !reserved(key))
+        .map(|(key, value)| (key, value.clone()))
+        .collect()
 }
 
 fn aliases(object: &Object, qualify: impl Fn(&str) -> Result<String>) -> Result<Vec<String>> {
-    let Some(written) = object.get("aliases").map_or(Some(Vec::new()), Json::as_strings) else {
+    let Some(written) = object
+        .get("aliases")
+        .map_or(Some(Vec::new()), Json::as_strings)
+    else {
         refuse!("`aliases` must be an array of strings");
     };
-    let mut aliases = written.into_iter().map(qualify).collect::<Result<Vec<_>>>()?;
+
+    let mut aliases = written
+        .into_iter()
+        .map(qualify)
+        .collect::<Result<Vec<_>>>()?;
     let mut seen = BTreeSet::new();
     aliases.retain(|alias| seen.insert(alias.clone()));
     Ok(aliases)
@@ -267,7 +383,9 @@ pub(super) fn check_name(name: &str) -> Result<()> {
     check_name_length(name)?;
     let starts_well = name.starts_with(|c: char| c.is_alphabetic() || c == '_');
     if !starts_well || !name.chars().all(|c| c.is_alphanumeric() || c == '_') {
-        refuse!("`{name}` is not a valid name: use letters, digits and `_`, and do not start with a digit");
+        refuse!(
+            "`{name}` is not a valid name: use letters, digits and `_`, and do not start with a digit"
+        );
     }
     Ok(())
 }

@@ -28,30 +28,47 @@ struct Printer<'a> {
 
 impl Avro {
     pub(crate) fn print(&self, style: Style) -> Result<String> {
-        let text = Printer { avro: self, style, written: BTreeSet::new() }.any(self.root, "", 0)?.to_string();
+        let text = Printer {
+            avro: self,
+            style,
+            written: BTreeSet::new(),
+        }
+        .any(self.root, "", 0)?
+        .to_string();
+
         // A definition moves to the first use of its name, which can be deeper than a stored schema may be.
         Json::parse(&text).map(|_| text)
     }
 
     pub(super) fn outline(&self, id: TypeId) -> Result<String> {
-        Ok(Printer { avro: self, style: Style::Outline, written: BTreeSet::new() }.any(id, "", 0)?.identity())
+        Ok(Printer {
+            avro: self,
+            style: Style::Outline,
+            written: BTreeSet::new(),
+        }
+        .any(id, "", 0)?
+        .identity())
     }
 }
 
 impl Printer<'_> {
     fn any(&mut self, id: TypeId, namespace: &str, depth: usize) -> Result<Json> {
-        let (of, depth) = (&self.avro.types[id], deeper(depth)?);
+        let of = &self.avro.types[id];
+        let depth = deeper(depth)?;
+
         if !of.name.is_empty() {
             let wanted = match self.style {
                 Style::Stored | Style::Normalized => !of.imported,
                 Style::Resolved => true,
                 Style::Outline => self.written.is_empty(),
             };
-            return match wanted && self.written.insert(id) {
-                true => self.named(of, namespace, depth),
-                false => Ok(relative(&of.name, namespace).into()),
+            return if wanted && self.written.insert(id) {
+                self.named(of, namespace, depth)
+            } else {
+                Ok(relative(&of.name, namespace).into())
             };
         }
+
         let mut object = Object::from_iter([("type", of.kind.name().into())]);
         match &of.kind {
             Kind::Union(branches) => {
@@ -66,6 +83,7 @@ impl Printer<'_> {
             kind if of.properties.sorted_entries().len() == 0 => return Ok(kind.name().into()),
             _ => {}
         }
+
         self.type_properties(of, &mut object);
         Ok(Json::Object(object))
     }
@@ -80,22 +98,38 @@ impl Printer<'_> {
         if namespace != outer {
             object.set("namespace", namespace);
         }
-        self.doc(of.doc.as_deref().filter(|doc| !(normalized && doc.is_empty())), &mut object);
+
+        self.doc(
+            of.doc
+                .as_deref()
+                .filter(|doc| !(normalized && doc.is_empty())),
+            &mut object,
+        );
+
         match &of.kind {
             Kind::Fixed(size) => object.set("size", Json::Number(size.to_string())),
             Kind::Enum { symbols, default } => {
-                object.set("symbols", Json::Array(symbols.iter().cloned().map(Json::String).collect()));
+                object.set(
+                    "symbols",
+                    Json::Array(symbols.iter().cloned().map(Json::String).collect()),
+                );
                 if let Some(default) = default {
                     object.set("default", default.as_str());
                 }
             }
             _ => {
-                let fields = of.fields().iter().map(|field| self.field(field, namespace, depth));
+                let fields = of
+                    .fields()
+                    .iter()
+                    .map(|field| self.field(field, namespace, depth));
                 object.set("fields", Json::Array(fields.collect::<Result<_>>()?));
             }
         }
+
         self.type_properties(of, &mut object);
-        self.aliases(&of.aliases, &mut object, |alias| relative(alias, namespace).into());
+        self.aliases(&of.aliases, &mut object, |alias| {
+            relative(alias, namespace).into()
+        });
         Ok(Json::Object(object))
     }
 
@@ -104,17 +138,28 @@ impl Printer<'_> {
         object.set("name", field.name.as_str());
         object.set("type", self.any(field.of, namespace, depth)?);
         self.doc(field.doc.as_deref(), &mut object);
+
         match (&field.default, &self.avro.types[field.of].kind) {
-            (Some(Json::Number(digits)), Kind::Float | Kind::Double) if self.style == Style::Normalized => {
-                let number = digits.parse().ok().filter(|number: &f64| number.is_finite());
-                object.set("default", Json::Number(number.map_or_else(|| digits.clone(), format_double)));
+            (Some(Json::Number(digits)), Kind::Float | Kind::Double)
+                if self.style == Style::Normalized =>
+            {
+                let number = digits
+                    .parse()
+                    .ok()
+                    .filter(|number: &f64| number.is_finite());
+                object.set(
+                    "default",
+                    Json::Number(number.map_or_else(|| digits.clone(), format_double)),
+                );
             }
             (Some(default), _) => object.set("default", default.clone()),
             (None, _) => {}
         }
+
         if let Some(order) = &field.order {
             object.set("order", order.as_str());
         }
+
         self.aliases(&field.aliases, &mut object, |alias| alias.into());
         self.properties(&field.properties, &mut object);
         Ok(Json::Object(object))
@@ -131,8 +176,12 @@ impl Printer<'_> {
         if self.style == Style::Normalized {
             aliases.sort_unstable();
         }
+
         if !aliases.is_empty() {
-            object.set("aliases", Json::Array(aliases.into_iter().map(spell).collect()));
+            object.set(
+                "aliases",
+                Json::Array(aliases.into_iter().map(spell).collect()),
+            );
         }
     }
 
@@ -143,17 +192,23 @@ impl Printer<'_> {
             Some(_) => &["logicalType", "precision", "scale"],
             None => &["logicalType"],
         };
+
         // This fixes their positions; the values follow.
-        first.iter().filter(|key| of.properties.has(key)).for_each(|key| object.set(key, Json::Null));
+        first
+            .iter()
+            .filter(|key| of.properties.has(key))
+            .for_each(|key| object.set(key, Json::Null));
         self.properties(&of.properties, object);
     }
 
     fn properties(&self, properties: &Object, object: &mut Object) {
         match self.style {
-            Style::Normalized => {
-                properties.sorted_entries().for_each(|(key, value)| object.set(key, value.sorted()))
-            }
-            _ => properties.entries().for_each(|(key, value)| object.set(key, value.clone())),
+            Style::Normalized => properties
+                .sorted_entries()
+                .for_each(|(key, value)| object.set(key, value.sorted())),
+            _ => properties
+                .entries()
+                .for_each(|(key, value)| object.set(key, value.clone())),
         }
     }
 }
@@ -163,5 +218,9 @@ fn relative<'a>(full: &'a str, namespace: &str) -> &'a str {
     let (own, name) = split_name(full);
     let keyword = Kind::primitive(name).is_some()
         || ["record", "enum", "array", "map", "union", "fixed"].contains(&name);
-    if own == namespace && !keyword { name } else { full }
+    if own == namespace && !keyword {
+        name
+    } else {
+        full
+    }
 }

@@ -19,20 +19,27 @@ impl Avro {
     /// The encoding of the same value for `reader`, whose defaults, aliases and promotions apply.
     pub fn resolve(&self, payload: &[u8], reader: &Avro) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(payload.len());
-        Resolver { writer: self, input: Input(payload), produced: 0 }.value(
-            self.root,
-            (reader, reader.root),
-            0,
-            &mut out,
-        )?;
+        Resolver {
+            writer: self,
+            input: Input(payload),
+            produced: 0,
+        }
+        .value(self.root, (reader, reader.root), 0, &mut out)?;
         Ok(out)
     }
 
     fn put_default(&self, id: TypeId, value: &Json, out: &mut Vec<u8>) -> Option<()> {
         let latin1 = |text: &str| {
-            text.chars().map(|character| u8::try_from(character).ok()).collect::<Option<Vec<_>>>()
+            text.chars()
+                .map(|character| u8::try_from(character).ok())
+                .collect::<Option<Vec<_>>>()
         };
-        let float = || value.as_number::<f64>().or_else(|| value.as_str()?.parse().ok());
+        let float = || {
+            value
+                .as_number::<f64>()
+                .or_else(|| value.as_str()?.parse().ok())
+        };
+
         match (&self.types[id].kind, value) {
             _ if out.len() > MAX_DECODED_BYTES => return None,
             (Kind::Null, _) => {}
@@ -44,12 +51,14 @@ impl Avro {
             (Kind::Fixed(size), Json::String(text)) => {
                 out.extend(latin1(text).filter(|bytes| bytes.len() == *size)?)
             }
-            (Kind::Enum { symbols, .. }, Json::String(text)) => {
-                put_long(symbols.iter().position(|symbol| symbol == text)? as i64, out)
-            }
+            (Kind::Enum { symbols, .. }, Json::String(text)) => put_long(
+                symbols.iter().position(|symbol| symbol == text)? as i64,
+                out,
+            ),
             (Kind::Union(branches), _) => {
-                let index =
-                    branches.iter().position(|branch| self.fits(*branch, value, 0, &mut 0) == Ok(true))?;
+                let index = branches
+                    .iter()
+                    .position(|branch| self.fits(*branch, value, 0, &mut 0) == Ok(true))?;
                 put_long(index as i64, out);
                 self.put_default(branches[index], value, out)?;
             }
@@ -70,11 +79,16 @@ impl Avro {
             }
             (Kind::Record { fields, .. }, Json::Object(record)) => {
                 for field in fields {
-                    self.put_default(field.of, record.get(&field.name).or(field.default.as_ref())?, out)?;
+                    self.put_default(
+                        field.of,
+                        record.get(&field.name).or(field.default.as_ref())?,
+                        out,
+                    )?;
                 }
             }
             _ => return None,
         }
+
         Some(())
     }
 }
@@ -95,7 +109,10 @@ impl Resolver<'_> {
         depth: usize,
         out: &mut Vec<u8>,
     ) -> Result<()> {
-        let (written, expected, depth) = (&self.writer.types[from], &reader.types[to], deeper(depth)?);
+        let written = &self.writer.types[from];
+        let expected = &reader.types[to];
+        let depth = deeper(depth)?;
+
         let mismatch = || {
             Error::new(format!(
                 "the reader's {} cannot read the writer's {}",
@@ -103,6 +120,7 @@ impl Resolver<'_> {
                 written.label()
             ))
         };
+
         self.count(1)?;
         match (&written.kind, &expected.kind) {
             (Kind::Union(branches), _) => {
@@ -110,10 +128,15 @@ impl Resolver<'_> {
                 self.value(branch, (reader, to), depth, out)?;
             }
             (_, Kind::Union(branches)) => {
-                let types = branches.iter().map(|branch| &reader.types[*branch]).enumerate();
-                let able = types.filter(|(_, of)| kinds_match(of, written) && names_match(of, written));
-                let (index, _) =
-                    able.min_by_key(|(_, of)| of.label() != written.label()).ok_or_else(mismatch)?;
+                let types = branches
+                    .iter()
+                    .map(|branch| &reader.types[*branch])
+                    .enumerate();
+                let able =
+                    types.filter(|(_, of)| kinds_match(of, written) && names_match(of, written));
+                let (index, _) = able
+                    .min_by_key(|(_, of)| of.label() != written.label())
+                    .ok_or_else(mismatch)?;
                 put_long(index as i64, out);
                 self.value(from, (reader, branches[index]), depth, out)?;
             }
@@ -122,11 +145,21 @@ impl Resolver<'_> {
             (Kind::Boolean, _) => out.extend(self.input.take(1)?),
             (Kind::Int | Kind::Long, Kind::Int | Kind::Long) => put_long(self.input.long()?, out),
             (Kind::Int | Kind::Long, kind) => put_float(kind, self.input.long()? as f64, out),
-            (Kind::Float, kind) => put_float(kind, f32::from_le_bytes(self.input.array()?).into(), out),
+            (Kind::Float, kind) => {
+                put_float(kind, f32::from_le_bytes(self.input.array()?).into(), out)
+            }
             (Kind::Double, _) => out.extend(self.input.take(8)?),
             (Kind::Bytes | Kind::String, _) => put_bytes(self.input.bytes()?, out),
-            (Kind::Fixed(size), Kind::Fixed(same)) if size == same => out.extend(self.input.take(*size)?),
-            (Kind::Enum { symbols, .. }, Kind::Enum { symbols: known, default }) => {
+            (Kind::Fixed(size), Kind::Fixed(same)) if size == same => {
+                out.extend(self.input.take(*size)?)
+            }
+            (
+                Kind::Enum { symbols, .. },
+                Kind::Enum {
+                    symbols: known,
+                    default,
+                },
+            ) => {
                 let symbol = self.input.choice(symbols)?;
                 match [symbol]
                     .into_iter()
@@ -147,6 +180,7 @@ impl Resolver<'_> {
                         self.value(*from, (reader, *to), depth, out)?;
                     }
                 }
+
                 put_long(0, out);
             }
             (Kind::Record { fields, .. }, _) => {
@@ -154,6 +188,7 @@ impl Resolver<'_> {
             }
             _ => return Err(mismatch()),
         }
+
         Ok(())
     }
 
@@ -164,35 +199,57 @@ impl Resolver<'_> {
         depth: usize,
         out: &mut Vec<u8>,
     ) -> Result<()> {
-        let (mut values, mut next) = (vec![None; expected.len()], 0);
+        let mut values = vec![None; expected.len()];
+        let mut next = 0;
         for field in written {
             // Fields mostly keep their order, so the search starts after the last match.
-            let index =
-                ((next..expected.len()).chain(0..next).find(|index| expected[*index].name == field.name))
-                    .or_else(|| expected.iter().position(|each| each.aliases.contains(&field.name)));
-            let target = index.map_or((self.writer, field.of), |index| (reader, expected[index].of));
+            let index = ((next..expected.len())
+                .chain(0..next)
+                .find(|index| expected[*index].name == field.name))
+            .or_else(|| {
+                expected
+                    .iter()
+                    .position(|each| each.aliases.contains(&field.name))
+            });
+            let target = index.map_or((self.writer, field.of), |index| {
+                (reader, expected[index].of)
+            });
             let mut value = Vec::new();
-            self.value(field.of, target, depth, &mut value).map_err(|error| error.within(&field.name))?;
+            self.value(field.of, target, depth, &mut value)
+                .map_err(|error| error.within(&field.name))?;
             if let Some(index) = index {
                 (values[index], next) = (Some(value), index + 1);
             }
         }
+
         for (field, value) in expected.iter().zip(values) {
             if let Some(value) = value {
                 out.extend(value);
                 continue;
             }
-            let (start, mut steps) = (out.len(), 0);
+
+            let start = out.len();
+            let mut steps = 0;
+
             // A default that fits is also finite.
             let default = field
                 .default
                 .as_ref()
                 .filter(|default| reader.fits(field.of, default, depth, &mut steps) == Ok(true));
-            if default.and_then(|default| reader.put_default(field.of, default, out)).is_none() {
-                refuse!("the record lacks the field `{}`, which has no valid default", field.name);
+
+            if default
+                .and_then(|default| reader.put_default(field.of, default, out))
+                .is_none()
+            {
+                refuse!(
+                    "the record lacks the field `{}`, which has no valid default",
+                    field.name
+                );
             }
+
             self.count(steps + out.len() - start)?;
         }
+
         Ok(())
     }
 }

@@ -11,35 +11,58 @@ const MAX_STEPS: usize = 2_000_000;
 impl Avro {
     pub(crate) fn validate(&self) -> Result<()> {
         let mut steps = 0;
-        for named in self.types.iter().filter(|of| !of.name.is_empty() && !of.imported) {
-            named.name.split('.').try_for_each(check_name).map_err(|error| error.within(&named.name))?;
+        for named in self
+            .types
+            .iter()
+            .filter(|of| !of.name.is_empty() && !of.imported)
+        {
+            named
+                .name
+                .split('.')
+                .try_for_each(check_name)
+                .map_err(|error| error.within(&named.name))?;
+
             for field in named.fields() {
-                let Some(default) = &field.default else { continue };
+                let Some(default) = &field.default else {
+                    continue;
+                };
+
                 let place = |error: Error| error.within(&field.name).within(&named.name);
                 if !self.fits(field.of, default, 0, &mut steps).map_err(place)? {
-                    let (default, of) = (excerpt(default), self.types[field.of].label());
+                    let default = excerpt(default);
+                    let of = self.types[field.of].label();
                     return Err(place(Error::new(format!(
                         "the default {default} is not a value of the field's type, {of}"
                     ))));
                 }
             }
         }
+
         Ok(())
     }
 
-    pub(super) fn fits(&self, id: TypeId, value: &Json, depth: usize, steps: &mut usize) -> Result<bool> {
+    pub(super) fn fits(
+        &self,
+        id: TypeId,
+        value: &Json,
+        depth: usize,
+        steps: &mut usize,
+    ) -> Result<bool> {
         let depth = deeper(depth)?;
         *steps += 1;
         if *steps > MAX_STEPS {
             refuse!("the defaults expand to more than the limit of {MAX_STEPS} values");
         }
+
         let mut fits = |id, value| self.fits(id, value, depth, steps);
         let failed = |result: &Result<bool>| *result != Ok(true);
         let failure = match (&self.types[id].kind, value) {
             (Kind::Null, Json::Null)
             | (Kind::Boolean, Json::Bool(_))
             | (Kind::Float | Kind::Double, Json::Number(_))
-            | (Kind::String | Kind::Bytes | Kind::Fixed(_) | Kind::Enum { .. }, Json::String(_)) => None,
+            | (Kind::String | Kind::Bytes | Kind::Fixed(_) | Kind::Enum { .. }, Json::String(_)) => {
+                None
+            }
             (Kind::Float | Kind::Double, Json::String(text)) => {
                 return Ok(matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity"));
             }
@@ -47,12 +70,17 @@ impl Avro {
             (Kind::Long, _) => return Ok(value.as_number::<i64>().is_some()),
             (Kind::Union(branches), _) => {
                 let mut results = branches.iter().map(|branch| fits(*branch, value));
-                return results.find(|result| *result != Ok(false)).unwrap_or(Ok(false));
+                return results
+                    .find(|result| *result != Ok(false))
+                    .unwrap_or(Ok(false));
             }
-            (Kind::Array(of), Json::Array(items)) => items.iter().map(|item| fits(*of, item)).find(failed),
-            (Kind::Map(of), Json::Object(map)) => {
-                map.sorted_entries().map(|(_, item)| fits(*of, item)).find(failed)
+            (Kind::Array(of), Json::Array(items)) => {
+                items.iter().map(|item| fits(*of, item)).find(failed)
             }
+            (Kind::Map(of), Json::Object(map)) => map
+                .sorted_entries()
+                .map(|(_, item)| fits(*of, item))
+                .find(failed),
             (Kind::Record { fields, .. }, Json::Object(record)) => fields
                 .iter()
                 .map(|field| {

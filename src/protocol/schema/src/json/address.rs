@@ -21,7 +21,8 @@ pub(super) type Target<'a> = (&'a Json, Scope);
 pub(super) struct Addresses<'a>(BTreeMap<String, Target<'a>>);
 
 fn id(json: &Json) -> Option<&str> {
-    json.as_object().and_then(|object| object.text("$id").or(object.text("id")))
+    json.as_object()
+        .and_then(|object| object.text("$id").or(object.text("id")))
 }
 
 impl Scope {
@@ -29,7 +30,10 @@ impl Scope {
     pub fn enter(&self, json: &Json) -> Scope {
         let draft = json.as_object().and_then(|object| object.text("$schema"));
         Scope {
-            base: id(json).map_or_else(|| self.base.clone(), |id| join(&self.base, split(id).0).into()),
+            base: id(json).map_or_else(
+                || self.base.clone(),
+                |id| join(&self.base, split(id).0).into(),
+            ),
             modern: draft.map_or(self.modern, |draft| draft.contains("/draft/20")),
         }
     }
@@ -38,10 +42,16 @@ impl Scope {
 impl<'a> Addresses<'a> {
     /// Makes a document known under `name` and under the ids in it. Returns the scope inside it.
     pub fn add(&mut self, name: &str, json: &'a Json, outer: &Scope) -> Result<Scope> {
-        let located = Scope { base: join(&outer.base, split(name).0).into(), modern: outer.modern };
+        let located = Scope {
+            base: join(&outer.base, split(name).0).into(),
+            modern: outer.modern,
+        };
+
         let scope = located.enter(json);
         for address in [split(name).0, &located.base] {
-            self.0.entry(address.into()).or_insert((json, scope.clone()));
+            self.0
+                .entry(address.into())
+                .or_insert((json, scope.clone()));
         }
         self.index(json, &located).map(|()| scope)
     }
@@ -54,36 +64,60 @@ impl<'a> Addresses<'a> {
         };
         let scope = outer.enter(json);
         check_name_length(&scope.base)?;
-        let anchors = [id(json).map(|id| split(id).1), object.text("$anchor"), object.text("$dynamicAnchor")];
+
+        let anchors = [
+            id(json).map(|id| split(id).1),
+            object.text("$anchor"),
+            object.text("$dynamicAnchor"),
+        ];
+
         for anchor in anchors.into_iter().flatten() {
-            let address =
-                if anchor.is_empty() { scope.base.to_string() } else { format!("{}#{anchor}", scope.base) };
+            let address = if anchor.is_empty() {
+                scope.base.to_string()
+            } else {
+                format!("{}#{anchor}", scope.base)
+            };
             self.0.entry(address).or_insert((json, scope.clone()));
         }
-        object.entries().try_for_each(|(_, inner)| self.index(inner, &scope))
+
+        object
+            .entries()
+            .try_for_each(|(_, inner)| self.index(inner, &scope))
     }
 
     pub fn find(&self, reference: &str, from: &Scope) -> Option<Target<'a>> {
         let (document, fragment) = split(reference);
-        let found = self.0.get(&join(&from.base, document)).or_else(|| self.0.get(document));
+        let found = self
+            .0
+            .get(&join(&from.base, document))
+            .or_else(|| self.0.get(document));
+
         let Some((mut json, mut scope)) = found.cloned() else {
-            let meta_schema = document.split_once("://")?.1.starts_with("json-schema.org/");
+            let meta_schema = document
+                .split_once("://")?
+                .1
+                .starts_with("json-schema.org/");
             return meta_schema.then(|| (&Json::Bool(true), from.clone()));
         };
+
         if !fragment.is_empty() && !fragment.starts_with('/') {
             return self.0.get(&format!("{}#{fragment}", scope.base)).cloned();
         }
+
         for step in percent_decode(fragment).split('/').skip(1) {
             json = match (json, step.replace("~1", "/").replace("~0", "~").as_str()) {
                 (Json::Array(items), index) => items.get(index.parse::<usize>().ok()?)?,
                 // Confluent takes either name for the other.
-                (Json::Object(object), key @ ("$defs" | "definitions")) => {
-                    object.get(key).or(object.get("$defs")).or(object.get("definitions"))?
-                }
+                (Json::Object(object), key @ ("$defs" | "definitions")) => object
+                    .get(key)
+                    .or(object.get("$defs"))
+                    .or(object.get("definitions"))?,
                 (other, key) => other.as_object()?.get(key)?,
             };
+
             scope = scope.enter(json);
         }
+
         Some((json, scope))
     }
 }
@@ -97,12 +131,23 @@ fn join(base: &str, address: &str) -> String {
     if address.is_empty() {
         return base.into();
     }
-    if address.split('/').next().is_some_and(|first| first.contains(':')) {
+
+    if address
+        .split('/')
+        .next()
+        .is_some_and(|first| first.contains(':'))
+    {
         return address.into();
     }
+
     let mut steps: Vec<&str> = base.split('/').collect();
     let authority = if base.contains("://") { 3 } else { 0 };
-    steps.truncate(if address.starts_with('/') { authority } else { (steps.len() - 1).max(authority) });
+    steps.truncate(if address.starts_with('/') {
+        authority
+    } else {
+        (steps.len() - 1).max(authority)
+    });
+
     for step in address.trim_start_matches('/').split('/') {
         match step {
             "." => {}
@@ -110,6 +155,7 @@ fn join(base: &str, address: &str) -> String {
             step => steps.push(step),
         }
     }
+
     steps.join("/")
 }
 
@@ -117,9 +163,12 @@ fn percent_decode(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
     for part in parts {
-        let escaped = part.get(..2).and_then(|hex| u8::from_str_radix(hex, 16).ok());
+        let escaped = part
+            .get(..2)
+            .and_then(|hex| u8::from_str_radix(hex, 16).ok());
         bytes.push(escaped.unwrap_or(b'%'));
         bytes.extend(part.bytes().skip(if escaped.is_some() { 2 } else { 0 }));
     }
+
     String::from_utf8_lossy(&bytes).into_owned()
 }

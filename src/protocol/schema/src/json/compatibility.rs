@@ -11,8 +11,10 @@ use crate::Policy;
 use crate::comparison::{Comparison, Remedies, Rules};
 use crate::error::excerpt;
 
-pub(super) const KEEP_CONSTRAINT: Remedies =
-    ["Keep the constraint as it was, or loosen it", "Keep the constraint as it was, or tighten it"];
+pub(super) const KEEP_CONSTRAINT: Remedies = [
+    "Keep the constraint as it was, or loosen it",
+    "Keep the constraint as it was, or tighten it",
+];
 
 /// What compiling a pattern counts as. It allows 500 different `patternProperties`.
 const STEPS_PER_PATTERN: usize = 40_000;
@@ -42,10 +44,19 @@ pub(super) struct Judge<'a> {
 }
 
 impl<'a> JsonRules<'a> {
-    pub const ROOT: Pair = Pair { reader: 0, writer: 0, swapped: false };
+    pub const ROOT: Pair = Pair {
+        reader: 0,
+        writer: 0,
+        swapped: false,
+    };
 
     pub fn new(reader: &'a JsonSchema, writer: &'a JsonSchema, policy: Policy) -> Self {
-        JsonRules { reader, writer, policy, patterns: RefCell::default() }
+        JsonRules {
+            reader,
+            writer,
+            policy,
+            patterns: RefCell::default(),
+        }
     }
 }
 
@@ -53,19 +64,37 @@ impl Rules for JsonRules<'_> {
     type Pair = Pair;
 
     fn judge(&self, pair: &Pair, out: &mut Comparison<Pair>) {
-        let (reader, writer) =
-            if pair.swapped { (self.writer, self.reader) } else { (self.reader, self.writer) };
-        Judge { reader, writer, out, rules: self, swapped: pair.swapped }.nodes(pair.reader, pair.writer);
+        let (reader, writer) = if pair.swapped {
+            (self.writer, self.reader)
+        } else {
+            (self.reader, self.writer)
+        };
+
+        Judge {
+            reader,
+            writer,
+            out,
+            rules: self,
+            swapped: pair.swapped,
+        }
+        .nodes(pair.reader, pair.writer);
     }
 }
 
 impl Judge<'_> {
     fn pair(&self, reader: NodeId, writer: NodeId) -> Pair {
-        Pair { reader: self.reader.target(reader), writer: self.writer.target(writer), swapped: self.swapped }
+        Pair {
+            reader: self.reader.target(reader),
+            writer: self.writer.target(writer),
+            swapped: self.swapped,
+        }
     }
 
     pub fn holds(&mut self, reader: NodeId, writer: NodeId) -> bool {
-        match (&self.reader.node(reader).shape, &self.writer.node(writer).shape) {
+        match (
+            &self.reader.node(reader).shape,
+            &self.writer.node(writer).shape,
+        ) {
             // Long lists of constants are common, and their pairs are not worth remembering.
             (Shape::Const(expected), Shape::Const(written)) => expected == written,
             _ => self.out.holds(self.pair(reader, writer)),
@@ -85,21 +114,26 @@ impl Judge<'_> {
         if !patterns.contains_key(&pattern.source) && self.out.spend(STEPS_PER_PATTERN) {
             patterns.insert(pattern.source.clone(), Regex::new(&pattern.source).ok());
         }
-        let Some(Some(regex)) = patterns.get(&pattern.source) else { return false };
+        let Some(Some(regex)) = patterns.get(&pattern.source) else {
+            return false;
+        };
         if !self.out.spend(1 + name.len()) {
             return false;
         }
 
         let mut matcher = regex.matcher(name);
         match matcher.find() {
-            Ok(found) => self.out.spend(matcher.steps() / PATTERN_STEPS_PER_STEP) && found.is_some(),
+            Ok(found) => {
+                self.out.spend(matcher.steps() / PATTERN_STEPS_PER_STEP) && found.is_some()
+            }
             // The comparison has no verdict then, as with any other that is too long.
             Err(_) => self.out.spend(usize::MAX),
         }
     }
 
     fn nodes(&mut self, reader_id: NodeId, writer_id: NodeId) {
-        let (reader, writer) = (self.reader.node(reader_id), self.writer.node(writer_id));
+        let reader = self.reader.node(reader_id);
+        let writer = self.writer.node(writer_id);
         match (&reader.shape, &writer.shape) {
             (Shape::Anything, _) | (_, Shape::Nothing) => return,
             (expected, written) if discriminant(expected) != discriminant(written) => {
@@ -123,11 +157,26 @@ impl Judge<'_> {
                     excerpt(expected),
                     excerpt(written)
                 );
-                self.out.refuse("const", "ENUM_ARRAY_CHANGED", problem, ["Keep the value"; 2]);
+                self.out.refuse(
+                    "const",
+                    "ENUM_ARRAY_CHANGED",
+                    problem,
+                    ["Keep the value"; 2],
+                );
             }
-            (Shape::Number { integer, multiple_of }, Shape::Number { integer: whole, multiple_of: step }) => {
+            (
+                Shape::Number {
+                    integer,
+                    multiple_of,
+                },
+                Shape::Number {
+                    integer: whole,
+                    multiple_of: step,
+                },
+            ) => {
                 if *integer && !whole {
-                    let problem = "the reader expects an integer but the writer may write a fraction";
+                    let problem =
+                        "the reader expects an integer but the writer may write a fraction";
                     self.out.refuse(
                         "",
                         "TYPE_NARROWED",
@@ -135,10 +184,16 @@ impl Judge<'_> {
                         ["Keep the type `number`", "Keep the type `integer`"],
                     );
                 }
+
                 self.multiples(*multiple_of, *step);
             }
             (Shape::Not(expected), Shape::Not(written)) => {
-                let opposite = Pair { reader: *written, writer: *expected, swapped: !self.swapped };
+                let opposite = Pair {
+                    reader: *written,
+                    writer: *expected,
+                    swapped: !self.swapped,
+                };
+
                 if !self.out.holds(opposite) {
                     self.out.refuse(
                         "not",
@@ -150,6 +205,7 @@ impl Judge<'_> {
             }
             _ => {}
         }
+
         self.bounds(reader, writer);
     }
 
@@ -163,7 +219,8 @@ impl Judge<'_> {
                 Some(_) => continue,
             };
             let problem = format!("the reader has the limit {limit} and the writer has {written}");
-            self.out.refuse(bound.keyword, kind, problem, KEEP_CONSTRAINT);
+            self.out
+                .refuse(bound.keyword, kind, problem, KEEP_CONSTRAINT);
         }
     }
 
@@ -171,13 +228,21 @@ impl Judge<'_> {
         self.out.spend(expected.len() + written.len());
         let missing: Vec<_> = written.difference(expected).take(20).map(excerpt).collect();
         if !missing.is_empty() {
-            let kind = if expected.is_subset(written) { "ENUM_ARRAY_NARROWED" } else { "ENUM_ARRAY_CHANGED" };
+            let kind = if expected.is_subset(written) {
+                "ENUM_ARRAY_NARROWED"
+            } else {
+                "ENUM_ARRAY_CHANGED"
+            };
+
             let problem = format!("the reader does not accept {}", excerpt(missing.join(", ")));
             self.out.refuse(
                 "enum",
                 kind,
                 problem,
-                ["Keep the old values; new ones may be added", "Use only the old values"],
+                [
+                    "Keep the old values; new ones may be added",
+                    "Use only the old values",
+                ],
             );
         }
     }
@@ -188,12 +253,19 @@ impl Judge<'_> {
             Some(written) if written.source != expected.source => "PATTERN_CHANGED",
             Some(_) => return,
         };
-        let problem = format!("only the reader requires the pattern `{}`", excerpt(&expected.source));
+        let problem = format!(
+            "only the reader requires the pattern `{}`",
+            excerpt(&expected.source)
+        );
+
         self.out.refuse(
             "pattern",
             kind,
             problem,
-            ["Keep the pattern as it was, or remove it", "Keep the pattern"],
+            [
+                "Keep the pattern as it was, or remove it",
+                "Keep the pattern",
+            ],
         );
     }
 

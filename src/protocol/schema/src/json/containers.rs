@@ -13,11 +13,12 @@ const CLOSED_MODEL: Remedies = [
     "Keep the property as an optional one, or allow additionalProperties",
     "Leave the property out, set the subject's compatibilityPolicy to LENIENT, or use the level BACKWARD",
 ];
-const REQUIRED: Remedies =
-    ["Leave the property out of `required`, or give it a `default`", "Keep the property in `required`"];
+const REQUIRED: Remedies = [
+    "Leave the property out of `required`, or give it a `default`",
+    "Keep the property in `required`",
+];
 const KEEP_POSITIONS: Remedies = ["Keep the list of items as it was"; 2];
-const UNCOVERED: &str =
-    "only one side declares this, and it does not fit the other side's schema for undeclared content";
+const UNCOVERED: &str = "only one side declares this, and it does not fit the other side's schema for undeclared content";
 
 impl Rest {
     fn or(self, other: Rest) -> Rest {
@@ -28,36 +29,57 @@ impl Rest {
 impl Judge<'_> {
     pub fn objects(&mut self, reader: &Properties, writer: &Properties) {
         if !self.out.spend(
-            (reader.named.len() + writer.named.len()) * (4 + reader.patterns.len() + writer.patterns.len()),
+            (reader.named.len() + writer.named.len())
+                * (4 + reader.patterns.len() + writer.patterns.len()),
         ) {
             return;
         }
+
         for (name, expected) in &reader.named {
             let Some(written) = writer.named.get(name) else {
                 self.only_in_reader(name, *expected, reader.required.contains(name), writer);
                 continue;
             };
+
             self.require(&format!("properties/{name}"), *expected, *written);
             if reader.required.contains(name)
                 && !writer.required.contains(name)
                 && !self.reader.nodes[*expected].has_default
             {
                 let problem = "the reader requires this property but the writer may omit it";
-                self.out.refuse(&format!("required/{name}"), "REQUIRED_ATTRIBUTE_ADDED", problem, REQUIRED);
+                self.out.refuse(
+                    &format!("required/{name}"),
+                    "REQUIRED_ATTRIBUTE_ADDED",
+                    problem,
+                    REQUIRED,
+                );
             }
         }
-        for (name, written) in writer.named.iter().filter(|(name, _)| !reader.named.contains_key(*name)) {
+
+        for (name, written) in writer
+            .named
+            .iter()
+            .filter(|(name, _)| !reader.named.contains_key(*name))
+        {
             self.only_in_writer(name, *written, reader);
         }
+
         self.dependencies(reader, writer);
-        let kinds = ["ADDITIONAL_PROPERTIES_REMOVED", "ADDITIONAL_PROPERTIES_NARROWED"];
+        let kinds = [
+            "ADDITIONAL_PROPERTIES_REMOVED",
+            "ADDITIONAL_PROPERTIES_NARROWED",
+        ];
         self.rests(
             "additionalProperties",
             reader.additional,
             writer.additional,
             self.strict().then_some(kinds),
         );
-        let kinds = ["UNEVALUATED_PROPERTIES_REMOVED", "UNEVALUATED_PROPERTIES_NARROWED"];
+
+        let kinds = [
+            "UNEVALUATED_PROPERTIES_REMOVED",
+            "UNEVALUATED_PROPERTIES_NARROWED",
+        ];
         self.rests(
             "unevaluatedProperties",
             reader.unevaluated,
@@ -69,7 +91,10 @@ impl Judge<'_> {
     /// What `object` allows for a property that it does not declare.
     fn undeclared(&mut self, object: &Properties, name: &str) -> Rest {
         match (
-            object.patterns.iter().find(|(pattern, _)| self.matches(pattern, name)),
+            object
+                .patterns
+                .iter()
+                .find(|(pattern, _)| self.matches(pattern, name)),
             object.additional.or(object.unevaluated),
         ) {
             (Some((_, id)), _) => Rest::Matching(*id),
@@ -79,12 +104,20 @@ impl Judge<'_> {
         }
     }
 
-    fn only_in_reader(&mut self, name: &str, expected: NodeId, required: bool, writer: &Properties) {
-        let (step, node) = (&format!("properties/{name}"), &self.reader.nodes[expected]);
+    fn only_in_reader(
+        &mut self,
+        name: &str,
+        expected: NodeId,
+        required: bool,
+        writer: &Properties,
+    ) {
+        let step = &format!("properties/{name}");
+        let node = &self.reader.nodes[expected];
         let rest = self.undeclared(writer, name);
         if rest == Rest::Open && matches!(node.shape, Shape::Anything) {
             return;
         }
+
         if required && !node.has_default {
             let kind = match rest {
                 Rest::Open => "REQUIRED_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
@@ -97,13 +130,15 @@ impl Judge<'_> {
                 REQUIRED,
             );
         } else if rest == Rest::Open && self.strict() {
-            let kind = match required {
-                true => "REQUIRED_PROPERTY_WITH_DEFAULT_ADDED_TO_OPEN_CONTENT_MODEL",
-                false => "OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
+            let kind = if required {
+                "REQUIRED_PROPERTY_WITH_DEFAULT_ADDED_TO_OPEN_CONTENT_MODEL"
+            } else {
+                "OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL"
             };
             let problem = "the writer allows additional properties, so its records may contain this one with a value that the reader refuses";
             self.out.refuse(step, kind, problem, OPEN_MODEL);
         }
+
         if let Rest::Matching(written) = rest {
             self.covered(
                 step,
@@ -125,9 +160,17 @@ impl Judge<'_> {
                     "PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL",
                 );
             }
-            Rest::Closed if self.strict() && !matches!(self.writer.node(written).shape, Shape::Nothing) => {
-                let problem = "the writer has this property but the reader allows no additional properties";
-                self.out.refuse(step, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", problem, CLOSED_MODEL);
+            Rest::Closed
+                if self.strict() && !matches!(self.writer.node(written).shape, Shape::Nothing) =>
+            {
+                let problem =
+                    "the writer has this property but the reader allows no additional properties";
+                self.out.refuse(
+                    step,
+                    "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL",
+                    problem,
+                    CLOSED_MODEL,
+                );
             }
             _ => {}
         }
@@ -154,14 +197,22 @@ impl Judge<'_> {
                 Some(written) if written.is_subset(expected) => "DEPENDENCY_ARRAY_EXTENDED",
                 Some(_) => "DEPENDENCY_ARRAY_CHANGED",
             };
-            self.out.refuse(&format!("dependencies/{name}"), kind, problem, KEEP_CONSTRAINT);
+            self.out.refuse(
+                &format!("dependencies/{name}"),
+                kind,
+                problem,
+                KEEP_CONSTRAINT,
+            );
         }
+
         self.out.spend(4 * reader.dependent_schemas.len());
         for (name, expected) in &reader.dependent_schemas {
             let step = &format!("dependencies/{name}");
             match writer.dependent_schemas.get(name) {
                 Some(written) => _ = self.require(step, *expected, *written),
-                None => self.out.refuse(step, "DEPENDENCY_SCHEMA_ADDED", problem, KEEP_CONSTRAINT),
+                None => self
+                    .out
+                    .refuse(step, "DEPENDENCY_SCHEMA_ADDED", problem, KEEP_CONSTRAINT),
             }
         }
     }
@@ -177,6 +228,7 @@ impl Judge<'_> {
             (Rest::Matching(_), Rest::Open, Some([_, narrowed])) => narrowed,
             _ => return,
         };
+
         self.out.refuse(
             step,
             kind,
@@ -196,14 +248,28 @@ impl Judge<'_> {
             ),
             (None, _) => {}
         }
+
         for index in 0..reader.positions.len().max(writer.positions.len()) {
             self.out.spend(4);
             self.position(index, reader, writer);
         }
+
         let kinds = ["ADDITIONAL_ITEMS_REMOVED", "ADDITIONAL_ITEMS_NARROWED"];
-        self.rests("additionalItems", reader.additional, writer.additional, Some(kinds));
+        self.rests(
+            "additionalItems",
+            reader.additional,
+            writer.additional,
+            Some(kinds),
+        );
+
         let kinds = ["UNEVALUATED_ITEMS_REMOVED", "UNEVALUATED_ITEMS_NARROWED"];
-        self.rests("unevaluatedItems", reader.unevaluated, writer.unevaluated, Some(kinds));
+        self.rests(
+            "unevaluatedItems",
+            reader.unevaluated,
+            writer.unevaluated,
+            Some(kinds),
+        );
+
         if reader.unique && !writer.unique {
             self.out.refuse(
                 "uniqueItems",
@@ -216,8 +282,14 @@ impl Judge<'_> {
 
     fn position(&mut self, index: usize, reader: &Items, writer: &Items) {
         let step = &format!("items/{index}");
-        let at =
-            |items: &Items| items.positions.get(index).copied().ok_or(items.additional.or(items.unevaluated));
+        let at = |items: &Items| {
+            items
+                .positions
+                .get(index)
+                .copied()
+                .ok_or(items.additional.or(items.unevaluated))
+        };
+
         match (at(reader), at(writer)) {
             (Ok(expected), Ok(written)) => _ = self.require(step, expected, written),
             (Ok(expected), Err(Rest::Matching(written))) => {
@@ -239,14 +311,25 @@ impl Judge<'_> {
             (Ok(expected), Err(Rest::Open))
                 if !matches!(self.reader.node(expected).shape, Shape::Anything) =>
             {
-                let problem = "the writer allows any value in this position but the reader does not";
-                self.out.refuse(step, "ITEM_ADDED_TO_OPEN_CONTENT_MODEL", problem, KEEP_POSITIONS);
+                let problem =
+                    "the writer allows any value in this position but the reader does not";
+                self.out.refuse(
+                    step,
+                    "ITEM_ADDED_TO_OPEN_CONTENT_MODEL",
+                    problem,
+                    KEEP_POSITIONS,
+                );
             }
             (Err(Rest::Closed), Ok(written))
                 if !matches!(self.writer.node(written).shape, Shape::Nothing) =>
             {
                 let problem = "the writer has an item in this position but the reader allows none";
-                self.out.refuse(step, "ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL", problem, KEEP_POSITIONS);
+                self.out.refuse(
+                    step,
+                    "ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL",
+                    problem,
+                    KEEP_POSITIONS,
+                );
             }
             _ => {}
         }

@@ -5,14 +5,19 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use regex_syntax::ast::ErrorKind;
 
 use super::address::{Addresses, Scope, Target};
-use super::{BOUNDS, Combinator, Items, JsonSchema, Node, NodeId, Pattern, Properties, Rest, Shape};
+use super::{
+    BOUNDS, Combinator, Items, JsonSchema, Node, NodeId, Pattern, Properties, Rest, Shape,
+};
 use crate::document::{Json, Object};
 use crate::error::{Error, Result, excerpt, refuse};
 use crate::{Dependency, MAX_DEPTH};
 
 /// Beside the bounds, the keywords that constrain a type even if `type` is missing.
 const KEYWORDS: [(&str, &str); 4] = [
-    ("array", "items prefixItems additionalItems unevaluatedItems uniqueItems contains"),
+    (
+        "array",
+        "items prefixItems additionalItems unevaluatedItems uniqueItems contains",
+    ),
     (
         "object",
         "properties required patternProperties additionalProperties unevaluatedProperties propertyNames \
@@ -37,37 +42,56 @@ struct Loader<'a> {
 
 impl JsonSchema {
     pub fn load(root: &Json, dependencies: &[Dependency]) -> Result<JsonSchema> {
-        let parse =
-            |each: &Dependency| Json::parse(&each.text).map_err(|error| error.in_reference(&each.name));
+        let parse = |each: &Dependency| {
+            Json::parse(&each.text).map_err(|error| error.in_reference(&each.name))
+        };
         let documents = dependencies.iter().map(parse).collect::<Result<Vec<_>>>()?;
         let mut loader = Loader::default();
         let scope = loader.addresses.add("", root, &Scope::default())?;
         for (dependency, document) in dependencies.iter().zip(&documents) {
             loader.addresses.add(&dependency.name, document, &scope)?;
         }
+
         loader.later("#", (root, scope));
         while let Some((address, id, (json, scope))) = loader.pending.pop_front() {
-            loader.nodes[id] = loader.node(json, &scope).map_err(|error| error.within(address))?;
+            loader.nodes[id] = loader
+                .node(json, &scope)
+                .map_err(|error| error.within(address))?;
         }
-        let title = root.as_object().and_then(|object| object.text("title")).map(String::from);
-        let mut schema = JsonSchema { nodes: loader.nodes, title };
+
+        let title = root
+            .as_object()
+            .and_then(|object| object.text("title"))
+            .map(String::from);
+        let mut schema = JsonSchema {
+            nodes: loader.nodes,
+            title,
+        };
+
         for id in (0..schema.nodes.len()).rev() {
-            let mut chain = std::iter::successors(Some(id), |id| Some(schema.target(*id))).take(MAX_DEPTH);
+            let mut chain =
+                std::iter::successors(Some(id), |id| Some(schema.target(*id))).take(MAX_DEPTH);
             match chain.find(|id| !matches!(schema.nodes[*id].shape, Shape::Reference(_))) {
                 Some(end) if end != id => schema.nodes[id].shape = Shape::Reference(end),
                 Some(_) => {}
                 None => {
-                    refuse!("a `$ref` leads only to other `$ref`s, in a cycle or more than {MAX_DEPTH} times")
+                    refuse!(
+                        "a `$ref` leads only to other `$ref`s, in a cycle or more than {MAX_DEPTH} times"
+                    )
                 }
             }
         }
+
         Ok(schema)
     }
 }
 
 impl From<Shape> for Node {
     fn from(shape: Shape) -> Node {
-        Node { shape, ..Node::default() }
+        Node {
+            shape,
+            ..Node::default()
+        }
     }
 }
 
@@ -98,6 +122,7 @@ impl<'a> Loader<'a> {
         if self.depth == MAX_RECURSION {
             return Ok(self.later("…", (json, outer.enter(json))));
         }
+
         let (id, new) = self.reserve(json);
         if new {
             self.depth += 1;
@@ -108,24 +133,40 @@ impl<'a> Loader<'a> {
     }
 
     fn one(&mut self, object: &'a Object, key: &str, scope: &Scope) -> Result<Option<NodeId>> {
-        object.get(key).map(|json| self.inner(json, scope).map_err(|error| error.within(key))).transpose()
+        object
+            .get(key)
+            .map(|json| self.inner(json, scope).map_err(|error| error.within(key)))
+            .transpose()
     }
 
     fn list(&mut self, object: &'a Object, key: &str, scope: &Scope) -> Result<Vec<NodeId>> {
-        let items = keyword(object, key, "an array", Json::as_array)?.unwrap_or_default().iter().enumerate();
+        let items = keyword(object, key, "an array", Json::as_array)?
+            .unwrap_or_default()
+            .iter()
+            .enumerate();
         items
-            .map(|(index, json)| self.inner(json, scope).map_err(|error| error.within(index).within(key)))
+            .map(|(index, json)| {
+                self.inner(json, scope)
+                    .map_err(|error| error.within(index).within(key))
+            })
             .collect()
     }
 
-    fn map(&mut self, object: &'a Object, key: &str, scope: &Scope) -> Result<Vec<(String, NodeId)>> {
+    fn map(
+        &mut self,
+        object: &'a Object,
+        key: &str,
+        scope: &Scope,
+    ) -> Result<Vec<(String, NodeId)>> {
         let mut nodes = Vec::new();
         for (name, json) in entries(object, key)? {
             nodes.push((
                 name.into(),
-                self.inner(json, scope).map_err(|error| error.within(name).within(key))?,
+                self.inner(json, scope)
+                    .map_err(|error| error.within(name).within(key))?,
             ));
         }
+
         Ok(nodes)
     }
 
@@ -134,7 +175,9 @@ impl<'a> Loader<'a> {
             _ if key.starts_with("unevaluated") && !scope.modern => Rest::Open,
             Some(Json::Bool(true)) => Rest::Open,
             Some(Json::Bool(false)) => Rest::Closed,
-            _ => self.one(object, key, scope)?.map_or(Rest::Open, Rest::Matching),
+            _ => self
+                .one(object, key, scope)?
+                .map_or(Rest::Open, Rest::Matching),
         })
     }
 
@@ -145,18 +188,24 @@ impl<'a> Loader<'a> {
             Json::Object(object) => object,
             other => refuse!("a schema is an object or a boolean, not {}", excerpt(other)),
         };
+
         let mut parts: Vec<Node> = Vec::new();
         if let Some(address) = keyword(object, "$ref", "a string", Json::as_str)? {
             let Some(target) = self.addresses.find(address, scope) else {
-                refuse!("`{}` is not in the schema or in its references", excerpt(address));
+                refuse!(
+                    "`{}` is not in the schema or in its references",
+                    excerpt(address)
+                );
             };
             parts.push(Shape::Reference(self.later(address, target)).into());
         }
+
         // Up to draft 7, `$ref` hides the keywords beside it.
         if parts.is_empty() || scope.modern {
             parts.extend(self.general(object, scope)?.into_iter().map(Node::from));
             parts.extend(self.types(object, scope)?);
         }
+
         let node = if parts.len() > 1 {
             self.combine(Combinator::All, parts)
         } else {
@@ -170,23 +219,40 @@ impl<'a> Loader<'a> {
     }
 
     fn combine(&mut self, combinator: Combinator, parts: Vec<Node>) -> Node {
-        Shape::Combined(combinator, parts.into_iter().map(|part| self.add(part)).collect()).into()
+        Shape::Combined(
+            combinator,
+            parts.into_iter().map(|part| self.add(part)).collect(),
+        )
+        .into()
     }
 
     /// The constraints that apply to values of every type.
     fn general(&mut self, object: &'a Object, scope: &Scope) -> Result<Vec<Shape>> {
         let values = keyword(object, "enum", "an array", Json::as_array)?;
-        let mut shapes =
-            Vec::from_iter(values.map(|values| Shape::Enum(values.iter().map(Json::identity).collect())));
-        shapes.extend(object.get("const").map(|value| Shape::Const(value.identity())));
+        let mut shapes = Vec::from_iter(
+            values.map(|values| Shape::Enum(values.iter().map(Json::identity).collect())),
+        );
+        shapes.extend(
+            object
+                .get("const")
+                .map(|value| Shape::Const(value.identity())),
+        );
+
         for combinator in [Combinator::All, Combinator::Any, Combinator::One] {
-            let Some(written) = object.get(combinator.keyword()) else { continue };
+            let Some(written) = object.get(combinator.keyword()) else {
+                continue;
+            };
+
             let ids = self.list(object, combinator.keyword(), scope)?;
             let mut seen = BTreeSet::new();
             let branches = ids.into_iter().zip(written.as_array().unwrap_or_default());
             let distinct = branches.filter(|(_, json)| seen.insert(json.to_string()));
-            shapes.push(Shape::Combined(combinator, distinct.map(|(id, _)| id).collect()));
+            shapes.push(Shape::Combined(
+                combinator,
+                distinct.map(|(id, _)| id).collect(),
+            ));
         }
+
         shapes.extend(self.one(object, "not", scope)?.map(Shape::Not));
         let conditional = [
             self.one(object, "if", scope)?,
@@ -196,6 +262,7 @@ impl<'a> Loader<'a> {
         if conditional != [None; 3] {
             shapes.push(Shape::Conditional(conditional));
         }
+
         Ok(shapes)
     }
 
@@ -203,25 +270,41 @@ impl<'a> Loader<'a> {
         if let Some(name) = object.text("type") {
             return Ok(vec![self.of_type(name, object, scope)?]);
         }
-        if let Some(names) = keyword(object, "type", "a string or an array of strings", Json::as_strings)? {
-            let parts = BTreeSet::from_iter(names).into_iter().map(|name| self.of_type(name, object, scope));
+
+        if let Some(names) = keyword(
+            object,
+            "type",
+            "a string or an array of strings",
+            Json::as_strings,
+        )? {
+            let parts = BTreeSet::from_iter(names)
+                .into_iter()
+                .map(|name| self.of_type(name, object, scope));
             let parts = parts.collect::<Result<_>>()?;
             return Ok(vec![self.combine(Combinator::Any, parts)]);
         }
+
         let implied = KEYWORDS.into_iter().filter(|(name, keywords)| {
-            let bounds = BOUNDS.iter().filter(|bound| bound.of_type == *name).map(|bound| bound.keyword);
+            let bounds = BOUNDS
+                .iter()
+                .filter(|bound| bound.of_type == *name)
+                .map(|bound| bound.keyword);
             keywords.split(' ').chain(bounds).any(|key| object.has(key))
         });
-        implied.map(|(name, _)| self.of_type(name, object, scope)).collect()
+        implied
+            .map(|(name, _)| self.of_type(name, object, scope))
+            .collect()
     }
 
     fn of_type(&mut self, name: &str, object: &'a Object, scope: &Scope) -> Result<Node> {
         let shape = match name {
             "null" => Shape::Null,
             "boolean" => Shape::Boolean,
-            "string" => {
-                Shape::String(keyword(object, "pattern", "a string", Json::as_str)?.map(pattern).transpose()?)
-            }
+            "string" => Shape::String(
+                keyword(object, "pattern", "a string", Json::as_str)?
+                    .map(pattern)
+                    .transpose()?,
+            ),
             "number" | "integer" => Shape::Number {
                 integer: name == "integer",
                 multiple_of: keyword(object, "multipleOf", "a number", Json::as_number)?,
@@ -233,29 +316,42 @@ impl<'a> Loader<'a> {
                 excerpt(name)
             ),
         };
-        let mut node = Node { shape, typed: object.has("type"), ..Node::default() };
+
+        let mut node = Node {
+            shape,
+            typed: object.has("type"),
+            ..Node::default()
+        };
+
         let family = if name == "integer" { "number" } else { name };
         for bound in BOUNDS.iter().filter(|bound| bound.of_type == family) {
             let key = match object.get(bound.keyword) {
                 // In draft 4 these are flags of `maximum` and `minimum`.
-                Some(Json::Bool(flag)) if bound.keyword.starts_with("exclusive") => match (flag, bound.upper)
-                {
-                    (false, _) => continue,
-                    (true, true) => "maximum",
-                    (true, false) => "minimum",
-                },
+                Some(Json::Bool(flag)) if bound.keyword.starts_with("exclusive") => {
+                    match (flag, bound.upper) {
+                        (false, _) => continue,
+                        (true, true) => "maximum",
+                        (true, false) => "minimum",
+                    }
+                }
                 _ => bound.keyword,
             };
+
             node.bounds.extend(
-                keyword(object, key, "a number", Json::as_number::<f64>)?.map(|limit| (bound, limit)),
+                keyword(object, key, "a number", Json::as_number::<f64>)?
+                    .map(|limit| (bound, limit)),
             );
         }
+
         Ok(node)
     }
 
     fn properties(&mut self, object: &'a Object, scope: &Scope) -> Result<Box<Properties>> {
-        let names =
-            |json: &Json| json.as_strings().map(|names| names.into_iter().map(String::from).collect());
+        let names = |json: &Json| {
+            json.as_strings()
+                .map(|names| names.into_iter().map(String::from).collect())
+        };
+
         let patterns = self.map(object, "patternProperties", scope)?;
         let mut properties = Box::new(Properties {
             named: self.map(object, "properties", scope)?.into_iter().collect(),
@@ -270,18 +366,26 @@ impl<'a> Loader<'a> {
             dependent_schemas: BTreeMap::new(),
             names: self.one(object, "propertyNames", scope)?,
         });
-        let keys: &[&str] =
-            if scope.modern { &["dependentRequired", "dependentSchemas"] } else { &["dependencies"] };
+
+        let keys: &[&str] = if scope.modern {
+            &["dependentRequired", "dependentSchemas"]
+        } else {
+            &["dependencies"]
+        };
+
         for key in keys {
             for (name, json) in entries(object, key)? {
                 if let Some(required) = names(json) {
                     properties.dependent_required.insert(name.into(), required);
                 } else {
-                    let id = self.inner(json, scope).map_err(|error| error.within(name).within(key))?;
+                    let id = self
+                        .inner(json, scope)
+                        .map_err(|error| error.within(name).within(key))?;
                     properties.dependent_schemas.insert(name.into(), id);
                 }
             }
         }
+
         Ok(properties)
     }
 
@@ -291,8 +395,13 @@ impl<'a> Loader<'a> {
                 (None, self.list(object, "prefixItems", scope)?, "items")
             }
             Some(Json::Array(_)) => (None, self.list(object, "items", scope)?, "additionalItems"),
-            _ => (self.one(object, "items", scope)?, Vec::new(), "additionalItems"),
+            _ => (
+                self.one(object, "items", scope)?,
+                Vec::new(),
+                "additionalItems",
+            ),
         };
+
         Ok(Box::new(Items {
             every,
             positions,
@@ -311,11 +420,17 @@ fn keyword<'a, T>(
     read: impl Fn(&'a Json) -> Option<T>,
 ) -> Result<Option<T>> {
     let invalid = |json| Error::new(format!("`{key}` must be {expected}, not {}", excerpt(json)));
-    object.get(key).map(|json| read(json).ok_or_else(|| invalid(json))).transpose()
+    object
+        .get(key)
+        .map(|json| read(json).ok_or_else(|| invalid(json)))
+        .transpose()
 }
 
 fn entries<'a>(object: &'a Object, key: &str) -> Result<Vec<(&'a str, &'a Json)>> {
-    Ok(keyword(object, key, "an object", Json::as_object)?.into_iter().flat_map(Object::entries).collect())
+    Ok(keyword(object, key, "an object", Json::as_object)?
+        .into_iter()
+        .flat_map(Object::entries)
+        .collect())
 }
 
 /// Refuses only what is wrong in the dialects of Java and JavaScript too.
@@ -329,7 +444,15 @@ fn pattern(source: &str) -> Result<Pattern> {
                 | ErrorKind::ClassRangeInvalid
         )
     {
-        refuse!("the pattern `{}` is invalid: {}", excerpt(source), error.kind());
+        refuse!(
+            "the pattern `{}` is invalid: {}",
+            excerpt(source),
+            error.kind()
+        );
     }
-    Ok(Pattern { source: source.into(), compiled: Default::default() })
+
+    Ok(Pattern {
+        source: source.into(),
+        compiled: Default::default(),
+    })
 }

@@ -167,13 +167,20 @@ impl Shape {
 
 impl Node {
     fn bound(&self, keyword: &str) -> Option<f64> {
-        self.bounds.iter().find(|(bound, _)| bound.keyword == keyword).map(|(_, limit)| *limit)
+        self.bounds
+            .iter()
+            .find(|(bound, _)| bound.keyword == keyword)
+            .map(|(_, limit)| *limit)
     }
 }
 
 impl JsonSchema {
     fn target(&self, id: NodeId) -> NodeId {
-        if let Shape::Reference(target) = self.nodes[id].shape { target } else { id }
+        if let Shape::Reference(target) = self.nodes[id].shape {
+            target
+        } else {
+            id
+        }
     }
 
     fn node(&self, id: NodeId) -> &Node {

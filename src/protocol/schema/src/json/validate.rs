@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{
-    Combinator, Items, JsonSchema, Node, NodeId, PATTERN_STEPS_PER_STEP, Pattern, Properties, Regex, Rest,
-    Shape, is_multiple,
+    Combinator, Items, JsonSchema, Node, NodeId, PATTERN_STEPS_PER_STEP, Pattern, Properties,
+    Regex, Rest, Shape, is_multiple,
 };
 use crate::MAX_DEPTH;
 use crate::document::{Json, Object};
@@ -22,28 +22,44 @@ struct Validator<'a> {
 impl JsonSchema {
     pub fn check(&self, text: &str) -> Result<()> {
         let steps = 1_000_000 + 100 * text.len();
-        let mut validator = Validator { schema: self, depth: 0, steps_left: steps, undecided: None };
+        let mut validator = Validator {
+            schema: self,
+            depth: 0,
+            steps_left: steps,
+            undecided: None,
+        };
         let verdict = validator.check(0, &Json::parse(text)?);
         if let Some(reason) = validator.undecided {
             refuse!("the value cannot be checked: {reason}");
         }
+
         if validator.steps_left == 0 {
             refuse!("checking the value exceeds the limit of {MAX_DEPTH} levels or {steps} steps");
         }
+
         verdict.map_err(|error| error.within("#"))
     }
 }
 
 fn ensure(holds: bool, keyword: &str) -> Result<()> {
-    if holds { Ok(()) } else { Err(Error::new(format!("the value violates `{keyword}`"))) }
+    if holds {
+        Ok(())
+    } else {
+        Err(Error::new(format!("the value violates `{keyword}`")))
+    }
 }
 
 impl Validator<'_> {
     fn check(&mut self, id: NodeId, value: &Json) -> Result<()> {
-        self.steps_left = if self.depth < MAX_DEPTH { self.steps_left.saturating_sub(1) } else { 0 };
+        self.steps_left = if self.depth < MAX_DEPTH {
+            self.steps_left.saturating_sub(1)
+        } else {
+            0
+        };
         if self.steps_left == 0 {
             refuse!("the check was stopped");
         }
+
         self.depth += 1;
         let verdict = self.node(self.schema.node(id), value);
         self.depth -= 1;
@@ -73,7 +89,11 @@ impl Validator<'_> {
                 }
             }
             (Shape::Conditional([Some(condition), then, otherwise]), _) => {
-                let branch = if self.check(*condition, value).is_ok() { then } else { otherwise };
+                let branch = if self.check(*condition, value).is_ok() {
+                    then
+                } else {
+                    otherwise
+                };
                 branch.map_or(Ok(()), |branch| self.check(branch, value))
             }
             (Shape::String(pattern), Json::String(text)) => {
@@ -82,10 +102,19 @@ impl Validator<'_> {
                 }
                 bounds(node, text.chars().count() as f64)
             }
-            (Shape::Number { integer, multiple_of }, Json::Number(digits)) => {
+            (
+                Shape::Number {
+                    integer,
+                    multiple_of,
+                },
+                Json::Number(digits),
+            ) => {
                 let number: f64 = digits.parse().map_err(Error::new)?;
                 ensure(!integer || number.fract() == 0.0, "type: integer")?;
-                ensure(multiple_of.is_none_or(|step| is_multiple(number, step)), "multipleOf")?;
+                ensure(
+                    multiple_of.is_none_or(|step| is_multiple(number, step)),
+                    "multipleOf",
+                )?;
                 bounds(node, number)
             }
             (Shape::Object(properties), Json::Object(object)) => {
@@ -104,11 +133,19 @@ impl Validator<'_> {
             Ok(regex) => {
                 let mut matcher = regex.matcher(text);
                 let found = matcher.find();
-                self.steps_left = self.steps_left.saturating_sub(matcher.steps() / PATTERN_STEPS_PER_STEP);
-                found.map(|found| found.is_some()).map_err(|error| error.to_string())
+                self.steps_left = self
+                    .steps_left
+                    .saturating_sub(matcher.steps() / PATTERN_STEPS_PER_STEP);
+                found
+                    .map(|found| found.is_some())
+                    .map_err(|error| error.to_string())
             }
-            Err(error) => Err(format!("in the pattern `{}`, {error}", excerpt(&pattern.source))),
+            Err(error) => Err(format!(
+                "in the pattern `{}`, {error}",
+                excerpt(&pattern.source)
+            )),
         };
+
         outcome.map_err(|reason| {
             self.undecided = Some(reason);
             self.steps_left = 0;
@@ -117,28 +154,53 @@ impl Validator<'_> {
     }
 
     fn object(&mut self, properties: &Properties, object: &Object, whole: &Json) -> Result<()> {
-        let dependent = properties.dependent_required.iter().filter(|(name, _)| object.has(name));
-        let mut required = properties.required.iter().chain(dependent.flat_map(|(_, names)| names));
+        let dependent = properties
+            .dependent_required
+            .iter()
+            .filter(|(name, _)| object.has(name));
+        let mut required = properties
+            .required
+            .iter()
+            .chain(dependent.flat_map(|(_, names)| names));
         if let Some(name) = required.find(|name| !object.has(name)) {
             refuse!("the required property `{}` is missing", excerpt(name));
         }
+
         for (name, value) in object.sorted_entries() {
-            self.property(properties, name, value).map_err(|error| error.within(name))?;
-            properties.dependent_schemas.get(name).map_or(Ok(()), |id| self.check(*id, whole))?;
+            self.property(properties, name, value)
+                .map_err(|error| error.within(name))?;
+            properties
+                .dependent_schemas
+                .get(name)
+                .map_or(Ok(()), |id| self.check(*id, whole))?;
         }
+
         Ok(())
     }
 
     fn property(&mut self, properties: &Properties, name: &str, value: &Json) -> Result<()> {
-        properties.names.map_or(Ok(()), |id| self.check(id, &name.into()))?;
-        let mut declared = properties.named.get(name).map(|id| self.check(*id, value)).transpose()?.is_some();
+        properties
+            .names
+            .map_or(Ok(()), |id| self.check(id, &name.into()))?;
+        let mut declared = properties
+            .named
+            .get(name)
+            .map(|id| self.check(*id, value))
+            .transpose()?
+            .is_some();
+
         for (pattern, id) in &properties.patterns {
             if self.finds(pattern, name)? {
                 declared = true;
                 self.check(*id, value)?;
             }
         }
-        if declared { Ok(()) } else { self.rest(properties.additional, value) }
+
+        if declared {
+            Ok(())
+        } else {
+            self.rest(properties.additional, value)
+        }
     }
 
     fn rest(&mut self, rest: Rest, value: &Json) -> Result<()> {
@@ -156,23 +218,41 @@ impl Validator<'_> {
         } else {
             items.additional
         };
+
         for (index, value) in values.iter().enumerate() {
-            let rule = items.positions.get(index).copied().map_or(beyond, Rest::Matching);
-            self.rest(rule, value).map_err(|error| error.within(index))?;
+            let rule = items
+                .positions
+                .get(index)
+                .copied()
+                .map_or(beyond, Rest::Matching);
+            self.rest(rule, value)
+                .map_err(|error| error.within(index))?;
         }
+
         if let Some(id) = items.contains {
-            let count = values.iter().filter(|value| self.check(id, value).is_ok()).count() as f64;
-            let allowed =
-                node.bound("minContains").unwrap_or(1.0)..=node.bound("maxContains").unwrap_or(f64::MAX);
+            let count = values
+                .iter()
+                .filter(|value| self.check(id, value).is_ok())
+                .count() as f64;
+            let allowed = node.bound("minContains").unwrap_or(1.0)
+                ..=node.bound("maxContains").unwrap_or(f64::MAX);
             ensure(allowed.contains(&count), "contains")?;
         }
+
         let mut seen = BTreeSet::new();
-        ensure(!items.unique || values.iter().all(|value| seen.insert(value.identity())), "uniqueItems")
+        ensure(
+            !items.unique || values.iter().all(|value| seen.insert(value.identity())),
+            "uniqueItems",
+        )
     }
 }
 
 fn bounds(node: &Node, measure: f64) -> Result<()> {
-    for (bound, limit) in node.bounds.iter().filter(|(bound, _)| !bound.keyword.ends_with("Contains")) {
+    for (bound, limit) in node
+        .bounds
+        .iter()
+        .filter(|(bound, _)| !bound.keyword.ends_with("Contains"))
+    {
         let outside = if measure == *limit {
             bound.keyword.starts_with("exclusive")
         } else {
@@ -182,5 +262,6 @@ fn bounds(node: &Node, measure: f64) -> Result<()> {
             refuse!("the value violates `{}: {limit}`", bound.keyword);
         }
     }
+
     Ok(())
 }

@@ -6,11 +6,17 @@ pub(super) fn source(path: &str) -> Option<String> {
     let body = match (directory, name) {
         ("google/type", name) => google_type(name)?,
         ("confluent", "meta") => meta(),
-        ("confluent/type", "decimal") => message("Decimal", "bytes value, uint32 precision, int32 scale"),
+        ("confluent/type", "decimal") => {
+            message("Decimal", "bytes value, uint32 precision, int32 scale")
+        }
         ("confluent/type", "variant") => message("Variant", "bytes metadata, bytes value"),
         _ => return None,
     };
-    Some(format!("syntax = \"proto3\"; package {}; {body}", directory.replace('/', ".")))
+
+    Some(format!(
+        "syntax = \"proto3\"; package {}; {body}",
+        directory.replace('/', ".")
+    ))
 }
 
 fn google_type(name: &str) -> Option<String> {
@@ -21,7 +27,10 @@ fn google_type(name: &str) -> Option<String> {
         ),
         "color" => {
             import("wrappers")
-                + &message("Color", "float red, float green, float blue, protobuf.FloatValue alpha")
+                + &message(
+                    "Color",
+                    "float red, float green, float blue, protobuf.FloatValue alpha",
+                )
         }
         "date" => message("Date", "int32 year, int32 month, int32 day"),
         "datetime" => format!(
@@ -39,11 +48,17 @@ fn google_type(name: &str) -> Option<String> {
             "DAY_OF_WEEK_UNSPECIFIED, MONDAY, TUESDAY, WEDNESDAY, THURSDAY, FRIDAY, SATURDAY, SUNDAY",
         ),
         "decimal" => message("Decimal", "string value"),
-        "expr" => message("Expr", "string expression, string title, string description, string location"),
+        "expr" => message(
+            "Expr",
+            "string expression, string title, string description, string location",
+        ),
         "fraction" => message("Fraction", "int64 numerator, int64 denominator"),
         "interval" => {
             import("timestamp")
-                + &message("Interval", "protobuf.Timestamp start_time, protobuf.Timestamp end_time")
+                + &message(
+                    "Interval",
+                    "protobuf.Timestamp start_time, protobuf.Timestamp end_time",
+                )
         }
         "latlng" => message("LatLng", "double latitude, double longitude"),
         "localized_text" => message("LocalizedText", "string text, string language_code"),
@@ -65,7 +80,10 @@ fn google_type(name: &str) -> Option<String> {
              repeated string address_lines, repeated string recipients, string organization",
         ),
         "quaternion" => message("Quaternion", "double x, double y, double z, double w"),
-        "timeofday" => message("TimeOfDay", "int32 hours, int32 minutes, int32 seconds, int32 nanos"),
+        "timeofday" => message(
+            "TimeOfDay",
+            "int32 hours, int32 minutes, int32 seconds, int32 nanos",
+        ),
         _ => return None,
     })
 }
@@ -78,6 +96,7 @@ fn meta() -> String {
         ("Enum", "enum"),
         ("EnumValue", "enum_value"),
     ];
+
     // `params` is a map. A list of entries has the same text and encoding, and keeps their order.
     import("descriptor")
         + &message(
@@ -85,9 +104,14 @@ fn meta() -> String {
             "string doc, repeated MetaParamsEntry params, repeated string tags, repeated Rule rules",
         )
         + &message("Rule", "string name, string doc, string expr, string sql")
-        + &message("MetaParamsEntry", "optional string key, optional string value")
+        + &message(
+            "MetaParamsEntry",
+            "optional string key, optional string value",
+        )
         + &targets
-            .map(|(of, name)| format!("extend google.protobuf.{of}Options {{ Meta {name}_meta = 1088; }}"))
+            .map(|(of, name)| {
+                format!("extend google.protobuf.{of}Options {{ Meta {name}_meta = 1088; }}")
+            })
             .concat()
 }
 
@@ -96,7 +120,10 @@ fn import(name: &str) -> String {
 }
 
 fn numbered(first: usize, items: &str) -> String {
-    (first..).zip(items.split(',')).map(|(number, item)| format!("{item} = {number};")).collect()
+    (first..)
+        .zip(items.split(','))
+        .map(|(number, item)| format!("{item} = {number};"))
+        .collect()
 }
 
 fn message(name: &str, fields: &str) -> String {

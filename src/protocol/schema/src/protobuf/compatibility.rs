@@ -28,13 +28,16 @@ impl Rules for ProtobufRules<'_> {
 
     fn judge(&self, pair: &Pair, out: &mut Comparison<Pair>) {
         let Some((reader, writer)) = pair else {
-            let (expected, written) = (self.reader.package_name(), self.writer.package_name());
+            let expected = self.reader.package_name();
+            let written = self.writer.package_name();
             if expected != written {
-                let problem = format!("the reader's package is `{expected}` and the writer's `{written}`");
+                let problem =
+                    format!("the reader's package is `{expected}` and the writer's `{written}`");
                 out.refuse("", "PACKAGE_CHANGED", problem, ["Keep the package"; 2]);
             }
             return messages(self.reader.messages(), self.writer.messages(), out);
         };
+
         if let Some(reader) = self.reader.parent_pool().get_message_by_name(reader)
             && let Some(writer) = self.writer.parent_pool().get_message_by_name(writer)
         {
@@ -47,42 +50,81 @@ impl Rules for ProtobufRules<'_> {
     }
 }
 
-fn messages<I: Iterator<Item = MessageDescriptor>>(known: I, written: I, out: &mut Comparison<Pair>) {
-    let known: BTreeMap<_, _> = known.map(|message| (message.name().to_owned(), message)).collect();
+fn messages<I: Iterator<Item = MessageDescriptor>>(
+    known: I,
+    written: I,
+    out: &mut Comparison<Pair>,
+) {
+    let known: BTreeMap<_, _> = known
+        .map(|message| (message.name().to_owned(), message))
+        .collect();
+
     for writer in written.filter(|message| !message.is_map_entry()) {
         match known.get(writer.name()) {
             Some(reader) => _ = out.require(writer.name(), pair(reader, &writer)),
             None => out.refuse(
                 writer.name(),
                 "MESSAGE_REMOVED",
-                format!("the reader does not have the message `{}`", writer.full_name()),
-                ["Keep the message", "Define the new message in an imported file, or use the level BACKWARD"],
+                format!(
+                    "the reader does not have the message `{}`",
+                    writer.full_name()
+                ),
+                [
+                    "Keep the message",
+                    "Define the new message in an imported file, or use the level BACKWARD",
+                ],
             ),
         }
     }
 }
 
 fn fields(reader: &MessageDescriptor, writer: &MessageDescriptor, out: &mut Comparison<Pair>) {
-    let (optional, keep) = ("Make the new field optional", "Keep the required field");
+    let optional = "Make the new field optional";
+    let keep = "Keep the required field";
+
     for expected in reader.fields() {
         match writer.get_field(expected.number()) {
             Some(written) => field(expected.name(), &expected, &written, out),
             None if expected.cardinality() == Cardinality::Required => {
-                let problem = format!("only the reader has the required field {}", expected.number());
-                out.refuse(expected.name(), "REQUIRED_FIELD_ADDED", problem, [optional, keep]);
+                let problem = format!(
+                    "only the reader has the required field {}",
+                    expected.number()
+                );
+                out.refuse(
+                    expected.name(),
+                    "REQUIRED_FIELD_ADDED",
+                    problem,
+                    [optional, keep],
+                );
             }
             None => {}
         }
     }
+
     for written in writer.fields() {
-        if written.cardinality() == Cardinality::Required && reader.get_field(written.number()).is_none() {
-            let problem = format!("only the writer has the required field {}", written.number());
-            out.refuse(written.name(), "REQUIRED_FIELD_REMOVED", problem, [keep, optional]);
+        if written.cardinality() == Cardinality::Required
+            && reader.get_field(written.number()).is_none()
+        {
+            let problem = format!(
+                "only the writer has the required field {}",
+                written.number()
+            );
+            out.refuse(
+                written.name(),
+                "REQUIRED_FIELD_REMOVED",
+                problem,
+                [keep, optional],
+            );
         }
     }
 }
 
-fn field(step: &str, reader: &FieldDescriptor, writer: &FieldDescriptor, out: &mut Comparison<Pair>) {
+fn field(
+    step: &str,
+    reader: &FieldDescriptor,
+    writer: &FieldDescriptor,
+    out: &mut Comparison<Pair>,
+) {
     let kind = match (reader.kind(), writer.kind()) {
         _ if reader.is_map() != writer.is_map() => "FIELD_KIND_CHANGED",
         (Kind::Message(expected), Kind::Message(written)) => {
@@ -93,11 +135,19 @@ fn field(step: &str, reader: &FieldDescriptor, writer: &FieldDescriptor, out: &m
             "FIELD_NAMED_TYPE_CHANGED"
         }
         (Kind::Message(_), _) | (_, Kind::Message(_)) => "FIELD_KIND_CHANGED",
-        (expected, written) if encoding(&expected) != encoding(&written) => "FIELD_SCALAR_KIND_CHANGED",
+        (expected, written) if encoding(&expected) != encoding(&written) => {
+            "FIELD_SCALAR_KIND_CHANGED"
+        }
         (Kind::String | Kind::Bytes, _) => return,
-        _ if label(reader).zip(label(writer)).is_some_and(|(a, b)| a != b) => "FIELD_NUMERIC_LABEL_CHANGED",
+        _ if label(reader)
+            .zip(label(writer))
+            .is_some_and(|(a, b)| a != b) =>
+        {
+            "FIELD_NUMERIC_LABEL_CHANGED"
+        }
         _ => return,
     };
+
     let problem = format!(
         "field {} is `{}` for the reader but `{}` for the writer",
         reader.number(),
@@ -125,7 +175,9 @@ fn encoding(kind: &Kind) -> Kind {
 
 /// The label that the source spells out.
 fn label(field: &FieldDescriptor) -> Option<&'static str> {
-    let proto2 = field.parent_file().syntax() == Syntax::Proto2 && field.containing_oneof().is_none();
+    let proto2 =
+        field.parent_file().syntax() == Syntax::Proto2 && field.containing_oneof().is_none();
+
     match field.cardinality() {
         Cardinality::Repeated => Some("repeated "),
         Cardinality::Required => Some("required "),
@@ -145,18 +197,29 @@ fn describe(field: &FieldDescriptor) -> String {
 
 /// The oneof that the source declares; `optional` in proto3 also creates one.
 fn declared_oneof(field: &FieldDescriptor) -> Option<OneofDescriptor> {
-    field.containing_oneof().filter(|_| !field.field_descriptor_proto().proto3_optional())
+    field
+        .containing_oneof()
+        .filter(|_| !field.field_descriptor_proto().proto3_optional())
 }
 
-fn merged_oneofs(reader: &MessageDescriptor, writer: &MessageDescriptor, out: &mut Comparison<Pair>) {
+fn merged_oneofs(
+    reader: &MessageDescriptor,
+    writer: &MessageDescriptor,
+    out: &mut Comparison<Pair>,
+) {
     for oneof in reader.oneofs() {
-        let (mut independent, mut oneofs) = (0, BTreeSet::new());
-        for written in oneof.fields().filter_map(|field| writer.get_field(field.number())) {
+        let mut independent = 0;
+        let mut oneofs = BTreeSet::new();
+        for written in oneof
+            .fields()
+            .filter_map(|field| writer.get_field(field.number()))
+        {
             match declared_oneof(&written) {
                 Some(origin) => _ = oneofs.insert(origin.name().to_owned()),
                 None => independent += 1,
             }
         }
+
         if independent + oneofs.len() > 1 {
             out.refuse(
                 oneof.name(),
@@ -175,21 +238,42 @@ fn merged_oneofs(reader: &MessageDescriptor, writer: &MessageDescriptor, out: &m
     }
 }
 
-fn reduced_oneofs(reader: &MessageDescriptor, writer: &MessageDescriptor, out: &mut Comparison<Pair>) {
-    let names: BTreeSet<_> = reader.oneofs().map(|oneof| oneof.name().to_owned()).collect();
+fn reduced_oneofs(
+    reader: &MessageDescriptor,
+    writer: &MessageDescriptor,
+    out: &mut Comparison<Pair>,
+) {
+    let names: BTreeSet<_> = reader
+        .oneofs()
+        .map(|oneof| oneof.name().to_owned())
+        .collect();
+
     for oneof in writer.oneofs() {
-        let members = oneof.fields().filter(|field| declared_oneof(field).is_some());
+        let members = oneof
+            .fields()
+            .filter(|field| declared_oneof(field).is_some());
         let (kept, lost): (Vec<_>, Vec<_>) =
             members.partition(|field| reader.get_field(field.number()).is_some());
+
         // A oneof may be removed as a whole.
-        for field in lost.iter().filter(|_| !kept.is_empty() || names.contains(oneof.name())) {
-            let problem =
-                format!("the reader lacks field {} of the oneof `{}`", field.number(), oneof.name());
+        for field in lost
+            .iter()
+            .filter(|_| !kept.is_empty() || names.contains(oneof.name()))
+        {
+            let problem = format!(
+                "the reader lacks field {} of the oneof `{}`",
+                field.number(),
+                oneof.name()
+            );
+
             out.refuse(
                 field.name(),
                 "ONEOF_FIELD_REMOVED",
                 problem,
-                ["Keep the field and mark it as deprecated", "Add the field outside the oneof"],
+                [
+                    "Keep the field and mark it as deprecated",
+                    "Add the field outside the oneof",
+                ],
             );
         }
     }

@@ -18,7 +18,9 @@ impl Protobuf {
             .stringify_64_bit_integers(false)
             .skip_default_fields(false);
         let mut serializer = serde_json::Serializer::with_formatter(Output(Vec::new()), Nesting(0));
-        message.serialize_with_options(&mut serializer, &options).map_err(Error::new)?;
+        message
+            .serialize_with_options(&mut serializer, &options)
+            .map_err(Error::new)?;
         let json = Json::parse(&String::from_utf8_lossy(&serializer.into_inner().0))?;
         Ok(sort_maps(&json, &Kind::Message(of)).to_string())
     }
@@ -27,15 +29,27 @@ impl Protobuf {
 /// `prost-reflect` writes maps in hash order.
 fn sort_maps(json: &Json, kind: &Kind) -> Json {
     match (json, kind) {
-        (Json::Array(items), _) => Json::Array(items.iter().map(|item| sort_maps(item, kind)).collect()),
+        (Json::Array(items), _) => {
+            Json::Array(items.iter().map(|item| sort_maps(item, kind)).collect())
+        }
         (Json::Object(map), Kind::Message(of)) if of.is_map_entry() => {
             let kind = of.map_entry_value_field().kind();
-            Json::Object(map.sorted_entries().map(|(key, value)| (key, sort_maps(value, &kind))).collect())
+            Json::Object(
+                map.sorted_entries()
+                    .map(|(key, value)| (key, sort_maps(value, &kind)))
+                    .collect(),
+            )
         }
         (Json::Object(fields), Kind::Message(of)) if of.package_name() != "google.protobuf" => {
-            let kind = |name| of.get_field_by_name(name).map_or(Kind::Bytes, |field| field.kind());
+            let kind = |name| {
+                of.get_field_by_name(name)
+                    .map_or(Kind::Bytes, |field| field.kind())
+            };
             Json::Object(
-                fields.entries().map(|(name, value)| (name, sort_maps(value, &kind(name)))).collect(),
+                fields
+                    .entries()
+                    .map(|(name, value)| (name, sort_maps(value, &kind(name))))
+                    .collect(),
             )
         }
         _ => json.sorted(),

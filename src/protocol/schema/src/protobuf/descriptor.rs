@@ -14,35 +14,51 @@ const WRITTEN: &str = "uninterpreted_option";
 pub(super) fn decode(bytes: &[u8], pool: &DescriptorPool) -> Result<DynamicMessage> {
     let standard = FileDescriptorProto::default().descriptor();
     let extended = pool.get_message_by_name(standard.full_name());
-    let extended = extended.filter(|found| found.parent_file().name() == standard.parent_file().name());
+    let extended =
+        extended.filter(|found| found.parent_file().name() == standard.parent_file().name());
     DynamicMessage::decode(extended.unwrap_or(standard), bytes).map_err(Error::new)
 }
 
 /// A descriptor in which all options are uninterpreted.
-pub(super) fn printable(bytes: &[u8], pool: &DescriptorPool, style: Style) -> Result<FileDescriptorProto> {
+pub(super) fn printable(
+    bytes: &[u8],
+    pool: &DescriptorPool,
+    style: Style,
+) -> Result<FileDescriptorProto> {
     let mut file = decode(bytes, pool)?;
     file.clear_field_by_name("source_code_info");
+
     each_options(&mut file, &|options| {
         // The printer writes `map<…>` for a map entry whose option is still interpreted.
         if style == Style::Normalized
-            && options.get_field_by_name("map_entry").is_some_and(|set| set.as_bool() == Some(true))
+            && options
+                .get_field_by_name("map_entry")
+                .is_some_and(|set| set.as_bool() == Some(true))
         {
             return Ok(());
         }
-        let Some(Kind::Message(of)) =
-            options.descriptor().get_field_by_name(WRITTEN).map(|field| field.kind())
+
+        let Some(Kind::Message(of)) = options
+            .descriptor()
+            .get_field_by_name(WRITTEN)
+            .map(|field| field.kind())
         else {
             return Ok(());
         };
+
         let mut list = Vec::new();
         for option in spell_out(options, style) {
             let mut message = DynamicMessage::new(of.clone());
             message.transcode_from(&option).map_err(Error::new)?;
             list.push(Value::Message(message));
         }
+
         *options = DynamicMessage::new(options.descriptor());
-        options.try_set_field_by_name(WRITTEN, Value::List(list)).map_err(Error::new)
+        options
+            .try_set_field_by_name(WRITTEN, Value::List(list))
+            .map_err(Error::new)
     })?;
+
     file.transcode_to().map_err(Error::new)
 }
 
@@ -60,13 +76,19 @@ pub(super) fn without_custom_options(
             [only] => of.get_field_by_name(&only.name_part).is_some(),
             _ => false,
         };
+
         if let Some(Value::List(list)) = options.get_field_by_name_mut(WRITTEN) {
             list.retain(|option| {
-                option.as_message().and_then(|option| option.transcode_to().ok()).is_some_and(stays)
+                option
+                    .as_message()
+                    .and_then(|option| option.transcode_to().ok())
+                    .is_some_and(stays)
             });
         }
+
         Ok(())
     })?;
+
     file.transcode_to().map_err(Error::new)
 }
 
@@ -74,30 +96,47 @@ fn each_options(
     message: &mut DynamicMessage,
     change: &dyn Fn(&mut DynamicMessage) -> Result<()>,
 ) -> Result<()> {
-    message.fields_mut().try_for_each(|(field, value)| match value {
-        Value::Message(options) if field.name() == "options" => change(options),
-        Value::List(items) => {
-            items.iter_mut().filter_map(Value::as_message_mut).try_for_each(|item| each_options(item, change))
-        }
-        _ => Ok(()),
-    })
+    message
+        .fields_mut()
+        .try_for_each(|(field, value)| match value {
+            Value::Message(options) if field.name() == "options" => change(options),
+            Value::List(items) => items
+                .iter_mut()
+                .filter_map(Value::as_message_mut)
+                .try_for_each(|item| each_options(item, change)),
+            _ => Ok(()),
+        })
 }
 
 fn spell_out(options: &DynamicMessage, style: Style) -> Vec<UninterpretedOption> {
-    let mut standard: Vec<_> = options.fields().filter(|(field, _)| field.name() != WRITTEN).collect();
+    let mut standard: Vec<_> = options
+        .fields()
+        .filter(|(field, _)| field.name() != WRITTEN)
+        .collect();
+
     // Confluent's order is that of the declarations, not of their numbers.
     let of = options.descriptor();
     standard.sort_by_key(|(field, _)| {
-        of.descriptor_proto().field.iter().position(|declared| declared.name() == field.name())
+        of.descriptor_proto()
+            .field
+            .iter()
+            .position(|declared| declared.name() == field.name())
     });
-    let standard =
-        standard.into_iter().map(|(field, value)| (field.name().to_owned(), false, field.kind(), value));
-    let custom =
-        options.extensions().map(|(field, value)| (field.full_name().to_owned(), true, field.kind(), value));
+
+    let standard = standard
+        .into_iter()
+        .map(|(field, value)| (field.name().to_owned(), false, field.kind(), value));
+    let custom = options
+        .extensions()
+        .map(|(field, value)| (field.full_name().to_owned(), true, field.kind(), value));
     let mut written = Vec::new();
     for (name_part, is_extension, kind, value) in standard.chain(custom) {
         for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
-            let name = vec![NamePart { name_part: name_part.clone(), is_extension }];
+            let name = vec![NamePart {
+                name_part: name_part.clone(),
+                is_extension,
+            }];
+
             written.push(match item {
                 Value::Message(message) => UninterpretedOption {
                     name,
@@ -112,6 +151,7 @@ fn spell_out(options: &DynamicMessage, style: Style) -> Vec<UninterpretedOption>
             });
         }
     }
+
     written
 }
 
@@ -124,13 +164,19 @@ fn fields(message: &DynamicMessage, style: Style) -> String {
         };
         format!("{name} : {}", text(value, &field.kind(), style))
     });
-    let custom = message
-        .extensions()
-        .map(|(field, value)| format!("[ {} ] : {}", field.full_name(), text(value, &field.kind(), style)));
+
+    let custom = message.extensions().map(|(field, value)| {
+        format!(
+            "[ {} ] : {}",
+            field.full_name(),
+            text(value, &field.kind(), style)
+        )
+    });
     let mut fields: Vec<_> = own.chain(custom).collect();
     if style == Style::Normalized {
         fields.sort();
     }
+
     fields.join(" ")
 }
 
@@ -139,6 +185,7 @@ fn text(value: &Value, kind: &Kind, style: Style) -> String {
         [only] if style == Style::Normalized => only.clone(),
         _ => format!("[ {} ]", items.join(" , ")),
     };
+
     match value {
         Value::Bool(value) => value.to_string(),
         Value::I32(number) => number.to_string(),
@@ -156,12 +203,21 @@ fn text(value: &Value, kind: &Kind, style: Style) -> String {
         Value::Message(message) => format!("{{ {} }}", fields(message, style)),
         Value::List(items) => list(items.iter().map(|item| text(item, kind, style)).collect()),
         Value::Map(entries) => {
-            let of = kind.as_message().map_or(Kind::Int32, |entry| entry.map_entry_value_field().kind());
+            let of = kind
+                .as_message()
+                .map_or(Kind::Int32, |entry| entry.map_entry_value_field().kind());
             let entry = |key: Value, value| {
-                format!("{{ key : {} value : {} }}", text(&key, kind, style), text(value, &of, style))
+                format!(
+                    "{{ key : {} value : {} }}",
+                    text(&key, kind, style),
+                    text(value, &of, style)
+                )
             };
-            let mut entries: Vec<_> =
-                entries.iter().map(|(key, value)| entry(key.clone().into(), value)).collect();
+
+            let mut entries: Vec<_> = entries
+                .iter()
+                .map(|(key, value)| entry(key.clone().into(), value))
+                .collect();
             entries.sort();
             list(entries)
         }

@@ -33,22 +33,40 @@ impl Protobuf {
         };
         let missing = || Error::new("the record's message indexes name no message of the schema");
         let count = number()?;
-        let mut message =
-            self.file.messages().nth(if count == 0 { 0 } else { number()? }).ok_or_else(missing)?;
+        let mut message = self
+            .file
+            .messages()
+            .nth(if count == 0 { 0 } else { number()? })
+            .ok_or_else(missing)?;
+
         for _ in 1..count {
             // Serialisers count the messages that the text declares, which `map<…>` does not.
             let declared = |nested: &MessageDescriptor| !self.is_implied(nested);
-            let nested = message.child_messages().filter(declared).nth(number()?).ok_or_else(missing)?;
+            let nested = message
+                .child_messages()
+                .filter(declared)
+                .nth(number()?)
+                .ok_or_else(missing)?;
             message = nested;
         }
+
         Ok(message)
     }
 
     fn is_implied(&self, message: &MessageDescriptor) -> bool {
-        let mut indexes = message.path().iter().skip(1).step_by(2).map(|index| *index as usize);
-        let outermost = indexes.next().and_then(|index| self.written.message_type.get(index));
-        let written =
-            outermost.and_then(|outer| indexes.try_fold(outer, |outer, index| outer.nested_type.get(index)));
-        written.and_then(|written| written.options.as_ref()).is_some_and(|options| options.map_entry())
+        let mut indexes = message
+            .path()
+            .iter()
+            .skip(1)
+            .step_by(2)
+            .map(|index| *index as usize);
+        let outermost = indexes
+            .next()
+            .and_then(|index| self.written.message_type.get(index));
+        let written = outermost
+            .and_then(|outer| indexes.try_fold(outer, |outer, index| outer.nested_type.get(index)));
+        written
+            .and_then(|written| written.options.as_ref())
+            .is_some_and(|options| options.map_entry())
     }
 }

@@ -35,9 +35,18 @@ struct Linker<'a> {
 impl Protobuf {
     /// The schema and its stored text.
     pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<(Protobuf, String)> {
-        let sources = dependencies.iter().map(|each| (each.name.as_str(), each.text.as_str())).collect();
-        Linker { sources, pool: DescriptorPool::new(), open: vec![MAIN.into()], missing: None }
-            .file(MAIN, text)
+        let sources = dependencies
+            .iter()
+            .map(|each| (each.name.as_str(), each.text.as_str()))
+            .collect();
+
+        Linker {
+            sources,
+            pool: DescriptorPool::new(),
+            open: vec![MAIN.into()],
+            missing: None,
+        }
+        .file(MAIN, text)
     }
 }
 
@@ -46,24 +55,38 @@ impl Linker<'_> {
         if self.open.iter().any(|open| open == name) {
             refuse!("the imports of `{name}` form a cycle");
         }
+
         if self.pool.get_file_by_name(name).is_some() {
             return Ok(());
         }
+
         if self.open.len() > MAX_IMPORT_DEPTH {
             refuse!("the imports are nested deeper than the limit of {MAX_IMPORT_DEPTH} levels");
         }
+
         if let Ok(file) = GoogleFileResolver::new().open_file(name) {
-            file.file_descriptor_proto().dependency.iter().try_for_each(|name| self.import(name))?;
-            return self.pool.add_file_descriptor_proto(file.into()).map_err(Error::new);
+            file.file_descriptor_proto()
+                .dependency
+                .iter()
+                .try_for_each(|name| self.import(name))?;
+            return self
+                .pool
+                .add_file_descriptor_proto(file.into())
+                .map_err(Error::new);
         }
-        let Some(text) =
-            self.sources.get(name).map(|text| text.to_string()).or_else(|| builtin::source(name))
+
+        let Some(text) = self
+            .sources
+            .get(name)
+            .map(|text| text.to_string())
+            .or_else(|| builtin::source(name))
         else {
             // As in Confluent's registry, this is an error only if a type of that file is needed. Many imports
             // serve only options, such as rules for validation.
             self.missing.get_or_insert_with(|| name.to_owned());
             return Ok(());
         };
+
         self.open.push(name.into());
         self.file(name, &text).map_err(|error| error.within(name))?;
         self.open.pop();
@@ -71,15 +94,25 @@ impl Linker<'_> {
     }
 
     fn file(&mut self, name: &str, text: &str) -> Result<(Protobuf, String)> {
-        let bytes = BASE64_STANDARD_NO_PAD.decode(text.trim().trim_end_matches('=')).ok();
+        let bytes = BASE64_STANDARD_NO_PAD
+            .decode(text.trim().trim_end_matches('='))
+            .ok();
         let Some((sent, bytes)) =
             bytes.and_then(|bytes| Some((FileDescriptorProto::decode(&*bytes).ok()?, bytes)))
         else {
             return self.source(name, text);
         };
-        sent.dependency.iter().try_for_each(|name| self.import(name))?;
-        let source =
-            |pool: &_| print::file(&descriptor::printable(&bytes, pool, Style::Stored)?, Style::Stored);
+
+        sent.dependency
+            .iter()
+            .try_for_each(|name| self.import(name))?;
+        let source = |pool: &_| {
+            print::file(
+                &descriptor::printable(&bytes, pool, Style::Stored)?,
+                Style::Stored,
+            )
+        };
+
         let mut text = source(&self.pool)?;
         if text.contains("extend ") {
             // Options that the file itself declares can be read only after it was resolved once.
@@ -87,14 +120,20 @@ impl Linker<'_> {
             self.source(name, &text)?;
             text = source(&std::mem::replace(&mut self.pool, before))?;
         }
+
         self.source(name, &text)
     }
 
     fn source(&mut self, name: &str, text: &str) -> Result<(Protobuf, String)> {
-        let written: FileDescriptorProto =
-            File::from_source(name, text).map_err(|error| located(name, error))?.into();
+        let written: FileDescriptorProto = File::from_source(name, text)
+            .map_err(|error| located(name, error))?
+            .into();
         check_name_length(written.package())?;
-        written.message_type.iter().try_for_each(|message| check_message(written.package(), message))?;
+        written
+            .message_type
+            .iter()
+            .try_for_each(|message| check_message(written.package(), message))?;
+
         // Printing also checks the nesting of options, for which `prost-reflect` has no limit.
         let stored = print::file(&written, Style::Stored)?;
         let mut complete = written.clone();
@@ -104,15 +143,37 @@ impl Linker<'_> {
         {
             complete.dependency.push(META.into());
         }
-        complete.dependency.iter().try_for_each(|name| self.import(name))?;
-        let lacks_imports = complete.dependency.iter().any(|name| self.pool.get_file_by_name(name).is_none());
+
+        complete
+            .dependency
+            .iter()
+            .try_for_each(|name| self.import(name))?;
+
+        let lacks_imports = complete
+            .dependency
+            .iter()
+            .any(|name| self.pool.get_file_by_name(name).is_none());
         drop_unusable_imports(&mut complete, &self.pool);
+
         let lacks_options = self.add(name, &complete)?;
         let Some(file) = self.pool.get_file_by_name(name) else {
             refuse!("`{name}` is not a valid file name")
         };
-        let name = file.messages().next().map(|message| message.full_name().to_owned());
-        Ok((Protobuf { file, written, is_partial: lacks_imports || lacks_options, name }, stored))
+
+        let name = file
+            .messages()
+            .next()
+            .map(|message| message.full_name().to_owned());
+
+        Ok((
+            Protobuf {
+                file,
+                written,
+                is_partial: lacks_imports || lacks_options,
+                name,
+            },
+            stored,
+        ))
     }
 
     /// Resolves a file whose imports are in the pool. Returns whether options had to be left out: Confluent keeps
@@ -123,13 +184,16 @@ impl Linker<'_> {
         }
 
         // Confluent's own options say how a field is read, such as the scale of a decimal.
-        let with_meta = descriptor::without_custom_options(file, |option| option.starts_with("confluent."))?;
+        let with_meta =
+            descriptor::without_custom_options(file, |option| option.starts_with("confluent."))?;
         if self.pool.add_file_descriptor_proto(with_meta).is_ok() {
             return Ok(true);
         }
 
         let plain = descriptor::without_custom_options(file, |_| false)?;
-        let Err(error) = self.pool.add_file_descriptor_proto(plain) else { return Ok(true) };
+        let Err(error) = self.pool.add_file_descriptor_proto(plain) else {
+            return Ok(true);
+        };
         let error = located(name, error);
         match &self.missing {
             Some(import) => {
@@ -151,7 +215,8 @@ fn drop_unusable_imports(file: &mut FileDescriptorProto, pool: &DescriptorPool) 
         .filter_map(|index| file.dependency.get(*index as usize).cloned())
         .collect();
     let mut seen = BTreeSet::new();
-    file.dependency.retain(|name| pool.get_file_by_name(name).is_some() && seen.insert(name.clone()));
+    file.dependency
+        .retain(|name| pool.get_file_by_name(name).is_some() && seen.insert(name.clone()));
     file.public_dependency = (0..)
         .zip(&file.dependency)
         .filter(|(_, name)| public.contains(*name))
@@ -183,21 +248,36 @@ fn check_message(scope: &str, message: &DescriptorProto) -> Result<()> {
     if scope == "google.protobuf" && name.ends_with("Options") {
         refuse!("`{name}` is built in; import google/protobuf/descriptor.proto");
     }
-    let mut options = message.options.iter().flat_map(|options| &options.uninterpreted_option);
+
+    let mut options = message
+        .options
+        .iter()
+        .flat_map(|options| &options.uninterpreted_option);
+
     if options.any(|option| {
-        option.name.iter().any(|part| part.name_part == "map_entry") && option.identifier_value() != "false"
+        option.name.iter().any(|part| part.name_part == "map_entry")
+            && option.identifier_value() != "false"
     }) {
         let field = |number| {
-            message.field.iter().find(|field| field.number() == number && field.label() == Label::Optional)
+            message
+                .field
+                .iter()
+                .find(|field| field.number() == number && field.label() == Label::Optional)
         };
         let key = field(1).filter(|key| {
-            key.type_name.is_none() && !matches!(key.r#type(), Type::Float | Type::Double | Type::Bytes)
+            key.type_name.is_none()
+                && !matches!(key.r#type(), Type::Float | Type::Double | Type::Bytes)
         });
+
         if message.field.len() != 2 || key.is_none() || field(2).is_none() {
             refuse!(
                 "the map entry `{name}` needs an integer, bool or string key as field 1 and a value as field 2"
             );
         }
     }
-    message.nested_type.iter().try_for_each(|nested| check_message(name, nested))
+
+    message
+        .nested_type
+        .iter()
+        .try_for_each(|nested| check_message(name, nested))
 }

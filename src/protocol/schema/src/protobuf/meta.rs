@@ -5,8 +5,9 @@ use prost_reflect::{FieldDescriptor, MapKey, Value};
 /// An entry of the `params` in the option `confluent.field_meta`, such as the `scale` of a decimal.
 pub fn field_parameter(field: &FieldDescriptor, key: &str) -> Option<String> {
     let options = field.options();
-    let (_, meta) =
-        options.extensions().find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
+    let (_, meta) = options
+        .extensions()
+        .find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
     let parameters = meta.as_message()?.get_field_by_name("params")?;
 
     // A map, or the list of its entries: that depends on how `confluent/meta.proto` declares the field.
@@ -14,10 +15,17 @@ pub fn field_parameter(field: &FieldDescriptor, key: &str) -> Option<String> {
         let value = entries.get(&MapKey::String(key.into()))?;
         return value.as_str().map(String::from);
     }
-    let entry = parameters.as_list()?.iter().find(|entry| text(entry, "key").as_deref() == Some(key))?;
+    let entry = parameters
+        .as_list()?
+        .iter()
+        .find(|entry| text(entry, "key").as_deref() == Some(key))?;
     text(entry, "value")
 }
 
 fn text(message: &Value, field: &str) -> Option<String> {
-    message.as_message()?.get_field_by_name(field)?.as_str().map(String::from)
+    message
+        .as_message()?
+        .get_field_by_name(field)?
+        .as_str()
+        .map(String::from)
 }

@@ -36,8 +36,12 @@ impl Protobuf {
         if self.is_partial {
             return print::file(&self.written, Style::Normalized);
         }
-        let resolved =
-            descriptor::printable(&self.file.encode_to_vec(), self.file.parent_pool(), Style::Normalized)?;
+
+        let resolved = descriptor::printable(
+            &self.file.encode_to_vec(),
+            self.file.parent_pool(),
+            Style::Normalized,
+        )?;
         print::file(&resolved, Style::Normalized)
     }
 

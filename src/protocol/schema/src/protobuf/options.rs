@@ -9,10 +9,14 @@ const MAX_OPTION_DEPTH: usize = 32;
 
 /// `name = value`.
 pub(super) fn assignment(option: &UninterpretedOption) -> Result<String> {
-    let parts = option
-        .name
-        .iter()
-        .map(|part| if part.is_extension { format!("({})", part.name_part) } else { part.name_part.clone() });
+    let parts = option.name.iter().map(|part| {
+        if part.is_extension {
+            format!("({})", part.name_part)
+        } else {
+            part.name_part.clone()
+        }
+    });
+
     let name = parts.collect::<Vec<_>>().join(".");
     if option.name.len() > MAX_OPTION_DEPTH {
         refuse!(
@@ -20,23 +24,39 @@ pub(super) fn assignment(option: &UninterpretedOption) -> Result<String> {
             excerpt(name)
         );
     }
+
     let value = match option {
-        UninterpretedOption { positive_int_value: Some(number), .. } => number.to_string(),
-        UninterpretedOption { negative_int_value: Some(number), .. } => number.to_string(),
-        UninterpretedOption { double_value: Some(number), .. } => {
-            format!("{number:?}").replace("inf", "1e999")
-        }
-        UninterpretedOption { string_value: Some(bytes), .. } => quote(bytes),
-        UninterpretedOption { aggregate_value: Some(text), .. } => {
-            Tokens(text).message("", 0).map_err(|error| error.within(&name))?
-        }
+        UninterpretedOption {
+            positive_int_value: Some(number),
+            ..
+        } => number.to_string(),
+        UninterpretedOption {
+            negative_int_value: Some(number),
+            ..
+        } => number.to_string(),
+        UninterpretedOption {
+            double_value: Some(number),
+            ..
+        } => format!("{number:?}").replace("inf", "1e999"),
+        UninterpretedOption {
+            string_value: Some(bytes),
+            ..
+        } => quote(bytes),
+        UninterpretedOption {
+            aggregate_value: Some(text),
+            ..
+        } => Tokens(text)
+            .message("", 0)
+            .map_err(|error| error.within(&name))?,
         _ => option.identifier_value().into(),
     };
     Ok(format!("{name} = {value}"))
 }
 
 pub(super) fn indent(text: &str) -> String {
-    text.split_terminator('\n').flat_map(|line| ["  ", line, "\n"]).collect()
+    text.split_terminator('\n')
+        .flat_map(|line| ["  ", line, "\n"])
+        .collect()
 }
 
 /// One item a line, with commas.
@@ -61,14 +81,21 @@ pub(super) fn quote(bytes: &[u8]) -> String {
     let mut text = String::from('"');
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
-            match ESCAPES.iter().find(|(plain, _)| char::from(*plain) == character) {
+            match ESCAPES
+                .iter()
+                .find(|(plain, _)| char::from(*plain) == character)
+            {
                 Some((_, letter)) => text.extend(['\\', char::from(*letter)]),
-                None if character.is_ascii_control() => text += &format!("\\{:03o}", u32::from(character)),
+                None if character.is_ascii_control() => {
+                    text += &format!("\\{:03o}", u32::from(character))
+                }
                 None => text.push(character),
             }
         }
+
         text.extend(chunk.invalid().iter().map(|byte| format!("\\{byte:03o}")));
     }
+
     text + "\""
 }
 
@@ -93,9 +120,16 @@ impl<'a> Tokens<'a> {
     /// A name or a number.
     fn word(&mut self) -> Result<&'a str> {
         let word = self.peek();
-        if !word.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_') {
-            refuse!("expected a name or a value in the option, but found `{}`", excerpt(word));
+        if !word
+            .trim_start_matches('-')
+            .starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+        {
+            refuse!(
+                "expected a name or a value in the option, but found `{}`",
+                excerpt(word)
+            );
         }
+
         self.eat(word);
         Ok(word)
     }
@@ -103,11 +137,16 @@ impl<'a> Tokens<'a> {
     fn message(&mut self, close: &str, depth: usize) -> Result<String> {
         let mut fields = Vec::new();
         while !self.eat(close) {
-            let name = if self.eat("[") { self.extension_name()? } else { self.word()?.to_owned() };
+            let name = if self.eat("[") {
+                self.extension_name()?
+            } else {
+                self.word()?.to_owned()
+            };
             self.eat(":");
             fields.push(format!("{name}: {}", self.value(depth + 1)?));
             _ = self.eat(",") || self.eat(";");
         }
+
         Ok(bracketed('{', &fields, '}'))
     }
 
@@ -116,6 +155,7 @@ impl<'a> Tokens<'a> {
         while let Some(separator) = [".", "/"].into_iter().find(|separator| self.eat(separator)) {
             name.extend([separator, self.word()?]);
         }
+
         if !self.eat("]") {
             refuse!("expected `]` after `{}` in the option", excerpt(name));
         }
@@ -126,9 +166,14 @@ impl<'a> Tokens<'a> {
         if depth > MAX_OPTION_DEPTH {
             refuse!("the option is nested deeper than the limit of {MAX_OPTION_DEPTH} levels");
         }
-        if let Some((_, close)) = [("{", "}"), ("<", ">")].into_iter().find(|(open, _)| self.eat(open)) {
+
+        if let Some((_, close)) = [("{", "}"), ("<", ">")]
+            .into_iter()
+            .find(|(open, _)| self.eat(open))
+        {
             return self.message(close, depth);
         }
+
         if self.eat("[") {
             let mut items = Vec::new();
             while !self.eat("]") {
@@ -137,10 +182,16 @@ impl<'a> Tokens<'a> {
             }
             return Ok(bracketed('[', &items, ']'));
         }
+
         if self.peek().starts_with('"') {
             return Ok(self.strings());
         }
-        Ok(format!("{}{}", if self.eat("-") { "-" } else { "" }, self.word()?))
+
+        Ok(format!(
+            "{}{}",
+            if self.eat("-") { "-" } else { "" },
+            self.word()?
+        ))
     }
 
     /// Joins adjacent strings, and undoes the escapes that `protox` gives to everything but ASCII.
@@ -152,15 +203,22 @@ impl<'a> Tokens<'a> {
                 bytes.push(byte);
                 rest = &rest[length..];
             }
-            self.0 = self.0.get(self.0.len() - rest.len() + 1..).unwrap_or_default();
+
+            self.0 = self
+                .0
+                .get(self.0.len() - rest.len() + 1..)
+                .unwrap_or_default();
         }
+
         quote(&bytes)
     }
 }
 
 /// The next byte of a string literal and the length of its spelling.
 fn next_byte(literal: &[u8]) -> Option<(u8, usize)> {
-    let number = |digits: &[u8], radix| u8::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
+    let number =
+        |digits: &[u8], radix| u8::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
+
     match literal {
         [] | [b'"', ..] => None,
         [b'\\', b'x', _, _, ..] => Some((number(&literal[2..4], 16)?, 4)),

@@ -20,51 +20,116 @@ fn list(count: usize, item: impl Fn(usize) -> String) -> String {
 #[test]
 fn nesting_works_up_to_the_limit_and_is_refused_beyond() {
     for (format, kind) in [(Avro, "TYPE_MISMATCH"), (Json, "TYPE_CHANGED")] {
-        let text =
-            |of, depth| nest(r#"{"type":"array","items":"#, &format!(r#"{{"type":"{of}"}}"#), "}", depth);
+        let text = |of, depth| {
+            nest(
+                r#"{"type":"array","items":"#,
+                &format!(r#"{{"type":"{of}"}}"#),
+                "}",
+                depth,
+            )
+        };
         let [old, new] = ["string", "null"].map(|of| parse(format, &text(of, MAX_DEPTH - 1)));
         assert_eq!(backward(&old, &new), kind);
         assert_refused(format, &text("null", MAX_DEPTH), "deeper than the limit");
-        assert_refused(format, &"[".repeat(MAX_TEXT_BYTES + 1), "the limit is 1048576");
+        assert_refused(
+            format,
+            &"[".repeat(MAX_TEXT_BYTES + 1),
+            "the limit is 1048576",
+        );
     }
+
     for open in [
         "message M {",
         "optional group G = 1 {",
         "oneof o { group G = 1 {",
         "extend M { optional group G = 1 {",
     ] {
-        assert_refused(Protobuf, &format!("message M {{ {}", open.repeat(20_000)), "limit");
+        assert_refused(
+            Protobuf,
+            &format!("message M {{ {}", open.repeat(20_000)),
+            "limit",
+        );
     }
-    assert_refused(Protobuf, &format!("option (a) = {{ {} }};", nest("a <", "", ">", 50_000)), "limit");
-    assert_refused(Protobuf, &format!("option (a){} = 1;", ".a".repeat(50_000)), "limit");
+
+    assert_refused(
+        Protobuf,
+        &format!("option (a) = {{ {} }};", nest("a <", "", ">", 50_000)),
+        "limit",
+    );
+    assert_refused(
+        Protobuf,
+        &format!("option (a){} = 1;", ".a".repeat(50_000)),
+        "limit",
+    );
 }
 
 #[test]
 fn long_chains_of_references_do_not_overflow_the_stack() {
-    let links = list(10_000, |n| format!(r##""{n}":{{"items":{{"$ref":"#/$defs/{}"}}}}"##, n + 1));
-    let chain = |end| parse(Json, &format!(r##"{{"$ref":"#/$defs/0","$defs":{{{links},"10000":{end}}}}}"##));
+    let links = list(10_000, |n| {
+        format!(r##""{n}":{{"items":{{"$ref":"#/$defs/{}"}}}}"##, n + 1)
+    });
+    let chain = |end| {
+        parse(
+            Json,
+            &format!(r##"{{"$ref":"#/$defs/0","$defs":{{{links},"10000":{end}}}}}"##),
+        )
+    };
     assert_eq!(backward(&chain(true), &chain(false)), "TYPE_CHANGED");
 
     let link = |n| {
-        format!(r#"{{"type":"record","name":"R{n}","fields":[{{"name":"a","type":"R{}"}}]}}"#, (n + 1) % 5000)
+        format!(
+            r#"{{"type":"record","name":"R{n}","fields":[{{"name":"a","type":"R{}"}}]}}"#,
+            (n + 1) % 5000
+        )
     };
-    assert_refused(Avro, &format!("[{}]", list(5000, link)), "deeper than the limit");
+    assert_refused(
+        Avro,
+        &format!("[{}]", list(5000, link)),
+        "deeper than the limit",
+    );
 
-    let import = |n| Dependency { name: format!("{n}"), text: format!("import \"{}\";", n + 1) };
-    let error = Schema::parse(Protobuf, "import \"0\";", &Vec::from_iter((0..1000).map(import))).unwrap_err();
-    assert!(error.to_string().contains("deeper than the limit"), "{error}");
+    let import = |n| Dependency {
+        name: format!("{n}"),
+        text: format!("import \"{}\";", n + 1),
+    };
+    let error = Schema::parse(
+        Protobuf,
+        "import \"0\";",
+        &Vec::from_iter((0..1000).map(import)),
+    )
+    .unwrap_err();
+    assert!(
+        error.to_string().contains("deeper than the limit"),
+        "{error}"
+    );
 }
 
 #[test]
 fn wide_schemas_are_compared_or_refused_as_too_complex() {
     let fields = |of| list(20_000, |n| format!(r#"{{"name":"f{n}","type":"{of}"}}"#));
-    let [old, new] = ["int", "long"]
-        .map(|of| parse(Avro, &format!(r#"{{"type":"record","name":"R","fields":[{}]}}"#, fields(of))));
+    let [old, new] = ["int", "long"].map(|of| {
+        parse(
+            Avro,
+            &format!(
+                r#"{{"type":"record","name":"R","fields":[{}]}}"#,
+                fields(of)
+            ),
+        )
+    });
     assert_eq!(backward(&old, &new), "ok");
-    assert_eq!(new.check(Level::Full, Policy::Strict, &[(1, old)]).len(), 50);
+    assert_eq!(
+        new.check(Level::Full, Policy::Strict, &[(1, old)]).len(),
+        50
+    );
+
     for (keyword, expected) in [("const", "ok"), ("maximum", "TOO_COMPLEX")] {
-        let wide =
-            parse(Json, &format!(r#"{{"oneOf":[{}]}}"#, list(1000, |n| format!(r#"{{"{keyword}":{n}}}"#))));
+        let wide = parse(
+            Json,
+            &format!(
+                r#"{{"oneOf":[{}]}}"#,
+                list(1000, |n| format!(r#"{{"{keyword}":{n}}}"#))
+            ),
+        );
         assert_eq!(backward(&wide, &wide), expected);
     }
 }
@@ -72,16 +137,32 @@ fn wide_schemas_are_compared_or_refused_as_too_complex() {
 #[test]
 fn a_record_of_nested_any_values_is_refused() {
     let wrap = |value, _| {
-        prost_reflect::prost_types::Any { type_url: "type.googleapis.com/google.protobuf.Any".into(), value }
-            .encode_to_vec()
+        prost_reflect::prost_types::Any {
+            type_url: "type.googleapis.com/google.protobuf.Any".into(),
+            value,
+        }
+        .encode_to_vec()
     };
+
     let mut record = vec![0];
-    prost_reflect::prost::encoding::bytes::encode(1, &(0..3000).fold(Vec::new(), wrap), &mut record);
+    prost_reflect::prost::encoding::bytes::encode(
+        1,
+        &(0..3000).fold(Vec::new(), wrap),
+        &mut record,
+    );
+
     let schema = parse(
         Protobuf,
         r#"import "google/protobuf/any.proto"; message M { optional google.protobuf.Any a = 1; }"#,
     );
-    assert!(schema.decode(&record).unwrap_err().to_string().contains("deeper than the limit"));
+
+    assert!(
+        schema
+            .decode(&record)
+            .unwrap_err()
+            .to_string()
+            .contains("deeper than the limit")
+    );
 }
 
 const AVRO: &str = r#"{"type":"record","name":"n.R","aliases":["Q"],"fields":[{"name":"a","type":["null","R"],"default":null},

@@ -128,7 +128,8 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<describe_transactions_request::DescribeTransactionsRequest>();
     visitor.visit::<describe_transactions_response::DescribeTransactionsResponse>();
     visitor.visit::<describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest>();
-    visitor.visit::<describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse>();
+    visitor
+        .visit::<describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse>();
     visitor.visit::<elect_leaders_request::ElectLeadersRequest>();
     visitor.visit::<elect_leaders_response::ElectLeadersResponse>();
     visitor.visit::<end_quorum_epoch_request::EndQuorumEpochRequest>();
@@ -209,7 +210,8 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<register_controller_record::RegisterControllerRecord>();
     visitor.visit::<remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord>();
     visitor.visit::<remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord>();
-    visitor.visit::<remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord>();
+    visitor
+        .visit::<remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord>();
     visitor.visit::<remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord>();
     visitor.visit::<remove_access_control_entry_record::RemoveAccessControlEntryRecord>();
     visitor.visit::<remove_delegation_token_record::RemoveDelegationTokenRecord>();
@@ -229,7 +231,8 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<share_acknowledge_response::ShareAcknowledgeResponse>();
     visitor.visit::<share_fetch_request::ShareFetchRequest>();
     visitor.visit::<share_fetch_response::ShareFetchResponse>();
-    visitor.visit::<share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey>();
+    visitor
+        .visit::<share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey>();
     visitor.visit::<share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue>();
     visitor.visit::<share_group_describe_request::ShareGroupDescribeRequest>();
     visitor.visit::<share_group_describe_response::ShareGroupDescribeResponse>();
@@ -239,11 +242,19 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<share_group_member_metadata_value::ShareGroupMemberMetadataValue>();
     visitor.visit::<share_group_metadata_key::ShareGroupMetadataKey>();
     visitor.visit::<share_group_metadata_value::ShareGroupMetadataValue>();
-    visitor.visit::<share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey>();
-    visitor.visit::<share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue>();
-    visitor.visit::<share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey>();
-    visitor.visit::<share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue>();
-    visitor.visit::<share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey>();
+    visitor
+        .visit::<share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey>();
+    visitor
+        .visit::<share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue>(
+        );
+    visitor
+        .visit::<share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey>();
+    visitor
+        .visit::<share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue>(
+        );
+    visitor
+        .visit::<share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey>(
+        );
     visitor.visit::<share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue>();
     visitor.visit::<share_snapshot_key::ShareSnapshotKey>();
     visitor.visit::<share_snapshot_value::ShareSnapshotValue>();
@@ -262,7 +273,9 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<streams_group_member_metadata_value::StreamsGroupMemberMetadataValue>();
     visitor.visit::<streams_group_metadata_key::StreamsGroupMetadataKey>();
     visitor.visit::<streams_group_metadata_value::StreamsGroupMetadataValue>();
-    visitor.visit::<streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey>();
+    visitor
+        .visit::<streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey>(
+        );
     visitor.visit::<streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue>();
     visitor.visit::<streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey>();
     visitor

@@ -127,21 +127,37 @@ impl GroupRecord {
             GroupRecord::ConsumerGroupMetadata(..) => "ConsumerGroupMetadata",
             GroupRecord::ConsumerGroupPartitionMetadata(..) => "ConsumerGroupPartitionMetadata",
             GroupRecord::ConsumerGroupMemberMetadata(..) => "ConsumerGroupMemberMetadata",
-            GroupRecord::ConsumerGroupTargetAssignmentMetadata(..) => "ConsumerGroupTargetAssignmentMetadata",
-            GroupRecord::ConsumerGroupTargetAssignmentMember(..) => "ConsumerGroupTargetAssignmentMember",
-            GroupRecord::ConsumerGroupCurrentMemberAssignment(..) => "ConsumerGroupCurrentMemberAssignment",
+            GroupRecord::ConsumerGroupTargetAssignmentMetadata(..) => {
+                "ConsumerGroupTargetAssignmentMetadata"
+            }
+            GroupRecord::ConsumerGroupTargetAssignmentMember(..) => {
+                "ConsumerGroupTargetAssignmentMember"
+            }
+            GroupRecord::ConsumerGroupCurrentMemberAssignment(..) => {
+                "ConsumerGroupCurrentMemberAssignment"
+            }
             GroupRecord::ShareGroupMemberMetadata(..) => "ShareGroupMemberMetadata",
             GroupRecord::ShareGroupMetadata(..) => "ShareGroupMetadata",
-            GroupRecord::ShareGroupTargetAssignmentMetadata(..) => "ShareGroupTargetAssignmentMetadata",
+            GroupRecord::ShareGroupTargetAssignmentMetadata(..) => {
+                "ShareGroupTargetAssignmentMetadata"
+            }
             GroupRecord::ShareGroupTargetAssignmentMember(..) => "ShareGroupTargetAssignmentMember",
-            GroupRecord::ShareGroupCurrentMemberAssignment(..) => "ShareGroupCurrentMemberAssignment",
+            GroupRecord::ShareGroupCurrentMemberAssignment(..) => {
+                "ShareGroupCurrentMemberAssignment"
+            }
             GroupRecord::ShareGroupStatePartitionMetadata(..) => "ShareGroupStatePartitionMetadata",
             GroupRecord::ConsumerGroupRegularExpression(..) => "ConsumerGroupRegularExpression",
             GroupRecord::StreamsGroupMetadata(..) => "StreamsGroupMetadata",
             GroupRecord::StreamsGroupMemberMetadata(..) => "StreamsGroupMemberMetadata",
-            GroupRecord::StreamsGroupTargetAssignmentMetadata(..) => "StreamsGroupTargetAssignmentMetadata",
-            GroupRecord::StreamsGroupTargetAssignmentMember(..) => "StreamsGroupTargetAssignmentMember",
-            GroupRecord::StreamsGroupCurrentMemberAssignment(..) => "StreamsGroupCurrentMemberAssignment",
+            GroupRecord::StreamsGroupTargetAssignmentMetadata(..) => {
+                "StreamsGroupTargetAssignmentMetadata"
+            }
+            GroupRecord::StreamsGroupTargetAssignmentMember(..) => {
+                "StreamsGroupTargetAssignmentMember"
+            }
+            GroupRecord::StreamsGroupCurrentMemberAssignment(..) => {
+                "StreamsGroupCurrentMemberAssignment"
+            }
             GroupRecord::StreamsGroupTopology(..) => "StreamsGroupTopology",
         }
     }
@@ -244,11 +260,15 @@ GroupRecord::StreamsGroupTopology(..) => *streams_group_topology_value::StreamsG
             GroupRecord::LegacyOffsetCommit(key, value) => coordinator::encode(key, value, version),
             GroupRecord::OffsetCommit(key, value) => coordinator::encode(key, value, version),
             GroupRecord::GroupMetadata(key, value) => coordinator::encode(key, value, version),
-            GroupRecord::ConsumerGroupMetadata(key, value) => coordinator::encode(key, value, version),
+            GroupRecord::ConsumerGroupMetadata(key, value) => {
+                coordinator::encode(key, value, version)
+            }
             GroupRecord::ConsumerGroupPartitionMetadata(key, value) => {
                 coordinator::encode(key, value, version)
             }
-            GroupRecord::ConsumerGroupMemberMetadata(key, value) => coordinator::encode(key, value, version),
+            GroupRecord::ConsumerGroupMemberMetadata(key, value) => {
+                coordinator::encode(key, value, version)
+            }
             GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, value) => {
                 coordinator::encode(key, value, version)
             }
@@ -258,7 +278,9 @@ GroupRecord::StreamsGroupTopology(..) => *streams_group_topology_value::StreamsG
             GroupRecord::ConsumerGroupCurrentMemberAssignment(key, value) => {
                 coordinator::encode(key, value, version)
             }
-            GroupRecord::ShareGroupMemberMetadata(key, value) => coordinator::encode(key, value, version),
+            GroupRecord::ShareGroupMemberMetadata(key, value) => {
+                coordinator::encode(key, value, version)
+            }
             GroupRecord::ShareGroupMetadata(key, value) => coordinator::encode(key, value, version),
             GroupRecord::ShareGroupTargetAssignmentMetadata(key, value) => {
                 coordinator::encode(key, value, version)
@@ -275,8 +297,12 @@ GroupRecord::StreamsGroupTopology(..) => *streams_group_topology_value::StreamsG
             GroupRecord::ConsumerGroupRegularExpression(key, value) => {
                 coordinator::encode(key, value, version)
             }
-            GroupRecord::StreamsGroupMetadata(key, value) => coordinator::encode(key, value, version),
-            GroupRecord::StreamsGroupMemberMetadata(key, value) => coordinator::encode(key, value, version),
+            GroupRecord::StreamsGroupMetadata(key, value) => {
+                coordinator::encode(key, value, version)
+            }
+            GroupRecord::StreamsGroupMemberMetadata(key, value) => {
+                coordinator::encode(key, value, version)
+            }
             GroupRecord::StreamsGroupTargetAssignmentMetadata(key, value) => {
                 coordinator::encode(key, value, version)
             }
@@ -286,7 +312,9 @@ GroupRecord::StreamsGroupTopology(..) => *streams_group_topology_value::StreamsG
             GroupRecord::StreamsGroupCurrentMemberAssignment(key, value) => {
                 coordinator::encode(key, value, version)
             }
-            GroupRecord::StreamsGroupTopology(key, value) => coordinator::encode(key, value, version),
+            GroupRecord::StreamsGroupTopology(key, value) => {
+                coordinator::encode(key, value, version)
+            }
         }
     }
 

@@ -73,15 +73,21 @@ impl MetadataRecord {
     pub fn name(&self) -> &'static str {
         match self {
             MetadataRecord::RegisterBroker(_) => register_broker_record::RegisterBrokerRecord::NAME,
-            MetadataRecord::UnregisterBroker(_) => unregister_broker_record::UnregisterBrokerRecord::NAME,
+            MetadataRecord::UnregisterBroker(_) => {
+                unregister_broker_record::UnregisterBrokerRecord::NAME
+            }
             MetadataRecord::Topic(_) => topic_record::TopicRecord::NAME,
             MetadataRecord::Partition(_) => partition_record::PartitionRecord::NAME,
             MetadataRecord::Config(_) => config_record::ConfigRecord::NAME,
-            MetadataRecord::PartitionChange(_) => partition_change_record::PartitionChangeRecord::NAME,
+            MetadataRecord::PartitionChange(_) => {
+                partition_change_record::PartitionChangeRecord::NAME
+            }
             MetadataRecord::FenceBroker(_) => fence_broker_record::FenceBrokerRecord::NAME,
             MetadataRecord::UnfenceBroker(_) => unfence_broker_record::UnfenceBrokerRecord::NAME,
             MetadataRecord::RemoveTopic(_) => remove_topic_record::RemoveTopicRecord::NAME,
-            MetadataRecord::DelegationToken(_) => delegation_token_record::DelegationTokenRecord::NAME,
+            MetadataRecord::DelegationToken(_) => {
+                delegation_token_record::DelegationTokenRecord::NAME
+            }
             MetadataRecord::UserScramCredential(_) => {
                 user_scram_credential_record::UserScramCredentialRecord::NAME
             }
@@ -98,13 +104,19 @@ impl MetadataRecord {
                 remove_access_control_entry_record::RemoveAccessControlEntryRecord::NAME
             }
             MetadataRecord::NoOp(_) => no_op_record::NoOpRecord::NAME,
-            MetadataRecord::ZkMigrationState(_) => zk_migration_state_record::ZkMigrationStateRecord::NAME,
+            MetadataRecord::ZkMigrationState(_) => {
+                zk_migration_state_record::ZkMigrationStateRecord::NAME
+            }
             MetadataRecord::RemoveUserScramCredential(_) => {
                 remove_user_scram_credential_record::RemoveUserScramCredentialRecord::NAME
             }
-            MetadataRecord::BeginTransaction(_) => begin_transaction_record::BeginTransactionRecord::NAME,
+            MetadataRecord::BeginTransaction(_) => {
+                begin_transaction_record::BeginTransactionRecord::NAME
+            }
             MetadataRecord::EndTransaction(_) => end_transaction_record::EndTransactionRecord::NAME,
-            MetadataRecord::AbortTransaction(_) => abort_transaction_record::AbortTransactionRecord::NAME,
+            MetadataRecord::AbortTransaction(_) => {
+                abort_transaction_record::AbortTransactionRecord::NAME
+            }
             MetadataRecord::RemoveDelegationToken(_) => {
                 remove_delegation_token_record::RemoveDelegationTokenRecord::NAME
             }
@@ -122,15 +134,21 @@ impl MetadataRecord {
     pub fn record_type(&self) -> i16 {
         match self {
             MetadataRecord::RegisterBroker(_) => register_broker_record::RegisterBrokerRecord::TYPE,
-            MetadataRecord::UnregisterBroker(_) => unregister_broker_record::UnregisterBrokerRecord::TYPE,
+            MetadataRecord::UnregisterBroker(_) => {
+                unregister_broker_record::UnregisterBrokerRecord::TYPE
+            }
             MetadataRecord::Topic(_) => topic_record::TopicRecord::TYPE,
             MetadataRecord::Partition(_) => partition_record::PartitionRecord::TYPE,
             MetadataRecord::Config(_) => config_record::ConfigRecord::TYPE,
-            MetadataRecord::PartitionChange(_) => partition_change_record::PartitionChangeRecord::TYPE,
+            MetadataRecord::PartitionChange(_) => {
+                partition_change_record::PartitionChangeRecord::TYPE
+            }
             MetadataRecord::FenceBroker(_) => fence_broker_record::FenceBrokerRecord::TYPE,
             MetadataRecord::UnfenceBroker(_) => unfence_broker_record::UnfenceBrokerRecord::TYPE,
             MetadataRecord::RemoveTopic(_) => remove_topic_record::RemoveTopicRecord::TYPE,
-            MetadataRecord::DelegationToken(_) => delegation_token_record::DelegationTokenRecord::TYPE,
+            MetadataRecord::DelegationToken(_) => {
+                delegation_token_record::DelegationTokenRecord::TYPE
+            }
             MetadataRecord::UserScramCredential(_) => {
                 user_scram_credential_record::UserScramCredentialRecord::TYPE
             }
@@ -147,13 +165,19 @@ impl MetadataRecord {
                 remove_access_control_entry_record::RemoveAccessControlEntryRecord::TYPE
             }
             MetadataRecord::NoOp(_) => no_op_record::NoOpRecord::TYPE,
-            MetadataRecord::ZkMigrationState(_) => zk_migration_state_record::ZkMigrationStateRecord::TYPE,
+            MetadataRecord::ZkMigrationState(_) => {
+                zk_migration_state_record::ZkMigrationStateRecord::TYPE
+            }
             MetadataRecord::RemoveUserScramCredential(_) => {
                 remove_user_scram_credential_record::RemoveUserScramCredentialRecord::TYPE
             }
-            MetadataRecord::BeginTransaction(_) => begin_transaction_record::BeginTransactionRecord::TYPE,
+            MetadataRecord::BeginTransaction(_) => {
+                begin_transaction_record::BeginTransactionRecord::TYPE
+            }
             MetadataRecord::EndTransaction(_) => end_transaction_record::EndTransactionRecord::TYPE,
-            MetadataRecord::AbortTransaction(_) => abort_transaction_record::AbortTransactionRecord::TYPE,
+            MetadataRecord::AbortTransaction(_) => {
+                abort_transaction_record::AbortTransactionRecord::TYPE
+            }
             MetadataRecord::RemoveDelegationToken(_) => {
                 remove_delegation_token_record::RemoveDelegationTokenRecord::TYPE
             }
@@ -182,18 +206,30 @@ impl MetadataRecord {
             MetadataRecord::PartitionChange(_) => {
                 *partition_change_record::PartitionChangeRecord::VERSIONS.end()
             }
-            MetadataRecord::FenceBroker(_) => *fence_broker_record::FenceBrokerRecord::VERSIONS.end(),
-            MetadataRecord::UnfenceBroker(_) => *unfence_broker_record::UnfenceBrokerRecord::VERSIONS.end(),
-            MetadataRecord::RemoveTopic(_) => *remove_topic_record::RemoveTopicRecord::VERSIONS.end(),
+            MetadataRecord::FenceBroker(_) => {
+                *fence_broker_record::FenceBrokerRecord::VERSIONS.end()
+            }
+            MetadataRecord::UnfenceBroker(_) => {
+                *unfence_broker_record::UnfenceBrokerRecord::VERSIONS.end()
+            }
+            MetadataRecord::RemoveTopic(_) => {
+                *remove_topic_record::RemoveTopicRecord::VERSIONS.end()
+            }
             MetadataRecord::DelegationToken(_) => {
                 *delegation_token_record::DelegationTokenRecord::VERSIONS.end()
             }
             MetadataRecord::UserScramCredential(_) => {
                 *user_scram_credential_record::UserScramCredentialRecord::VERSIONS.end()
             }
-            MetadataRecord::FeatureLevel(_) => *feature_level_record::FeatureLevelRecord::VERSIONS.end(),
-            MetadataRecord::ClientQuota(_) => *client_quota_record::ClientQuotaRecord::VERSIONS.end(),
-            MetadataRecord::ProducerIds(_) => *producer_ids_record::ProducerIdsRecord::VERSIONS.end(),
+            MetadataRecord::FeatureLevel(_) => {
+                *feature_level_record::FeatureLevelRecord::VERSIONS.end()
+            }
+            MetadataRecord::ClientQuota(_) => {
+                *client_quota_record::ClientQuotaRecord::VERSIONS.end()
+            }
+            MetadataRecord::ProducerIds(_) => {
+                *producer_ids_record::ProducerIdsRecord::VERSIONS.end()
+            }
             MetadataRecord::BrokerRegistrationChange(_) => {
                 *broker_registration_change_record::BrokerRegistrationChangeRecord::VERSIONS.end()
             }
@@ -208,7 +244,8 @@ impl MetadataRecord {
                 *zk_migration_state_record::ZkMigrationStateRecord::VERSIONS.end()
             }
             MetadataRecord::RemoveUserScramCredential(_) => {
-                *remove_user_scram_credential_record::RemoveUserScramCredentialRecord::VERSIONS.end()
+                *remove_user_scram_credential_record::RemoveUserScramCredentialRecord::VERSIONS
+                    .end()
             }
             MetadataRecord::BeginTransaction(_) => {
                 *begin_transaction_record::BeginTransactionRecord::VERSIONS.end()
@@ -386,7 +423,9 @@ impl From<producer_ids_record::ProducerIdsRecord> for MetadataRecord {
 }
 
 impl From<broker_registration_change_record::BrokerRegistrationChangeRecord> for MetadataRecord {
-    fn from(record: broker_registration_change_record::BrokerRegistrationChangeRecord) -> MetadataRecord {
+    fn from(
+        record: broker_registration_change_record::BrokerRegistrationChangeRecord,
+    ) -> MetadataRecord {
         MetadataRecord::BrokerRegistrationChange(record)
     }
 }
@@ -398,7 +437,9 @@ impl From<access_control_entry_record::AccessControlEntryRecord> for MetadataRec
 }
 
 impl From<remove_access_control_entry_record::RemoveAccessControlEntryRecord> for MetadataRecord {
-    fn from(record: remove_access_control_entry_record::RemoveAccessControlEntryRecord) -> MetadataRecord {
+    fn from(
+        record: remove_access_control_entry_record::RemoveAccessControlEntryRecord,
+    ) -> MetadataRecord {
         MetadataRecord::RemoveAccessControlEntry(record)
     }
 }
@@ -416,7 +457,9 @@ impl From<zk_migration_state_record::ZkMigrationStateRecord> for MetadataRecord 
 }
 
 impl From<remove_user_scram_credential_record::RemoveUserScramCredentialRecord> for MetadataRecord {
-    fn from(record: remove_user_scram_credential_record::RemoveUserScramCredentialRecord) -> MetadataRecord {
+    fn from(
+        record: remove_user_scram_credential_record::RemoveUserScramCredentialRecord,
+    ) -> MetadataRecord {
         MetadataRecord::RemoveUserScramCredential(record)
     }
 }

@@ -15,9 +15,13 @@ pub enum RemoteLogRecord {
     /// `RemoteLogSegmentMetadataRecord`.
     LogSegmentMetadata(remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord),
     /// `RemoteLogSegmentMetadataUpdateRecord`.
-    LogSegmentMetadataUpdate(remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord),
+    LogSegmentMetadataUpdate(
+        remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord,
+    ),
     /// `RemotePartitionDeleteMetadataRecord`.
-    PartitionDeleteMetadata(remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord),
+    PartitionDeleteMetadata(
+        remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord,
+    ),
     /// `RemoteLogSegmentMetadataSnapshotRecord`.
     LogSegmentMetadataSnapshot(
         remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord,
@@ -105,7 +109,9 @@ impl RemoteLogRecord {
 }
 
 impl From<remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord> for RemoteLogRecord {
-    fn from(record: remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord) -> RemoteLogRecord {
+    fn from(
+        record: remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord,
+    ) -> RemoteLogRecord {
         RemoteLogRecord::LogSegmentMetadata(record)
     }
 }
@@ -120,7 +126,9 @@ impl From<remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpd
     }
 }
 
-impl From<remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord> for RemoteLogRecord {
+impl From<remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord>
+    for RemoteLogRecord
+{
     fn from(
         record: remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord,
     ) -> RemoteLogRecord {

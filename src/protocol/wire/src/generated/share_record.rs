@@ -12,9 +12,15 @@ use crate::{DecodeError, EncodeError, KeyValue, Message, Record, coordinator};
 #[derive(Clone, Debug, PartialEq)]
 pub enum ShareRecord {
     /// `ShareSnapshot`.
-    ShareSnapshot(share_snapshot_key::ShareSnapshotKey, Option<share_snapshot_value::ShareSnapshotValue>),
+    ShareSnapshot(
+        share_snapshot_key::ShareSnapshotKey,
+        Option<share_snapshot_value::ShareSnapshotValue>,
+    ),
     /// `ShareUpdate`.
-    ShareUpdate(share_update_key::ShareUpdateKey, Option<share_update_value::ShareUpdateValue>),
+    ShareUpdate(
+        share_update_key::ShareUpdateKey,
+        Option<share_update_value::ShareUpdateValue>,
+    ),
 }
 
 impl ShareRecord {
@@ -37,7 +43,9 @@ impl ShareRecord {
     /// The newest version of its value. Older brokers may not be able to read it.
     pub fn version_newest(&self) -> i16 {
         match self {
-            ShareRecord::ShareSnapshot(..) => *share_snapshot_value::ShareSnapshotValue::VERSIONS.end(),
+            ShareRecord::ShareSnapshot(..) => {
+                *share_snapshot_value::ShareSnapshotValue::VERSIONS.end()
+            }
             ShareRecord::ShareUpdate(..) => *share_update_value::ShareUpdateValue::VERSIONS.end(),
         }
     }

@@ -45,7 +45,9 @@ impl TransactionRecord {
     /// Encodes the record, with its value in `version`.
     pub fn encode(&self, version: i16) -> Result<KeyValue, EncodeError> {
         match self {
-            TransactionRecord::TransactionLog(key, value) => coordinator::encode(key, value, version),
+            TransactionRecord::TransactionLog(key, value) => {
+                coordinator::encode(key, value, version)
+            }
         }
     }
 

@@ -10,10 +10,16 @@ use crate::call::{Decision, Entry, store};
 use crate::error::{Code, Result};
 
 const IS_SOFT_DELETED: &str = "was soft deleted; add permanent=true to remove it";
-const IS_NOT_SOFT_DELETED: &str = "must be soft deleted first: repeat the request without permanent=true";
+const IS_NOT_SOFT_DELETED: &str =
+    "must be soft deleted first: repeat the request without permanent=true";
 
 impl Schemas {
-    pub(super) fn delete_version(&self, subject: &str, number: i32, permanent: bool) -> Result<Decision> {
+    pub(super) fn delete_version(
+        &self,
+        subject: &str,
+        number: i32,
+        permanent: bool,
+    ) -> Result<Decision> {
         let found = self
             .version(subject, number, true)
             .ok_or_else(|| self.missing(subject, true, no_version(number)))?;
@@ -21,12 +27,22 @@ impl Schemas {
         if found.deleted && !permanent {
             return Err(Code::VersionSoftDeleted.with(format!("{name} {IS_SOFT_DELETED}")));
         }
+
         self.check_writable(subject)?;
         self.check_unreferenced(&[found], permanent)?;
+
         let records = match (permanent, found.deleted) {
-            (false, _) => vec![Entry::put(&found.key(), &Version { deleted: true, ..found.value.clone() })],
+            (false, _) => vec![Entry::put(
+                &found.key(),
+                &Version {
+                    deleted: true,
+                    ..found.value.clone()
+                },
+            )],
             (true, false) => {
-                return Err(Code::VersionNotSoftDeleted.with(format!("{name} {IS_NOT_SOFT_DELETED}")));
+                return Err(
+                    Code::VersionNotSoftDeleted.with(format!("{name} {IS_NOT_SOFT_DELETED}"))
+                );
             }
             (true, true) => self.erase_from(subject, &[found]),
         };
@@ -34,43 +50,70 @@ impl Schemas {
     }
 
     pub(super) fn delete_subject(&self, subject: &str, permanent: bool) -> Result<Decision> {
-        let last = self.versions(subject, true).next_back().ok_or_else(|| no_subject(subject))?;
+        let last = self
+            .versions(subject, true)
+            .next_back()
+            .ok_or_else(|| no_subject(subject))?;
         let versions: Vec<&Stored> = self.versions(subject, permanent).collect();
         if versions.is_empty() {
-            return Err(Code::SubjectSoftDeleted.with(format!("Subject '{subject}' {IS_SOFT_DELETED}")));
+            return Err(
+                Code::SubjectSoftDeleted.with(format!("Subject '{subject}' {IS_SOFT_DELETED}"))
+            );
         }
+
         self.check_writable(subject)?;
         self.check_unreferenced(&versions, permanent)?;
+
         let records = if !permanent {
             // it covers deleted versions too, since compaction drops the earlier record with this key
             let value = json!({ "subject": subject, "version": last.version });
-            vec![Entry::put(&Key::of_scope(KeyType::DeleteSubject, subject), &value)]
+            vec![Entry::put(
+                &Key::of_scope(KeyType::DeleteSubject, subject),
+                &value,
+            )]
         } else if versions.iter().all(|stored| stored.deleted) {
             self.erase_from(subject, &versions)
         } else {
-            return Err(
-                Code::SubjectNotSoftDeleted.with(format!("Subject '{subject}' {IS_NOT_SOFT_DELETED}"))
-            );
+            return Err(Code::SubjectNotSoftDeleted
+                .with(format!("Subject '{subject}' {IS_NOT_SOFT_DELETED}")));
         };
-        store(records, &versions.iter().map(|stored| stored.version).collect::<Vec<_>>())
+
+        store(
+            records,
+            &versions
+                .iter()
+                .map(|stored| stored.version)
+                .collect::<Vec<_>>(),
+        )
     }
 
     pub(super) fn delete_context(&self, context: &str) -> Result<Decision> {
         if let Some(stored) = self.all().find(|stored| stored.context() == context) {
-            return Err(Code::ContextNotEmpty
-                .with(format!("Context '{context}' still has subject '{}'", stored.subject)));
+            return Err(Code::ContextNotEmpty.with(format!(
+                "Context '{context}' still has subject '{}'",
+                stored.subject
+            )));
         }
+
         Ok(Decision {
-            records: vec![Entry::tombstone(&Key::of_context(KeyType::Context, context))],
+            records: vec![Entry::tombstone(&Key::of_context(
+                KeyType::Context,
+                context,
+            ))],
             reply: None,
         })
     }
 
     /// Fails if a version that stays refers to one of `versions`.
     pub(super) fn check_unreferenced(&self, versions: &[&Stored], permanent: bool) -> Result<()> {
-        let going: BTreeSet<_> = versions.iter().map(|stored| (&stored.subject, stored.version)).collect();
-        let stays =
-            |one: &&Stored| (permanent || !one.deleted) && !going.contains(&(&one.subject, one.version));
+        let going: BTreeSet<_> = versions
+            .iter()
+            .map(|stored| (&stored.subject, stored.version))
+            .collect();
+        let stays = |one: &&Stored| {
+            (permanent || !one.deleted) && !going.contains(&(&one.subject, one.version))
+        };
+
         for target in versions {
             if let Some(referrer) = self.referrers(target).find(stays) {
                 return Err(Code::Referenced.with(format!(
@@ -79,6 +122,7 @@ impl Schemas {
                 )));
             }
         }
+
         Ok(())
     }
 
@@ -88,8 +132,13 @@ impl Schemas {
         if !subject.is_empty() && self.versions(subject, true).nth(versions.len()).is_none() {
             let tombstone = |keytype| Entry::tombstone(&Key::of_scope(keytype, subject));
             records.extend(self.modes.get(subject).map(|_| tombstone(KeyType::Mode)));
-            records.extend(self.configs.get(subject).map(|_| tombstone(KeyType::Config)));
+            records.extend(
+                self.configs
+                    .get(subject)
+                    .map(|_| tombstone(KeyType::Config)),
+            );
         }
+
         records
     }
 
@@ -97,9 +146,15 @@ impl Schemas {
     pub(super) fn erase(&self, versions: &[&Stored]) -> Vec<Entry> {
         let contexts: BTreeSet<&str> = versions.iter().map(|stored| stored.context()).collect();
         let note = |context| {
-            Entry::put(&Key::of_context(KeyType::Noop, context), &json!({ "id": self.max_id(context) }))
+            Entry::put(
+                &Key::of_context(KeyType::Noop, context),
+                &json!({ "id": self.max_id(context) }),
+            )
         };
-        let tombstones = versions.iter().rev().map(|stored| Entry::tombstone(&stored.key()));
+        let tombstones = versions
+            .iter()
+            .rev()
+            .map(|stored| Entry::tombstone(&stored.key()));
         contexts.into_iter().map(note).chain(tombstones).collect()
     }
 }

@@ -30,7 +30,10 @@ impl Core for Schemas {
 
     fn decide(&self, call: &Call) -> Result<Decision> {
         let Decision { records, reply } = self.route(call)?;
-        Ok(Decision { records: self.with_all_spellings(records), reply })
+        Ok(Decision {
+            records: self.with_all_spellings(records),
+            reply,
+        })
     }
 }
 
@@ -39,12 +42,16 @@ impl Schemas {
         let path = call.path();
         let scope = || call.subject(path.get(1).unwrap_or(&""));
         let subject = |name| self.resolve_alias(call.subject(name));
+
         match (call.method.as_str(), &path[..]) {
             ("GET" | "POST", []) => reply(&json!({})),
-            ("DELETE", []) => self.delete_context(call.context.as_ref().ok_or_else(|| call.not_allowed())?),
-            ("GET", ["contexts"]) => {
-                call.page(self.contexts().filter(|name| name.starts_with(call.text("contextPrefix"))))
+            ("DELETE", []) => {
+                self.delete_context(call.context.as_ref().ok_or_else(|| call.not_allowed())?)
             }
+            ("GET", ["contexts"]) => call.page(
+                self.contexts()
+                    .filter(|name| name.starts_with(call.text("contextPrefix"))),
+            ),
             ("GET", ["subjects"]) => self.list_subjects(call),
             (_, ["subjects", name, rest @ ..]) => self.about_subject(call, &subject(name), rest),
             ("GET", ["schemas"]) => self.list_schemas(call),
@@ -63,10 +70,16 @@ impl Schemas {
             ("GET", ["mode"] | ["mode", _]) => self.get_mode(call, &scope()),
             ("PUT", ["mode"] | ["mode", _]) => self.put_mode(call, &scope()),
             ("DELETE", ["mode"] | ["mode", _]) => self.delete_mode(call, &scope()),
-            (_, [] | ["contexts" | "subjects" | "schemas" | "config" | "mode"] | ["config" | "mode", _])
-            | (_, ["schemas", "ids" | "guids", _] | ["compatibility", "subjects", _, "versions", ..]) => {
-                Err(call.not_allowed())
-            }
+            (
+                _,
+                []
+                | ["contexts" | "subjects" | "schemas" | "config" | "mode"]
+                | ["config" | "mode", _],
+            )
+            | (
+                _,
+                ["schemas", "ids" | "guids", _] | ["compatibility", "subjects", _, "versions", ..],
+            ) => Err(call.not_allowed()),
             _ => Err(call.not_found()),
         }
     }
@@ -84,7 +97,9 @@ impl Schemas {
             ("DELETE", ["versions", version]) => {
                 self.delete_version(subject, version_number(version)?, call.flag("permanent"))
             }
-            ("POST", ["versions", version, "tags"]) => self.revise(call, subject, version_number(version)?),
+            ("POST", ["versions", version, "tags"]) => {
+                self.revise(call, subject, version_number(version)?)
+            }
             (_, [] | ["metadata" | "versions"] | ["versions", _]) => Err(call.not_allowed()),
             _ => Err(call.not_found()),
         }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use milena_schema::{Dependency, Format, MAX_DEPENDENCIES, MAX_TEXT_BYTES, MAX_TOTAL_BYTES, Schema};
+use milena_schema::{
+    Dependency, Format, MAX_DEPENDENCIES, MAX_TEXT_BYTES, MAX_TOTAL_BYTES, Schema,
+};
 
 use super::record::{Config, Reference, Version};
 use super::state::{Schemas, Stored};
@@ -25,10 +27,12 @@ impl Schemas {
         if draft.schema.trim().is_empty() {
             return Err(invalid("the field 'schema' is empty or missing"));
         }
+
         let context = subject::context(&draft.subject);
         for reference in &mut draft.references {
             reference.version = self.target(context, reference, true)?.version;
         }
+
         check_size(&draft.schema)?;
         let mut parsed = self.parse(draft)?;
         if normalize {
@@ -39,6 +43,7 @@ impl Schemas {
         } else {
             draft.schema = parsed.text().to_owned();
         }
+
         // the stored text can be longer, and must be parsed again for the next version
         check_size(&draft.schema)?;
         draft.schema_type = parsed.format().name().to_owned();
@@ -50,6 +55,7 @@ impl Schemas {
         if config.validate_new_schemas == Some(false) {
             return Ok(());
         }
+
         for reference in &draft.references {
             self.target(draft.context(), reference, false)?;
         }
@@ -60,8 +66,11 @@ impl Schemas {
         let Reference { name, version, .. } = reference;
         let subject = subject::within(context, &reference.subject);
         if name.is_empty() {
-            return Err(invalid(format!("the reference to subject '{subject}' has no name")));
+            return Err(invalid(format!(
+                "the reference to subject '{subject}' has no name"
+            )));
         }
+
         self.version(&subject, *version, with_deleted).ok_or_else(|| {
             invalid(format!(
                 "reference '{name}' needs version {version} of subject '{subject}', which is not registered"
@@ -71,38 +80,58 @@ impl Schemas {
 
     /// All that `root` refers to, each after its own dependencies. Chains can be long, so there is no recursion.
     fn dependencies(&self, root: &Version) -> Result<Vec<Dependency>> {
-        let (mut found, mut seen, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        let mut found = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut bytes = 0;
         let mut path = vec![(None, root, root.references.iter())];
         let mut on_path = BTreeSet::new();
         while let Some((name, version, references)) = path.last_mut() {
             let Some(reference) = references.next() else {
-                found.extend(name.take().map(|name| Dependency { name, text: version.schema.clone() }));
+                found.extend(name.take().map(|name| Dependency {
+                    name,
+                    text: version.schema.clone(),
+                }));
                 on_path.remove(&(&version.subject, version.version));
                 path.pop();
                 continue;
             };
+
             let target = &self.target(version.context(), reference, true)?.value;
             if on_path.contains(&(&target.subject, target.version)) {
-                return Err(invalid(format!("the references of subject '{}' form a cycle", target.subject)));
+                return Err(invalid(format!(
+                    "the references of subject '{}' form a cycle",
+                    target.subject
+                )));
             }
+
             if seen.insert(&reference.name) {
                 bytes += target.schema.len();
                 on_path.insert((&target.subject, target.version));
-                path.push((Some(reference.name.clone()), target, target.references.iter()));
+                path.push((
+                    Some(reference.name.clone()),
+                    target,
+                    target.references.iter(),
+                ));
             }
+
             if seen.len() > MAX_DEPENDENCIES || bytes > MAX_TOTAL_BYTES {
                 return Err(invalid(format!(
                     "it refers to more than {MAX_DEPENDENCIES} schemas or {MAX_TOTAL_BYTES} bytes"
                 )));
             }
         }
+
         Ok(found)
     }
 
     /// Whether `stored` is the schema whose [`resolved`] text is `text`, with the hash `hash`. Another
     /// registry may have stored it with another layout, so it is parsed, but only once unless it matches.
     pub(super) fn resolves_to(&self, stored: &Stored, text: &str, hash: [u8; 16]) -> bool {
-        let own = || self.parse(stored).map(|parsed| resolved(&parsed)).unwrap_or_default();
+        let own = || {
+            self.parse(stored)
+                .map(|parsed| resolved(&parsed))
+                .unwrap_or_default()
+        };
         *stored.fingerprint.get_or_init(|| md5::compute(own()).0) == hash && own() == text
     }
 }
@@ -115,8 +144,8 @@ pub(super) fn resolved(schema: &Schema) -> String {
 fn check_size(text: &str) -> Result<()> {
     match text.len() {
         ..=MAX_TEXT_BYTES => Ok(()),
-        size => {
-            Err(Code::TooLarge.with(format!("The schema has {size} bytes; the limit is {MAX_TEXT_BYTES}")))
-        }
+        size => Err(Code::TooLarge.with(format!(
+            "The schema has {size} bytes; the limit is {MAX_TEXT_BYTES}"
+        ))),
     }
 }

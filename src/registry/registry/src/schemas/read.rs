@@ -52,7 +52,14 @@ impl<'a> View<'a> {
             subject: Some(&source.subject),
             version: Some(source.version),
             id: Some(source.id),
-            guid: [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-"),
+            guid: [
+                &hex[..8],
+                &hex[8..12],
+                &hex[12..16],
+                &hex[16..20],
+                &hex[20..],
+            ]
+            .join("-"),
             schema_type: &source.schema_type,
             references: source.references.clone(),
             metadata: source.metadata.as_ref(),
@@ -66,11 +73,20 @@ impl<'a> View<'a> {
     }
 
     pub fn stored(stored: &'a Stored) -> View<'a> {
-        View { ts: Some(stored.time.get()), deleted: Some(stored.deleted), ..View::of(stored) }
+        View {
+            ts: Some(stored.time.get()),
+            deleted: Some(stored.deleted),
+            ..View::of(stored)
+        }
     }
 
     fn without_place(stored: &'a Stored) -> View<'a> {
-        View { subject: None, version: None, id: None, ..View::stored(stored) }
+        View {
+            subject: None,
+            version: None,
+            id: None,
+            ..View::stored(stored)
+        }
     }
 }
 
@@ -78,60 +94,93 @@ impl Schemas {
     /// Applies the parameters `format` and `referenceFormat`.
     pub(super) fn formatted<'a>(&self, call: &Call, mut view: View<'a>) -> Result<View<'a>> {
         if !call.text("format").is_empty() {
-            view.schema = self.parse(view.source)?.formatted(call.text("format")).into();
+            view.schema = self
+                .parse(view.source)?
+                .formatted(call.text("format"))
+                .into();
         }
+
         if call.text("referenceFormat") == "qualified" {
             for reference in &mut view.references {
                 reference.subject = subject::within(view.source.context(), &reference.subject);
             }
         }
+
         Ok(view)
     }
 
     fn text_only(&self, call: &Call, version: &Version) -> Result<Decision> {
         let text = self.formatted(call, View::of(version))?.schema.into_owned();
-        Ok(Decision { records: Vec::new(), reply: Some(text.into()) })
+        Ok(Decision {
+            records: Vec::new(),
+            reply: Some(text.into()),
+        })
     }
 
     pub(super) fn list_subjects(&self, call: &Call) -> Result<Decision> {
         let everything = if call.context.is_some() { "" } else { ":*:" };
         let prefix = call.subject(call.target.value("subjectPrefix").unwrap_or(everything));
         let mut is_deleted: BTreeMap<&str, bool> = BTreeMap::new();
-        for stored in self.all().filter(|stored| subject::has_prefix(&stored.subject, &prefix)) {
+        for stored in self
+            .all()
+            .filter(|stored| subject::has_prefix(&stored.subject, &prefix))
+        {
             *is_deleted.entry(&stored.subject).or_insert(true) &= stored.deleted;
         }
+
         is_deleted.retain(|name, deleted| call.shows(*deleted) && call.may_read(name));
         call.page(is_deleted.into_keys())
     }
 
     pub(super) fn list_versions(&self, call: &Call, subject: &str) -> Result<Decision> {
-        self.versions(subject, call.shows(true)).next().ok_or_else(|| no_subject(subject))?;
+        self.versions(subject, call.shows(true))
+            .next()
+            .ok_or_else(|| no_subject(subject))?;
         let signed = call.flag("deletedAsNegative");
-        let shown = self.versions(subject, true).filter(|stored| signed || call.shows(stored.deleted));
-        call.page(
-            shown.map(|stored| i64::from(stored.version) * if signed && stored.deleted { -1 } else { 1 }),
-        )
+        let shown = self
+            .versions(subject, true)
+            .filter(|stored| signed || call.shows(stored.deleted));
+        call.page(shown.map(|stored| {
+            i64::from(stored.version) * if signed && stored.deleted { -1 } else { 1 }
+        }))
     }
 
     pub(super) fn list_schemas(&self, call: &Call) -> Result<Decision> {
         let prefix = call.subject(call.text("subjectPrefix"));
         let mut aliases: BTreeMap<String, Vec<&String>> = BTreeMap::new();
         for (name, config) in self.configs.iter().filter(|(name, _)| call.may_read(name)) {
-            if config.alias.is_some() && call.flag("aliases") && subject::has_prefix(name, &prefix) {
-                aliases.entry(self.resolve_alias(name.clone())).or_default().push(name);
+            if config.alias.is_some() && call.flag("aliases") && subject::has_prefix(name, &prefix)
+            {
+                aliases
+                    .entry(self.resolve_alias(name.clone()))
+                    .or_default()
+                    .push(name);
             }
         }
-        let is_wanted = |name: &str| subject::has_prefix(name, &prefix) || aliases.contains_key(name);
-        let mut found: Vec<&Stored> =
-            self.all().filter(|one| call.shows(one.deleted) && is_wanted(&one.subject)).collect();
+
+        let is_wanted =
+            |name: &str| subject::has_prefix(name, &prefix) || aliases.contains_key(name);
+        let mut found: Vec<&Stored> = self
+            .all()
+            .filter(|one| call.shows(one.deleted) && is_wanted(&one.subject))
+            .collect();
         found.retain(|one| call.may_read(&one.subject));
+
         if call.flag("latestOnly") {
-            found =
-                found.chunk_by(|a, b| a.subject == b.subject).filter_map(|all| all.last().copied()).collect();
+            found = found
+                .chunk_by(|a, b| a.subject == b.subject)
+                .filter_map(|all| all.last().copied())
+                .collect();
         }
+
         let executor = call.text("ruleType");
-        found.retain(|one| executor.is_empty() || one.rule_set.iter().any(|rules| rules.has_type(executor)));
-        call.page(found.iter().map(|one| View { aliases: aliases.get(&one.subject), ..View::stored(one) }))
+        found.retain(|one| {
+            executor.is_empty() || one.rule_set.iter().any(|rules| rules.has_type(executor))
+        });
+        call.page(found.iter().map(|one| View {
+            aliases: aliases.get(&one.subject),
+            ..View::stored(one)
+        }))
     }
 
     pub(super) fn about_version(
@@ -142,14 +191,23 @@ impl Schemas {
         path: &[&str],
     ) -> Result<Decision> {
         let deleted = call.flag("deleted") || path == ["referencedby"];
-        let found = self.candidates(subject).find_map(|name| self.version(&name, number, deleted));
+        let found = self
+            .candidates(subject)
+            .find_map(|name| self.version(&name, number, deleted));
         let found = found.ok_or_else(|| self.missing(subject, deleted, no_version(number)))?;
+
         match path {
             [] => reply(&self.formatted(call, View::stored(found))?),
             ["schema"] => self.text_only(call, found),
             ["referencedby"] => {
-                let referrers = self.referrers(found).filter(|referrer| call.shows(referrer.deleted));
-                call.page(referrers.map(|referrer| referrer.id).collect::<BTreeSet<_>>())
+                let referrers = self
+                    .referrers(found)
+                    .filter(|referrer| call.shows(referrer.deleted));
+                call.page(
+                    referrers
+                        .map(|referrer| referrer.id)
+                        .collect::<BTreeSet<_>>(),
+                )
             }
             _ => Err(call.not_found()),
         }
@@ -159,7 +217,8 @@ impl Schemas {
         let wanted = || call.target.values("key").zip(call.target.values("value"));
         let deleted = call.flag("deleted");
         let found = self.versions(subject, deleted).rfind(|stored| {
-            stored.metadata.is_some() && wanted().all(|(key, value)| stored.property(key) == Some(value))
+            stored.metadata.is_some()
+                && wanted().all(|(key, value)| stored.property(key) == Some(value))
         });
         let found = found.ok_or_else(|| self.missing(subject, deleted, no_schema()))?;
         reply(&self.formatted(call, View::stored(found))?)
@@ -167,19 +226,40 @@ impl Schemas {
 
     pub(super) fn about_id(&self, call: &Call, id: &str, path: &[&str]) -> Result<Decision> {
         let id: i32 = id.parse().map_err(|_| call.not_found())?;
+
         // each context has its own ids; the subject says which context is meant
         let scope = self.resolve_alias(call.subject(call.text("subject")));
-        let readable = |context: &str| self.with_id(context, id).filter(|one| call.may_read(&one.subject));
-        let in_subject = |name: String| readable(subject::context(&name)).find(|one| one.subject == name);
+        let readable = |context: &str| {
+            self.with_id(context, id)
+                .filter(|one| call.may_read(&one.subject))
+        };
+        let in_subject =
+            |name: String| readable(subject::context(&name)).find(|one| one.subject == name);
         let found = self.candidates(&scope).find_map(in_subject);
         let found = found.or_else(|| readable(subject::context(&scope)).next());
-        let found = found.ok_or_else(|| Code::SchemaNotFound.with(format!("Schema {id} not found")))?;
+        let found =
+            found.ok_or_else(|| Code::SchemaNotFound.with(format!("Schema {id} not found")))?;
         let uses = readable(found.context()).filter(|stored| call.shows(stored.deleted));
+
         match path {
             [] => {
-                let view = if scope.is_empty() { View::without_place(found) } else { View::stored(found) };
-                let max_id = call.flag("fetchMaxId").then(|| self.max_id(found.context()));
-                reply(&self.formatted(call, View { id: None, max_id, ..view })?)
+                let view = if scope.is_empty() {
+                    View::without_place(found)
+                } else {
+                    View::stored(found)
+                };
+
+                let max_id = call
+                    .flag("fetchMaxId")
+                    .then(|| self.max_id(found.context()));
+                reply(&self.formatted(
+                    call,
+                    View {
+                        id: None,
+                        max_id,
+                        ..view
+                    },
+                )?)
             }
             ["schema"] => self.text_only(call, found),
             ["subjects"] => call.page(uses.map(|stored| &stored.subject).collect::<BTreeSet<_>>()),
@@ -194,13 +274,15 @@ impl Schemas {
         let number = u128::from_str_radix(&guid.replace('-', ""), 16);
         let uses = number.into_iter().flat_map(|number| self.with_guid(number));
         let uses = uses.filter(|one| call.may_read(&one.subject));
-        let ids: BTreeMap<(&str, i32), &Stored> = uses.map(|one| ((one.context(), one.id), one)).collect();
+        let ids: BTreeMap<(&str, i32), &Stored> =
+            uses.map(|one| ((one.context(), one.id), one)).collect();
         match (path, ids.values().next()) {
             ([], Some(found)) => reply(&self.formatted(call, View::without_place(found))?),
             ([], None) => Err(Code::SchemaNotFound.with(format!("Schema {guid} not found"))),
-            (["ids"], _) => {
-                call.page(ids.keys().map(|(context, id)| json!({ "context": context, "id": id })))
-            }
+            (["ids"], _) => call.page(
+                ids.keys()
+                    .map(|(context, id)| json!({ "context": context, "id": id })),
+            ),
             _ => Err(call.not_found()),
         }
     }

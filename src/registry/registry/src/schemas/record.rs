@@ -39,11 +39,20 @@ pub(super) struct Key {
 
 impl Key {
     pub fn of_scope(keytype: KeyType, scope: &str) -> Key {
-        Key { keytype, subject: scope.to_owned(), ..Key::default() }
+        Key {
+            keytype,
+            subject: scope.to_owned(),
+            ..Key::default()
+        }
     }
 
     pub fn of_context(keytype: KeyType, context: &str) -> Key {
-        Key { keytype, tenant: TENANT.to_owned(), context: context.to_owned(), ..Key::default() }
+        Key {
+            keytype,
+            tenant: TENANT.to_owned(),
+            context: context.to_owned(),
+            ..Key::default()
+        }
     }
 }
 
@@ -86,7 +95,11 @@ pub(super) struct Reference {
 
 impl Version {
     pub fn key(&self) -> Key {
-        Key { version: Some(self.version), magic: 1, ..Key::of_scope(KeyType::Schema, &self.subject) }
+        Key {
+            version: Some(self.version),
+            magic: 1,
+            ..Key::of_scope(KeyType::Schema, &self.subject)
+        }
     }
 
     pub fn context(&self) -> &str {
@@ -94,7 +107,11 @@ impl Version {
     }
 
     pub fn property(&self, name: &str) -> Option<&str> {
-        self.metadata.as_ref()?.properties.get(name).map(String::as_str)
+        self.metadata
+            .as_ref()?
+            .properties
+            .get(name)
+            .map(String::as_str)
     }
 
     /// Whether both may have the same id. Equal GUIDs do not prove that: the hash leaves out the type and the
@@ -107,13 +124,25 @@ impl Version {
 
     /// Confluent's hash of the content. Records carry it in headers, so it must never change.
     pub fn guid(&self) -> u128 {
-        let stored = self.md5.as_ref().and_then(|text| BASE64_STANDARD.decode(text).ok()?.try_into().ok());
+        let stored = self
+            .md5
+            .as_ref()
+            .and_then(|text| BASE64_STANDARD.decode(text).ok()?.try_into().ok());
         let mut hash = md5::Context::new();
         hash.consume(&self.schema);
-        for Reference { name, subject, version } in &self.references {
+
+        for Reference {
+            name,
+            subject,
+            version,
+        } in &self.references
+        {
             hash.consume([name.as_bytes(), subject.as_bytes(), &version.to_be_bytes()].concat());
         }
-        self.metadata.iter().for_each(|metadata| metadata.hash(&mut hash));
+
+        self.metadata
+            .iter()
+            .for_each(|metadata| metadata.hash(&mut hash));
         self.rule_set.iter().for_each(|rules| rules.hash(&mut hash));
         u128::from_be_bytes(stored.unwrap_or(hash.finalize().0))
     }

@@ -45,19 +45,25 @@ impl Submission {
     /// The version that is asked for. Its id is negative unless the request fixes it.
     pub fn draft(self, subject: &str) -> Result<Version> {
         // ignoring this could leave a field unencrypted
-        if self.propagate_schema_tags || self.schema_tags_to_add.len() + self.schema_tags_to_remove.len() > 0
+        if self.propagate_schema_tags
+            || self.schema_tags_to_add.len() + self.schema_tags_to_remove.len() > 0
         {
             return Err(invalid(
                 "this registry does not edit tags; put them in the schema or in metadata.tags",
             ));
         }
+
         self.rule_set.iter().try_for_each(RuleSet::check)?;
         Ok(Version {
             subject: subject.to_owned(),
             version: self.version.max(LATEST),
             id: self.id.unwrap_or(-1),
             md5: None,
-            schema_type: if self.schema_type.is_empty() { avro() } else { self.schema_type },
+            schema_type: if self.schema_type.is_empty() {
+                avro()
+            } else {
+                self.schema_type
+            },
             references: self.references,
             metadata: self.metadata,
             rule_set: self.rule_set,
@@ -68,49 +74,88 @@ impl Submission {
 }
 
 impl Schemas {
-    pub(super) fn register(&self, call: &Call, subject: &str, submission: Submission) -> Result<Decision> {
+    pub(super) fn register(
+        &self,
+        call: &Call,
+        subject: &str,
+        submission: Submission,
+    ) -> Result<Decision> {
         subject::check_subject(subject)?;
-        let (mut draft, config) = (submission.draft(subject)?, self.config(subject)?);
+        let mut draft = submission.draft(subject)?;
+        let config = self.config(subject)?;
+
         let imports = matches!(self.mode(subject), Mode::Import | Mode::Forward);
         let latest = self.version(subject, LATEST, false);
         if let Some(latest) = latest.filter(|_| !imports && draft.schema.trim().is_empty()) {
-            let Version { schema, schema_type, references, .. } = latest.value.clone();
-            draft = Version { schema, schema_type, references, ..draft };
+            let Version {
+                schema,
+                schema_type,
+                references,
+                ..
+            } = latest.value.clone();
+            draft = Version {
+                schema,
+                schema_type,
+                references,
+                ..draft
+            };
         }
+
         let parsed = self.canonicalize(&mut draft, !imports && config.normalizes(call))?;
         let answer = |version: &Version, records| {
-            store(records, &View { subject: None, ..self.formatted(call, View::of(version))? })
+            store(
+                records,
+                &View {
+                    subject: None,
+                    ..self.formatted(call, View::of(version))?
+                },
+            )
         };
+
         // before the mode is checked, so that producers keep working with a read-only registry
-        let mut known = self.registered(&draft, &parsed).filter(|_| imports || !config.adds_contracts());
+        let mut known = self
+            .registered(&draft, &parsed)
+            .filter(|_| imports || !config.adds_contracts());
         if known.is_none() && !imports {
             inherit(&mut draft, latest, &config);
             known = self.registered(&draft, &parsed);
         }
+
         if let Some(known) = known {
             return answer(known, Vec::new());
         }
+
         self.check_writable(subject)?;
         if imports != (draft.id >= 0) {
-            let problem = match imports {
-                true => "is not in read-write mode: in IMPORT mode a schema needs an id",
-                false => "is not in import mode: leave out the id, or set the mode to IMPORT",
+            let problem = if imports {
+                "is not in read-write mode: in IMPORT mode a schema needs an id"
+            } else {
+                "is not in import mode: leave out the id, or set the mode to IMPORT"
             };
             return Err(Code::NotPermitted.with(format!("Subject {subject} {problem}")));
         }
+
         if !imports {
             self.check_new(call, &config, &draft, &parsed)?;
         }
+
         self.assign_version(&mut draft, imports)?;
         draft.id = self.id_for(&draft)?;
         answer(&draft, self.records_for(&draft))
     }
 
-    fn check_new(&self, call: &Call, config: &Config, draft: &Version, parsed: &Schema) -> Result<()> {
+    fn check_new(
+        &self,
+        call: &Call,
+        config: &Config,
+        draft: &Version,
+        parsed: &Schema,
+    ) -> Result<()> {
         self.validate(config, draft, parsed)?;
         if call.flag("force") {
             return Ok(());
         }
+
         let earlier: Vec<&Stored> = self.versions(&draft.subject, false).collect();
         match &self.conflicts(config, draft, parsed, &earlier)?[..] {
             [] => Ok(()),
@@ -123,19 +168,35 @@ impl Schemas {
     }
 
     fn assign_version(&self, draft: &mut Version, imports: bool) -> Result<()> {
-        let last = self.versions(&draft.subject, true).next_back().map_or(0, |last| last.version);
-        let (subject, asked) = (&draft.subject, draft.version);
+        let last = self
+            .versions(&draft.subject, true)
+            .next_back()
+            .map_or(0, |last| last.version);
+        let subject = &draft.subject;
+
+        let asked = draft.version;
         if imports && asked > 0 {
-            return match self.version(subject, asked, true).filter(|old| old.id != draft.id) {
-                Some(old) => Err(Code::NotPermitted
-                    .with(format!("Version {asked} of subject {subject} exists with id {}", old.id))),
+            return match self
+                .version(subject, asked, true)
+                .filter(|old| old.id != draft.id)
+            {
+                Some(old) => Err(Code::NotPermitted.with(format!(
+                    "Version {asked} of subject {subject} exists with id {}",
+                    old.id
+                ))),
                 None => Ok(()),
             };
         }
-        let next = last.checked_add(1).ok_or_else(|| Code::NotPermitted.with("No version number is left"))?;
+
+        let next = last
+            .checked_add(1)
+            .ok_or_else(|| Code::NotPermitted.with("No version number is left"))?;
         if asked > 0 && asked != next {
-            return Err(invalid(format!("the next version of subject {subject} is {next}, not {asked}")));
+            return Err(invalid(format!(
+                "the next version of subject {subject} is {next}, not {asked}"
+            )));
         }
+
         if !imports && (asked != 0 || draft.property(VERSION_PROPERTY).is_some()) {
             draft
                 .metadata
@@ -143,27 +204,40 @@ impl Schemas {
                 .properties
                 .insert(VERSION_PROPERTY.to_owned(), next.to_string());
         }
+
         draft.version = next;
         Ok(())
     }
 
     fn id_for(&self, draft: &Version) -> Result<i32> {
-        let (context, id) = (draft.context(), draft.id);
+        let context = draft.context();
+        let id = draft.id;
         if id >= 0 {
-            return match self.with_id(context, id).next().filter(|old| !old.has_content_of(draft)) {
-                Some(old) => Err(Code::NotPermitted
-                    .with(format!("Id {id} already names another schema, in subject {}", old.subject))),
+            return match self
+                .with_id(context, id)
+                .next()
+                .filter(|old| !old.has_content_of(draft))
+            {
+                Some(old) => Err(Code::NotPermitted.with(format!(
+                    "Id {id} already names another schema, in subject {}",
+                    old.subject
+                ))),
                 None => Ok(id),
             };
         }
-        let same =
-            self.with_guid(draft.guid()).find(|old| old.context() == context && old.has_content_of(draft));
-        let id = same.map(|old| old.id).or(self.max_id(context).checked_add(1));
+
+        let same = self
+            .with_guid(draft.guid())
+            .find(|old| old.context() == context && old.has_content_of(draft));
+        let id = same
+            .map(|old| old.id)
+            .or(self.max_id(context).checked_add(1));
         id.ok_or_else(|| Code::NotPermitted.with(format!("No id is left in context {context}")))
     }
 
     fn records_for(&self, new: &Version) -> Vec<Entry> {
         let context = new.context();
+
         // a soft-deleted version with this id would be a twin of the new one
         let is_twin = |old: &&Stored| {
             old.deleted
@@ -171,11 +245,21 @@ impl Schemas {
                 && old.version < new.version
                 && self.referrers(old).next().is_none()
         };
-        let mut records = self.erase(&self.versions(&new.subject, true).filter(is_twin).collect::<Vec<_>>());
+        let mut records = self.erase(
+            &self
+                .versions(&new.subject, true)
+                .filter(is_twin)
+                .collect::<Vec<_>>(),
+        );
+
         if !self.contexts().any(|known| known == context) {
             let value = json!({ "tenant": TENANT, "context": context });
-            records.push(Entry::put(&Key::of_context(KeyType::Context, context), &value));
+            records.push(Entry::put(
+                &Key::of_context(KeyType::Context, context),
+                &value,
+            ));
         }
+
         records.push(Entry::put(&new.key(), new));
         records
     }
@@ -184,17 +268,26 @@ impl Schemas {
     fn registered(&self, draft: &Version, parsed: &Schema) -> Option<&Stored> {
         let mut among: Vec<&Stored> = match draft.version {
             0 => self.versions(&draft.subject, false).collect(),
-            number => self.version(&draft.subject, number, false).into_iter().collect(),
+            number => self
+                .version(&draft.subject, number, false)
+                .into_iter()
+                .collect(),
         };
         among.retain(|old| draft.id < 0 || draft.id == old.id);
         self.find(&among, draft, parsed)
     }
 
-    fn find<'a>(&self, among: &[&'a Stored], draft: &Version, parsed: &Schema) -> Option<&'a Stored> {
+    fn find<'a>(
+        &self,
+        among: &[&'a Stored],
+        draft: &Version,
+        parsed: &Schema,
+    ) -> Option<&'a Stored> {
         let mut newest_first = among.iter().rev().copied();
         if let Some(same) = newest_first.clone().find(|old| old.has_content_of(draft)) {
             return Some(same);
         }
+
         let text = resolved(parsed);
         let hash = md5::compute(&text).0;
         newest_first.find(|old| {
@@ -206,14 +299,20 @@ impl Schemas {
     }
 
     pub(super) fn look_up(&self, call: &Call, subject: &str) -> Result<Decision> {
-        let (asked, deleted) = (call.body::<Submission>()?.draft(subject)?, call.flag("deleted"));
+        let asked = call.body::<Submission>()?.draft(subject)?;
+        let deleted = call.flag("deleted");
+
         for name in self.candidates(subject) {
             let among: Vec<&Stored> = self.versions(&name, deleted).collect();
             if among.is_empty() || asked.schema.trim().is_empty() {
                 continue;
             }
-            let (mut draft, config) =
-                (Version { subject: name.clone(), ..asked.clone() }, self.config(&name)?);
+
+            let mut draft = Version {
+                subject: name.clone(),
+                ..asked.clone()
+            };
+            let config = self.config(&name)?;
             let parsed = match self.canonicalize(&mut draft, config.normalizes(call)) {
                 Err(_) if name != subject => continue,
                 parsed => parsed?,
@@ -226,6 +325,7 @@ impl Schemas {
                 return reply(&self.formatted(call, View::stored(found))?);
             }
         }
+
         Err(self.missing(subject, deleted, no_schema()))
     }
 
@@ -234,22 +334,41 @@ impl Schemas {
         let old = self
             .version(subject, number, false)
             .ok_or_else(|| self.missing(subject, false, no_version(number)))?;
-        let Version { schema, schema_type, references, metadata, .. } = old.value.clone();
-        let mut new = Submission { schema, schema_type, references, ..call.body()? };
+        let Version {
+            schema,
+            schema_type,
+            references,
+            metadata,
+            ..
+        } = old.value.clone();
+
+        let mut new = Submission {
+            schema,
+            schema_type,
+            references,
+            ..call.body()?
+        };
+
         if new.rules_to_merge.is_some() || !new.rules_to_remove.is_empty() {
             if new.rule_set.is_some() {
-                return Err(
-                    Code::InvalidRuleSet.with("Give either ruleSet, or rulesToMerge and rulesToRemove")
-                );
+                return Err(Code::InvalidRuleSet
+                    .with("Give either ruleSet, or rulesToMerge and rulesToRemove"));
             }
-            let rules = self.version(subject, LATEST, false).and_then(|latest| latest.rule_set.clone());
-            let merged = rules.unwrap_or_default().merge(new.rules_to_merge.take().unwrap_or_default());
+
+            let rules = self
+                .version(subject, LATEST, false)
+                .and_then(|latest| latest.rule_set.clone());
+            let merged = rules
+                .unwrap_or_default()
+                .merge(new.rules_to_merge.take().unwrap_or_default());
             new.rule_set = Some(merged.without(&new.rules_to_remove));
         }
+
         new.metadata = new.metadata.or(metadata);
         if new.version == 0 {
             new.version = LATEST;
         }
+
         self.register(call, subject, new)
     }
 }
@@ -257,10 +376,19 @@ impl Schemas {
 /// Fills in metadata and rules from the latest version, between the defaults and the overrides of the config.
 fn inherit(draft: &mut Version, latest: Option<&Stored>, config: &Config) {
     let own = draft.metadata.take().or_else(|| latest?.metadata.clone());
-    let layers = [config.default_metadata.clone(), own, config.override_metadata.clone()];
+    let layers = [
+        config.default_metadata.clone(),
+        own,
+        config.override_metadata.clone(),
+    ];
     draft.metadata = layers.into_iter().flatten().reduce(Metadata::merge);
+
     let own = draft.rule_set.take().or_else(|| latest?.rule_set.clone());
-    let layers = [config.default_rule_set.clone(), own, config.override_rule_set.clone()];
+    let layers = [
+        config.default_rule_set.clone(),
+        own,
+        config.override_rule_set.clone(),
+    ];
     draft.rule_set = layers.into_iter().flatten().reduce(RuleSet::merge);
 }
 
@@ -271,6 +399,8 @@ fn has_metadata_of(old: &Version, draft: &Version) -> bool {
         metadata.properties.remove(VERSION_PROPERTY);
         metadata
     };
-    draft.property(VERSION_PROPERTY).is_none_or(|asked| asked.parse() == Ok(old.version))
+    draft
+        .property(VERSION_PROPERTY)
+        .is_none_or(|asked| asked.parse() == Ok(old.version))
         && rest(old) == rest(draft)
 }

@@ -19,13 +19,16 @@ impl Schemas {
             ("GET" | "POST", []) | ("GET", ["contexts"] | ["schemas", "types"]) => Rule::ANYONE,
             ("GET", ["subjects" | "schemas"]) => {
                 let stored = self.all().map(|one| one.subject.as_str());
-                Rule::Filter(reading(stored.chain(self.configs.keys().map(String::as_str))))
+                Rule::Filter(reading(
+                    stored.chain(self.configs.keys().map(String::as_str)),
+                ))
             }
             ("GET", ["schemas", "ids", id, ..]) => {
                 let ids = id.parse().into_iter();
-                self.of_uses(
-                    ids.flat_map(|id| self.contexts().flat_map(move |context| self.with_id(context, id))),
-                )
+                self.of_uses(ids.flat_map(|id| {
+                    self.contexts()
+                        .flat_map(move |context| self.with_id(context, id))
+                }))
             }
             ("GET", ["schemas", "guids", guid, ..]) => {
                 let guids = u128::from_str_radix(&guid.replace('-', ""), 16).into_iter();
@@ -33,15 +36,19 @@ impl Schemas {
             }
             (
                 "GET",
-                ["subjects", name, "versions", version] | ["subjects", name, "versions", version, "schema"],
+                ["subjects", name, "versions", version]
+                | ["subjects", name, "versions", version, "schema"],
             ) => self.of_version(call, &self.resolve_alias(scope(name)), version),
-            ("GET", ["subjects", name, ..]) => Rule::subject(Read, &self.resolve_alias(scope(name))),
+            ("GET", ["subjects", name, ..]) => {
+                Rule::subject(Read, &self.resolve_alias(scope(name)))
+            }
             ("POST", ["subjects", name] | ["compatibility", "subjects", name, "versions", ..]) => {
                 self.of_submission(call, Read, name)
             }
-            ("POST", ["subjects", name, "versions"] | ["subjects", name, "versions", _, "tags"]) => {
-                self.of_submission(call, Register, name)
-            }
+            (
+                "POST",
+                ["subjects", name, "versions"] | ["subjects", name, "versions", _, "tags"],
+            ) => self.of_submission(call, Register, name),
             ("DELETE", ["subjects", name] | ["subjects", name, "versions", _]) => {
                 Rule::subject(Delete, &self.resolve_alias(scope(name)))
             }
@@ -49,7 +56,9 @@ impl Schemas {
             ("PUT" | "DELETE", ["config", name]) => Rule::subject(Configure, &scope(name)),
             ("GET", ["config" | "mode"]) => Rule::cluster(Describe),
             // in import mode a user chooses ids, which all subjects of a context share
-            ("PUT" | "DELETE", ["config" | "mode"] | ["mode", _]) | ("DELETE", []) => Rule::cluster(Alter),
+            ("PUT" | "DELETE", ["config" | "mode"] | ["mode", _]) | ("DELETE", []) => {
+                Rule::cluster(Alter)
+            }
             _ => Rule::NoRoute,
         }
     }
@@ -66,17 +75,28 @@ impl Schemas {
     fn of_version(&self, call: &Call, subject: &str, version: &str) -> Rule {
         let own = Need::subject(Read, subject);
         let find = |number| {
-            self.candidates(subject).find_map(|name| self.version(&name, number, call.flag("deleted")))
+            self.candidates(subject)
+                .find_map(|name| self.version(&name, number, call.flag("deleted")))
         };
-        let (mut open, mut seen) =
-            (Vec::from_iter(version_number(version).ok().and_then(find)), BTreeSet::new());
+
+        let mut open = Vec::from_iter(version_number(version).ok().and_then(find));
+        let mut seen = BTreeSet::new();
         while let Some(target) = open.pop() {
             open.extend(
-                self.referrers(target).filter(|one| seen.insert((one.subject.as_str(), one.version))),
+                self.referrers(target)
+                    .filter(|one| seen.insert((one.subject.as_str(), one.version))),
             );
         }
+
         let text = own.to_string();
-        Rule::Any([vec![own], reading(seen.into_iter().map(|(subject, _)| subject))].concat(), text)
+        Rule::Any(
+            [
+                vec![own],
+                reading(seen.into_iter().map(|(subject, _)| subject)),
+            ]
+            .concat(),
+            text,
+        )
     }
 
     /// A reference would make its target readable.
@@ -84,12 +104,25 @@ impl Schemas {
         let subject = self.resolve_alias(call.subject(name));
         let body = call.body::<Submission>().unwrap_or_default();
         let mut needs = vec![Need::subject(usage, &subject)];
+
         // a schema may keep the references that its subject has already
-        let kept = self.versions(&subject, true).flat_map(|stored| &stored.references);
-        let kept: BTreeSet<_> = kept.map(|reference| (&reference.subject, reference.version)).collect();
-        for reference in body.references.iter().filter(|it| !kept.contains(&(&it.subject, it.version))) {
-            needs.push(Need::subject(Read, &subject::within(subject::context(&subject), &reference.subject)));
+        let kept = self
+            .versions(&subject, true)
+            .flat_map(|stored| &stored.references);
+        let kept: BTreeSet<_> = kept
+            .map(|reference| (&reference.subject, reference.version))
+            .collect();
+        for reference in body
+            .references
+            .iter()
+            .filter(|it| !kept.contains(&(&it.subject, it.version)))
+        {
+            needs.push(Need::subject(
+                Read,
+                &subject::within(subject::context(&subject), &reference.subject),
+            ));
         }
+
         Rule::All(needs)
     }
 }

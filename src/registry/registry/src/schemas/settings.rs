@@ -29,13 +29,23 @@ impl Config {
 impl Schemas {
     /// The config in effect.
     pub(super) fn config(&self, scope: &str) -> Result<Config> {
-        let default = Config { compatibility_level: Some(self.default_level), ..Config::default() };
-        layers(&self.configs, scope).try_fold(default, |below, layer| patched(&below, fields(layer)))
+        let default = Config {
+            compatibility_level: Some(self.default_level),
+            ..Config::default()
+        };
+        layers(&self.configs, scope)
+            .try_fold(default, |below, layer| patched(&below, fields(layer)))
     }
 
     /// The mode in effect.
     pub(super) fn mode(&self, scope: &str) -> Mode {
-        let inner = |outer, inner: &Mode| if outer == Mode::ReadonlyOverride { outer } else { *inner };
+        let inner = |outer, inner: &Mode| {
+            if outer == Mode::ReadonlyOverride {
+                outer
+            } else {
+                *inner
+            }
+        };
         layers(&self.modes, scope).fold(Mode::Readwrite, inner)
     }
 
@@ -43,13 +53,22 @@ impl Schemas {
         if !matches!(self.mode(scope), Mode::Readonly | Mode::ReadonlyOverride) {
             return Ok(());
         }
-        let name = if scope.is_empty() { "The registry".to_owned() } else { format!("Subject {scope}") };
+
+        let name = if scope.is_empty() {
+            "The registry".to_owned()
+        } else {
+            format!("Subject {scope}")
+        };
         Err(Code::NotPermitted.with(format!("{name} is in read-only mode")))
     }
 
     /// An alias is followed once, so aliases cannot loop.
     pub(super) fn resolve_alias(&self, name: String) -> String {
-        match self.configs.get(&name).and_then(|config| config.alias.as_ref()) {
+        match self
+            .configs
+            .get(&name)
+            .and_then(|config| config.alias.as_ref())
+        {
             Some(alias) if !alias.is_empty() && !name.is_empty() => {
                 subject::within(subject::context(&name), alias)
             }
@@ -60,17 +79,24 @@ impl Schemas {
     /// Clients expect a level in every config.
     fn own_config(&self, scope: &str) -> Result<Option<Config>> {
         let compatibility_level = self.config(scope)?.compatibility_level;
-        let own = self.configs.get(scope).cloned().or(is_top(scope).then(Config::default));
-        Ok(own.map(|own| Config { compatibility_level, ..own }))
+        let own = self
+            .configs
+            .get(scope)
+            .cloned()
+            .or(is_top(scope).then(Config::default));
+        Ok(own.map(|own| Config {
+            compatibility_level,
+            ..own
+        }))
     }
 
     pub(super) fn get_config(&self, call: &Call, scope: &str) -> Result<Decision> {
         match self.own_config(scope)? {
             _ if call.flag("defaultToGlobal") => reply(&self.config(scope)?),
             Some(own) => reply(&own),
-            None => {
-                Err(Code::NoConfig.with(format!("Subject '{scope}' has no compatibility level of its own")))
-            }
+            None => Err(Code::NoConfig.with(format!(
+                "Subject '{scope}' has no compatibility level of its own"
+            ))),
         }
     }
 
@@ -79,81 +105,119 @@ impl Schemas {
         subject::check_scope(scope)?;
         let mut changes: Map<String, Value> = call.body()?;
         changes.remove("compatibilityLevel");
+
         if let Some(level) = changes.remove("compatibility") {
             let level = word(&level).map(|name| name.parse::<Level>()).transpose();
-            let level = level
-                .map_err(|error| Code::InvalidLevel.with(format!("Invalid compatibility level: {error}")))?;
+            let level = level.map_err(|error| {
+                Code::InvalidLevel.with(format!("Invalid compatibility level: {error}"))
+            })?;
             changes.insert("compatibilityLevel".to_owned(), json!(level));
         }
+
         if let Some(value) = changes.get_mut("compatibilityPolicy") {
             let policy = word(value).map(|name| name.parse::<Policy>()).transpose();
             *value = json!(policy.map_err(|error| Code::InvalidLevel.with(error.to_string()))?);
         }
-        let config = patched(&self.configs.get(scope).cloned().unwrap_or_default(), changes)?;
-        config.default_rule_set.iter().chain(&config.override_rule_set).try_for_each(RuleSet::check)?;
+
+        let config = patched(
+            &self.configs.get(scope).cloned().unwrap_or_default(),
+            changes,
+        )?;
+        config
+            .default_rule_set
+            .iter()
+            .chain(&config.override_rule_set)
+            .try_for_each(RuleSet::check)?;
         self.check_writable(scope)?;
+
         let mut answer = fields(&config);
         let record = scoped(KeyType::Config, scope, answer.clone());
         if let Some(level) = answer.remove("compatibilityLevel") {
             answer.insert("compatibility".to_owned(), level);
         }
+
         store(vec![record], &answer)
     }
 
     pub(super) fn delete_config(&self, scope: &str) -> Result<Decision> {
         let old = self.own_config(scope)?.ok_or_else(|| no_subject(scope))?;
         self.check_writable(scope)?;
-        store(vec![Entry::tombstone(&Key::of_scope(KeyType::Config, scope))], &old)
+        store(
+            vec![Entry::tombstone(&Key::of_scope(KeyType::Config, scope))],
+            &old,
+        )
     }
 
     fn own_mode(&self, scope: &str) -> Option<Mode> {
-        self.modes.get(scope).copied().or(is_top(scope).then_some(Mode::Readwrite))
+        self.modes
+            .get(scope)
+            .copied()
+            .or(is_top(scope).then_some(Mode::Readwrite))
     }
 
     pub(super) fn get_mode(&self, call: &Call, scope: &str) -> Result<Decision> {
-        let mode = if call.flag("defaultToGlobal") { Some(self.mode(scope)) } else { self.own_mode(scope) };
-        let mode =
-            mode.ok_or_else(|| Code::NoMode.with(format!("Subject '{scope}' has no mode of its own")))?;
+        let mode = if call.flag("defaultToGlobal") {
+            Some(self.mode(scope))
+        } else {
+            self.own_mode(scope)
+        };
+        let mode = mode.ok_or_else(|| {
+            Code::NoMode.with(format!("Subject '{scope}' has no mode of its own"))
+        })?;
         reply(&json!({ "mode": mode }))
     }
 
     pub(super) fn put_mode(&self, call: &Call, scope: &str) -> Result<Decision> {
         subject::check_scope(scope)?;
         let body: Map<String, Value> = call.body()?;
-        let mode =
-            match body.get("mode").map(|mode| serde_json::from_value::<Option<Mode>>(json!(word(mode)))) {
-                Some(Ok(Some(mode))) if mode != Mode::Forward || scope == GLOBAL => mode,
-                Some(Ok(None)) => {
-                    return store(vec![Entry::tombstone(&Key::of_scope(KeyType::Mode, scope))], &body);
-                }
-                _ => {
-                    return Err(Code::InvalidMode
-                        .with("Invalid mode: use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT"));
-                }
-            };
+        let mode = match body
+            .get("mode")
+            .map(|mode| serde_json::from_value::<Option<Mode>>(json!(word(mode))))
+        {
+            Some(Ok(Some(mode))) if mode != Mode::Forward || scope == GLOBAL => mode,
+            Some(Ok(None)) => {
+                return store(
+                    vec![Entry::tombstone(&Key::of_scope(KeyType::Mode, scope))],
+                    &body,
+                );
+            }
+            _ => {
+                return Err(Code::InvalidMode
+                    .with("Invalid mode: use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT"));
+            }
+        };
+
         let mut records = Vec::new();
         if mode == Mode::Import && self.mode(scope) != Mode::Import && !call.flag("force") {
             let existing = self.in_scope(scope);
             if let Some(live) = existing.iter().find(|stored| !stored.deleted) {
-                let message =
-                    format!("Cannot import while subject '{}' exists; add force=true", live.subject);
+                let message = format!(
+                    "Cannot import while subject '{}' exists; add force=true",
+                    live.subject
+                );
                 return Err(Code::NotPermitted.with(message));
             }
+
             self.check_unreferenced(&existing, true)?;
             records = self.erase(&existing);
         }
+
         let answer = json!({ "mode": mode });
         records.push(scoped(KeyType::Mode, scope, fields(&answer)));
         store(records, &answer)
     }
 
     pub(super) fn delete_mode(&self, call: &Call, scope: &str) -> Result<Decision> {
-        let (old, recursive) = (self.own_mode(scope), call.flag("recursive"));
+        let old = self.own_mode(scope);
+        let recursive = call.flag("recursive");
         if old.is_none() && !recursive {
             return Err(no_subject(scope));
         }
-        let inner =
-            self.modes.keys().filter(|name| recursive && *name != scope && subject::is_in(name, scope));
+
+        let inner = self
+            .modes
+            .keys()
+            .filter(|name| recursive && *name != scope && subject::is_in(name, scope));
         let scopes = inner.map(String::as_str).chain([scope]);
         let records = scopes.map(|scope| Entry::tombstone(&Key::of_scope(KeyType::Mode, scope)));
         store(records.collect(), &json!({ "mode": old }))
@@ -163,7 +227,9 @@ impl Schemas {
 /// The values that apply to `scope`, outermost first.
 fn layers<'a, T>(values: &'a BTreeMap<String, T>, scope: &str) -> impl Iterator<Item = &'a T> {
     let context = subject::within(subject::context(scope), "");
-    [values.get(GLOBAL), values.get(&context), values.get(scope)].into_iter().flatten()
+    [values.get(GLOBAL), values.get(&context), values.get(scope)]
+        .into_iter()
+        .flatten()
 }
 
 /// Whether `scope` shows defaults when nothing is set.
@@ -173,7 +239,11 @@ fn is_top(scope: &str) -> bool {
 
 /// The name of a constant, in upper case. `None` for null.
 fn word(value: &Value) -> Option<String> {
-    (!value.is_null()).then(|| value.as_str().map_or_else(|| value.to_string(), str::to_uppercase))
+    (!value.is_null()).then(|| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_uppercase)
+    })
 }
 
 fn scoped(keytype: KeyType, scope: &str, mut value: Map<String, Value>) -> Entry {

@@ -65,22 +65,31 @@ impl<K: Ord + Clone> Index<K> {
 
     fn get(&self, key: K) -> impl Iterator<Item = &Place> {
         let from = self.0.range((key.clone(), (String::new(), i32::MIN))..);
-        from.take_while(move |(found, _)| *found == key).map(|(_, place)| place)
+        from.take_while(move |(found, _)| *found == key)
+            .map(|(_, place)| place)
     }
 }
 
 impl Schemas {
     pub(crate) fn new(default_level: Level) -> Schemas {
-        Schemas { default_level, ..Schemas::default() }
+        Schemas {
+            default_level,
+            ..Schemas::default()
+        }
     }
 
     pub(super) fn replay(&mut self, entry: &Entry, time: Timestamp) -> Result<(), String> {
         let mut key: Key = from_json(&entry.key)?;
         key.magic = i32::from(key.keytype == KeyType::Schema);
+
         let usual = to_json(&key);
         if usual != entry.key && entry.value.is_some() {
-            self.spellings.entry(usual).or_default().insert(Bytes::copy_from_slice(&entry.key));
+            self.spellings
+                .entry(usual)
+                .or_default()
+                .insert(Bytes::copy_from_slice(&entry.key));
         }
+
         let small = || entry.value::<SmallValue>().map(Option::unwrap_or_default);
         match key.keytype {
             KeyType::Schema => match entry.value() {
@@ -98,12 +107,19 @@ impl Schemas {
             KeyType::Context => _ = self.contexts.remove(&key.context),
             KeyType::DeleteSubject => {
                 let range = (key.subject.clone(), i32::MIN)..=(key.subject, small()?.version);
-                self.versions.range_mut(range).for_each(|(_, stored)| stored.value.deleted = true);
+                self.versions
+                    .range_mut(range)
+                    .for_each(|(_, stored)| stored.value.deleted = true);
             }
             KeyType::ClearSubject if entry.value.is_some() => {
-                let cleared = self.in_scope(&key.subject).into_iter().filter(|stored| stored.deleted);
-                for place in
-                    cleared.map(|stored| (stored.subject.clone(), stored.version)).collect::<Vec<_>>()
+                let cleared = self
+                    .in_scope(&key.subject)
+                    .into_iter()
+                    .filter(|stored| stored.deleted);
+
+                for place in cleared
+                    .map(|stored| (stored.subject.clone(), stored.version))
+                    .collect::<Vec<_>>()
                 {
                     self.remove(&place);
                 }
@@ -111,6 +127,7 @@ impl Schemas {
             KeyType::Noop if !key.context.is_empty() => self.use_id(&key.context, small()?.id),
             KeyType::ClearSubject | KeyType::Noop => {}
         }
+
         Ok(())
     }
 
@@ -118,23 +135,44 @@ impl Schemas {
     pub(super) fn with_all_spellings(&self, records: Vec<Entry>) -> Vec<Entry> {
         let mut all = Vec::new();
         for record in records {
-            let others = self.spellings.get(&record.key).filter(|_| record.value.is_none());
-            all.extend(others.into_iter().flatten().map(|key| Entry { key: key.clone(), value: None }));
+            let others = self
+                .spellings
+                .get(&record.key)
+                .filter(|_| record.value.is_none());
+            all.extend(others.into_iter().flatten().map(|key| Entry {
+                key: key.clone(),
+                value: None,
+            }));
             all.push(record);
         }
+
         all
     }
 
     fn insert(&mut self, value: Version, time: Timestamp) -> Result<(), String> {
         // two of Confluent's leaders can write the same id; there too, the first one wins
-        if self.with_id(value.context(), value.id).next().is_some_and(|first| first.schema != value.schema) {
+        if self
+            .with_id(value.context(), value.id)
+            .next()
+            .is_some_and(|first| first.schema != value.schema)
+        {
             return Err(format!("id {} already names another schema", value.id));
         }
+
         let place = (value.subject.clone(), value.version);
         self.remove(&place);
         self.use_id(value.context(), value.id);
         self.index(&value, true);
-        self.versions.insert(place, Box::new(Stored { value, time, fingerprint: OnceCell::new() }));
+
+        self.versions.insert(
+            place,
+            Box::new(Stored {
+                value,
+                time,
+                fingerprint: OnceCell::new(),
+            }),
+        );
+
         Ok(())
     }
 
@@ -145,16 +183,25 @@ impl Schemas {
     }
 
     fn index(&mut self, version: &Version, is_present: bool) {
-        self.by_id.set((version.context().to_owned(), version.id), version, is_present);
+        self.by_id.set(
+            (version.context().to_owned(), version.id),
+            version,
+            is_present,
+        );
         self.by_guid.set(version.guid(), version, is_present);
+
         for reference in &version.references {
-            let target = (subject::within(version.context(), &reference.subject), reference.version);
+            let target = (
+                subject::within(version.context(), &reference.subject),
+                reference.version,
+            );
             self.by_reference.set(target, version, is_present);
         }
     }
 
     fn use_id(&mut self, context: &str, id: i32) {
-        self.max_ids.insert(context.to_owned(), self.max_id(context).max(id));
+        self.max_ids
+            .insert(context.to_owned(), self.max_id(context).max(id));
     }
 
     pub(super) fn max_id(&self, context: &str) -> i32 {
@@ -163,13 +210,21 @@ impl Schemas {
 
     /// All contexts, the default one first.
     pub(super) fn contexts(&self) -> impl Iterator<Item = &str> {
-        [DEFAULT_CONTEXT].into_iter().chain(self.contexts.iter().map(String::as_str))
+        [DEFAULT_CONTEXT]
+            .into_iter()
+            .chain(self.contexts.iter().map(String::as_str))
     }
 
     /// The full names under which a read looks for `subject`: a name without a context may be in any.
     pub(super) fn candidates(&self, subject: &str) -> impl Iterator<Item = String> {
-        let count = if subject::context(subject) == DEFAULT_CONTEXT { usize::MAX } else { 1 };
-        self.contexts().take(count).map(move |context| subject::within(context, subject))
+        let count = if subject::context(subject) == DEFAULT_CONTEXT {
+            usize::MAX
+        } else {
+            1
+        };
+        self.contexts()
+            .take(count)
+            .map(move |context| subject::within(context, subject))
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Stored> {
@@ -179,9 +234,10 @@ impl Schemas {
     /// The versions that a mode of `scope` concerns. The top level concerns all contexts.
     pub(super) fn in_scope(&self, scope: &str) -> Vec<&Stored> {
         match subject::split(scope) {
-            (_, "") => {
-                self.all().filter(|one| scope.is_empty() || subject::is_in(&one.subject, scope)).collect()
-            }
+            (_, "") => self
+                .all()
+                .filter(|one| scope.is_empty() || subject::is_in(&one.subject, scope))
+                .collect(),
             _ => self.versions(scope, true).collect(),
         }
     }
@@ -192,12 +248,20 @@ impl Schemas {
         subject: &str,
         with_deleted: bool,
     ) -> impl DoubleEndedIterator<Item = &'a Stored> + use<'a> {
-        let all = self.versions.range((subject.to_owned(), i32::MIN)..=(subject.to_owned(), i32::MAX));
-        all.map(|(_, stored)| &**stored).filter(move |stored| with_deleted || !stored.deleted)
+        let all = self
+            .versions
+            .range((subject.to_owned(), i32::MIN)..=(subject.to_owned(), i32::MAX));
+        all.map(|(_, stored)| &**stored)
+            .filter(move |stored| with_deleted || !stored.deleted)
     }
 
     /// [`LATEST`] is never a deleted version.
-    pub(super) fn version(&self, subject: &str, number: i32, with_deleted: bool) -> Option<&Stored> {
+    pub(super) fn version(
+        &self,
+        subject: &str,
+        number: i32,
+        with_deleted: bool,
+    ) -> Option<&Stored> {
         if number == LATEST {
             return self.versions(subject, false).next_back();
         }
@@ -210,7 +274,9 @@ impl Schemas {
         context: &str,
         id: i32,
     ) -> impl Iterator<Item = &'a Stored> + use<'a> {
-        self.by_id.get((context.to_owned(), id)).map(|place| &*self.versions[place])
+        self.by_id
+            .get((context.to_owned(), id))
+            .map(|place| &*self.versions[place])
     }
 
     pub(super) fn with_guid(&self, guid: u128) -> impl Iterator<Item = &Stored> {
@@ -219,12 +285,18 @@ impl Schemas {
 
     /// The versions that refer to `target`, also deleted ones.
     pub(super) fn referrers(&self, target: &Version) -> impl Iterator<Item = &Stored> {
-        self.by_reference.get((target.subject.clone(), target.version)).map(|place| &*self.versions[place])
+        self.by_reference
+            .get((target.subject.clone(), target.version))
+            .map(|place| &*self.versions[place])
     }
 
     /// `error`, unless the whole subject is missing.
     pub(super) fn missing(&self, subject: &str, with_deleted: bool, error: ApiError) -> ApiError {
-        if self.versions(subject, with_deleted).next().is_some() { error } else { no_subject(subject) }
+        if self.versions(subject, with_deleted).next().is_some() {
+            error
+        } else {
+            no_subject(subject)
+        }
     }
 }
 

@@ -24,19 +24,26 @@ impl Groups {
         if caller.version == 0 && request.member_epoch == 0 && request.member_id.is_empty() {
             request.member_id = Str::from(Uuid::from_entropy(high, low).to_string());
         }
+
         let group_id = &request.group_id;
-        let result =
-            check_form(&request).map_err(|message| (ErrorCode::InvalidRequest, message)).and_then(|()| {
+        let result = check_form(&request)
+            .map_err(|message| (ErrorCode::InvalidRequest, message))
+            .and_then(|()| {
                 if request.member_epoch == 0 {
                     self.create_for_member(group_id)?;
                 }
+
                 self.with_group(group_id, now, outcome, |group, decision| {
                     group.consumer_heartbeat(decision, caller, &request)
                 })
                 .unwrap_or_else(|| {
-                    Err((ErrorCode::GroupIdNotFound, format!("Consumer group {group_id} not found.")))
+                    Err((
+                        ErrorCode::GroupIdNotFound,
+                        format!("Consumer group {group_id} not found."),
+                    ))
                 })
             });
+
         result.unwrap_or_else(|(code, mut message)| {
             message.truncate(message.floor_char_boundary(ID_BYTES_MAX));
             ConsumerGroupHeartbeatResponse {
@@ -53,7 +60,11 @@ impl Groups {
             return group.described(group_id, &*self.cluster);
         }
 
-        let problem = if found.is_some() { "is not a consumer group" } else { "not found" };
+        let problem = if found.is_some() {
+            "is not a consumer group"
+        } else {
+            "not found"
+        };
         DescribedGroup {
             error_code: ErrorCode::GroupIdNotFound.code(),
             error_message: Some(Str::from(format!("Group {group_id} {problem}."))),

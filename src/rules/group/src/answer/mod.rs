@@ -29,7 +29,8 @@ use crate::classic::{Join, join_error, left_result, millis, sync_error};
 use crate::decision::{Decision, GroupsOutcome, Token};
 use crate::group::Group;
 use crate::group::offsets::{
-    Offsets, check_new_group, check_new_transactional_group, commit, commit_in_transaction, refused_commit,
+    Offsets, check_new_group, check_new_transactional_group, commit, commit_in_transaction,
+    refused_commit,
 };
 use crate::groups::Groups;
 use crate::{Record, Reply, Request, Transaction};
@@ -42,33 +43,70 @@ const DESCRIBE_NOT_FOUND_SINCE: i16 = 6;
 
 impl Groups {
     /// Decides `request`, whose reply may come later.
-    pub(crate) fn answer(&mut self, token: Token, request: Request, now: Now, outcome: &mut GroupsOutcome) {
+    pub(crate) fn answer(
+        &mut self,
+        token: Token,
+        request: Request,
+        now: Now,
+        outcome: &mut GroupsOutcome,
+    ) {
         let reply = match request {
-            Request::JoinGroup { caller, entropy, request } => {
-                return self.join(Join { token, caller, entropy, request }, now, outcome);
+            Request::JoinGroup {
+                caller,
+                entropy,
+                request,
+            } => {
+                return self.join(
+                    Join {
+                        token,
+                        caller,
+                        entropy,
+                        request,
+                    },
+                    now,
+                    outcome,
+                );
             }
             Request::SyncGroup(request) => return self.sync(token, request, now, outcome),
             Request::Heartbeat(request) => Reply::Heartbeat(self.heartbeat(&request, now, outcome)),
             Request::LeaveGroup { version, request } => {
                 Reply::LeaveGroup(self.leave(version, request, now, outcome))
             }
-            Request::ConsumerHeartbeat { caller, entropy, request } => {
-                Reply::ConsumerHeartbeat(self.consumer_heartbeat(&caller, entropy, request, now, outcome))
+            Request::ConsumerHeartbeat {
+                caller,
+                entropy,
+                request,
+            } => Reply::ConsumerHeartbeat(
+                self.consumer_heartbeat(&caller, entropy, request, now, outcome),
+            ),
+            Request::DescribeConsumer(group_id) => {
+                Reply::DescribeConsumer(self.describe_consumer(group_id))
             }
-            Request::DescribeConsumer(group_id) => Reply::DescribeConsumer(self.describe_consumer(group_id)),
             Request::OffsetCommit { version, request } => {
                 Reply::OffsetCommit(self.commit(version, &request, now, outcome))
             }
-            Request::TransactionalCommit { transaction, request } => {
+            Request::TransactionalCommit {
+                transaction,
+                request,
+            } => {
                 Reply::OffsetCommit(self.commit_in_transaction(transaction, &request, now, outcome))
             }
-            Request::EndTransaction { transaction, is_committed, coordinator_epoch } => {
-                outcome.records.push(Record::End { transaction, is_committed, coordinator_epoch });
+            Request::EndTransaction {
+                transaction,
+                is_committed,
+                coordinator_epoch,
+            } => {
+                outcome.records.push(Record::End {
+                    transaction,
+                    is_committed,
+                    coordinator_epoch,
+                });
                 Reply::EndTransaction
             }
-            Request::OffsetFetch { group, require_stable } => {
-                Reply::OffsetFetch(self.fetch(&group, require_stable))
-            }
+            Request::OffsetFetch {
+                group,
+                require_stable,
+            } => Reply::OffsetFetch(self.fetch(&group, require_stable)),
             Request::OffsetDelete(request) => {
                 Reply::OffsetDelete(self.delete_offsets(&request, now, outcome))
             }
@@ -82,7 +120,9 @@ impl Groups {
                 Reply::StreamsDescribe(Box::new(self.describe_streams(group_id)))
             }
             Request::ListGroups(request) => Reply::ListGroups(self.list(&request)),
-            Request::DeleteGroup(group_id) => Reply::DeleteGroup(self.delete(group_id, now, outcome)),
+            Request::DeleteGroup(group_id) => {
+                Reply::DeleteGroup(self.delete(group_id, now, outcome))
+            }
             Request::TopicsDeleted(topics) => {
                 self.delete_topics(&topics, now, outcome);
                 Reply::TopicsDeleted
@@ -93,25 +133,34 @@ impl Groups {
 
     fn join(&mut self, mut join: Join, now: Now, outcome: &mut GroupsOutcome) {
         if let Err(code) = self.check_join(&join.request) {
-            return outcome.replies.push((join.token, join_error(&join.request.member_id, code)));
+            return outcome
+                .replies
+                .push((join.token, join_error(&join.request.member_id, code)));
         }
+
         if join.caller.version == 0 {
             join.request.rebalance_timeout_ms = join.request.session_timeout_ms;
         }
+
         remove_duplicates(&mut join.request);
         let group_id = join.request.group_id.clone();
         self.group_mut(&group_id);
-        self.with_group(&group_id, now, outcome, |group, decision| group.join(decision, join));
+        self.with_group(&group_id, now, outcome, |group, decision| {
+            group.join(decision, join)
+        });
     }
 
     fn check_join(&self, request: &JoinGroupRequest) -> Result<(), ErrorCode> {
         let session = millis(request.session_timeout_ms);
         let sessions = self.settings.min_session_timeout..=self.settings.max_session_timeout;
+
         if request.group_id.as_bytes().is_empty() {
             Err(ErrorCode::InvalidGroupId)
         } else if !sessions.contains(&session) {
             Err(ErrorCode::InvalidSessionTimeout)
-        } else if !request.member_id.as_bytes().is_empty() && !self.groups.contains_key(&request.group_id) {
+        } else if !request.member_id.as_bytes().is_empty()
+            && !self.groups.contains_key(&request.group_id)
+        {
             // new members have no id, and so create the group
             Err(ErrorCode::UnknownMemberId)
         } else {
@@ -119,15 +168,25 @@ impl Groups {
         }
     }
 
-    fn sync(&mut self, token: Token, request: SyncGroupRequest, now: Now, outcome: &mut GroupsOutcome) {
+    fn sync(
+        &mut self,
+        token: Token,
+        request: SyncGroupRequest,
+        now: Now,
+        outcome: &mut GroupsOutcome,
+    ) {
         let group_id = request.group_id.clone();
-        let error = match group_id.as_bytes().is_empty() {
-            true => ErrorCode::InvalidGroupId,
-            false => ErrorCode::UnknownMemberId,
+        let error = if group_id.as_bytes().is_empty() {
+            ErrorCode::InvalidGroupId
+        } else {
+            ErrorCode::UnknownMemberId
         };
+
         let sync = |group: &mut Group, decision: &mut Decision<'_>| match group.consumer() {
             Some(group) => {
-                let reply = group.classic_sync(decision, request).unwrap_or_else(sync_error);
+                let reply = group
+                    .classic_sync(decision, request)
+                    .unwrap_or_else(sync_error);
                 decision.reply(token, reply);
             }
             None => group.classic.sync(decision, token, request),
@@ -143,14 +202,18 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> HeartbeatResponse {
-        let heartbeat = |group: &mut Group, decision: &mut Decision<'_>| group.heartbeat(decision, request);
-        let result = match request.group_id.as_bytes().is_empty() {
-            true => Err(ErrorCode::InvalidGroupId),
-            false => self
-                .with_group(&request.group_id, now, outcome, heartbeat)
-                .unwrap_or(Err(ErrorCode::UnknownMemberId)),
+        let heartbeat =
+            |group: &mut Group, decision: &mut Decision<'_>| group.heartbeat(decision, request);
+        let result = if request.group_id.as_bytes().is_empty() {
+            Err(ErrorCode::InvalidGroupId)
+        } else {
+            self.with_group(&request.group_id, now, outcome, heartbeat)
+                .unwrap_or(Err(ErrorCode::UnknownMemberId))
         };
-        HeartbeatResponse { error_code: code(result), ..HeartbeatResponse::default() }
+        HeartbeatResponse {
+            error_code: code(result),
+            ..HeartbeatResponse::default()
+        }
     }
 
     fn leave(
@@ -162,25 +225,41 @@ impl Groups {
     ) -> LeaveGroupResponse {
         if request.group_id.as_bytes().is_empty() {
             let error_code = ErrorCode::InvalidGroupId as i16;
-            return LeaveGroupResponse { error_code, ..LeaveGroupResponse::default() };
+            return LeaveGroupResponse {
+                error_code,
+                ..LeaveGroupResponse::default()
+            };
         }
+
         let members = match version {
             SEVERAL_MEMBERS_SINCE.. => request.members,
-            _ => vec![MemberIdentity { member_id: request.member_id, ..MemberIdentity::default() }],
+            _ => vec![MemberIdentity {
+                member_id: request.member_id,
+                ..MemberIdentity::default()
+            }],
         };
+
         let leave = |group: &mut Group, decision: &mut Decision<'_>| match group.consumer() {
             Some(group) => group.classic_leave(decision, &members),
             None => group.classic.leave(decision, &members),
         };
         let results = self.with_group(&request.group_id, now, outcome, leave);
         let results = results.unwrap_or_else(|| {
-            members.iter().map(|member| left_result(member, Some(ErrorCode::UnknownMemberId))).collect()
+            members
+                .iter()
+                .map(|member| left_result(member, Some(ErrorCode::UnknownMemberId)))
+                .collect()
         });
+
         match version {
-            SEVERAL_MEMBERS_SINCE.. => {
-                LeaveGroupResponse { members: results, ..LeaveGroupResponse::default() }
-            }
-            _ => LeaveGroupResponse { error_code: results[0].error_code, ..LeaveGroupResponse::default() },
+            SEVERAL_MEMBERS_SINCE.. => LeaveGroupResponse {
+                members: results,
+                ..LeaveGroupResponse::default()
+            },
+            _ => LeaveGroupResponse {
+                error_code: results[0].error_code,
+                ..LeaveGroupResponse::default()
+            },
         }
     }
 
@@ -192,9 +271,12 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            if let Err(code) = check_new_group(request, version).and(self.check_room(&request.group_id)) {
+            if let Err(code) =
+                check_new_group(request, version).and(self.check_room(&request.group_id))
+            {
                 return refused_commit(request, code);
             }
+
             let mut decision = Decision {
                 group_id: &request.group_id,
                 settings: &self.settings,
@@ -205,6 +287,7 @@ impl Groups {
             };
             return commit(&mut decision, request);
         }
+
         let commit = |group: &mut Group, decision: &mut Decision<'_>| match group
             .check_commit(decision, request, version)
         {
@@ -223,10 +306,12 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            if let Err(code) = check_new_transactional_group(request).and(self.check_room(&request.group_id))
+            if let Err(code) =
+                check_new_transactional_group(request).and(self.check_room(&request.group_id))
             {
                 return refused_commit(request, code);
             }
+
             let mut decision = Decision {
                 group_id: &request.group_id,
                 settings: &self.settings,
@@ -237,6 +322,7 @@ impl Groups {
             };
             return commit_in_transaction(&mut decision, transaction, request);
         }
+
         let commit = |group: &mut Group, decision: &mut Decision<'_>| match group
             .check_transactional_commit(request)
         {
@@ -247,17 +333,31 @@ impl Groups {
         response.unwrap_or_else(|| refused_commit(request, ErrorCode::GroupIdNotFound))
     }
 
-    fn fetch(&self, request: &OffsetFetchRequestGroup, require_stable: bool) -> OffsetFetchResponseGroup {
-        let group = self.groups.get(&request.group_id).filter(|group| !group.is_share());
+    fn fetch(
+        &self,
+        request: &OffsetFetchRequestGroup,
+        require_stable: bool,
+    ) -> OffsetFetchResponseGroup {
+        let group = self
+            .groups
+            .get(&request.group_id)
+            .filter(|group| !group.is_share());
+
         // administrators and consumers outside of groups name no member
         if let Some(typed) = group.and_then(|group| group.typed.as_ref())
             && let member_id = request.member_id.clone().unwrap_or_default()
             && (!member_id.is_empty() || request.member_epoch >= 0)
             && let Err(code) = typed.check_fetch(&member_id, request.member_epoch)
         {
-            let (group_id, error_code) = (request.group_id.clone(), code.code());
-            return OffsetFetchResponseGroup { group_id, error_code, ..Default::default() };
+            let group_id = request.group_id.clone();
+            let error_code = code.code();
+            return OffsetFetchResponseGroup {
+                group_id,
+                error_code,
+                ..Default::default()
+            };
         }
+
         match group {
             Some(group) => group.offsets.fetch(request, require_stable),
             None => Offsets::default().fetch(request, require_stable),
@@ -270,12 +370,14 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> OffsetDeleteResponse {
-        let delete = |group: &mut Group, decision: &mut Decision<'_>| group.delete_offsets(decision, request);
-        let result = match request.group_id.as_bytes().is_empty() {
-            true => Err(ErrorCode::InvalidGroupId),
-            false => self
-                .with_group(&request.group_id, now, outcome, delete)
-                .unwrap_or(Err(ErrorCode::GroupIdNotFound)),
+        let delete = |group: &mut Group, decision: &mut Decision<'_>| {
+            group.delete_offsets(decision, request)
+        };
+        let result = if request.group_id.as_bytes().is_empty() {
+            Err(ErrorCode::InvalidGroupId)
+        } else {
+            self.with_group(&request.group_id, now, outcome, delete)
+                .unwrap_or(Err(ErrorCode::GroupIdNotFound))
         };
         result.unwrap_or_else(|code| OffsetDeleteResponse {
             error_code: code as i16,
@@ -283,8 +385,17 @@ impl Groups {
         })
     }
 
-    fn delete_topics(&mut self, topics: &[(TopicName, TopicId)], now: Now, outcome: &mut GroupsOutcome) {
-        let topics: BTreeMap<Str, TopicId> = topics.iter().map(|(name, id)| (Str::from(name), *id)).collect();
+    fn delete_topics(
+        &mut self,
+        topics: &[(TopicName, TopicId)],
+        now: Now,
+        outcome: &mut GroupsOutcome,
+    ) {
+        let topics: BTreeMap<Str, TopicId> = topics
+            .iter()
+            .map(|(name, id)| (Str::from(name), *id))
+            .collect();
+
         for group in self.groups.values() {
             let mut decision = Decision {
                 group_id: &group.id,
@@ -302,38 +413,66 @@ impl Groups {
         match self.groups.get(group_id) {
             Some(group) if group.typed.is_none() => group.described(),
             found => {
-                let problem = if found.is_some() { "is not a classic group" } else { "not found" };
+                let problem = if found.is_some() {
+                    "is not a classic group"
+                } else {
+                    "not found"
+                };
                 let mut absent = DescribedGroup {
                     group_id: group_id.clone(),
                     group_state: Str::from("Dead"),
                     ..DescribedGroup::default()
                 };
+
                 if version >= DESCRIBE_NOT_FOUND_SINCE {
                     absent.error_code = ErrorCode::GroupIdNotFound as i16;
                     absent.error_message = Some(Str::from(format!("Group {group_id} {problem}.")));
                 }
+
                 absent
             }
         }
     }
 
     fn list(&self, request: &ListGroupsRequest) -> Vec<ListedGroup> {
-        let states: Vec<String> =
-            request.states_filter.iter().map(|state| state.to_lowercase().trim().to_owned()).collect();
-        let types: Vec<String> = request.types_filter.iter().map(|name| name.to_lowercase()).collect();
+        let states: Vec<String> = request
+            .states_filter
+            .iter()
+            .map(|state| state.to_lowercase().trim().to_owned())
+            .collect();
+        let types: Vec<String> = request
+            .types_filter
+            .iter()
+            .map(|name| name.to_lowercase())
+            .collect();
         let is_selected = |group: &Group| {
             let state = || group.state().to_lowercase();
             (states.is_empty() || states.contains(&state()))
                 && (types.is_empty() || types.iter().any(|name| name == group.type_name()))
         };
-        self.groups.values().filter(|group| is_selected(group)).map(|group| group.listed()).collect()
+        self.groups
+            .values()
+            .filter(|group| is_selected(group))
+            .map(|group| group.listed())
+            .collect()
     }
 
-    fn delete(&mut self, group_id: Str, now: Now, outcome: &mut GroupsOutcome) -> DeletableGroupResult {
+    fn delete(
+        &mut self,
+        group_id: Str,
+        now: Now,
+        outcome: &mut GroupsOutcome,
+    ) -> DeletableGroupResult {
         let result = self
-            .with_group(&group_id, now, outcome, |group, decision| group.delete(decision))
+            .with_group(&group_id, now, outcome, |group, decision| {
+                group.delete(decision)
+            })
             .unwrap_or(Err(ErrorCode::GroupIdNotFound));
-        DeletableGroupResult { group_id, error_code: code(result), ..DeletableGroupResult::default() }
+        DeletableGroupResult {
+            group_id,
+            error_code: code(result),
+            ..DeletableGroupResult::default()
+        }
     }
 }
 
@@ -344,5 +483,7 @@ fn code(result: Result<(), ErrorCode>) -> i16 {
 /// Removes protocols that a client lists again.
 fn remove_duplicates(request: &mut JoinGroupRequest) {
     let mut names = std::collections::BTreeSet::new();
-    request.protocols.retain(|protocol| names.insert(protocol.name.clone()));
+    request
+        .protocols
+        .retain(|protocol| names.insert(protocol.name.clone()));
 }

@@ -23,29 +23,43 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> StreamsHeartbeatReply {
-        let (group_id, joins) = (&request.group_id, request.member_epoch == JOIN);
+        let group_id = &request.group_id;
+        let joins = request.member_epoch == JOIN;
         let reply = validate(request).and_then(|topology| {
             if joins {
                 self.create_for_member(group_id)?;
             }
+
             let reply = self.with_group(group_id, now, outcome, |group, decision| {
                 if joins {
                     group.convert_empty(decision, GroupType::Streams);
                 }
+
                 match group.typed.as_deref_mut() {
                     Some(Typed::Streams(group)) if request.member_epoch < JOIN => {
                         group.leave(decision, request)
                     }
-                    Some(Typed::Streams(group)) => group.heartbeat(decision, caller, request, topology),
+                    Some(Typed::Streams(group)) => {
+                        group.heartbeat(decision, caller, request, topology)
+                    }
                     _ => Err(not_found(group_id, true)),
                 }
             });
             reply.unwrap_or_else(|| Err(not_found(group_id, false)))
         });
+
         reply.unwrap_or_else(|(code, message)| {
-            let (error_code, error_message) = (code.code(), Some(message.into()));
-            let response = StreamsGroupHeartbeatResponse { error_code, error_message, ..Default::default() };
-            StreamsHeartbeatReply { response, missing_topics: Vec::new() }
+            let error_code = code.code();
+            let error_message = Some(message.into());
+            let response = StreamsGroupHeartbeatResponse {
+                error_code,
+                error_message,
+                ..Default::default()
+            };
+            StreamsHeartbeatReply {
+                response,
+                missing_topics: Vec::new(),
+            }
         })
     }
 
@@ -53,9 +67,13 @@ impl Groups {
         let found = self.groups.get(&group_id);
         let (code, message) = match found.and_then(|group| group.typed.as_deref()) {
             Some(Typed::Streams(group)) => return group.described(group_id, &*self.cluster),
-            _ if group_id.is_empty() => (ErrorCode::InvalidGroupId, "The group id is empty.".to_owned()),
+            _ if group_id.is_empty() => (
+                ErrorCode::InvalidGroupId,
+                "The group id is empty.".to_owned(),
+            ),
             _ => not_found(&group_id, found.is_some()),
         };
+
         DescribedGroup {
             group_id,
             error_code: code.code(),
@@ -67,6 +85,13 @@ impl Groups {
 
 /// The error for a group that does not exist, or has another type. Kafka's tools print these sentences.
 fn not_found(group_id: &str, exists: bool) -> Refusal {
-    let problem = if exists { "is not a streams group" } else { "not found" };
-    (ErrorCode::GroupIdNotFound, format!("Group {group_id:.SHOWN_ID_MAX$} {problem}."))
+    let problem = if exists {
+        "is not a streams group"
+    } else {
+        "not found"
+    };
+    (
+        ErrorCode::GroupIdNotFound,
+        format!("Group {group_id:.SHOWN_ID_MAX$} {problem}."),
+    )
 }

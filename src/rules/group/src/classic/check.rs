@@ -15,24 +15,59 @@ impl Classic {
         for protocol in members.values().flat_map(|member| &member.protocols) {
             *supporters.entry(&protocol.name).or_default() += 1;
         }
-        let ensure = |holds: bool, what: &str| if holds { Ok(()) } else { Err(format!("{what}: {self:?}")) };
+
+        let ensure = |holds: bool, what: &str| {
+            if holds {
+                Ok(())
+            } else {
+                Err(format!("{what}: {self:?}"))
+            }
+        };
+
         ensure(
-            supporters.into_iter().eq(self.supporters.iter().map(|(name, count)| (name, *count))),
+            supporters
+                .into_iter()
+                .eq(self.supporters.iter().map(|(name, count)| (name, *count))),
             "supporters",
         )?;
-        let joining = members.values().filter(|member| member.join.is_some()).count();
+
+        let joining = members
+            .values()
+            .filter(|member| member.join.is_some())
+            .count();
         ensure(joining == self.joining, "joining")?;
-        ensure(members.values().map(|member| member.bytes()).sum::<usize>() == self.bytes, "bytes")?;
-        let instances = members.iter().filter(|(_, member)| member.instance_id.is_some()).count();
+        ensure(
+            members.values().map(|member| member.bytes()).sum::<usize>() == self.bytes,
+            "bytes",
+        )?;
+
+        let instances = members
+            .iter()
+            .filter(|(_, member)| member.instance_id.is_some())
+            .count();
         ensure(instances == self.static_members.len(), "static members")?;
+
         let is_current = |(instance_id, member_id)| {
-            members.get(member_id).is_some_and(|member| member.instance_id.as_ref() == Some(instance_id))
+            members
+                .get(member_id)
+                .is_some_and(|member| member.instance_id.as_ref() == Some(instance_id))
         };
         ensure(self.static_members.iter().all(is_current), "static members")?;
-        ensure(self.pending.keys().all(|pending| !members.contains(pending)), "pending members")?;
-        ensure(self.leader.as_ref().is_none_or(|leader| members.contains(leader)), "leader")?;
+        ensure(
+            self.pending
+                .keys()
+                .all(|pending| !members.contains(pending)),
+            "pending members",
+        )?;
+        ensure(
+            self.leader
+                .as_ref()
+                .is_none_or(|leader| members.contains(leader)),
+            "leader",
+        )?;
         ensure(members.is_empty() || self.leader.is_some(), "no leader")?;
-        self.check_phase_of_members().map_err(|what| format!("{what}: {self:?}"))
+        self.check_phase_of_members()
+            .map_err(|what| format!("{what}: {self:?}"))
     }
 
     fn check_phase_of_members(&self) -> Result<(), &'static str> {
@@ -47,9 +82,11 @@ impl Classic {
         if !is_possible {
             return Err("phase");
         }
-        match self.next_check <= self.earliest_deadline().after(CHECK_INTERVAL_MIN) {
-            true => Ok(()),
-            false => Err("a deadline would be missed"),
+
+        if self.next_check <= self.earliest_deadline().after(CHECK_INTERVAL_MIN) {
+            Ok(())
+        } else {
+            Err("a deadline would be missed")
         }
     }
 }

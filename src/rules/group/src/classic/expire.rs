@@ -24,8 +24,12 @@ impl Classic {
 
     /// Lets a group rebalance that has more members than allowed, since the limit was lowered.
     pub(crate) fn shrink(&mut self, decision: &mut Decision<'_>) {
-        let (size, max) = (self.members.len(), decision.settings.max_size);
-        self.rebalance(decision, format_args!("it has {size} members, and the limit is {max}"));
+        let size = self.members.len();
+        let max = decision.settings.max_size;
+        self.rebalance(
+            decision,
+            format_args!("it has {size} members, and the limit is {max}"),
+        );
     }
 
     /// Does what is due.
@@ -43,11 +47,16 @@ impl Classic {
     /// Forgets clients that were asked to join with an id and did not.
     fn expire_pending(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
-        let gone: Vec<Str> =
-            self.pending.iter().filter(|(_, until)| **until <= now).map(|(id, _)| id.clone()).collect();
+        let gone: Vec<Str> = self
+            .pending
+            .iter()
+            .filter(|(_, until)| **until <= now)
+            .map(|(id, _)| id.clone())
+            .collect();
         for member_id in &gone {
             self.pending.remove(member_id);
         }
+
         if !gone.is_empty() {
             sometimes!("a client was given a member id and never joined");
             self.after_removal(decision, false, format_args!("clients did not join"));
@@ -58,16 +67,23 @@ impl Classic {
     fn expire_sessions(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
         let mut failed: Vec<Str> = Vec::new();
-        for (member_id, member) in self.members.iter_mut().filter(|(_, member)| member.deadline <= now) {
-            match member.is_waiting() {
+        for (member_id, member) in self
+            .members
+            .iter_mut()
+            .filter(|(_, member)| member.deadline <= now)
+        {
+            if member.is_waiting() {
                 // its session begins again when it gets its answer
-                true => member.deadline = NEVER,
-                false => failed.push(member_id.clone()),
+                member.deadline = NEVER;
+            } else {
+                failed.push(member_id.clone())
             }
         }
+
         for member_id in &failed {
             self.remove_member(decision, member_id, ErrorCode::UnknownMemberId);
         }
+
         if !failed.is_empty() {
             self.after_removal(
                 decision,
@@ -80,10 +96,14 @@ impl Classic {
     fn expire_phase(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
         match &mut self.phase {
-            Phase::Preparing { until, initial: Some(initial) }
-                if initial.has_new_member && !initial.remaining.is_zero() =>
-            {
-                let delay = decision.settings.initial_rebalance_delay.min(initial.remaining);
+            Phase::Preparing {
+                until,
+                initial: Some(initial),
+            } if initial.has_new_member && !initial.remaining.is_zero() => {
+                let delay = decision
+                    .settings
+                    .initial_rebalance_delay
+                    .min(initial.remaining);
                 initial.has_new_member = false;
                 initial.remaining -= delay;
                 *until = now.after(delay);
@@ -100,11 +120,17 @@ impl Classic {
         if let Phase::Stable { sync_until } = &mut self.phase {
             *sync_until = NEVER;
         }
-        let absent: Vec<Str> =
-            self.members.iter().filter(|(_, member)| !member.has_synced).map(|(id, _)| id.clone()).collect();
+
+        let absent: Vec<Str> = self
+            .members
+            .iter()
+            .filter(|(_, member)| !member.has_synced)
+            .map(|(id, _)| id.clone())
+            .collect();
         for member_id in &absent {
             self.remove_member(decision, member_id, ErrorCode::UnknownMemberId);
         }
+
         if !absent.is_empty() {
             sometimes!("members did not ask for their assignment in time");
             let count = absent.len();
@@ -118,6 +144,10 @@ impl Classic {
     pub(super) fn earliest_deadline(&self) -> Instant {
         let sessions = self.members.values().map(|member| member.deadline);
         let pending = self.pending.values().copied();
-        sessions.chain(pending).min().unwrap_or(NEVER).min(self.phase_deadline())
+        sessions
+            .chain(pending)
+            .min()
+            .unwrap_or(NEVER)
+            .min(self.phase_deadline())
     }
 }

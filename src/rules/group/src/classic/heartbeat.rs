@@ -17,6 +17,7 @@ impl Classic {
         if request.generation_id != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
+
         self.renew_session(&request.member_id, decision.time());
         match self.phase {
             Phase::Preparing { .. } => Err(ErrorCode::RebalanceInProgress),

@@ -54,17 +54,28 @@ impl Classic {
         let member_id = &join.request.member_id;
         if !self.has_room_for(&join.request, decision.settings.max_size) {
             decision.note(format_args!("refused a member, because the group is full"));
-            decision.reply(join.token, join_error(&Str::new(), ErrorCode::GroupMaxSizeReached));
+            decision.reply(
+                join.token,
+                join_error(&Str::new(), ErrorCode::GroupMaxSizeReached),
+            );
             self.pending.remove(member_id);
-            let was_member = self.remove_member(decision, member_id, ErrorCode::GroupMaxSizeReached);
+
+            let was_member =
+                self.remove_member(decision, member_id, ErrorCode::GroupMaxSizeReached);
             return self.after_removal(decision, was_member, format_args!("a member was refused"));
         }
+
         if !self.supports(&join.request) {
-            return decision.reply(join.token, join_error(member_id, ErrorCode::InconsistentGroupProtocol));
+            return decision.reply(
+                join.token,
+                join_error(member_id, ErrorCode::InconsistentGroupProtocol),
+            );
         }
-        match member_id.as_bytes().is_empty() {
-            true => self.join_without_id(decision, join),
-            false => self.join_with_id(decision, join),
+
+        if member_id.as_bytes().is_empty() {
+            self.join_without_id(decision, join)
+        } else {
+            self.join_with_id(decision, join)
         }
     }
 
@@ -72,7 +83,11 @@ impl Classic {
     /// the last ones are refused after the limit was lowered.
     fn has_room_for(&self, request: &JoinGroupRequest, max_size: usize) -> bool {
         let predecessor = || self.static_members.get(request.group_instance_id.as_ref()?);
-        let known = self.members.get(&request.member_id).or_else(|| self.members.get(predecessor()?));
+        let known = self
+            .members
+            .get(&request.member_id)
+            .or_else(|| self.members.get(predecessor()?));
+
         let has_place = match self.phase {
             Phase::Empty => true,
             Phase::Preparing { .. } => {
@@ -82,7 +97,11 @@ impl Classic {
                 known.is_some() || self.members.len() < max_size
             }
         };
-        let protocols = request.protocols.iter().map(|own| own.name.as_bytes().len() + own.metadata.len());
+
+        let protocols = request
+            .protocols
+            .iter()
+            .map(|own| own.name.as_bytes().len() + own.metadata.len());
         let others = self.bytes - known.map_or(0, |member| member.bytes());
         has_place && others + protocols.sum::<usize>() <= MEMBERS_BYTES_MAX
     }
@@ -92,29 +111,44 @@ impl Classic {
         if self.is_empty() {
             return !request.protocol_type.as_bytes().is_empty() && !request.protocols.is_empty();
         }
+
         let supporters = |name: &Str| self.supporters.get(name).copied().unwrap_or(0);
         self.protocol_type.as_ref() == Some(&request.protocol_type)
-            && request.protocols.iter().any(|protocol| supporters(&protocol.name) == self.members.len())
+            && request
+                .protocols
+                .iter()
+                .any(|protocol| supporters(&protocol.name) == self.members.len())
     }
 
     fn join_without_id(&mut self, decision: &mut Decision<'_>, join: Join) {
         let instance_id = join.request.group_instance_id.clone();
         let member_id = self.new_member_id(&join);
-        let replaced =
-            instance_id.as_ref().and_then(|instance_id| self.static_members.get(instance_id)).cloned();
+        let replaced = instance_id
+            .as_ref()
+            .and_then(|instance_id| self.static_members.get(instance_id))
+            .cloned();
         if let Some(replaced) = replaced {
             return self.replace_static_member(decision, join, &replaced, member_id);
         }
+
         if instance_id.is_none() && join.caller.version >= MEMBER_ID_REQUIRED_SINCE {
-            let until = decision.time().after(super::millis(join.request.session_timeout_ms));
+            let until = decision
+                .time()
+                .after(super::millis(join.request.session_timeout_ms));
             self.add_pending(member_id.clone(), until);
-            return decision.reply(join.token, join_error(&member_id, ErrorCode::MemberIdRequired));
+            return decision.reply(
+                join.token,
+                join_error(&member_id, ErrorCode::MemberIdRequired),
+            );
         }
+
         self.add_member(decision, &join, member_id);
     }
 
     fn join_with_id(&mut self, decision: &mut Decision<'_>, join: Join) {
-        let Join { token, ref request, .. } = join;
+        let Join {
+            token, ref request, ..
+        } = join;
         let member_id = &request.member_id;
         if request.group_instance_id.is_none() && self.pending.contains(member_id) {
             return self.add_member(decision, &join, member_id.detached());
@@ -122,8 +156,12 @@ impl Classic {
         if let Err(code) = self.check_member(member_id, request.group_instance_id.as_ref()) {
             return decision.reply(token, join_error(member_id, code));
         }
-        let is_unchanged =
-            self.members.get(member_id).is_some_and(|member| member.has_protocols(&request.protocols));
+
+        let is_unchanged = self
+            .members
+            .get(member_id)
+            .is_some_and(|member| member.has_protocols(&request.protocols));
+
         let is_leader = self.leader.as_ref() == Some(member_id);
         let needs_rebalance = match self.phase {
             Phase::Empty | Phase::Preparing { .. } => true,
@@ -135,10 +173,14 @@ impl Classic {
         if !needs_rebalance {
             return decision.reply(token, Reply::JoinGroup(self.joined(member_id)));
         }
+
         self.update_member(member_id, request);
         self.wait_for_members(decision, member_id, token);
         let role = if is_leader { "the leader" } else { "a member" };
-        self.rebalance(decision, format_args!("{role} joined again, reason: {}", join.reason()));
+        self.rebalance(
+            decision,
+            format_args!("{role} joined again, reason: {}", join.reason()),
+        );
     }
 
     /// Adds a member to the group, which rebalances.
@@ -150,14 +192,24 @@ impl Classic {
         if self.members.is_empty() {
             self.protocol_type = Some(join.request.protocol_type.detached());
         }
+
         self.leader.get_or_insert_with(|| member_id.clone());
-        if let Phase::Preparing { initial: Some(initial), .. } = &mut self.phase {
+        if let Phase::Preparing {
+            initial: Some(initial),
+            ..
+        } = &mut self.phase
+        {
             initial.has_new_member = true;
         }
+
         self.insert_member(member_id.clone(), Box::new(member));
         self.rebalance(
             decision,
-            format_args!("member {} joined, reason: {}", Quoted(&member_id), join.reason()),
+            format_args!(
+                "member {} joined, reason: {}",
+                Quoted(&member_id),
+                join.reason()
+            ),
         );
     }
 
@@ -170,7 +222,11 @@ impl Classic {
             protocol_name: Some(self.protocol.clone().unwrap_or_default()),
             leader: self.leader.clone().unwrap_or_default(),
             member_id: member_id.clone(),
-            members: if is_leader { self.joined_members() } else { Vec::new() },
+            members: if is_leader {
+                self.joined_members()
+            } else {
+                Vec::new()
+            },
             ..JoinGroupResponse::default()
         }
     }
@@ -178,12 +234,15 @@ impl Classic {
     /// What the leader needs to assign partitions.
     fn joined_members(&self) -> Vec<JoinGroupResponseMember> {
         let protocol = self.protocol.clone().unwrap_or_default();
-        let members = self.members.iter().map(|(member_id, member)| JoinGroupResponseMember {
-            member_id: member_id.clone(),
-            group_instance_id: member.instance_id.clone(),
-            metadata: member.metadata(&protocol).cloned().unwrap_or_default(),
-            ..JoinGroupResponseMember::default()
-        });
+        let members = self
+            .members
+            .iter()
+            .map(|(member_id, member)| JoinGroupResponseMember {
+                member_id: member_id.clone(),
+                group_instance_id: member.instance_id.clone(),
+                metadata: member.metadata(&protocol).cloned().unwrap_or_default(),
+                ..JoinGroupResponseMember::default()
+            });
         members.collect()
     }
 
@@ -194,14 +253,23 @@ impl Classic {
             let oldest = oldest.clone();
             self.pending.remove(&oldest);
         }
+
         self.pending.insert(member_id, until);
         self.check_at(until);
     }
 
     /// An id that no other member has: the name of the client or of its instance, and a random UUID.
     pub(crate) fn new_member_id(&self, join: &Join) -> Str {
-        let name = join.request.group_instance_id.as_ref().unwrap_or(&join.caller.client_id);
-        let end = name.char_indices().nth(MEMBER_ID_PREFIX_MAX).map_or(name.as_bytes().len(), |(end, _)| end);
+        let name = join
+            .request
+            .group_instance_id
+            .as_ref()
+            .unwrap_or(&join.caller.client_id);
+        let end = name
+            .char_indices()
+            .nth(MEMBER_ID_PREFIX_MAX)
+            .map_or(name.as_bytes().len(), |(end, _)| end);
+
         let [mut high, low] = join.entropy;
         loop {
             let member_id = Str::from(format!("{}-{}", &name[..end], uuid(high, low)));
@@ -217,8 +285,14 @@ impl Classic {
 fn uuid(high: u64, low: u64) -> String {
     let high = high & !0xf000 | 0x4000;
     let low = low & !(0b11 << 62) | 0b10 << 62;
-    let (first, second, third) = (high >> 32, high >> 16 & 0xffff, high & 0xffff);
-    format!("{first:08x}-{second:04x}-{third:04x}-{:04x}-{:012x}", low >> 48, low & 0xffff_ffff_ffff)
+    let first = high >> 32;
+    let second = high >> 16 & 0xffff;
+    let third = high & 0xffff;
+    format!(
+        "{first:08x}-{second:04x}-{third:04x}-{:04x}-{:012x}",
+        low >> 48,
+        low & 0xffff_ffff_ffff
+    )
 }
 
 #[cfg(test)]
@@ -228,6 +302,9 @@ mod tests {
     #[test]
     fn ids_have_the_form_of_random_uuids() {
         assert_eq!(uuid(0, 0), "00000000-0000-4000-8000-000000000000");
-        assert_eq!(uuid(u64::MAX, u64::MAX), "ffffffff-ffff-4fff-bfff-ffffffffffff");
+        assert_eq!(
+            uuid(u64::MAX, u64::MAX),
+            "ffffffff-ffff-4fff-bfff-ffffffffffff"
+        );
     }
 }

@@ -22,6 +22,7 @@ impl Classic {
             was_member |= left == Ok(true);
             results.push(left_result(identity, left.err()));
         }
+
         self.after_removal(decision, was_member, format_args!("members left"));
         results
     }
@@ -35,17 +36,27 @@ impl Classic {
         let instance_id = identity.group_instance_id.as_ref();
         let member_id = match (identity.member_id.as_bytes().is_empty(), instance_id) {
             // an administrator knows only the instance id
-            (true, Some(instance_id)) => {
-                self.static_members.get(instance_id).cloned().ok_or(ErrorCode::UnknownMemberId)?
-            }
+            (true, Some(instance_id)) => self
+                .static_members
+                .get(instance_id)
+                .cloned()
+                .ok_or(ErrorCode::UnknownMemberId)?,
             _ => identity.member_id.clone(),
         };
         if self.pending.remove(&member_id).is_some() {
             return Ok(false);
         }
+
         self.check_member(&member_id, instance_id)?;
-        let reason = identity.reason.as_ref().map_or("not provided", |reason| reason);
-        decision.note(format_args!("member {} left, reason: {}", Quoted(&member_id), Quoted(reason)));
+        let reason = identity
+            .reason
+            .as_ref()
+            .map_or("not provided", |reason| reason);
+        decision.note(format_args!(
+            "member {} left, reason: {}",
+            Quoted(&member_id),
+            Quoted(reason)
+        ));
         Ok(self.remove_member(decision, &member_id, ErrorCode::UnknownMemberId))
     }
 }

@@ -95,21 +95,32 @@ impl Member {
         if self.instance_id != record.group_instance_id {
             self.instance_id = record.group_instance_id.as_ref().map(Str::detached);
         }
+
         if !same(&self.client_id, &record.client_id) {
             self.client_id = record.client_id.detached();
         }
+
         if !same(&self.client_host, &record.client_host) {
             self.client_host = record.client_host.detached();
         }
+
         // version 0 of the record had one timeout
         let one_timeout = record.rebalance_timeout == -1;
-        self.rebalance_timeout = if one_timeout { record.session_timeout } else { record.rebalance_timeout };
+        self.rebalance_timeout = if one_timeout {
+            record.session_timeout
+        } else {
+            record.rebalance_timeout
+        };
         self.session_timeout = record.session_timeout;
+
         let name = protocol.cloned().unwrap_or_default();
         if self.metadata(&name) != Some(&record.subscription) {
-            self.protocols =
-                vec![Protocol { name: name.detached(), metadata: detached(&record.subscription) }];
+            self.protocols = vec![Protocol {
+                name: name.detached(),
+                metadata: detached(&record.subscription),
+            }];
         }
+
         if self.assignment != record.assignment {
             self.assignment = detached(&record.assignment);
         }
@@ -131,12 +142,17 @@ impl Member {
                 .protocols
                 .iter()
                 .zip(requested)
-                .all(|(own, requested)| own.name == requested.name && own.metadata == requested.metadata)
+                .all(|(own, requested)| {
+                    own.name == requested.name && own.metadata == requested.metadata
+                })
     }
 
     /// The member's metadata for a protocol.
     pub(crate) fn metadata(&self, protocol: &Str) -> Option<&Bytes> {
-        self.protocols.iter().find(|own| own.name == *protocol).map(|own| &own.metadata)
+        self.protocols
+            .iter()
+            .find(|own| own.name == *protocol)
+            .map(|own| &own.metadata)
     }
 
     /// The session timeout.
@@ -151,9 +167,19 @@ impl Member {
 
     /// The bytes that the client sent and the coordinator keeps.
     pub(crate) fn bytes(&self) -> usize {
-        let protocols = self.protocols.iter().map(|own| own.name.as_bytes().len() + own.metadata.len());
-        let texts = [Some(&self.client_id), Some(&self.client_host), self.instance_id.as_ref()];
-        let texts = texts.into_iter().flatten().map(|text| text.as_bytes().len());
+        let protocols = self
+            .protocols
+            .iter()
+            .map(|own| own.name.as_bytes().len() + own.metadata.len());
+        let texts = [
+            Some(&self.client_id),
+            Some(&self.client_host),
+            self.instance_id.as_ref(),
+        ];
+        let texts = texts
+            .into_iter()
+            .flatten()
+            .map(|text| text.as_bytes().len());
         protocols.chain(texts).sum()
     }
 }

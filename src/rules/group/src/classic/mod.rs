@@ -43,7 +43,10 @@ pub(crate) enum Phase {
     /// No members.
     Empty,
     /// Waits until all members have joined, at most until the given time.
-    Preparing { until: Instant, initial: Option<Initial> },
+    Preparing {
+        until: Instant,
+        initial: Option<Initial>,
+    },
     /// The members know the new generation, and wait for the leader's assignment.
     Completing { until: Instant },
     /// The members have an assignment. Those that do not ask for it in time are removed.
@@ -140,7 +143,9 @@ impl Classic {
     }
 
     pub(crate) fn is_consumer(&self) -> bool {
-        self.protocol_type.as_ref().is_some_and(|own| *own == CONSUMER)
+        self.protocol_type
+            .as_ref()
+            .is_some_and(|own| *own == CONSUMER)
     }
 
     /// The topics that members consume.
@@ -148,8 +153,10 @@ impl Classic {
         if !self.is_consumer() || self.members.is_empty() {
             return Subscriptions::Known(FlatMap::default());
         }
+
         let mut topics = FlatMap::default();
         let protocol = self.protocol.clone().unwrap_or_default();
+
         for member in self.members.values() {
             match member.metadata(&protocol).and_then(subscribed_topics) {
                 Some(subscribed) => subscribed.into_iter().for_each(|topic| {
@@ -158,12 +165,17 @@ impl Classic {
                 None => return Subscriptions::Unknown,
             }
         }
+
         Subscriptions::Known(topics)
     }
 
     /// Checks that a request comes from a member, and from the current one of several with the same instance
     /// id.
-    pub(crate) fn check_member(&self, member_id: &Str, instance_id: Option<&Str>) -> Result<(), ErrorCode> {
+    pub(crate) fn check_member(
+        &self,
+        member_id: &Str,
+        instance_id: Option<&Str>,
+    ) -> Result<(), ErrorCode> {
         if let Some(instance_id) = instance_id {
             match self.static_members.get(instance_id) {
                 None => return Err(ErrorCode::UnknownMemberId),
@@ -171,9 +183,11 @@ impl Classic {
                 Some(_) => {}
             }
         }
-        match self.members.contains(member_id) {
-            true => Ok(()),
-            false => Err(ErrorCode::UnknownMemberId),
+
+        if self.members.contains(member_id) {
+            Ok(())
+        } else {
+            Err(ErrorCode::UnknownMemberId)
         }
     }
 
@@ -195,8 +209,10 @@ impl Classic {
     fn insert_member(&mut self, member_id: Str, member: Box<Member>) {
         self.count(&member);
         if let Some(instance_id) = &member.instance_id {
-            self.static_members.insert(instance_id.clone(), member_id.clone());
+            self.static_members
+                .insert(instance_id.clone(), member_id.clone());
         }
+
         self.joining += usize::from(member.join.is_some());
         self.check_at(member.deadline);
         self.members.insert(member_id, member);
@@ -206,11 +222,13 @@ impl Classic {
     fn take_member(&mut self, member_id: &Str) -> Option<Box<Member>> {
         let member = self.members.remove(member_id)?;
         self.uncount(&member);
+
         if let Some(instance_id) = &member.instance_id
             && self.static_members.get(instance_id) == Some(member_id)
         {
             self.static_members.remove(instance_id);
         }
+
         self.joining -= usize::from(member.join.is_some());
         Some(member)
     }
@@ -254,8 +272,16 @@ impl Classic {
 
     /// Removes a member that has left or failed, and refuses its requests. Another one becomes the leader if
     /// necessary. Returns whether it was a member.
-    fn remove_member(&mut self, decision: &mut Decision<'_>, member_id: &Str, code: ErrorCode) -> bool {
-        let Some(member) = self.take_member(member_id) else { return false };
+    fn remove_member(
+        &mut self,
+        decision: &mut Decision<'_>,
+        member_id: &Str,
+        code: ErrorCode,
+    ) -> bool {
+        let Some(member) = self.take_member(member_id) else {
+            return false;
+        };
+
         refuse(decision, &member, &Str::new(), code);
         if self.leader.as_ref() == Some(member_id) {
             self.leader = self.members.keys().next().cloned();
@@ -265,10 +291,16 @@ impl Classic {
 
     /// Lets a request of a member wait for the other members.
     fn wait_for_members(&mut self, decision: &mut Decision<'_>, member_id: &Str, token: u64) {
-        let Some(member) = self.members.get_mut(member_id) else { return };
+        let Some(member) = self.members.get_mut(member_id) else {
+            return;
+        };
+
         match member.join.replace(token) {
             // the client has sent the request again, and does not wait for the first answer
-            Some(earlier) => decision.reply(earlier, join_error(member_id, ErrorCode::RebalanceInProgress)),
+            Some(earlier) => decision.reply(
+                earlier,
+                join_error(member_id, ErrorCode::RebalanceInProgress),
+            ),
             None => self.joining += 1,
         }
     }

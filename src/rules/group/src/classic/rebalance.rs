@@ -37,24 +37,41 @@ impl Classic {
         match self.phase {
             Phase::Empty => {}
             Phase::Preparing { .. } => self.complete_join_if_ready(decision),
-            Phase::Completing { .. } | Phase::Stable { .. } if was_member => self.rebalance(decision, reason),
+            Phase::Completing { .. } | Phase::Stable { .. } if was_member => {
+                self.rebalance(decision, reason)
+            }
             Phase::Completing { .. } | Phase::Stable { .. } => {}
         }
     }
 
     fn begin_rebalance(&mut self, decision: &mut Decision<'_>, reason: Arguments<'_>) {
-        decision.note(format_args!("rebalance after generation {}, because {reason}", self.generation));
+        decision.note(format_args!(
+            "rebalance after generation {}, because {reason}",
+            self.generation
+        ));
+
         let now = decision.time();
         let timeout = self.rebalance_timeout();
         self.phase = match self.phase {
             Phase::Empty => {
                 let delay = decision.settings.initial_rebalance_delay;
-                let initial = Initial { remaining: timeout.saturating_sub(delay), has_new_member: false };
-                Phase::Preparing { until: now.after(delay), initial: Some(initial) }
+                let initial = Initial {
+                    remaining: timeout.saturating_sub(delay),
+                    has_new_member: false,
+                };
+                Phase::Preparing {
+                    until: now.after(delay),
+                    initial: Some(initial),
+                }
             }
-            _ => Phase::Preparing { until: now.after(timeout), initial: None },
+            _ => Phase::Preparing {
+                until: now.after(timeout),
+                initial: None,
+            },
         };
+
         self.check_phase();
+
         // they join again
         self.refuse_syncs(decision, ErrorCode::RebalanceInProgress);
     }
@@ -80,15 +97,25 @@ impl Classic {
 
     /// Begins the next generation with the members that have joined.
     pub(super) fn complete_join(&mut self, decision: &mut Decision<'_>) {
-        let is_missing = |member: &super::Member| member.join.is_none() && member.instance_id.is_none();
-        let missing: Vec<Str> =
-            self.members.iter().filter(|(_, member)| is_missing(member)).map(|(id, _)| id.clone()).collect();
+        let is_missing =
+            |member: &super::Member| member.join.is_none() && member.instance_id.is_none();
+        let missing: Vec<Str> = self
+            .members
+            .iter()
+            .filter(|(_, member)| is_missing(member))
+            .map(|(id, _)| id.clone())
+            .collect();
         for member_id in &missing {
             self.remove_member(decision, member_id, ErrorCode::UnknownMemberId);
         }
+
         if !missing.is_empty() {
-            decision.note(format_args!("removed {} members that did not join in time", missing.len()));
+            decision.note(format_args!(
+                "removed {} members that did not join in time",
+                missing.len()
+            ));
         }
+
         if self.members.is_empty() {
             self.generation = next_generation(self.generation);
             self.become_empty(decision);
@@ -98,20 +125,32 @@ impl Classic {
         } else {
             sometimes!("only static members are left, and none of them joined");
             let wait = self.rebalance_timeout().max(WAIT_AGAIN_MIN);
-            self.phase = Phase::Preparing { until: decision.time().after(wait), initial: None };
+            self.phase = Phase::Preparing {
+                until: decision.time().after(wait),
+                initial: None,
+            };
             self.check_phase();
         }
     }
 
     /// Makes a member the leader that has joined. Returns whether there is one.
     fn elect_joined_leader(&mut self) -> bool {
-        let has_joined = |id: &Str| self.members.get(id).is_some_and(|member| member.join.is_some());
+        let has_joined = |id: &Str| {
+            self.members
+                .get(id)
+                .is_some_and(|member| member.join.is_some())
+        };
+
         if !self.leader.as_ref().is_some_and(has_joined) {
-            let joined =
-                self.members.iter().find(|(_, member)| member.join.is_some()).map(|(id, _)| id.clone());
+            let joined = self
+                .members
+                .iter()
+                .find(|(_, member)| member.join.is_some())
+                .map(|(id, _)| id.clone());
             let Some(joined) = joined else { return false };
             self.leader = Some(joined);
         }
+
         true
     }
 
@@ -119,6 +158,7 @@ impl Classic {
         self.phase = Phase::Empty;
         self.protocol = None;
         self.leader = None;
+
         // a group that never had an assignment needs no record
         if self.is_recorded || decision.has_offsets {
             decision.note(format_args!("is empty in generation {}", self.generation));
@@ -130,11 +170,18 @@ impl Classic {
     /// Tells the members about the new generation.
     fn begin_sync(&mut self, decision: &mut Decision<'_>) {
         self.protocol = Some(self.select_protocol());
-        self.phase = Phase::Completing { until: decision.time().after(self.rebalance_timeout()) };
+        self.phase = Phase::Completing {
+            until: decision.time().after(self.rebalance_timeout()),
+        };
         self.check_phase();
-        decision.note(format_args!("generation {} has {} members", self.generation, self.members.len()));
+        decision.note(format_args!(
+            "generation {} has {} members",
+            self.generation,
+            self.members.len()
+        ));
         let mut joined = Vec::with_capacity(self.joining);
         let now = decision.time();
+
         for (member_id, member) in self.members.iter_mut() {
             member.is_new = false;
             member.has_synced = false;
@@ -144,6 +191,7 @@ impl Classic {
                 joined.push((token, member_id.clone()));
             }
         }
+
         self.joining = 0;
         for (token, member_id) in joined {
             decision.reply(token, Reply::JoinGroup(self.joined(&member_id)));
@@ -155,10 +203,15 @@ impl Classic {
         let is_common = |name: &Str| self.supporters.get(name) == Some(&self.members.len());
         let mut votes: BTreeMap<&Str, usize> = BTreeMap::new();
         for member in self.members.values() {
-            if let Some(preferred) = member.protocols.iter().find(|protocol| is_common(&protocol.name)) {
+            if let Some(preferred) = member
+                .protocols
+                .iter()
+                .find(|protocol| is_common(&protocol.name))
+            {
                 *votes.entry(&preferred.name).or_default() += 1;
             }
         }
+
         // the first in alphabetical order, if several have as many votes
         let most = votes.into_iter().rev().max_by_key(|(_, votes)| *votes);
         most.map(|(name, _)| name.clone()).unwrap_or_default()

@@ -21,17 +21,21 @@ impl Classic {
         assignment: impl Fn(&Str, &Member) -> Bytes,
     ) -> GroupRecord {
         let protocol = self.protocol.clone().unwrap_or_default();
-        let members = self.members.iter().map(|(member_id, member)| MemberMetadata {
-            member_id: member_id.clone(),
-            group_instance_id: member.instance_id.clone(),
-            client_id: member.client_id.clone(),
-            client_host: member.client_host.clone(),
-            rebalance_timeout: member.rebalance_timeout,
-            session_timeout: member.session_timeout,
-            subscription: member.metadata(&protocol).cloned().unwrap_or_default(),
-            assignment: assignment(member_id, member),
-            ..MemberMetadata::default()
-        });
+        let members = self
+            .members
+            .iter()
+            .map(|(member_id, member)| MemberMetadata {
+                member_id: member_id.clone(),
+                group_instance_id: member.instance_id.clone(),
+                client_id: member.client_id.clone(),
+                client_host: member.client_host.clone(),
+                rebalance_timeout: member.rebalance_timeout,
+                session_timeout: member.session_timeout,
+                subscription: member.metadata(&protocol).cloned().unwrap_or_default(),
+                assignment: assignment(member_id, member),
+                ..MemberMetadata::default()
+            });
+
         let value = GroupMetadataValue {
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
             generation: self.generation,
@@ -41,7 +45,10 @@ impl Classic {
             members: members.collect(),
             ..GroupMetadataValue::default()
         };
-        let key = GroupMetadataKey { group: group_id.clone() };
+
+        let key = GroupMetadataKey {
+            group: group_id.clone(),
+        };
         GroupRecord::GroupMetadata(key, Some(value))
     }
 
@@ -71,18 +78,29 @@ impl Classic {
                     member.take_record(record, self.protocol.as_ref());
                     (member_id, member)
                 }
-                None => {
-                    (record.member_id.detached(), Box::new(Member::recorded(record, self.protocol.as_ref())))
-                }
+                None => (
+                    record.member_id.detached(),
+                    Box::new(Member::recorded(record, self.protocol.as_ref())),
+                ),
             };
+
             // no broker writes a member or an instance twice
             self.take_member(&member_id);
-            if member.instance_id.as_ref().is_some_and(|id| self.static_members.contains(id)) {
+            if member
+                .instance_id
+                .as_ref()
+                .is_some_and(|id| self.static_members.contains(id))
+            {
                 member.instance_id = None;
             }
+
             self.insert_member(member_id, member);
         }
-        let has_leader = self.leader.as_ref().is_some_and(|leader| self.members.contains(leader));
+
+        let has_leader = self
+            .leader
+            .as_ref()
+            .is_some_and(|leader| self.members.contains(leader));
         if !has_leader {
             self.leader = self.members.keys().next().cloned();
         }
@@ -91,6 +109,8 @@ impl Classic {
 
 /// The record that deletes a group.
 pub(crate) fn group_tombstone(decision: &Decision<'_>) -> GroupRecord {
-    let key = GroupMetadataKey { group: decision.group_id.clone() };
+    let key = GroupMetadataKey {
+        group: decision.group_id.clone(),
+    };
     GroupRecord::GroupMetadata(key, None)
 }

@@ -21,8 +21,15 @@ impl Classic {
         replaced_id: &Str,
         member_id: Str,
     ) {
-        let Some(replaced) = self.take_member(replaced_id) else { return };
-        refuse(decision, &replaced, replaced_id, ErrorCode::FencedInstanceId);
+        let Some(replaced) = self.take_member(replaced_id) else {
+            return;
+        };
+        refuse(
+            decision,
+            &replaced,
+            replaced_id,
+            ErrorCode::FencedInstanceId,
+        );
         let former_leader = self.leader.clone();
         if self.leader.as_ref() == Some(replaced_id) {
             self.leader = Some(member_id.clone());
@@ -40,7 +47,10 @@ impl Classic {
             return self.keep_assignment(decision, &join, &member_id, former_leader);
         }
         self.wait_for_members(decision, &member_id, join.token);
-        self.rebalance(decision, format_args!("a static member was replaced, reason: {}", join.reason()));
+        self.rebalance(
+            decision,
+            format_args!("a static member was replaced, reason: {}", join.reason()),
+        );
     }
 
     /// Lets the new member have the assignment of its predecessor.
@@ -51,8 +61,11 @@ impl Classic {
         member_id: &Str,
         former_leader: Option<Str>,
     ) {
-        let record = self.to_record(decision.group_id, self.since, |_, member| member.assignment.clone());
+        let record = self.to_record(decision.group_id, self.since, |_, member| {
+            member.assignment.clone()
+        });
         decision.write(record);
+
         let mut response = self.joined(member_id);
         if join.caller.version >= SKIP_ASSIGNMENT_SINCE {
             response.skip_assignment = self.leader.as_ref() == Some(member_id);
@@ -61,6 +74,7 @@ impl Classic {
             response.leader = former_leader.unwrap_or_default();
             response.members = Vec::new();
         }
+
         decision.reply(join.token, Reply::JoinGroup(response));
     }
 }

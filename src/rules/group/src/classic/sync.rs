@@ -17,21 +17,32 @@ const ASSIGNMENTS_BYTES_MAX: usize = 7 * 1024 * 1024;
 
 impl Classic {
     /// Handles a SyncGroup request.
-    pub(crate) fn sync(&mut self, decision: &mut Decision<'_>, token: Token, request: SyncGroupRequest) {
+    pub(crate) fn sync(
+        &mut self,
+        decision: &mut Decision<'_>,
+        token: Token,
+        request: SyncGroupRequest,
+    ) {
         if let Err(code) = self.check_sync(&request) {
             return decision.reply(token, sync_error(code));
         }
+
         let member_id = &request.member_id;
-        let Some(member) = self.members.get_mut(member_id) else { return };
+        let Some(member) = self.members.get_mut(member_id) else {
+            return;
+        };
+
         member.has_synced = true;
         if let Phase::Stable { .. } = self.phase {
             let assignment = member.assignment.clone();
             return decision.reply(token, self.synced(assignment));
         }
+
         if let Some(earlier) = member.sync.replace(token) {
             // the client has sent the request again, and does not wait for the first answer
             decision.reply(earlier, sync_error(ErrorCode::RebalanceInProgress));
         }
+
         if self.leader.as_ref() == Some(member_id) {
             self.assign(decision, request.assignments);
         }
@@ -42,6 +53,7 @@ impl Classic {
         if request.generation_id != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
+
         let differs = |requested: &Option<Str>, own: &Option<Str>| {
             requested.is_some() && own.is_some() && requested != own
         };
@@ -50,6 +62,7 @@ impl Classic {
         {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
+
         match self.phase {
             Phase::Preparing { .. } => Err(ErrorCode::RebalanceInProgress),
             _ => Ok(()),
@@ -57,17 +70,27 @@ impl Classic {
     }
 
     /// Records the assignment of the leader, which makes the group stable, and sends the members their parts.
-    fn assign(&mut self, decision: &mut Decision<'_>, assignments: Vec<SyncGroupRequestAssignment>) {
+    fn assign(
+        &mut self,
+        decision: &mut Decision<'_>,
+        assignments: Vec<SyncGroupRequestAssignment>,
+    ) {
         let bytes: usize = assignments.iter().map(|part| part.assignment.len()).sum();
         if bytes > ASSIGNMENTS_BYTES_MAX {
             return self.refuse_assignment(decision, bytes);
         }
-        let assignments: BTreeMap<Str, Bytes> =
-            assignments.into_iter().map(|part| (part.member_id, part.assignment)).collect();
+
+        let assignments: BTreeMap<Str, Bytes> = assignments
+            .into_iter()
+            .map(|part| (part.member_id, part.assignment))
+            .collect();
         let part_of = |member_id: &Str| assignments.get(member_id).cloned().unwrap_or_default();
-        let record = self.to_record(decision.group_id, decision.now.wall, |member_id, _| part_of(member_id));
+        let record = self.to_record(decision.group_id, decision.now.wall, |member_id, _| {
+            part_of(member_id)
+        });
         decision.write(record);
         let now = decision.time();
+
         let mut waiting = Vec::with_capacity(self.members.len());
         for (member_id, member) in self.members.iter_mut() {
             if let Some(token) = member.sync.take() {
@@ -76,13 +99,16 @@ impl Classic {
                 waiting.push((token, part_of(member_id)));
             }
         }
+
         for (token, assignment) in waiting {
             decision.reply(token, self.synced(assignment));
         }
     }
 
     fn refuse_assignment(&mut self, decision: &mut Decision<'_>, bytes: usize) {
-        decision.warn(format_args!("its assignment has {bytes} bytes, more than {ASSIGNMENTS_BYTES_MAX}"));
+        decision.warn(format_args!(
+            "its assignment has {bytes} bytes, more than {ASSIGNMENTS_BYTES_MAX}"
+        ));
         self.refuse_syncs(decision, ErrorCode::UnknownServerError);
         self.rebalance(decision, format_args!("the assignment is too large"));
     }

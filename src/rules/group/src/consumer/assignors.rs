@@ -45,10 +45,15 @@ pub(super) fn assign(
 
 /// Whether each partition is in the target of one subscriber, and nothing else is in a target.
 pub(super) fn is_complete(topics: &[Topic], targets: &Targets) -> bool {
-    let mut all = topics.iter().flat_map(|topic| (0..topic.partitions).map(move |index| (topic, index)));
+    let mut all = topics
+        .iter()
+        .flat_map(|topic| (0..topic.partitions).map(move |index| (topic, index)));
     all.clone().count() == targets.iter().map(BTreeSet::len).sum::<usize>()
         && all.all(|(topic, index)| {
-            topic.subscribers.iter().any(|member| targets[*member].contains(&(topic.id, index)))
+            topic
+                .subscribers
+                .iter()
+                .any(|member| targets[*member].contains(&(topic.id, index)))
         })
 }
 
@@ -61,6 +66,7 @@ fn range(topics: &[Topic], members: usize) -> Targets {
             targets[*member].extend(rest.by_ref().take(share));
         }
     }
+
     targets
 }
 
@@ -71,14 +77,23 @@ fn uniform(cluster: &dyn Cluster, topics: &[Topic], members: &[Subscriber<'_>]) 
     for (member, quota) in pools.iter().flat_map(|pool| &pool.quotas) {
         loads[*member] += quota;
     }
+
     pools.iter_mut().for_each(|pool| pool.fill(&mut loads));
     for _ in 0..BALANCING_PASSES_MAX {
-        if pools.iter_mut().map(|pool| pool.balance(&mut loads)).sum::<usize>() == 0 {
+        if pools
+            .iter_mut()
+            .map(|pool| pool.balance(&mut loads))
+            .sum::<usize>()
+            == 0
+        {
             break;
         }
     }
+
     let mut targets = vec![BTreeSet::new(); members.len()];
-    pools.into_iter().for_each(|pool| pool.place(cluster, members, &mut targets));
+    pools
+        .into_iter()
+        .for_each(|pool| pool.place(cluster, members, &mut targets));
     targets
 }
 
@@ -92,24 +107,39 @@ struct Pool {
 
 /// The pools with the quotas of the last assignment. Those with the least choice of members come first.
 fn pools(topics: &[Topic], members: &[Subscriber<'_>]) -> Vec<Pool> {
-    let owners =
-        members.iter().enumerate().flat_map(|(member, of)| of.previous.iter().map(move |one| (*one, member)));
+    let owners = members
+        .iter()
+        .enumerate()
+        .flat_map(|(member, of)| of.previous.iter().map(move |one| (*one, member)));
     let owners: BTreeMap<Partition, usize> = owners.collect();
+
     let mut pools = BTreeMap::new();
-    for Topic { id, partitions, subscribers } in topics {
+    for Topic {
+        id,
+        partitions,
+        subscribers,
+    } in topics
+    {
         let empty = || Pool {
             partitions: Vec::new(),
             quotas: subscribers.iter().map(|member| (*member, 0)).collect(),
         };
-        let pool = pools.entry((subscribers.len(), subscribers)).or_insert_with(empty);
+        let pool = pools
+            .entry((subscribers.len(), subscribers))
+            .or_insert_with(empty);
+
         for partition in (0..*partitions).map(|index| (*id, index)) {
-            let owner = owners.get(&partition).copied().filter(|owner| pool.quotas.contains_key(owner));
+            let owner = owners
+                .get(&partition)
+                .copied()
+                .filter(|owner| pool.quotas.contains_key(owner));
             if let Some(owner) = owner {
                 *pool.quota(owner) += 1;
             }
             pool.partitions.push((partition, owner));
         }
     }
+
     pools.into_values().collect()
 }
 
@@ -119,7 +149,10 @@ impl Pool {
     }
 
     fn by_load(&self, loads: &[usize]) -> BTreeSet<(usize, usize)> {
-        self.quotas.keys().map(|member| (loads[*member], *member)).collect()
+        self.quotas
+            .keys()
+            .map(|member| (loads[*member], *member))
+            .collect()
     }
 
     /// Raises the quota of the member with the lowest load.
@@ -141,7 +174,8 @@ impl Pool {
 
     /// Moves quota to members with at least two partitions less. Returns how much.
     fn balance(&mut self, loads: &mut [usize]) -> usize {
-        let (mut by_load, mut moved) = (self.by_load(loads), 0);
+        let mut by_load = self.by_load(loads);
+        let mut moved = 0;
         while let Some((load, member)) = by_load.pop_last()
             && by_load.first().is_some_and(|(lowest, _)| lowest + 1 < load)
         {
@@ -153,36 +187,58 @@ impl Pool {
                 moved += 1;
             }
         }
+
         moved
     }
 
     /// Fills the quotas. A member in the rack of a replica comes first (KIP-881), then the last owner.
     fn place(self, cluster: &dyn Cluster, members: &[Subscriber<'_>], targets: &mut Targets) {
-        let Pool { partitions: mut rest, mut quotas } = self;
+        let Pool {
+            partitions: mut rest,
+            mut quotas,
+        } = self;
+
         // in this order, each member gets partitions of all topics
         rest.sort_by_key(|((_, index), _)| *index);
         let mut everyone: Vec<usize> = quotas.keys().rev().copied().collect();
         let mut by_rack: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (rack, member) in everyone.iter().filter_map(|member| Some((members[*member].rack?, *member))) {
+        for (rack, member) in everyone
+            .iter()
+            .filter_map(|member| Some((members[*member].rack?, *member)))
+        {
             by_rack.entry(rack).or_default().push(member);
         }
+
         let mut give = |member: usize, partition: Partition| {
-            let Some(quota) = quotas.get_mut(&member).filter(|quota| **quota > 0) else { return false };
+            let Some(quota) = quotas.get_mut(&member).filter(|quota| **quota > 0) else {
+                return false;
+            };
             *quota -= 1;
             targets[member].insert(partition)
         };
+
         if !by_rack.is_empty() {
             let racks = |(topic, index): Partition| cluster.racks(topic, index);
+
             // for a member without a rack, every partition is as near as any other
-            let is_near =
-                |member: usize, one| members[member].rack.is_none_or(|rack| racks(one).contains(&rack));
-            rest.retain(|&(one, owner)| !owner.is_some_and(|owner| is_near(owner, one) && give(owner, one)));
+            let is_near = |member: usize, one| {
+                members[member]
+                    .rack
+                    .is_none_or(|rack| racks(one).contains(&rack))
+            };
+            rest.retain(|&(one, owner)| {
+                !owner.is_some_and(|owner| is_near(owner, one) && give(owner, one))
+            });
+
             rest.retain(|&(one, _)| {
                 !racks(one).iter().any(|rack| {
-                    by_rack.get_mut(*rack).is_some_and(|near| offer(near, |member| give(member, one)))
+                    by_rack
+                        .get_mut(*rack)
+                        .is_some_and(|near| offer(near, |member| give(member, one)))
                 })
             });
         }
+
         rest.retain(|&(one, owner)| !owner.is_some_and(|owner| give(owner, one)));
         for (one, _) in rest {
             offer(&mut everyone, |member| give(member, one));
@@ -206,22 +262,38 @@ mod tests {
     use crate::FixedCluster;
 
     fn topic(id: u8, partitions: i32, subscribers: impl IntoIterator<Item = usize>) -> Topic {
-        Topic { id: Uuid([id; 16]), partitions, subscribers: subscribers.into_iter().collect() }
+        Topic {
+            id: Uuid([id; 16]),
+            partitions,
+            subscribers: subscribers.into_iter().collect(),
+        }
     }
 
     fn after(previous: &Targets, topics: &[Topic]) -> Targets {
-        let members: Vec<_> = previous.iter().map(|previous| Subscriber { rack: None, previous }).collect();
+        let members: Vec<_> = previous
+            .iter()
+            .map(|previous| Subscriber {
+                rack: None,
+                previous,
+            })
+            .collect();
         uniform(&FixedCluster::default(), topics, &members)
     }
 
     fn indexes(targets: &Targets) -> Vec<Vec<i32>> {
-        targets.iter().map(|target| target.iter().map(|(_, index)| *index).collect()).collect()
+        targets
+            .iter()
+            .map(|target| target.iter().map(|(_, index)| *index).collect())
+            .collect()
     }
 
     #[test]
     fn ranges_keep_partitions_with_the_same_number_together() {
         let targets = range(&[topic(1, 4, 0..3), topic(2, 4, 0..3)], 3);
-        assert_eq!(indexes(&targets), [vec![0, 1, 0, 1], vec![2, 2], vec![3, 3]]);
+        assert_eq!(
+            indexes(&targets),
+            [vec![0, 1, 0, 1], vec![2, 2], vec![3, 3]]
+        );
     }
 
     #[test]
@@ -229,19 +301,44 @@ mod tests {
         let racks = (0..)
             .zip(["b", "a", "b", "a", "a", "a"])
             .map(|(index, rack)| ((Uuid([1; 16]), index), vec![rack.to_owned()]));
-        let cluster = FixedCluster { racks: racks.collect(), ..FixedCluster::default() };
+        let cluster = FixedCluster {
+            racks: racks.collect(),
+            ..FixedCluster::default()
+        };
         let previous = &BTreeSet::new();
-        let members = ["a", "b"].map(|rack| Subscriber { rack: Some(rack), previous });
-        assert_eq!(indexes(&uniform(&cluster, &[topic(1, 6, 0..2)], &members)), [[1, 3, 4], [0, 2, 5]]);
+        let members = ["a", "b"].map(|rack| Subscriber {
+            rack: Some(rack),
+            previous,
+        });
+        assert_eq!(
+            indexes(&uniform(&cluster, &[topic(1, 6, 0..2)], &members)),
+            [[1, 3, 4], [0, 2, 5]]
+        );
     }
 
     #[test]
     fn only_the_share_of_a_new_member_moves_among_3000_members() {
-        let topics = |members| (0..10).map(|id| topic(id, 10_000, 0..members)).collect::<Vec<_>>();
+        let topics = |members| {
+            (0..10)
+                .map(|id| topic(id, 10_000, 0..members))
+                .collect::<Vec<_>>()
+        };
+
         let before = after(&vec![BTreeSet::new(); 3001], &topics(3000));
         let targets = after(&before, &topics(3001));
-        assert!(targets.iter().zip(&before).take(3000).all(|(now, before)| now.is_subset(before)));
-        assert!(targets.iter().all(|target| (33..=34).contains(&target.len())));
+        assert!(
+            targets
+                .iter()
+                .zip(&before)
+                .take(3000)
+                .all(|(now, before)| now.is_subset(before))
+        );
+
+        assert!(
+            targets
+                .iter()
+                .all(|target| (33..=34).contains(&target.len()))
+        );
     }
 
     proptest! {

@@ -8,23 +8,49 @@ impl Consumer {
     /// Returns the first invariant that does not hold.
     pub(super) fn check_invariants(&self) -> Result<(), &'static str> {
         let ensure = |holds: bool, what| if holds { Ok(()) } else { Err(what) };
-        ensure(self.index == Index::of(&self.members), "the index follows from the members")?;
-        ensure(self.index.owned.values().all(|owners| *owners == 1), "G1: a partition has one owner")?;
-        ensure(self.assignment_epoch <= self.epoch, "G3: the assignment is not ahead of the group")?;
+        ensure(
+            self.index == Index::of(&self.members),
+            "the index follows from the members",
+        )?;
+        ensure(
+            self.index.owned.values().all(|owners| *owners == 1),
+            "G1: a partition has one owner",
+        )?;
+        ensure(
+            self.assignment_epoch <= self.epoch,
+            "G3: the assignment is not ahead of the group",
+        )?;
+
         let mut targets = BTreeSet::new();
         for member in self.members.values() {
             let current = &member.current;
-            ensure(member.target.iter().all(|one| targets.insert(one)), "G2: a partition is in one target")?;
-            ensure(current.epoch <= self.assignment_epoch, "G3: a member is not ahead of the assignment")?;
+            ensure(
+                member.target.iter().all(|one| targets.insert(one)),
+                "G2: a partition is in one target",
+            )?;
+            ensure(
+                current.epoch <= self.assignment_epoch,
+                "G3: a member is not ahead of the assignment",
+            )?;
+
             if current.epoch == self.epoch {
                 let has_released = current.owned().all(|one| member.target.contains(&one));
-                ensure(has_released, "G3: a member in the newest epoch owns only its target")?;
+                ensure(
+                    has_released,
+                    "G3: a member in the newest epoch owns only its target",
+                )?;
+
                 let is_complete =
                     current.state != State::Stable || current.assigned.keys().eq(&member.target);
                 ensure(is_complete, "G4: a stable member owns its whole target")?;
             }
-            ensure(self.next_check <= member.deadline().after(CHECK_INTERVAL_MIN), "no deadline is missed")?;
+
+            ensure(
+                self.next_check <= member.deadline().after(CHECK_INTERVAL_MIN),
+                "no deadline is missed",
+            )?;
         }
+
         Ok(())
     }
 }

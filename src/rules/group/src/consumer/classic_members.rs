@@ -37,17 +37,25 @@ impl Consumer {
         decision: &mut Decision<'_>,
         join: &Join,
     ) -> Result<Reply, ErrorCode> {
-        let (request, config, now) = (&join.request, &decision.config().consumer, decision.time());
+        let request = &join.request;
+        let config = &decision.config().consumer;
+        let now = decision.time();
         let instance_id = request.group_instance_id.as_ref();
-        let is_known =
-            self.members.contains_key(&request.member_id) || self.static_member(instance_id).is_some();
+        let is_known = self.members.contains_key(&request.member_id)
+            || self.static_member(instance_id).is_some();
         let is_supported = request.protocol_type == CONSUMER
-            && request.protocols.iter().any(|protocol| self.is_common(&protocol.name))
+            && request
+                .protocols
+                .iter()
+                .any(|protocol| self.is_common(&protocol.name))
             && (is_known || config.allows_upgrade || config.allows_downgrade);
-        let (metadata, owned) =
-            embedded::subscription(decision.cluster, &classic::Member::joining(&join.caller, request))
-                .filter(|_| is_supported)
-                .ok_or(ErrorCode::InconsistentGroupProtocol)?;
+        let (metadata, owned) = embedded::subscription(
+            decision.cluster,
+            &classic::Member::joining(&join.caller, request),
+        )
+        .filter(|_| is_supported)
+        .ok_or(ErrorCode::InconsistentGroupProtocol)?;
+
         let mut member_id = request.member_id.clone();
         if member_id.is_empty() {
             member_id = Classic::default().new_member_id(join);
@@ -55,20 +63,31 @@ impl Consumer {
                 return Ok(join_error(&member_id, ErrorCode::MemberIdRequired));
             }
         } else if instance_id.is_some() {
-            self.member(decision.group_id, &member_id, instance_id).map_err(|(code, _)| code)?;
+            self.member(decision.group_id, &member_id, instance_id)
+                .map_err(|(code, _)| code)?;
         }
-        let is_changed = self.put_member(decision, &member_id, metadata).map_err(|(code, _)| code)?;
+
+        let is_changed = self
+            .put_member(decision, &member_id, metadata)
+            .map_err(|(code, _)| code)?;
         sometimes!("a classic member joined a consumer group");
         self.update_target(decision, config, is_changed);
         let epoch = self.members[&member_id].current.epoch;
+
         // the successor of a static member owns nothing yet
         let owned = Some(if epoch > 0 { owned } else { Default::default() });
         self.reconcile(decision, &member_id, &Report { epoch, owned });
-        self.renew(&member_id, now, OWN_SESSION, |member| member.rebalance_deadline(now));
+        self.renew(&member_id, now, OWN_SESSION, |member| {
+            member.rebalance_deadline(now)
+        });
+
         Ok(Reply::JoinGroup(JoinGroupResponse {
             generation_id: self.members[&member_id].current.epoch,
             protocol_type: Some(Str::from(CONSUMER)),
-            protocol_name: request.protocols.first().map(|protocol| protocol.name.clone()),
+            protocol_name: request
+                .protocols
+                .first()
+                .map(|protocol| protocol.name.clone()),
             member_id,
             ..JoinGroupResponse::default()
         }))
@@ -95,9 +114,21 @@ impl Consumer {
         decision: &mut Decision<'_>,
         request: SyncGroupRequest,
     ) -> Result<Reply, ErrorCode> {
-        let SyncGroupRequest { member_id, group_instance_id, protocol_type, protocol_name, .. } = request;
-        let member =
-            self.classic_member(decision, &member_id, group_instance_id.as_ref(), request.generation_id)?;
+        let SyncGroupRequest {
+            member_id,
+            group_instance_id,
+            protocol_type,
+            protocol_name,
+            ..
+        } = request;
+
+        let member = self.classic_member(
+            decision,
+            &member_id,
+            group_instance_id.as_ref(),
+            request.generation_id,
+        )?;
+
         if protocol_type.as_ref().is_some_and(|name| *name != CONSUMER)
             || protocol_name
                 .as_ref()
@@ -105,9 +136,12 @@ impl Consumer {
         {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        if member.current.epoch < self.assignment_epoch && member.current.state != State::Unrevoked {
+
+        if member.current.epoch < self.assignment_epoch && member.current.state != State::Unrevoked
+        {
             return Err(self.ask_to_join(decision, &member_id));
         }
+
         let assignment = embedded::assignment(decision.cluster, member);
         self.renew(&member_id, decision.time(), OWN_SESSION, |_| NEVER);
         Ok(Reply::SyncGroup(SyncGroupResponse {
@@ -125,21 +159,32 @@ impl Consumer {
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
         let member_id = &request.member_id;
-        self.classic_member(decision, member_id, request.group_instance_id.as_ref(), request.generation_id)?;
+        self.classic_member(
+            decision,
+            member_id,
+            request.group_instance_id.as_ref(),
+            request.generation_id,
+        )?;
         self.update_target(decision, &decision.config().consumer, false);
-        let Member { current, target, .. } = &*self.members[member_id];
+
+        let Member {
+            current, target, ..
+        } = &*self.members[member_id];
         let can_step = match current.state {
             State::Stable => false,
             State::Unrevoked => true,
             // an eager consumer stops all its partitions for each join, so it waits until all new ones are free
-            State::Unreleased => target
-                .iter()
-                .all(|one| current.assigned.contains_key(one) || !self.index.owned.contains_key(one)),
+            State::Unreleased => target.iter().all(|one| {
+                current.assigned.contains_key(one) || !self.index.owned.contains_key(one)
+            }),
         };
         if can_step || current.epoch < self.assignment_epoch {
             return Err(self.ask_to_join(decision, member_id));
         }
-        self.renew(member_id, decision.time(), OWN_SESSION, |member| member.action_until);
+
+        self.renew(member_id, decision.time(), OWN_SESSION, |member| {
+            member.action_until
+        });
         Ok(())
     }
 

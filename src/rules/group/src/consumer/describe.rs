@@ -16,8 +16,15 @@ impl Consumer {
             group_state: Str::from(self.state()),
             group_epoch: self.epoch,
             assignment_epoch: self.assignment_epoch,
-            assignor_name: Str::from(self.assignor(&cluster.group_config(&group_id).consumer).name()),
-            members: self.members.values().map(|member| described(cluster, member)).collect(),
+            assignor_name: Str::from(
+                self.assignor(&cluster.group_config(&group_id).consumer)
+                    .name(),
+            ),
+            members: self
+                .members
+                .values()
+                .map(|member| described(cluster, member))
+                .collect(),
             group_id,
             ..Default::default()
         }
@@ -46,7 +53,16 @@ fn described(cluster: &dyn Cluster, member: &Member) -> DescribedMember {
 fn assignment(cluster: &dyn Cluster, partitions: impl Iterator<Item = Partition>) -> Assignment {
     let topics = by_topic(partitions).filter_map(|(topic_id, partitions)| {
         let topic_name = Str::copy_from(cluster.topic_by_id(topic_id)?.name);
-        Some(TopicPartitions { topic_id, topic_name, partitions, ..Default::default() })
+        Some(TopicPartitions {
+            topic_id,
+            topic_name,
+            partitions,
+            ..Default::default()
+        })
     });
-    Assignment { topic_partitions: topics.collect(), ..Default::default() }
+
+    Assignment {
+        topic_partitions: topics.collect(),
+        ..Default::default()
+    }
 }

@@ -3,8 +3,12 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use milena_wire::messages::consumer_group_member_metadata_value::{ClassicMemberMetadata, ClassicProtocol};
-use milena_wire::messages::consumer_protocol_assignment::{ConsumerProtocolAssignment, TopicPartition};
+use milena_wire::messages::consumer_group_member_metadata_value::{
+    ClassicMemberMetadata, ClassicProtocol,
+};
+use milena_wire::messages::consumer_protocol_assignment::{
+    ConsumerProtocolAssignment, TopicPartition,
+};
 use milena_wire::messages::consumer_protocol_subscription::ConsumerProtocolSubscription;
 use milena_wire::{Str, decode_prefix, encode};
 
@@ -26,7 +30,10 @@ fn with_ids<'a>(
     cluster: &dyn Cluster,
     topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>,
 ) -> BTreeSet<Partition> {
-    topics.filter_map(|(name, indexes)| Some(of_topic(cluster.topic(name)?.id, indexes))).flatten().collect()
+    topics
+        .filter_map(|(name, indexes)| Some(of_topic(cluster.topic(name)?.id, indexes)))
+        .flatten()
+        .collect()
 }
 
 /// The metadata of a classic member, and the partitions that it owned when it joined. `None` if it is no consumer.
@@ -36,12 +43,20 @@ pub(super) fn subscription(
 ) -> Option<(Metadata, BTreeSet<Partition>)> {
     let (version, mut bytes) = versioned(&member.protocols.first()?.metadata)?;
     let subscription: ConsumerProtocolSubscription = decode_prefix(&mut bytes, version).ok()?;
-    let owned = with_ids(cluster, subscription.owned_partitions.iter().map(|of| (&of.topic, &of.partitions)));
+    let owned = with_ids(
+        cluster,
+        subscription
+            .owned_partitions
+            .iter()
+            .map(|of| (&of.topic, &of.partitions)),
+    );
+
     let protocols = member.protocols.iter().map(|protocol| ClassicProtocol {
         name: protocol.name.clone(),
         metadata: protocol.metadata.clone(),
         ..Default::default()
     });
+
     let metadata = Metadata {
         instance_id: member.instance_id.clone(),
         rack_id: subscription.rack_id.filter(|rack| !rack.is_empty()),
@@ -61,25 +76,50 @@ pub(super) fn subscription(
 }
 
 /// The partitions that the leader of a classic group has assigned, and whether it has added data of its own.
-pub(super) fn read_assignment(cluster: &dyn Cluster, bytes: &Bytes) -> Option<(BTreeSet<Partition>, bool)> {
+pub(super) fn read_assignment(
+    cluster: &dyn Cluster,
+    bytes: &Bytes,
+) -> Option<(BTreeSet<Partition>, bool)> {
     if bytes.is_empty() {
         return Some((BTreeSet::new(), false));
     }
+
     let (version, mut bytes) = versioned(bytes)?;
     let assignment: ConsumerProtocolAssignment = decode_prefix(&mut bytes, version).ok()?;
-    let partitions =
-        with_ids(cluster, assignment.assigned_partitions.iter().map(|of| (&of.topic, &of.partitions)));
-    Some((partitions, assignment.user_data.is_some_and(|data| !data.is_empty())))
+    let partitions = with_ids(
+        cluster,
+        assignment
+            .assigned_partitions
+            .iter()
+            .map(|of| (&of.topic, &of.partitions)),
+    );
+
+    Some((
+        partitions,
+        assignment.user_data.is_some_and(|data| !data.is_empty()),
+    ))
 }
 
 /// The assignment of a classic member, in the version of its subscription.
 pub(super) fn assignment(cluster: &dyn Cluster, member: &Member) -> Bytes {
-    let (version, _) =
-        member.protocols().first().and_then(|first| versioned(&first.metadata)).unwrap_or_default();
-    let topics = by_topic(member.current.assigned.keys().copied()).filter_map(|(id, partitions)| {
-        Some(TopicPartition { topic: Str::copy_from(cluster.topic_by_id(id)?.name), partitions })
-    });
-    let assignment = ConsumerProtocolAssignment { assigned_partitions: topics.collect(), user_data: None };
+    let (version, _) = member
+        .protocols()
+        .first()
+        .and_then(|first| versioned(&first.metadata))
+        .unwrap_or_default();
+
+    let topics =
+        by_topic(member.current.assigned.keys().copied()).filter_map(|(id, partitions)| {
+            Some(TopicPartition {
+                topic: Str::copy_from(cluster.topic_by_id(id)?.name),
+                partitions,
+            })
+        });
+
+    let assignment = ConsumerProtocolAssignment {
+        assigned_partitions: topics.collect(),
+        user_data: None,
+    };
     let encoded = encode(&assignment, version).expect("topic names are short");
     Bytes::from([&version.to_be_bytes()[..], &encoded].concat())
 }

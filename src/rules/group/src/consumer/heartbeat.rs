@@ -31,12 +31,17 @@ impl Consumer {
         caller: &Caller,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-        let (member_id, epoch, now) = (&request.member_id, request.member_epoch, decision.time());
+        let member_id = &request.member_id;
+        let epoch = request.member_epoch;
+        let now = decision.time();
         if epoch < 0 {
             return self.leave(decision, request);
         }
         let owned = request.topic_partitions.as_ref().map(|topics| {
-            topics.iter().flat_map(|topic| of_topic(topic.topic_id, &topic.partitions)).collect()
+            topics
+                .iter()
+                .flat_map(|topic| of_topic(topic.topic_id, &topic.partitions))
+                .collect()
         });
         let report = Report { epoch, owned };
         let known = self.sender(request, &report)?;
@@ -46,21 +51,29 @@ impl Consumer {
             None => false,
         };
         if let Some(client) = &caller.client
-            && let Some(pattern) = self.members.get(member_id).and_then(|member| member.pattern())
+            && let Some(pattern) = self
+                .members
+                .get(member_id)
+                .and_then(|member| member.pattern())
             && self.patterns.heard(pattern, client)
         {
             self.refreshed = None;
         }
         self.update_target(decision, config, is_changed);
         let has_news = self.reconcile(decision, member_id, &report);
-        self.renew(member_id, now, config.session_timeout, |member| member.revocation_deadline(now));
+        self.renew(member_id, now, config.session_timeout, |member| {
+            member.revocation_deadline(now)
+        });
 
         let current = &self.members[member_id].current;
         // clients send all fields after an error, which may have been the loss of a response
         let is_full = request.rebalance_timeout_ms != -1 && report.owned.is_some();
         let is_waiting = current.state == State::Unreleased || self.assignment_epoch < self.epoch;
-        let interval =
-            config.heartbeat_interval.min(if is_waiting { WAITING_INTERVAL } else { Duration::MAX });
+        let interval = config.heartbeat_interval.min(if is_waiting {
+            WAITING_INTERVAL
+        } else {
+            Duration::MAX
+        });
         Ok(ConsumerGroupHeartbeatResponse {
             member_id: Some(member_id.clone()),
             member_epoch: current.epoch,
@@ -80,12 +93,21 @@ impl Consumer {
         if report.epoch == 0 {
             // classic members do not say when they stop, and a join may be sent again
             let holds = |holder: &&Member| {
-                holder.current.epoch != AWAY && !holder.is_classic() && holder.id != request.member_id
+                holder.current.epoch != AWAY
+                    && !holder.is_classic()
+                    && holder.id != request.member_id
             };
-            let Some(holder) = self.static_member(instance_id).filter(holds) else { return Ok(None) };
-            let message = format!("The instance id is in use by member {}, which has not left.", holder.id);
+            let Some(holder) = self.static_member(instance_id).filter(holds) else {
+                return Ok(None);
+            };
+
+            let message = format!(
+                "The instance id is in use by member {}, which has not left.",
+                holder.id
+            );
             return Err((ErrorCode::UnreleasedInstanceId, message));
         }
+
         let member = self.member(&request.group_id, &request.member_id, instance_id)?;
         let current = &member.current;
         let has_lost_response = report.epoch < current.epoch
@@ -94,13 +116,19 @@ impl Consumer {
                 .owned
                 .as_ref()
                 .is_some_and(|owned| owned.iter().all(|one| current.owned_since(one).is_some()));
-        sometimes!("a member of a consumer group had missed its new epoch", has_lost_response);
+        sometimes!(
+            "a member of a consumer group had missed its new epoch",
+            has_lost_response
+        );
         if report.epoch == current.epoch || has_lost_response {
             return Ok(Some(member));
         }
-        let (sent, own) = (report.epoch, current.epoch);
-        let message =
-            format!("The member has epoch {own}, not {sent}. It must give up its partitions and join again.");
+
+        let sent = report.epoch;
+        let own = current.epoch;
+        let message = format!(
+            "The member has epoch {own}, not {sent}. It must give up its partitions and join again."
+        );
         Err((ErrorCode::FencedMemberEpoch, message))
     }
 
@@ -109,16 +137,33 @@ impl Consumer {
         decision: &mut Decision<'_>,
         request: &ConsumerGroupHeartbeatRequest,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-        let (member_id, member_epoch) = (request.member_id.clone(), request.member_epoch);
+        let member_id = request.member_id.clone();
+        let member_epoch = request.member_epoch;
         let member = self.member(&request.group_id, &member_id, request.instance_id.as_ref())?;
+
         if member_epoch == AWAY {
-            let assigned = member.current.assigned.keys().map(|partition| (*partition, 0)).collect();
-            let away = Current { epoch: AWAY, assigned, revoking: BTreeMap::new(), ..member.current };
+            let assigned = member
+                .current
+                .assigned
+                .keys()
+                .map(|partition| (*partition, 0))
+                .collect();
+            let away = Current {
+                epoch: AWAY,
+                assigned,
+                revoking: BTreeMap::new(),
+                ..member.current
+            };
             self.set_current(decision, &member_id, away);
         } else {
             self.remove_members(decision, &BTreeMap::from([(member_id.clone(), "left")]));
         }
-        Ok(ConsumerGroupHeartbeatResponse { member_id: Some(member_id), member_epoch, ..Default::default() })
+
+        Ok(ConsumerGroupHeartbeatResponse {
+            member_id: Some(member_id),
+            member_epoch,
+            ..Default::default()
+        })
     }
 }
 
@@ -130,10 +175,15 @@ fn new_metadata(
 ) -> Option<Metadata> {
     let says_nothing = request.rebalance_timeout_ms == -1
         && request.subscribed_topic_names.is_none()
-        && [&request.subscribed_topic_regex, &request.server_assignor, &request.rack_id] == [&None; 3];
+        && [
+            &request.subscribed_topic_regex,
+            &request.server_assignor,
+            &request.rack_id,
+        ] == [&None; 3];
     if says_nothing && known.is_some() {
         return None;
     }
+
     let before = known.map_or_else(blank, |known| known.metadata.clone());
     Some(Metadata {
         instance_id: request.instance_id.clone().or(before.instance_id),
@@ -144,7 +194,10 @@ fn new_metadata(
             .subscribed_topic_names
             .clone()
             .unwrap_or(before.subscribed_topic_names),
-        subscribed_topic_regex: request.subscribed_topic_regex.clone().or(before.subscribed_topic_regex),
+        subscribed_topic_regex: request
+            .subscribed_topic_regex
+            .clone()
+            .or(before.subscribed_topic_regex),
         rebalance_timeout_ms: match request.rebalance_timeout_ms {
             -1 => before.rebalance_timeout_ms,
             timeout => timeout,
@@ -156,7 +209,16 @@ fn new_metadata(
 }
 
 fn assignment(current: &Current) -> Assignment {
-    let topic = |(topic_id, partitions)| TopicPartitions { topic_id, partitions, ..Default::default() };
-    let topic_partitions = by_topic(current.assigned.keys().copied()).map(topic).collect();
-    Assignment { topic_partitions, ..Default::default() }
+    let topic = |(topic_id, partitions)| TopicPartitions {
+        topic_id,
+        partitions,
+        ..Default::default()
+    };
+    let topic_partitions = by_topic(current.assigned.keys().copied())
+        .map(topic)
+        .collect();
+    Assignment {
+        topic_partitions,
+        ..Default::default()
+    }
 }

@@ -56,7 +56,10 @@ impl Current {
     }
 
     pub(super) fn owned_since(&self, partition: &Partition) -> Option<i32> {
-        self.assigned.get(partition).or_else(|| self.revoking.get(partition)).copied()
+        self.assigned
+            .get(partition)
+            .or_else(|| self.revoking.get(partition))
+            .copied()
     }
 }
 
@@ -91,11 +94,17 @@ impl Member {
 
     /// The protocols of a classic member, in its order of preference.
     pub(super) fn protocols(&self) -> &[ClassicProtocol] {
-        self.metadata.classic_member_metadata.as_ref().map_or(&[], |classic| &classic.supported_protocols)
+        self.metadata
+            .classic_member_metadata
+            .as_ref()
+            .map_or(&[], |classic| &classic.supported_protocols)
     }
 
     pub(super) fn pattern(&self) -> Option<&Str> {
-        self.metadata.subscribed_topic_regex.as_ref().filter(|pattern| !pattern.is_empty())
+        self.metadata
+            .subscribed_topic_regex
+            .as_ref()
+            .filter(|pattern| !pattern.is_empty())
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -118,7 +127,11 @@ impl Member {
 
     /// The error for a request about offsets with another epoch.
     pub(super) fn stale_epoch(&self) -> ErrorCode {
-        if self.is_classic() { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch }
+        if self.is_classic() {
+            ErrorCode::IllegalGeneration
+        } else {
+            ErrorCode::StaleMemberEpoch
+        }
     }
 
     /// What the member counts towards [`MEMBERS_BYTES_MAX`], without the group's id.
@@ -128,11 +141,20 @@ impl Member {
 }
 
 fn bytes(member_id: &Str, metadata: &Metadata) -> usize {
-    let protocols = metadata.classic_member_metadata.iter().flat_map(|classic| &classic.supported_protocols);
+    let protocols = metadata
+        .classic_member_metadata
+        .iter()
+        .flat_map(|classic| &classic.supported_protocols);
+
     // a migration writes the topics of classic members twice
-    let protocols: usize = protocols.map(|protocol| protocol.name.len() + 2 * protocol.metadata.len()).sum();
-    let texts =
-        [Some(&metadata.client_id), metadata.instance_id.as_ref(), metadata.subscribed_topic_regex.as_ref()];
+    let protocols: usize = protocols
+        .map(|protocol| protocol.name.len() + 2 * protocol.metadata.len())
+        .sum();
+    let texts = [
+        Some(&metadata.client_id),
+        metadata.instance_id.as_ref(),
+        metadata.subscribed_topic_regex.as_ref(),
+    ];
     let texts: usize = texts.into_iter().flatten().map(|text| text.len()).sum();
     RECORDS_PER_MEMBER * (RECORD_BYTES + member_id.len()) + protocols + texts
 }
@@ -157,23 +179,37 @@ pub(super) fn normalized(mut metadata: Metadata) -> Metadata {
         &mut metadata.client_host,
         metadata.subscribed_topic_regex.get_or_insert_default(),
     ];
-    let optional = [&mut metadata.instance_id, &mut metadata.rack_id, &mut metadata.server_assignor];
-    for text in
-        texts.into_iter().chain(optional.into_iter().flatten()).chain(&mut metadata.subscribed_topic_names)
+    let optional = [
+        &mut metadata.instance_id,
+        &mut metadata.rack_id,
+        &mut metadata.server_assignor,
+    ];
+
+    for text in texts
+        .into_iter()
+        .chain(optional.into_iter().flatten())
+        .chain(&mut metadata.subscribed_topic_names)
     {
         *text = text.detached();
     }
-    for protocol in
-        metadata.classic_member_metadata.iter_mut().flat_map(|classic| &mut classic.supported_protocols)
+
+    for protocol in metadata
+        .classic_member_metadata
+        .iter_mut()
+        .flat_map(|classic| &mut classic.supported_protocols)
     {
-        (protocol.name, protocol.metadata) = (protocol.name.detached(), detached(&protocol.metadata));
+        (protocol.name, protocol.metadata) =
+            (protocol.name.detached(), detached(&protocol.metadata));
     }
+
     metadata
 }
 
 impl Consumer {
     pub(super) fn static_member(&self, instance_id: Option<&Str>) -> Option<&Member> {
-        self.members.get(self.index.instances.get(instance_id?)?.keys().next()?).map(|member| &**member)
+        self.members
+            .get(self.index.instances.get(instance_id?)?.keys().next()?)
+            .map(|member| &**member)
     }
 
     /// The member that sent a request. Of several with the same instance id, only the current one counts.
@@ -184,19 +220,24 @@ impl Consumer {
         instance_id: Option<&Str>,
     ) -> Result<&Member, Refusal> {
         match (instance_id, self.static_member(instance_id)) {
-            (Some(instance_id), None) => {
-                Err((ErrorCode::UnknownMemberId, format!("Instance id {instance_id} is unknown.")))
-            }
+            (Some(instance_id), None) => Err((
+                ErrorCode::UnknownMemberId,
+                format!("Instance id {instance_id} is unknown."),
+            )),
             (Some(instance_id), Some(Member { id, .. })) if id != member_id => Err((
                 ErrorCode::FencedInstanceId,
                 format!("Instance id {instance_id} now belongs to member {id}."),
             )),
-            _ => self.members.get(member_id).map(|member| &**member).ok_or_else(|| {
-                (
-                    ErrorCode::UnknownMemberId,
-                    format!("Member {member_id} is not a member of group {group_id}."),
-                )
-            }),
+            _ => self
+                .members
+                .get(member_id)
+                .map(|member| &**member)
+                .ok_or_else(|| {
+                    (
+                        ErrorCode::UnknownMemberId,
+                        format!("Member {member_id} is not a member of group {group_id}."),
+                    )
+                }),
         }
     }
 
@@ -226,6 +267,7 @@ impl Consumer {
             Some(known) => Some(&**known),
             None => self.static_member(metadata.instance_id.as_ref()),
         };
+
         let added = bytes(member_id, &metadata).saturating_sub(known.map_or(0, Member::bytes));
         let is_full = known.is_none() && self.members.len() >= decision.config().consumer.max_size;
         if is_full || (added > 0 && !self.fits(decision.group_id, added)) {
@@ -235,51 +277,80 @@ impl Consumer {
             );
             return Err((ErrorCode::GroupMaxSizeReached, message));
         }
-        let is_changed = known.is_none_or(|Member { metadata: before, .. }| {
-            before.subscribed_topic_names != metadata.subscribed_topic_names
-                || before.subscribed_topic_regex != metadata.subscribed_topic_regex
-                || before.server_assignor != metadata.server_assignor
-                || before.rack_id != metadata.rack_id
-        });
+
+        let is_changed = known.is_none_or(
+            |Member {
+                 metadata: before, ..
+             }| {
+                before.subscribed_topic_names != metadata.subscribed_topic_names
+                    || before.subscribed_topic_regex != metadata.subscribed_topic_regex
+                    || before.server_assignor != metadata.server_assignor
+                    || before.rack_id != metadata.rack_id
+            },
+        );
+
         let known = known.map(|known| known.id.clone());
         if known.as_ref() != Some(member_id) {
             decision.note(format_args!("member {} joined", Quoted(member_id)));
         }
-        let mut member = known.and_then(|id| self.take_member(&id)).unwrap_or_else(|| Member::new(member_id));
+
+        let mut member = known
+            .and_then(|id| self.take_member(&id))
+            .unwrap_or_else(|| Member::new(member_id));
         member.metadata = metadata;
+
         if member.id == *member_id {
             member.write_metadata(decision);
         } else {
             member.delete(decision);
             member.id = member_id.detached();
-            (member.current.epoch, member.current.previous_epoch) = (0, 0);
+            member.current.epoch = 0;
+            member.current.previous_epoch = 0;
             member.write_all(decision);
         }
+
         self.index.count(&member, 1);
         self.members.insert(member.id.clone(), member);
         Ok(is_changed)
     }
 
     fn take_member(&mut self, member_id: &Str) -> Option<Box<Member>> {
-        self.members.remove(member_id).inspect(|member| self.index.count(member, -1))
+        self.members
+            .remove(member_id)
+            .inspect(|member| self.index.count(member, -1))
     }
 
     /// Removes members, each with a reason for operators. Their partitions are free at once.
-    pub(super) fn remove_members(&mut self, decision: &mut Decision<'_>, reasons: &BTreeMap<Str, &str>) {
-        let removed: Vec<_> = reasons.keys().filter_map(|member_id| self.take_member(member_id)).collect();
+    pub(super) fn remove_members(
+        &mut self,
+        decision: &mut Decision<'_>,
+        reasons: &BTreeMap<Str, &str>,
+    ) {
+        let removed: Vec<_> = reasons
+            .keys()
+            .filter_map(|member_id| self.take_member(member_id))
+            .collect();
         if removed.is_empty() {
             return;
         }
+
         self.patterns.follow(decision, &self.index.patterns);
+
         // the epoch comes first, since a failover may keep only the first records of a timeout
         self.next_epoch(decision);
         for member in removed {
-            decision.note(format_args!("member {} {}", Quoted(&member.id), reasons[&member.id]));
+            decision.note(format_args!(
+                "member {} {}",
+                Quoted(&member.id),
+                reasons[&member.id]
+            ));
             member.delete(decision);
         }
+
         if self.members.is_empty() {
             // no heartbeat would compute the empty assignment (KAFKA-20442)
-            (self.assignment_epoch, self.assigned_at) = (self.epoch, 0);
+            self.assignment_epoch = self.epoch;
+            self.assigned_at = 0;
             self.write_assignment_epoch(decision);
         }
     }

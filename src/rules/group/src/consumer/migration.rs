@@ -28,50 +28,78 @@ impl Consumer {
         if !classic.is_consumer() {
             return Err("the group does not use the consumer embedded protocol");
         }
+
         let mut group = Consumer::from_classic(decision, classic)?;
         group.activate(decision);
         if group.members.len() > config.max_size || !group.fits(decision.group_id, 0) {
             return Err("the group size exceeds the consumer group maximum size");
         }
+
         sometimes!("a classic group with members became a consumer group");
-        decision.note(format_args!("is a consumer group now, with {} classic members", group.members.len()));
+        decision.note(format_args!(
+            "is a consumer group now, with {} classic members",
+            group.members.len()
+        ));
         std::mem::take(classic).hand_over(decision);
         decision.write(group_tombstone(decision));
+
         // the classic assignment may be out of date or incomplete
         group.next_epoch(decision);
-        group.members.values().for_each(|member| member.write_all(decision));
+        group
+            .members
+            .values()
+            .for_each(|member| member.write_all(decision));
         group.write_assignment_epoch(decision);
         Ok(group)
     }
 
     fn from_classic(decision: &Decision<'_>, classic: &Classic) -> Result<Consumer, &'static str> {
         let epoch = classic.generation.max(1);
-        let (mut members, mut taken) = (Vec::new(), BTreeSet::new());
+        let mut members = Vec::new();
+        let mut taken = BTreeSet::new();
+
         // members in their first rebalance own nothing, and join again
-        for (member_id, old) in
-            classic.members().iter().filter(|(_, old)| !old.is_new || !old.assignment.is_empty())
+        for (member_id, old) in classic
+            .members()
+            .iter()
+            .filter(|(_, old)| !old.is_new || !old.assignment.is_empty())
         {
-            let (metadata, owned) = embedded::subscription(decision.cluster, old).ok_or(MALFORMED)?;
+            let (metadata, owned) =
+                embedded::subscription(decision.cluster, old).ok_or(MALFORMED)?;
             let (target, has_own_data) =
                 embedded::read_assignment(decision.cluster, &old.assignment).ok_or(MALFORMED)?;
             if has_own_data || !target.iter().all(|partition| taken.insert(*partition)) {
                 return Err("an unsupported custom assignor is in use");
             }
+
             let mut member = Member::new(member_id);
-            (member.current.epoch, member.current.previous_epoch) = (epoch, epoch);
+            member.current.epoch = epoch;
+            member.current.previous_epoch = epoch;
             member.current.assigned = target.iter().map(|partition| (*partition, epoch)).collect();
-            (member.metadata, member.target) = (normalized(metadata), target);
+            member.metadata = normalized(metadata);
+            member.target = target;
             members.push((member, owned));
         }
+
         let members = members.into_iter().map(|(mut member, owned)| {
             // a cooperative consumer may still read what the last assignment took from it (KIP-429)
-            for partition in owned.into_iter().filter(|partition| taken.insert(*partition)) {
+            for partition in owned
+                .into_iter()
+                .filter(|partition| taken.insert(*partition))
+            {
                 member.current.revoking.insert(partition, epoch);
                 member.current.state = State::Unrevoked;
             }
+
             (member.id.clone(), member)
         });
-        Ok(Consumer { epoch, assignment_epoch: epoch, members: members.collect(), ..Consumer::default() })
+
+        Ok(Consumer {
+            epoch,
+            assignment_epoch: epoch,
+            members: members.collect(),
+            ..Consumer::default()
+        })
     }
 
     /// The record of the group as a classic one, if it should become one now.
@@ -81,7 +109,12 @@ impl Consumer {
             && decision.config().consumer.allows_downgrade
             && self.is_stable();
         let leader = self.members.values().next().filter(|_| is_due)?;
-        let protocol = &leader.protocols().iter().find(|protocol| self.is_common(&protocol.name))?.name;
+        let protocol = &leader
+            .protocols()
+            .iter()
+            .find(|protocol| self.is_common(&protocol.name))?
+            .name;
+
         let members = self.members.values().map(|member| {
             let metadata = &member.metadata;
             Some(MemberMetadata {
@@ -90,12 +123,21 @@ impl Consumer {
                 client_id: metadata.client_id.clone(),
                 client_host: metadata.client_host.clone(),
                 rebalance_timeout: metadata.rebalance_timeout_ms,
-                session_timeout: metadata.classic_member_metadata.as_ref()?.session_timeout_ms,
-                subscription: member.protocols().iter().find(|own| own.name == *protocol)?.metadata.clone(),
+                session_timeout: metadata
+                    .classic_member_metadata
+                    .as_ref()?
+                    .session_timeout_ms,
+                subscription: member
+                    .protocols()
+                    .iter()
+                    .find(|own| own.name == *protocol)?
+                    .metadata
+                    .clone(),
                 assignment: embedded::assignment(decision.cluster, member),
                 ..MemberMetadata::default()
             })
         });
+
         Some(GroupMetadataValue {
             protocol_type: Str::from(CONSUMER),
             generation: self.epoch,

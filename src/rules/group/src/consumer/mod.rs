@@ -91,7 +91,9 @@ fn count<K: Ord>(counts: &mut Counts<K>, keys: impl IntoIterator<Item = K>, step
         match counts.entry(key) {
             Entry::Vacant(entry) => _ = entry.insert(1),
             Entry::Occupied(entry) if step < 0 && *entry.get() == 1 => _ = entry.remove(),
-            Entry::Occupied(mut entry) => *entry.get_mut() = entry.get().saturating_add_signed(step),
+            Entry::Occupied(mut entry) => {
+                *entry.get_mut() = entry.get().saturating_add_signed(step)
+            }
         }
     }
 }
@@ -112,13 +114,30 @@ impl Index {
                 self.instances.remove(instance_id);
             }
         }
+
         count(&mut self.owned, member.current.owned(), step);
-        count(&mut self.topics, member.metadata.subscribed_topic_names.iter().cloned(), step);
+        count(
+            &mut self.topics,
+            member.metadata.subscribed_topic_names.iter().cloned(),
+            step,
+        );
         count(&mut self.patterns, member.pattern().cloned(), step);
-        count(&mut self.protocols, member.protocols().iter().map(|protocol| protocol.name.clone()), step);
-        self.classic_members =
-            self.classic_members.saturating_add_signed(step * isize::from(member.is_classic()));
-        self.bytes = self.bytes.saturating_add_signed(step * member.bytes().cast_signed());
+
+        count(
+            &mut self.protocols,
+            member
+                .protocols()
+                .iter()
+                .map(|protocol| protocol.name.clone()),
+            step,
+        );
+
+        self.classic_members = self
+            .classic_members
+            .saturating_add_signed(step * isize::from(member.is_classic()));
+        self.bytes = self
+            .bytes
+            .saturating_add_signed(step * member.bytes().cast_signed());
     }
 }
 
@@ -143,13 +162,21 @@ impl Default for Consumer {
 impl Consumer {
     /// Whether all members have their part of an up-to-date target assignment.
     fn is_stable(&self) -> bool {
-        let mut states = self.members.values().map(|member| (member.current.epoch, member.current.state));
-        self.assignment_epoch == self.epoch && states.all(|state| state == (self.epoch, State::Stable))
+        let mut states = self
+            .members
+            .values()
+            .map(|member| (member.current.epoch, member.current.state));
+        self.assignment_epoch == self.epoch
+            && states.all(|state| state == (self.epoch, State::Stable))
     }
 
     /// The topics that members name or that their patterns match.
     fn subscribed_topics(&self) -> BTreeSet<&Str> {
-        self.index.topics.keys().chain(self.patterns.resolved.values().flatten()).collect()
+        self.index
+            .topics
+            .keys()
+            .chain(self.patterns.resolved.values().flatten())
+            .collect()
     }
 
     /// Begins the session of a member again, and lets `action_until` change its other deadline.
@@ -160,7 +187,10 @@ impl Consumer {
         session: Duration,
         action_until: impl FnOnce(&Member) -> Instant,
     ) {
-        let Some(member) = self.members.get_mut(member_id) else { return };
+        let Some(member) = self.members.get_mut(member_id) else {
+            return;
+        };
+
         let classic = member.metadata.classic_member_metadata.as_ref();
         member.session_until =
             now.after(classic.map_or(session, |classic| millis(classic.session_timeout_ms)));
@@ -197,13 +227,19 @@ impl Membership for Consumer {
     fn activate(&mut self, decision: &mut Decision<'_>) {
         // a compacted log shows states that never existed, so the index is built at its end
         self.index = Index::of(&self.members);
-        let (now, session) = (decision.time(), decision.config().consumer.session_timeout);
+        let now = decision.time();
+        let session = decision.config().consumer.session_timeout;
         for member_id in self.members.keys().cloned().collect::<Vec<_>>() {
-            self.renew(&member_id, now, session, |member| member.revocation_deadline(now));
+            self.renew(&member_id, now, session, |member| {
+                member.revocation_deadline(now)
+            });
         }
+
         sometimes!(
             "a consumer group was loaded in the middle of a revocation",
-            self.members.values().any(|member| member.current.state == State::Unrevoked)
+            self.members
+                .values()
+                .any(|member| member.current.state == State::Unrevoked)
         );
     }
 
@@ -214,51 +250,102 @@ impl Membership for Consumer {
     fn expire(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
         if self.next_check <= now {
-            let reason = |member: &Member| match member.session_until <= now {
-                true => "sent no heartbeat in time",
-                false => "did not finish its rebalance in time",
+            let reason = |member: &Member| {
+                if member.session_until <= now {
+                    "sent no heartbeat in time"
+                } else {
+                    "did not finish its rebalance in time"
+                }
             };
-            let failed = self.members.values().filter(|member| member.deadline() <= now);
-            let failed = failed.map(|member| (member.id.clone(), reason(member))).collect();
+
+            let failed = self
+                .members
+                .values()
+                .filter(|member| member.deadline() <= now);
+            let failed = failed
+                .map(|member| (member.id.clone(), reason(member)))
+                .collect();
             self.remove_members(decision, &failed);
             let earliest = self.members.values().map(|member| member.deadline()).min();
             self.next_check = earliest.unwrap_or(NEVER).max(now.after(CHECK_INTERVAL_MIN));
         }
+
         if self.patterns.next_slice() <= now && self.patterns.resolve(decision) {
             self.next_epoch(decision);
         }
     }
 
     /// An older epoch is good for partitions that the member has owned since then (KIP-1251).
-    fn check_commit(&self, request: &OffsetCommitRequest, kind: CommitKind) -> Result<(), ErrorCode> {
-        let member = self.members.get(&request.member_id).ok_or(ErrorCode::UnknownMemberId)?;
-        if !member.is_classic() && matches!(kind, CommitKind::Plain { version: ..MEMBER_EPOCH_SINCE }) {
+    fn check_commit(
+        &self,
+        request: &OffsetCommitRequest,
+        kind: CommitKind,
+    ) -> Result<(), ErrorCode> {
+        let member = self
+            .members
+            .get(&request.member_id)
+            .ok_or(ErrorCode::UnknownMemberId)?;
+
+        if !member.is_classic()
+            && matches!(
+                kind,
+                CommitKind::Plain {
+                    version: ..MEMBER_EPOCH_SINCE
+                }
+            )
+        {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        let (epoch, current) = (request.generation_id_or_member_epoch, &member.current);
+
+        let epoch = request.generation_id_or_member_epoch;
+        let current = &member.current;
         let mut partitions = request.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(|partition| (topic.topic_id, partition.partition_index))
+            topic
+                .partitions
+                .iter()
+                .map(|partition| (topic.topic_id, partition.partition_index))
         });
-        let is_still_owned = |partition| current.owned_since(&partition).is_some_and(|since| since <= epoch);
-        match epoch == current.epoch || (epoch < current.epoch && partitions.all(is_still_owned)) {
-            true => Ok(()),
-            false => Err(member.stale_epoch()),
+        let is_still_owned = |partition| {
+            current
+                .owned_since(&partition)
+                .is_some_and(|since| since <= epoch)
+        };
+
+        if epoch == current.epoch || (epoch < current.epoch && partitions.all(is_still_owned)) {
+            Ok(())
+        } else {
+            Err(member.stale_epoch())
         }
     }
 
     fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode> {
-        let member = self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)?;
-        if epoch == member.current.epoch { Ok(()) } else { Err(member.stale_epoch()) }
+        let member = self
+            .members
+            .get(member_id)
+            .ok_or(ErrorCode::UnknownMemberId)?;
+
+        if epoch == member.current.epoch {
+            Ok(())
+        } else {
+            Err(member.stale_epoch())
+        }
     }
 
     fn subscriptions(&self) -> Subscriptions {
-        if self.index.patterns.keys().any(|pattern| !self.patterns.resolved.contains_key(pattern)) {
+        if self
+            .index
+            .patterns
+            .keys()
+            .any(|pattern| !self.patterns.resolved.contains_key(pattern))
+        {
             return Subscriptions::Unknown;
         }
+
         let mut topics = FlatMap::default();
         for topic in self.subscribed_topics() {
             topics.insert(topic.clone(), ());
         }
+
         Subscriptions::Known(topics)
     }
 
@@ -267,6 +354,7 @@ impl Membership for Consumer {
     }
 
     fn check(&self) -> Result<(), String> {
-        self.check_invariants().map_err(|what| format!("{what}: {self:?}"))
+        self.check_invariants()
+            .map_err(|what| format!("{what}: {self:?}"))
     }
 }

@@ -41,6 +41,7 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(format!("it is longer than {PATTERN_BYTES_MAX} bytes"));
     }
+
     for size in SIZES {
         match Re2::for_ascii(pattern, size) {
             Ok(regex) => return Ok(Compiled { regex, size }),
@@ -48,7 +49,11 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
             Err(Re2Error::Invalid(reason)) => return Err(reason),
         }
     }
-    Err(format!("it needs more than {} bytes when it is compiled", SIZES[SIZES.len() - 1]))
+
+    Err(format!(
+        "it needs more than {} bytes when it is compiled",
+        SIZES[SIZES.len() - 1]
+    ))
 }
 
 /// The patterns of a group.
@@ -80,7 +85,10 @@ struct Scan {
 /// Changes when a topic or an ACL is created or deleted.
 fn fingerprint(cluster: &dyn Cluster) -> u128 {
     let acls = cluster.acl_fingerprint().unwrap_or(0);
-    cluster.topics().map(|topic| u128::from_le_bytes(topic.id.0)).fold(acls, u128::wrapping_add)
+    cluster
+        .topics()
+        .map(|topic| u128::from_le_bytes(topic.id.0))
+        .fold(acls, u128::wrapping_add)
 }
 
 impl Patterns {
@@ -91,7 +99,10 @@ impl Patterns {
 
     /// Notes a heartbeat of a subscriber of `pattern`. Returns whether it is the first, so that matching must be repeated.
     pub(super) fn heard(&mut self, pattern: &Str, client: &Client) -> bool {
-        let is_first = self.subscribers.insert(pattern.clone(), client.clone()).is_none();
+        let is_first = self
+            .subscribers
+            .insert(pattern.clone(), client.clone())
+            .is_none();
         if is_first {
             self.queued_for = None;
         }
@@ -99,25 +110,47 @@ impl Patterns {
     }
 
     fn is_visible(&self, cluster: &dyn Cluster, pattern: &Str, topic: &str) -> bool {
-        let was_found = |found: &Vec<Str>| found.binary_search_by(|name| name.as_str().cmp(topic)).is_ok();
+        let was_found = |found: &Vec<Str>| {
+            found
+                .binary_search_by(|name| name.as_str().cmp(topic))
+                .is_ok()
+        };
+
         match self.subscribers.get(pattern) {
             Some(client) => cluster.may_describe(client, topic),
-            None => cluster.acl_fingerprint().is_none() || self.resolved.get(pattern).is_some_and(was_found),
+            None => {
+                cluster.acl_fingerprint().is_none()
+                    || self.resolved.get(pattern).is_some_and(was_found)
+            }
         }
     }
 
     /// Deletes the patterns that are not `used` any more, and queues the new ones.
     pub(super) fn follow(&mut self, decision: &mut Decision<'_>, used: &Counts<Str>) {
-        for (pattern, _) in self.resolved.extract_if(.., |pattern, _| !used.contains_key(pattern)) {
+        for (pattern, _) in self
+            .resolved
+            .extract_if(.., |pattern, _| !used.contains_key(pattern))
+        {
             record::write_pattern(decision, &pattern, None);
         }
-        self.subscribers.retain(|pattern, _| used.contains_key(pattern));
-        if self.queue.front().is_some_and(|first| !used.contains_key(first)) {
+
+        self.subscribers
+            .retain(|pattern, _| used.contains_key(pattern));
+
+        if self
+            .queue
+            .front()
+            .is_some_and(|first| !used.contains_key(first))
+        {
             self.scan = None;
         }
+
         let mut new = used.clone();
         self.queue.retain(|pattern| new.remove(pattern).is_some());
-        self.queue.extend(new.into_keys().filter(|pattern| !self.resolved.contains_key(pattern)));
+        self.queue.extend(
+            new.into_keys()
+                .filter(|pattern| !self.resolved.contains_key(pattern)),
+        );
     }
 
     /// Does one slice of matching. Returns whether the topics of a pattern have changed.
@@ -126,22 +159,33 @@ impl Patterns {
         if self.paused_until.is_some() || (self.queue.is_empty() && self.resolved.is_empty()) {
             return false;
         }
+
         let topics = Some(fingerprint(decision.cluster));
         if self.resolved.is_empty() && self.scan.is_none() {
             self.queued_for = topics;
         }
-        let (mut work, mut is_changed) = (0, false);
+
+        let mut work = 0;
+        let mut is_changed = false;
         while work < SLICE_WORK_MAX {
             if self.queue.is_empty() && self.queued_for != topics {
                 self.queued_for = topics;
                 self.queue.extend(self.resolved.keys().cloned());
             }
-            let Some(pattern) = self.queue.front().cloned() else { return is_changed };
+
+            let Some(pattern) = self.queue.front().cloned() else {
+                return is_changed;
+            };
+
             if self.queued_for != topics {
                 // the topics may change back before the queue is empty
                 self.queued_for = None;
             }
-            let Some(found) = self.scan(decision, &pattern, &mut work) else { break };
+
+            let Some(found) = self.scan(decision, &pattern, &mut work) else {
+                break;
+            };
+
             self.queue.pop_front();
             if self.resolved.get(&pattern) != Some(&found) {
                 record::write_pattern(decision, &pattern, Some(found.clone()));
@@ -149,38 +193,71 @@ impl Patterns {
                 is_changed = true;
             }
         }
+
         self.paused_until = Some(decision.time().after(SLICE_INTERVAL));
         is_changed
     }
 
     /// Goes on with a pattern. Returns its topics, unless the slice ends first.
-    fn scan(&mut self, decision: &mut Decision<'_>, pattern: &Str, work: &mut usize) -> Option<Vec<Str>> {
+    fn scan(
+        &mut self,
+        decision: &mut Decision<'_>,
+        pattern: &Str,
+        work: &mut usize,
+    ) -> Option<Vec<Str>> {
         let begin = || {
             let compiled = compile(pattern);
             *work += COMPILING_WORK
                 * compiled
                     .as_ref()
-                    .map_or(SIZES[SIZES.len() - 1], |compiled| compiled.size.max(8 * pattern.len()));
-            compiled.map(|compiled| Scan { compiled, next: String::new(), found: Vec::new() })
+                    .map_or(SIZES[SIZES.len() - 1], |compiled| {
+                        compiled.size.max(8 * pattern.len())
+                    });
+            compiled.map(|compiled| Scan {
+                compiled,
+                next: String::new(),
+                found: Vec::new(),
+            })
         };
-        let Scan { compiled, next, mut found } = match self.scan.take().map_or_else(begin, Ok) {
+
+        let Scan {
+            compiled,
+            next,
+            mut found,
+        } = match self.scan.take().map_or_else(begin, Ok) {
             Ok(scan) => scan,
             // a Kafka broker has accepted it
             Err(problem) => {
-                decision.warn(format_args!("the pattern {} finds no new topics: {problem}", Quoted(pattern)));
+                decision.warn(format_args!(
+                    "the pattern {} finds no new topics: {problem}",
+                    Quoted(pattern)
+                ));
                 return Some(self.resolved.get(pattern).cloned().unwrap_or_default());
             }
         };
-        for topic in decision.cluster.topics().skip_while(|topic| topic.name < next.as_str()) {
+
+        for topic in decision
+            .cluster
+            .topics()
+            .skip_while(|topic| topic.name < next.as_str())
+        {
             if *work >= SLICE_WORK_MAX {
-                self.scan = Some(Scan { compiled, next: topic.name.to_owned(), found });
+                self.scan = Some(Scan {
+                    compiled,
+                    next: topic.name.to_owned(),
+                    found,
+                });
                 return None;
             }
+
             *work += compiled.size * topic.name.len();
-            if compiled.regex.matches(topic.name) && self.is_visible(decision.cluster, pattern, topic.name) {
+            if compiled.regex.matches(topic.name)
+                && self.is_visible(decision.cluster, pattern, topic.name)
+            {
                 found.push(Str::copy_from(topic.name));
             }
         }
+
         Some(found)
     }
 }
@@ -217,7 +294,10 @@ mod tests {
             ("(?!a).*", "look-around"),
             (r"(?iu)\p{Any}", "the flags u and x"),
             ("((a{100}){100}){100}", "it needs more than 524288 bytes"),
-            (&"a".repeat(PATTERN_BYTES_MAX + 1), "it is longer than 16384 bytes"),
+            (
+                &"a".repeat(PATTERN_BYTES_MAX + 1),
+                "it is longer than 16384 bytes",
+            ),
         ] {
             let error = compile(pattern).unwrap_err();
             assert!(error.starts_with(reason), "{error}");

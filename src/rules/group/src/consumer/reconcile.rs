@@ -20,7 +20,11 @@ pub(super) struct Report {
 
 impl Report {
     fn may_own_any(&self, partitions: &BTreeMap<Partition, i32>) -> bool {
-        partitions.keys().any(|partition| self.owned.as_ref().is_none_or(|owned| owned.contains(partition)))
+        partitions.keys().any(|partition| {
+            self.owned
+                .as_ref()
+                .is_none_or(|owned| owned.contains(partition))
+        })
     }
 }
 
@@ -39,12 +43,22 @@ impl Consumer {
         {
             return false;
         }
+
         let next = self.next_step(current, &self.wanted(decision, member), report);
         if next == *current {
             return false;
         }
+
         let is_changed = !next.assigned.keys().eq(current.assigned.keys());
-        self.set_current(decision, member_id, Current { previous_epoch: report.epoch, ..next });
+        self.set_current(
+            decision,
+            member_id,
+            Current {
+                previous_epoch: report.epoch,
+                ..next
+            },
+        );
+
         is_changed
     }
 
@@ -53,36 +67,77 @@ impl Consumer {
         if self.assignment_epoch == self.epoch {
             return member.target.clone();
         }
-        let topics: BTreeSet<_> =
-            self.topics_of(member).filter_map(|name| Some(decision.cluster.topic(name)?.id)).collect();
-        member.target.iter().filter(|(topic, _)| topics.contains(topic)).copied().collect()
+
+        let topics: BTreeSet<_> = self
+            .topics_of(member)
+            .filter_map(|name| Some(decision.cluster.topic(name)?.id))
+            .collect();
+        member
+            .target
+            .iter()
+            .filter(|(topic, _)| topics.contains(topic))
+            .copied()
+            .collect()
     }
 
     /// The state of a member that has revoked all that it was asked to.
-    fn next_step(&self, current: &Current, wanted: &BTreeSet<Partition>, report: &Report) -> Current {
-        let (mut assigned, revoking): (BTreeMap<Partition, i32>, _) =
-            current.assigned.iter().partition(|(partition, _)| wanted.contains(partition));
+    fn next_step(
+        &self,
+        current: &Current,
+        wanted: &BTreeSet<Partition>,
+        report: &Report,
+    ) -> Current {
+        let (mut assigned, revoking): (BTreeMap<Partition, i32>, _) = current
+            .assigned
+            .iter()
+            .partition(|(partition, _)| wanted.contains(partition));
+
         if report.may_own_any(&revoking) {
             // the epoch rises with each release, so that late commits for the released partitions are refused
-            let raised = current.epoch.saturating_add(i32::from(!current.revoking.is_empty()));
+            let raised = current
+                .epoch
+                .saturating_add(i32::from(!current.revoking.is_empty()));
             let epoch = raised.min(self.assignment_epoch - 1).max(current.epoch);
-            return Current { epoch, state: State::Unrevoked, assigned, revoking, ..*current };
+            return Current {
+                epoch,
+                state: State::Unrevoked,
+                assigned,
+                revoking,
+                ..*current
+            };
         }
+
         let mut state = State::Stable;
         for partition in wanted {
             // a partition may come back to the member that has just revoked it (KAFKA-16147)
-            if current.owned_since(partition).is_some() || !self.index.owned.contains_key(partition) {
+            if current.owned_since(partition).is_some() || !self.index.owned.contains_key(partition)
+            {
                 assigned.entry(*partition).or_insert(self.assignment_epoch);
             } else {
                 state = State::Unreleased;
             }
         }
-        Current { epoch: self.assignment_epoch, state, assigned, revoking: BTreeMap::new(), ..*current }
+
+        Current {
+            epoch: self.assignment_epoch,
+            state,
+            assigned,
+            revoking: BTreeMap::new(),
+            ..*current
+        }
     }
 
     /// Changes what a member owns.
-    pub(super) fn set_current(&mut self, decision: &mut Decision<'_>, member_id: &Str, next: Current) {
-        let Some(member) = self.members.get_mut(member_id) else { return };
+    pub(super) fn set_current(
+        &mut self,
+        decision: &mut Decision<'_>,
+        member_id: &Str,
+        next: Current,
+    ) {
+        let Some(member) = self.members.get_mut(member_id) else {
+            return;
+        };
+
         expensive!(
             next.epoch >= member.current.epoch || next.epoch == AWAY,
             "G3: the epoch of a member never falls"

@@ -31,7 +31,9 @@ pub(super) fn by_topic(
     partitions: impl IntoIterator<Item = Partition>,
 ) -> impl Iterator<Item = (TopicId, Vec<i32>)> {
     let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
-    partitions.into_iter().for_each(|(topic, index)| topics.entry(topic).or_default().push(index));
+    partitions
+        .into_iter()
+        .for_each(|(topic, index)| topics.entry(topic).or_default().push(index));
     topics.into_iter()
 }
 
@@ -42,7 +44,10 @@ pub(super) fn of_topic(topic: TopicId, indexes: &[i32]) -> impl Iterator<Item = 
 
 impl Member {
     fn metadata_record(&self, group_id: &Str, value: Option<Metadata>) -> GroupRecord {
-        let key = ConsumerGroupMemberMetadataKey { group_id: group_id.clone(), member_id: self.id.clone() };
+        let key = ConsumerGroupMemberMetadataKey {
+            group_id: group_id.clone(),
+            member_id: self.id.clone(),
+        };
         GroupRecord::ConsumerGroupMemberMetadata(key, value)
     }
 
@@ -51,8 +56,10 @@ impl Member {
         group_id: &Str,
         value: Option<ConsumerGroupTargetAssignmentMemberValue>,
     ) -> GroupRecord {
-        let key =
-            ConsumerGroupTargetAssignmentMemberKey { group_id: group_id.clone(), member_id: self.id.clone() };
+        let key = ConsumerGroupTargetAssignmentMemberKey {
+            group_id: group_id.clone(),
+            member_id: self.id.clone(),
+        };
         GroupRecord::ConsumerGroupTargetAssignmentMember(key, value)
     }
 
@@ -77,7 +84,9 @@ impl Member {
     }
 
     pub(super) fn delete(&self, decision: &mut Decision<'_>) {
-        self.tombstones(decision.group_id).into_iter().for_each(|tombstone| decision.write(tombstone));
+        self.tombstones(decision.group_id)
+            .into_iter()
+            .for_each(|tombstone| decision.write(tombstone));
     }
 
     pub(super) fn write_all(&self, decision: &mut Decision<'_>) {
@@ -91,21 +100,37 @@ impl Member {
     }
 
     pub(super) fn write_target(&self, decision: &mut Decision<'_>) {
-        let topic = |(topic_id, partitions)| TopicPartition { topic_id, partitions, ..Default::default() };
+        let topic = |(topic_id, partitions)| TopicPartition {
+            topic_id,
+            partitions,
+            ..Default::default()
+        };
         let topic_partitions = by_topic(self.target.iter().copied()).map(topic).collect();
-        let value = ConsumerGroupTargetAssignmentMemberValue { topic_partitions, ..Default::default() };
+        let value = ConsumerGroupTargetAssignmentMemberValue {
+            topic_partitions,
+            ..Default::default()
+        };
         decision.write(self.target_record(decision.group_id, Some(value)));
     }
 
     pub(super) fn write_current(&self, decision: &mut Decision<'_>) {
         let topics = |epochs: &BTreeMap<Partition, i32>| {
             let topics = by_topic(epochs.keys().copied()).map(|(topic_id, partitions)| {
-                let assignment_epochs =
-                    Some(of_topic(topic_id, &partitions).map(|one| epochs[&one]).collect());
-                TopicPartitions { topic_id, partitions, assignment_epochs, ..Default::default() }
+                let assignment_epochs = Some(
+                    of_topic(topic_id, &partitions)
+                        .map(|one| epochs[&one])
+                        .collect(),
+                );
+                TopicPartitions {
+                    topic_id,
+                    partitions,
+                    assignment_epochs,
+                    ..Default::default()
+                }
             });
             topics.collect()
         };
+
         let value = ConsumerGroupCurrentMemberAssignmentValue {
             member_epoch: self.current.epoch,
             previous_member_epoch: self.current.previous_epoch,
@@ -128,6 +153,7 @@ fn recorded_current(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Curren
         });
         all.collect()
     };
+
     Current {
         epoch: value.member_epoch,
         previous_epoch: value.previous_member_epoch,
@@ -147,15 +173,18 @@ fn pattern_record(
     pattern: &Str,
     value: Option<ConsumerGroupRegularExpressionValue>,
 ) -> GroupRecord {
-    let key =
-        ConsumerGroupRegularExpressionKey { group_id: group_id.clone(), regular_expression: pattern.clone() };
+    let key = ConsumerGroupRegularExpressionKey {
+        group_id: group_id.clone(),
+        regular_expression: pattern.clone(),
+    };
     GroupRecord::ConsumerGroupRegularExpression(key, value)
 }
 
 /// Writes the topics of a pattern, or deletes it.
 pub(super) fn write_pattern(decision: &mut Decision<'_>, pattern: &Str, topics: Option<Vec<Str>>) {
     // Kafka's version is the offset of the last record
-    let (version, timestamp) = (decision.cluster.version() - 1, decision.now.wall.get());
+    let version = decision.cluster.version() - 1;
+    let timestamp = decision.now.wall.get();
     let value = topics.map(|topics| ConsumerGroupRegularExpressionValue {
         topics,
         version,
@@ -167,7 +196,9 @@ pub(super) fn write_pattern(decision: &mut Decision<'_>, pattern: &Str, topics: 
 
 impl Consumer {
     pub(super) fn write_epoch(&self, decision: &mut Decision<'_>) {
-        let key = ConsumerGroupMetadataKey { group_id: decision.group_id.clone() };
+        let key = ConsumerGroupMetadataKey {
+            group_id: decision.group_id.clone(),
+        };
         let value = ConsumerGroupMetadataValue {
             epoch: self.epoch,
             metadata_hash: self.metadata_hash,
@@ -177,26 +208,53 @@ impl Consumer {
     }
 
     pub(super) fn write_assignment_epoch(&self, decision: &mut Decision<'_>) {
-        let key = ConsumerGroupTargetAssignmentMetadataKey { group_id: decision.group_id.clone() };
+        let key = ConsumerGroupTargetAssignmentMetadataKey {
+            group_id: decision.group_id.clone(),
+        };
         let value = ConsumerGroupTargetAssignmentMetadataValue {
             assignment_epoch: self.assignment_epoch,
             assignment_timestamp: self.assigned_at,
             ..Default::default()
         };
-        decision.write(GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, Some(value)));
+        decision.write(GroupRecord::ConsumerGroupTargetAssignmentMetadata(
+            key,
+            Some(value),
+        ));
     }
 
     pub(super) fn all_tombstones(&self, id: &Str) -> Vec<GroupRecord> {
-        let mut all: Vec<GroupRecord> =
-            self.members.values().flat_map(|member| member.tombstones(id)).collect();
-        all.extend(self.patterns.resolved.keys().map(|pattern| pattern_record(id, pattern, None)));
-        let key = ConsumerGroupTargetAssignmentMetadataKey { group_id: id.clone() };
-        all.push(GroupRecord::ConsumerGroupTargetAssignmentMetadata(key, None));
+        let mut all: Vec<GroupRecord> = self
+            .members
+            .values()
+            .flat_map(|member| member.tombstones(id))
+            .collect();
+        all.extend(
+            self.patterns
+                .resolved
+                .keys()
+                .map(|pattern| pattern_record(id, pattern, None)),
+        );
+
+        let key = ConsumerGroupTargetAssignmentMetadataKey {
+            group_id: id.clone(),
+        };
+        all.push(GroupRecord::ConsumerGroupTargetAssignmentMetadata(
+            key, None,
+        ));
+
         if self.has_partition_metadata {
-            let key = ConsumerGroupPartitionMetadataKey { group_id: id.clone() };
+            let key = ConsumerGroupPartitionMetadataKey {
+                group_id: id.clone(),
+            };
             all.push(GroupRecord::ConsumerGroupPartitionMetadata(key, None));
         }
-        all.push(GroupRecord::ConsumerGroupMetadata(ConsumerGroupMetadataKey { group_id: id.clone() }, None));
+
+        all.push(GroupRecord::ConsumerGroupMetadata(
+            ConsumerGroupMetadataKey {
+                group_id: id.clone(),
+            },
+            None,
+        ));
         all
     }
 
@@ -204,11 +262,12 @@ impl Consumer {
     pub(super) fn take_record(&mut self, record: &GroupRecord) {
         match record {
             GroupRecord::ConsumerGroupMetadata(_, Some(value)) => {
-                (self.epoch, self.metadata_hash) = (value.epoch, value.metadata_hash);
+                self.epoch = value.epoch;
+                self.metadata_hash = value.metadata_hash;
             }
             GroupRecord::ConsumerGroupTargetAssignmentMetadata(_, Some(value)) => {
-                (self.assignment_epoch, self.assigned_at) =
-                    (value.assignment_epoch, value.assignment_timestamp);
+                self.assignment_epoch = value.assignment_epoch;
+                self.assigned_at = value.assignment_timestamp;
             }
             GroupRecord::ConsumerGroupPartitionMetadata(_, value) => {
                 self.has_partition_metadata = value.is_some()
@@ -216,7 +275,9 @@ impl Consumer {
             GroupRecord::ConsumerGroupMemberMetadata(key, Some(value)) => {
                 self.recorded_member(&key.member_id).metadata = normalized(value.clone());
             }
-            GroupRecord::ConsumerGroupMemberMetadata(key, None) => _ = self.members.remove(&key.member_id),
+            GroupRecord::ConsumerGroupMemberMetadata(key, None) => {
+                _ = self.members.remove(&key.member_id)
+            }
             GroupRecord::ConsumerGroupTargetAssignmentMember(key, Some(value)) => {
                 let target = value
                     .topic_partitions
@@ -225,7 +286,9 @@ impl Consumer {
                 self.recorded_member(&key.member_id).target = target.collect();
             }
             GroupRecord::ConsumerGroupTargetAssignmentMember(key, None) => {
-                self.members.entry(key.member_id.clone()).and_modify(|member| member.target.clear());
+                self.members
+                    .entry(key.member_id.clone())
+                    .and_modify(|member| member.target.clear());
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment(key, Some(value)) => {
                 self.recorded_member(&key.member_id).current = recorded_current(value);
@@ -238,7 +301,9 @@ impl Consumer {
             GroupRecord::ConsumerGroupRegularExpression(key, Some(value)) => {
                 let mut topics: Vec<Str> = value.topics.iter().map(Str::detached).collect();
                 topics.sort();
-                self.patterns.resolved.insert(key.regular_expression.detached(), topics);
+                self.patterns
+                    .resolved
+                    .insert(key.regular_expression.detached(), topics);
             }
             GroupRecord::ConsumerGroupRegularExpression(key, None) => {
                 self.patterns.resolved.remove(&key.regular_expression);
@@ -248,6 +313,8 @@ impl Consumer {
     }
 
     fn recorded_member(&mut self, member_id: &Str) -> &mut Member {
-        self.members.entry(member_id.detached()).or_insert_with_key(Member::new)
+        self.members
+            .entry(member_id.detached())
+            .or_insert_with_key(Member::new)
     }
 }

@@ -24,12 +24,16 @@ impl Consumer {
         config: &ConsumerGroupConfig,
         mut is_changed: bool,
     ) {
-        let (version, now) = (decision.cluster.version(), decision.time());
+        let version = decision.cluster.version();
+        let now = decision.time();
         let age = u64::try_from(decision.now.wall.get().saturating_sub(self.assigned_at));
+
         // a time in the future is from the clock of another broker
-        let may_assign = !age.is_ok_and(|age| Duration::from_millis(age) < config.assignment_interval);
-        let is_stale =
-            self.refreshed.is_none_or(|(seen, at)| seen != version && at.after(REFRESH_INTERVAL) <= now);
+        let may_assign =
+            !age.is_ok_and(|age| Duration::from_millis(age) < config.assignment_interval);
+        let is_stale = self
+            .refreshed
+            .is_none_or(|(seen, at)| seen != version && at.after(REFRESH_INTERVAL) <= now);
         if is_changed || is_stale || (may_assign && self.assignment_epoch < self.epoch) {
             self.refreshed = Some((version, now));
             self.patterns.follow(decision, &self.index.patterns);
@@ -38,6 +42,7 @@ impl Consumer {
                 self.next_epoch(decision);
             }
         }
+
         if may_assign && self.assignment_epoch < self.epoch {
             self.compute_target(decision, self.assignor(config));
         }
@@ -55,25 +60,51 @@ impl Consumer {
 
     /// The assignor that most members ask for; of several, the first in the broker's list.
     pub(super) fn assignor(&self, config: &ConsumerGroupConfig) -> Assignor {
-        let wishes = || self.members.values().filter_map(|member| member.metadata.server_assignor.as_deref());
+        let wishes = || {
+            self.members
+                .values()
+                .filter_map(|member| member.metadata.server_assignor.as_deref())
+        };
+
         let votes = |assignor: &Assignor| wishes().filter(|name| *name == assignor.name()).count();
-        config.assignors.iter().copied().rev().max_by_key(votes).unwrap_or(Assignor::Uniform)
+        config
+            .assignors
+            .iter()
+            .copied()
+            .rev()
+            .max_by_key(votes)
+            .unwrap_or(Assignor::Uniform)
     }
 
     /// The topics of a member. One that it names and that its pattern matches comes twice.
     pub(super) fn topics_of<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = &'a Str> {
-        let matched = member.pattern().and_then(|pattern| self.patterns.resolved.get(pattern));
-        member.metadata.subscribed_topic_names.iter().chain(matched.into_iter().flatten())
+        let matched = member
+            .pattern()
+            .and_then(|pattern| self.patterns.resolved.get(pattern));
+        member
+            .metadata
+            .subscribed_topic_names
+            .iter()
+            .chain(matched.into_iter().flatten())
     }
 
     fn compute_target(&mut self, decision: &mut Decision<'_>, assignor: Assignor) {
         let mut members: Vec<&Member> = self.members.values().map(|member| &**member).collect();
+
         // static members keep their places, and so their ranges, when their member ids change
-        members.sort_by_key(|member| (member.metadata.instance_id.is_none(), &member.metadata.instance_id));
+        members.sort_by_key(|member| {
+            (
+                member.metadata.instance_id.is_none(),
+                &member.metadata.instance_id,
+            )
+        });
+
         let mut by_name: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
         for (place, member) in members.iter().enumerate() {
-            self.topics_of(member).for_each(|name| by_name.entry(name).or_default().push(place));
+            self.topics_of(member)
+                .for_each(|name| by_name.entry(name).or_default().push(place));
         }
+
         let topics = by_name.into_iter().filter_map(|(name, mut subscribers)| {
             subscribers.dedup();
             decision.cluster.topic(name).map(|topic| Topic {
@@ -83,20 +114,40 @@ impl Consumer {
             })
         });
         let topics: Vec<Topic> = topics.collect();
-        let subscribers = members
-            .iter()
-            .map(|member| Subscriber { rack: member.metadata.rack_id.as_deref(), previous: &member.target });
-        let targets = assign(assignor, decision.cluster, &topics, &subscribers.collect::<Vec<_>>());
-        expensive!(is_complete(&topics, &targets), "G2: each partition is in the target of one subscriber");
+        let subscribers = members.iter().map(|member| Subscriber {
+            rack: member.metadata.rack_id.as_deref(),
+            previous: &member.target,
+        });
+        let targets = assign(
+            assignor,
+            decision.cluster,
+            &topics,
+            &subscribers.collect::<Vec<_>>(),
+        );
+        expensive!(
+            is_complete(&topics, &targets),
+            "G2: each partition is in the target of one subscriber"
+        );
+
         let member_ids: Vec<Str> = members.iter().map(|member| member.id.clone()).collect();
         for (member_id, target) in member_ids.iter().zip(targets) {
-            if let Some(member) = self.members.get_mut(member_id).filter(|member| member.target != target) {
+            if let Some(member) = self
+                .members
+                .get_mut(member_id)
+                .filter(|member| member.target != target)
+            {
                 member.target = target;
                 member.write_target(decision);
             }
         }
-        (self.assignment_epoch, self.assigned_at) = (self.epoch, decision.now.wall.get());
+
+        self.assignment_epoch = self.epoch;
+        self.assigned_at = decision.now.wall.get();
         self.write_assignment_epoch(decision);
-        decision.note(format_args!("epoch {} has {} members", self.epoch, self.members.len()));
+        decision.note(format_args!(
+            "epoch {} has {} members",
+            self.epoch,
+            self.members.len()
+        ));
     }
 }

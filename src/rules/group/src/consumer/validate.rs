@@ -29,12 +29,24 @@ pub(crate) fn check_form(request: &ConsumerGroupHeartbeatRequest) -> Result<(), 
             _ => {}
         }
     }
+
     let topics = &request.subscribed_topic_names;
-    if topics.iter().flatten().map(|name| name.len() + 1).sum::<usize>() > TOPICS_BYTES_MAX {
-        return Err(format!("SubscribedTopicNames are longer than {TOPICS_BYTES_MAX} bytes."));
+    if topics
+        .iter()
+        .flatten()
+        .map(|name| name.len() + 1)
+        .sum::<usize>()
+        > TOPICS_BYTES_MAX
+    {
+        return Err(format!(
+            "SubscribedTopicNames are longer than {TOPICS_BYTES_MAX} bytes."
+        ));
     }
+
     let problem = match request.member_epoch {
-        0 if request.rebalance_timeout_ms == -1 => "RebalanceTimeoutMs must be provided in first request.",
+        0 if request.rebalance_timeout_ms == -1 => {
+            "RebalanceTimeoutMs must be provided in first request."
+        }
         0 if !request.topic_partitions.as_ref().is_some_and(Vec::is_empty) => {
             "TopicPartitions must be empty when (re-)joining."
         }
@@ -52,13 +64,23 @@ pub(crate) fn check_assignor(
     request: &ConsumerGroupHeartbeatRequest,
     config: &ConsumerGroupConfig,
 ) -> Result<(), Refusal> {
-    let Some(name) = request.server_assignor.as_deref() else { return Ok(()) };
-    let names: Vec<&str> = config.assignors.iter().map(|assignor| assignor.name()).collect();
+    let Some(name) = request.server_assignor.as_deref() else {
+        return Ok(());
+    };
+
+    let names: Vec<&str> = config
+        .assignors
+        .iter()
+        .map(|assignor| assignor.name())
+        .collect();
     if names.contains(&name) {
         return Ok(());
     }
-    let message =
-        format!("ServerAssignor {name} is not supported. Supported assignors: {}.", names.join(", "));
+
+    let message = format!(
+        "ServerAssignor {name} is not supported. Supported assignors: {}.",
+        names.join(", ")
+    );
     Err((ErrorCode::UnsupportedAssignor, message))
 }
 
@@ -67,14 +89,20 @@ pub(crate) fn check_pattern(
     request: &ConsumerGroupHeartbeatRequest,
     group: Option<&Consumer>,
 ) -> Result<(), Refusal> {
-    if let Some(text) = request.subscribed_topic_regex.as_ref().filter(|_| request.member_epoch >= 0)
+    if let Some(text) = request
+        .subscribed_topic_regex
+        .as_ref()
+        .filter(|_| request.member_epoch >= 0)
         && !text.is_empty()
         && !group.is_some_and(|group| group.index.patterns.contains_key(text))
         && let Err(problem) = pattern::compile(text)
     {
-        let message =
-            format!("SubscribedTopicRegex {} is not a valid regular expression: {problem}.", Quoted(text));
+        let message = format!(
+            "SubscribedTopicRegex {} is not a valid regular expression: {problem}.",
+            Quoted(text)
+        );
         return Err((ErrorCode::InvalidRegularExpression, message));
     }
+
     Ok(())
 }

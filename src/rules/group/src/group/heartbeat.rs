@@ -35,17 +35,21 @@ impl Group {
         check_assignor(request, config)?;
         check_pattern(request, self.consumer().as_deref())?;
         let id = decision.group_id;
+
         if request.member_epoch == 0
             && !self.convert_empty(decision, GroupType::Consumer)
             && self.typed.is_none()
         {
-            let group = Consumer::upgrade(&mut self.classic, decision, config).map_err(|reason| {
-                let message =
-                    format!("Cannot upgrade classic group {id} to consumer group because {reason}.");
-                (ErrorCode::GroupIdNotFound, message)
-            })?;
+            let group =
+                Consumer::upgrade(&mut self.classic, decision, config).map_err(|reason| {
+                    let message = format!(
+                        "Cannot upgrade classic group {id} to consumer group because {reason}."
+                    );
+                    (ErrorCode::GroupIdNotFound, message)
+                })?;
             self.typed = Some(Box::new(Typed::Consumer(group)));
         }
+
         let is_classic = self.typed.is_none();
         match self.consumer() {
             Some(group) => group.heartbeat(decision, config, caller, request),
@@ -54,7 +58,10 @@ impl Group {
                 ErrorCode::UnknownMemberId,
                 format!("Group {id} is a classic group now. The member must join again."),
             )),
-            None => Err((ErrorCode::GroupIdNotFound, format!("Group {id} is not a consumer group."))),
+            None => Err((
+                ErrorCode::GroupIdNotFound,
+                format!("Group {id} is not a consumer group."),
+            )),
         }
     }
 
@@ -65,16 +72,28 @@ impl Group {
         decision: &mut Decision<'_>,
         request: &HeartbeatRequest,
     ) -> Result<(), ErrorCode> {
-        let Some(group) = self.consumer() else { return self.classic.heartbeat(decision, request) };
+        let Some(group) = self.consumer() else {
+            return self.classic.heartbeat(decision, request);
+        };
+
         group.classic_heartbeat(decision, request)?;
-        let Some(value) = group.to_classic(decision) else { return Ok(()) };
+        let Some(value) = group.to_classic(decision) else {
+            return Ok(());
+        };
+
         sometimes!("a consumer group with members became a classic group");
         if let Some(typed) = self.typed.take() {
             typed.delete(decision);
         }
+
         self.classic = Classic::take_over(decision, &value);
         self.is_downgrading = true;
-        decision.write(GroupRecord::GroupMetadata(GroupMetadataKey { group: self.id.clone() }, Some(value)));
+        decision.write(GroupRecord::GroupMetadata(
+            GroupMetadataKey {
+                group: self.id.clone(),
+            },
+            Some(value),
+        ));
         Err(ErrorCode::RebalanceInProgress)
     }
 }

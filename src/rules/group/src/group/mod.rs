@@ -49,18 +49,26 @@ impl Group {
 
     /// Whether the group is a share group, which has no offsets.
     pub(crate) fn is_share(&self) -> bool {
-        self.typed.as_ref().is_some_and(|typed| typed.group_type() == GroupType::Share)
+        self.typed
+            .as_ref()
+            .is_some_and(|typed| typed.group_type() == GroupType::Share)
     }
 
     /// The offsets of the group in open transactions, with their producers.
     pub(crate) fn pending_offsets(&self) -> impl Iterator<Item = (ProducerId, (Str, Str, i32))> {
         let pending = self.offsets.pending();
-        pending.map(|(topic, partition, producer)| (*producer, (self.id.clone(), topic.clone(), *partition)))
+        pending.map(|(topic, partition, producer)| {
+            (*producer, (self.id.clone(), topic.clone(), *partition))
+        })
     }
 
     /// No deadline of the group is earlier.
     pub(crate) fn next_check(&self) -> Instant {
-        self.classic.next_check.min(self.typed.as_ref().map_or(NEVER, |typed| typed.next_check()))
+        self.classic.next_check.min(
+            self.typed
+                .as_ref()
+                .map_or(NEVER, |typed| typed.next_check()),
+        )
     }
 
     /// Does what is due.
@@ -79,26 +87,44 @@ impl Group {
 
     /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the group has that type
     /// afterwards.
-    pub(crate) fn convert_empty(&mut self, decision: &mut Decision<'_>, group_type: GroupType) -> bool {
+    pub(crate) fn convert_empty(
+        &mut self,
+        decision: &mut Decision<'_>,
+        group_type: GroupType,
+    ) -> bool {
         if self.typed.is_none() && self.classic.is_empty() {
             if std::mem::take(&mut self.classic).is_recorded {
                 decision.write(group_tombstone(decision));
             }
             self.typed = Some(Box::new(Typed::new(group_type)));
         }
-        self.typed.as_ref().is_some_and(|typed| typed.group_type() == group_type)
+
+        self.typed
+            .as_ref()
+            .is_some_and(|typed| typed.group_type() == group_type)
     }
 
     /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
     pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         if let Some(group) = self.consumer().filter(|group| group.has_members()) {
             let reply = group.classic_join(decision, &join);
-            return decision
-                .reply(join.token, reply.unwrap_or_else(|code| join_error(&join.request.member_id, code)));
+            return decision.reply(
+                join.token,
+                reply.unwrap_or_else(|code| join_error(&join.request.member_id, code)),
+            );
         }
-        if self.typed.as_ref().is_some_and(|typed| !typed.is_replaceable()) {
-            return decision.reply(join.token, join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol));
+
+        if self
+            .typed
+            .as_ref()
+            .is_some_and(|typed| !typed.is_replaceable())
+        {
+            return decision.reply(
+                join.token,
+                join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol),
+            );
         }
+
         self.classic.join(decision, join);
         if let Some(typed) = self.typed.as_ref().filter(|_| !self.classic.is_empty()) {
             typed.delete(decision);
@@ -114,11 +140,13 @@ impl Group {
             None if !self.classic.is_empty() => return Err(ErrorCode::NonEmptyGroup),
             _ => {}
         }
+
         self.offsets.delete_all(decision);
         match &self.typed {
             Some(typed) => typed.delete(decision),
             None => decision.write(group_tombstone(decision)),
         }
+
         Ok(())
     }
 
@@ -128,6 +156,7 @@ impl Group {
             Some(typed) => Str::from(typed.group_type().name()),
             None => self.classic.protocol_type.clone().unwrap_or_default(),
         };
+
         ListedGroup {
             group_id: self.id.clone(),
             protocol_type,
@@ -147,26 +176,34 @@ impl Group {
 
     /// Kafka's name of the type.
     pub(crate) fn type_name(&self) -> &'static str {
-        self.typed.as_ref().map_or("classic", |typed| typed.group_type().name())
+        self.typed
+            .as_ref()
+            .map_or("classic", |typed| typed.group_type().name())
     }
 
     /// Describes a classic group.
     pub(crate) fn described(&self) -> DescribedGroup {
         let group = &self.classic;
+
         // the metadata of members belong to a protocol, which may change during a rebalance
         let protocol = match group.phase {
             Phase::Stable { .. } => group.protocol.clone().unwrap_or_default(),
             _ => Str::new(),
         };
-        let members = group.members().iter().map(|(member_id, member)| DescribedGroupMember {
-            member_id: member_id.clone(),
-            group_instance_id: member.instance_id.clone(),
-            client_id: member.client_id.clone(),
-            client_host: member.client_host.clone(),
-            member_metadata: member.metadata(&protocol).cloned().unwrap_or_default(),
-            member_assignment: member.assignment.clone(),
-            ..DescribedGroupMember::default()
-        });
+
+        let members = group
+            .members()
+            .iter()
+            .map(|(member_id, member)| DescribedGroupMember {
+                member_id: member_id.clone(),
+                group_instance_id: member.instance_id.clone(),
+                client_id: member.client_id.clone(),
+                client_host: member.client_host.clone(),
+                member_metadata: member.metadata(&protocol).cloned().unwrap_or_default(),
+                member_assignment: member.assignment.clone(),
+                ..DescribedGroupMember::default()
+            });
+
         DescribedGroup {
             group_id: self.id.clone(),
             group_state: Str::from(group.state()),

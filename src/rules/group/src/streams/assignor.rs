@@ -36,16 +36,22 @@ struct Seats {
 
 /// The next target of each of `members`, with `standbys` copies of each stateful task if there are enough
 /// processes.
-pub(super) fn assign(members: &[&Member], sets: &BTreeMap<Str, TaskSet>, standbys: usize) -> Vec<Tasks> {
+pub(super) fn assign(
+    members: &[&Member],
+    sets: &BTreeMap<Str, TaskSet>,
+    standbys: usize,
+) -> Vec<Tasks> {
     if members.is_empty() {
         return Vec::new();
     }
+
     let mut seats = Seats::new(members);
     let mut tasks = placements(members, sets);
     seats.place_active(&mut tasks);
     let standbys = standbys.min(seats.threads.len() - 1);
     let active = tasks.len();
     tasks.retain(|(_, placement)| placement.is_stateful);
+
     let share = (active + tasks.len() * standbys).div_ceil(members.len());
     seats.place_standbys(&mut tasks, standbys, share);
     seats.targets
@@ -55,19 +61,34 @@ fn placements(members: &[&Member], sets: &BTreeMap<Str, TaskSet>) -> Vec<(Task, 
     let mut all = BTreeMap::new();
     for (subtopology, set) in sets {
         for partition in 0..set.count {
-            let placement = Placement { is_stateful: set.is_stateful, ..Placement::default() };
-            all.insert(Task { subtopology: subtopology.clone(), partition }, placement);
+            let placement = Placement {
+                is_stateful: set.is_stateful,
+                ..Placement::default()
+            };
+
+            all.insert(
+                Task {
+                    subtopology: subtopology.clone(),
+                    partition,
+                },
+                placement,
+            );
         }
     }
+
     for (index, member) in members.iter().enumerate() {
         for (task, role) in &member.target {
-            let Some(placement) = all.get_mut(task) else { continue };
+            let Some(placement) = all.get_mut(task) else {
+                continue;
+            };
+
             placement.warm.push(index);
             if *role == Role::Active {
                 placement.was_active_on = Some(index);
             }
         }
     }
+
     // a restarted process has new members, which report the state on its disk
     for (index, member) in members.iter().enumerate() {
         for task in member.offsets.keys() {
@@ -76,6 +97,7 @@ fn placements(members: &[&Member], sets: &BTreeMap<Str, TaskSet>) -> Vec<(Task, 
             }
         }
     }
+
     all.into_iter().collect()
 }
 
@@ -83,15 +105,32 @@ impl Seats {
     fn new(members: &[&Member]) -> Seats {
         let mut processes: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
         for (index, member) in members.iter().enumerate() {
-            processes.entry(&member.profile.process_id).or_default().push(index);
+            processes
+                .entry(&member.profile.process_id)
+                .or_default()
+                .push(index);
         }
+
         let threads: Vec<Vec<usize>> = processes.into_values().collect();
         let mut places = vec![(0, 0); members.len()];
         for (process, members) in threads.iter().enumerate() {
-            members.iter().enumerate().for_each(|(number, member)| places[*member] = (process, number));
+            members
+                .iter()
+                .enumerate()
+                .for_each(|(number, member)| places[*member] = (process, number));
         }
-        let by_load = places.iter().enumerate().map(|(member, (_, number))| (0, *number, member)).collect();
-        Seats { places, threads, targets: vec![Tasks::new(); members.len()], by_load }
+
+        let by_load = places
+            .iter()
+            .enumerate()
+            .map(|(member, (_, number))| (0, *number, member))
+            .collect();
+        Seats {
+            places,
+            threads,
+            targets: vec![Tasks::new(); members.len()],
+            by_load,
+        }
     }
 
     fn load(&self, member: usize) -> usize {
@@ -101,7 +140,11 @@ impl Seats {
     fn give(&mut self, member: usize, task: &Task, placement: &mut Placement) {
         let (process, number) = self.places[member];
         self.by_load.remove(&(self.load(member), number, member));
-        let role = if placement.processes.is_empty() { Role::Active } else { Role::Standby };
+        let role = if placement.processes.is_empty() {
+            Role::Active
+        } else {
+            Role::Standby
+        };
         self.targets[member].insert(task.clone(), role);
         placement.processes.push(process);
         self.by_load.insert((self.load(member), number, member));
@@ -112,37 +155,61 @@ impl Seats {
     }
 
     fn least_loaded(&self, placement: &Placement) -> Option<usize> {
-        self.by_load.iter().map(|(_, _, member)| *member).find(|member| self.can_take(*member, placement))
+        self.by_load
+            .iter()
+            .map(|(_, _, member)| *member)
+            .find(|member| self.can_take(*member, placement))
     }
 
     /// A member with fewer than `limit` tasks that has the state of the task, or whose process has it.
     fn warm(&self, placement: &Placement, limit: usize) -> Option<usize> {
-        let own = || placement.warm.iter().copied().filter(|member| self.can_take(*member, placement));
-        let neighbours = own().flat_map(|member| self.threads[self.places[member].0].iter().copied());
-        own().chain(neighbours).find(|member| self.load(*member) < limit)
+        let own = || {
+            placement
+                .warm
+                .iter()
+                .copied()
+                .filter(|member| self.can_take(*member, placement))
+        };
+        let neighbours =
+            own().flat_map(|member| self.threads[self.places[member].0].iter().copied());
+        own()
+            .chain(neighbours)
+            .find(|member| self.load(*member) < limit)
     }
 
     fn place_active(&mut self, tasks: &mut [(Task, Placement)]) {
-        let (share, mut extra) = (tasks.len() / self.places.len(), tasks.len() % self.places.len());
+        let share = tasks.len() / self.places.len();
+        let mut extra = tasks.len() % self.places.len();
+
         // in this order, a member with too many tasks keeps some of each subtopology
         tasks.sort_by_key(|(task, _)| task.partition);
         for may_move in [false, true] {
-            for (task, placement) in tasks.iter_mut().filter(|(_, placement)| placement.processes.is_empty())
+            for (task, placement) in tasks
+                .iter_mut()
+                .filter(|(_, placement)| placement.processes.is_empty())
             {
                 let limit = share + usize::from(extra > 0);
-                let member = match may_move {
-                    false => placement.was_active_on.filter(|member| self.load(*member) < limit),
-                    true => self.warm(placement, limit),
+                let member = if may_move {
+                    self.warm(placement, limit)
+                } else {
+                    placement
+                        .was_active_on
+                        .filter(|member| self.load(*member) < limit)
                 };
+
                 if let Some(member) = member {
                     extra -= usize::from(self.load(member) == share);
                     self.give(member, task, placement);
                 }
             }
         }
+
         // in this order, the tasks of a subtopology go to different members
         tasks.sort_by(|(one, _), (other, _)| one.cmp(other));
-        for (task, placement) in tasks.iter_mut().filter(|(_, placement)| placement.processes.is_empty()) {
+        for (task, placement) in tasks
+            .iter_mut()
+            .filter(|(_, placement)| placement.processes.is_empty())
+        {
             if let Some(member) = self.least_loaded(placement) {
                 self.give(member, task, placement);
             }
@@ -158,6 +225,7 @@ impl Seats {
                 self.give(member, task, placement);
             }
         }
+
         for (task, placement) in tasks {
             while placement.processes.len() <= standbys
                 && let Some(least) = self.least_loaded(placement)
@@ -184,17 +252,24 @@ mod tests {
 
     /// Assigns, and returns the member of each active task.
     fn run(members: &mut [Member], sets: &[(i32, bool)], standbys: usize) -> BTreeMap<Task, usize> {
-        let set =
-            |(id, &(count, is_stateful)): (usize, _)| (id.to_string().into(), TaskSet { count, is_stateful });
+        let set = |(id, &(count, is_stateful)): (usize, _)| {
+            (id.to_string().into(), TaskSet { count, is_stateful })
+        };
         let sets = sets.iter().enumerate().map(set).collect();
         let targets = assign(&members.iter().collect::<Vec<_>>(), &sets, standbys);
         let mut active = BTreeMap::new();
         for (index, target) in targets.into_iter().enumerate() {
             for (task, _) in target.iter().filter(|(_, role)| **role == Role::Active) {
-                assert_eq!(active.insert(task.clone(), index), None, "{task:?} is active twice");
+                assert_eq!(
+                    active.insert(task.clone(), index),
+                    None,
+                    "{task:?} is active twice"
+                );
             }
+
             members[index].target = target;
         }
+
         active
     }
 
@@ -232,10 +307,16 @@ mod tests {
     fn the_task_of_a_lost_member_goes_to_its_standby() {
         for lost in 0..4 {
             let mut members: Vec<Member> = (0..4).map(member).collect();
-            let (task, _) =
-                run(&mut members, &[(4, true)], 1).into_iter().find(|(_, at)| *at == lost).unwrap();
+            let (task, _) = run(&mut members, &[(4, true)], 1)
+                .into_iter()
+                .find(|(_, at)| *at == lost)
+                .unwrap();
             members.remove(lost);
-            let standby = members.iter().position(|member| member.target.contains_key(&task)).unwrap();
+
+            let standby = members
+                .iter()
+                .position(|member| member.target.contains_key(&task))
+                .unwrap();
             assert_eq!(run(&mut members, &[(4, true)], 1)[&task], standby);
         }
     }
@@ -243,7 +324,10 @@ mod tests {
     #[test]
     fn a_restarted_process_gets_the_tasks_whose_state_it_reports() {
         let mut members = [member(0), member(1)];
-        let task = Task { subtopology: "0".into(), partition: 0 };
+        let task = Task {
+            subtopology: "0".into(),
+            partition: 0,
+        };
         members[1].offsets.insert(task.clone(), 7);
         assert_eq!(run(&mut members, &[(2, true)], 0)[&task], 1);
     }
@@ -252,7 +336,11 @@ mod tests {
     fn the_most_tasks_are_spread_over_a_thousand_members() {
         let mut members: Vec<Member> = (0..1000).map(|index| member(index / 4)).collect();
         let first = run(&mut members, &[(1000, true); 20], 2);
-        assert!(members.iter().all(|member| (59..=61).contains(&member.target.len())));
+        assert!(
+            members
+                .iter()
+                .all(|member| (59..=61).contains(&member.target.len()))
+        );
         assert!(run(&mut members, &[(1000, true); 20], 2) == first);
     }
 }

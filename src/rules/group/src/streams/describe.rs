@@ -25,8 +25,15 @@ impl Streams {
             group_state: Str::from(self.state()),
             group_epoch: self.metadata.epoch,
             assignment_epoch: self.target_epoch,
-            topology: self.topology.as_ref().map(|topology| described_topology(topology, cluster)),
-            members: self.members.iter().map(|(id, member)| described_member(id, member)).collect(),
+            topology: self
+                .topology
+                .as_ref()
+                .map(|topology| described_topology(topology, cluster)),
+            members: self
+                .members
+                .iter()
+                .map(|(id, member)| described_member(id, member))
+                .collect(),
             assignor_name: Some(Str::from(assignor::NAME)),
             ..Default::default()
         }
@@ -37,26 +44,64 @@ impl Streams {
     pub(super) fn endpoints(&self, cluster: &dyn Cluster) -> Vec<EndpointToPartitions> {
         let mut endpoints: BTreeMap<(&Str, u16), Tasks> = BTreeMap::new();
         for member in self.members.values() {
-            let Some(endpoint) = &member.profile.user_endpoint else { continue };
-            let role = |role| if role == Role::Active { role } else { Role::Standby };
-            let tasks = member.current.assigned.iter().map(|(task, held)| (task.clone(), role(held.role)));
-            endpoints.entry((&endpoint.host, endpoint.port)).or_default().extend(tasks);
+            let Some(endpoint) = &member.profile.user_endpoint else {
+                continue;
+            };
+
+            let role = |role| {
+                if role == Role::Active {
+                    role
+                } else {
+                    Role::Standby
+                }
+            };
+
+            let tasks = member
+                .current
+                .assigned
+                .iter()
+                .map(|(task, held)| (task.clone(), role(held.role)));
+            endpoints
+                .entry((&endpoint.host, endpoint.port))
+                .or_default()
+                .extend(tasks);
         }
+
         let parts = self.topology.iter().flat_map(Topology::parts);
-        let parts: BTreeMap<&Str, &Subtopology> = parts.map(|part| (&part.subtopology_id, part)).collect();
+        let parts: BTreeMap<&Str, &Subtopology> =
+            parts.map(|part| (&part.subtopology_id, part)).collect();
         let read = |subtopology: Str, tasks: Vec<i32>| -> Vec<TopicPartition> {
             let of_topic = |topic: &Str| {
                 // the inputs of a subtopology may differ in size
                 let count = cluster.topic(topic).map_or(0, |topic| topic.partitions);
-                let partitions = tasks.iter().copied().take_while(|partition| *partition < count).collect();
-                TopicPartition { topic: topic.clone(), partitions, ..Default::default() }
+                let partitions = tasks
+                    .iter()
+                    .copied()
+                    .take_while(|partition| *partition < count)
+                    .collect();
+                TopicPartition {
+                    topic: topic.clone(),
+                    partitions,
+                    ..Default::default()
+                }
             };
-            parts.get(&subtopology).into_iter().flat_map(|part| inputs(part)).map(of_topic).collect()
+
+            parts
+                .get(&subtopology)
+                .into_iter()
+                .flat_map(|part| inputs(part))
+                .map(of_topic)
+                .collect()
         };
+
         let entry = |((host, port), tasks): ((&Str, u16), Tasks)| {
             let [active_partitions, standby_partitions, _] =
                 to_lists(&tasks, read).map(|lists| lists.concat());
-            let user_endpoint = Endpoint { host: host.clone(), port, ..Default::default() };
+            let user_endpoint = Endpoint {
+                host: host.clone(),
+                port,
+                ..Default::default()
+            };
             EndpointToPartitions {
                 user_endpoint,
                 active_partitions,
@@ -76,9 +121,14 @@ fn described_topology(topology: &Topology, cluster: Option<&dyn Cluster>) -> des
             .and_then(|of| of.topic(&topic.name))
             .map_or(topic.partitions, |found| found.partitions),
         replication_factor: topic.replication_factor,
-        topic_configs: topic.topic_configs.iter().map(|config| pair(&config.key, &config.value)).collect(),
+        topic_configs: topic
+            .topic_configs
+            .iter()
+            .map(|config| pair(&config.key, &config.value))
+            .collect(),
         ..Default::default()
     };
+
     let part = |part: &Subtopology| described::Subtopology {
         subtopology_id: part.subtopology_id.clone(),
         source_topics: part.source_topics.clone(),
@@ -88,7 +138,11 @@ fn described_topology(topology: &Topology, cluster: Option<&dyn Cluster>) -> des
         ..Default::default()
     };
     let subtopologies = Some(topology.parts().iter().map(part).collect());
-    described::Topology { epoch: topology.epoch(), subtopologies, ..Default::default() }
+    described::Topology {
+        epoch: topology.epoch(),
+        subtopologies,
+        ..Default::default()
+    }
 }
 
 fn described_member(member_id: &Str, member: &Member) -> described::Member {
@@ -99,11 +153,22 @@ fn described_member(member_id: &Str, member: &Member) -> described::Member {
         offset: *offset,
         ..Default::default()
     };
+
     let assignment = |tasks: &Tasks| {
-        let ids = |subtopology_id, partitions| TaskIds { subtopology_id, partitions, ..Default::default() };
+        let ids = |subtopology_id, partitions| TaskIds {
+            subtopology_id,
+            partitions,
+            ..Default::default()
+        };
         let [active_tasks, standby_tasks, warmup_tasks] = to_lists(tasks, ids);
-        Assignment { active_tasks, standby_tasks, warmup_tasks, ..Default::default() }
+        Assignment {
+            active_tasks,
+            standby_tasks,
+            warmup_tasks,
+            ..Default::default()
+        }
     };
+
     let endpoint = profile.user_endpoint.as_ref();
     described::Member {
         member_id: member_id.clone(),
@@ -119,7 +184,11 @@ fn described_member(member_id: &Str, member: &Member) -> described::Member {
             port: at.port,
             ..Default::default()
         }),
-        client_tags: profile.client_tags.iter().map(|tag| pair(&tag.key, &tag.value)).collect(),
+        client_tags: profile
+            .client_tags
+            .iter()
+            .map(|tag| pair(&tag.key, &tag.value))
+            .collect(),
         task_offsets: member.offsets.iter().map(offset).collect(),
         task_end_offsets: member.end_offsets.iter().map(offset).collect(),
         assignment: assignment(&member.current.tasks()),
@@ -129,5 +198,9 @@ fn described_member(member_id: &Str, member: &Member) -> described::Member {
 }
 
 fn pair(key: &Str, value: &Str) -> KeyValue {
-    KeyValue { key: key.clone(), value: value.clone(), ..Default::default() }
+    KeyValue {
+        key: key.clone(),
+        value: value.clone(),
+        ..Default::default()
+    }
 }

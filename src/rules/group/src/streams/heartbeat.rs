@@ -5,14 +5,18 @@ use std::time::Duration;
 
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::streams_group_heartbeat_request::{StreamsGroupHeartbeatRequest, TaskOffset};
+use milena_wire::messages::streams_group_heartbeat_request::{
+    StreamsGroupHeartbeatRequest, TaskOffset,
+};
 use milena_wire::messages::streams_group_heartbeat_response::{
     Status, StreamsGroupHeartbeatResponse, TaskIds,
 };
 use milena_wire::messages::streams_group_member_metadata_value::{
     Endpoint, KeyValue, StreamsGroupMemberMetadataValue as Profile,
 };
-use milena_wire::messages::streams_group_metadata_value::{LastAssignmentConfig, StreamsGroupMetadataValue};
+use milena_wire::messages::streams_group_metadata_value::{
+    LastAssignmentConfig, StreamsGroupMetadataValue,
+};
 
 use super::layout::{Layout, StatusCode};
 use super::member::{Current, Member, Role, Task, Tasks, from_lists, to_lists};
@@ -27,9 +31,11 @@ impl StreamsHeartbeatReply {
     /// Tells the member why a missing topic was not created.
     pub fn explain_missing_topics(&mut self, reason: &str) {
         let mut all = self.response.status.iter_mut().flatten();
-        if let Some(status) = all.find(|status| status.status_code == StatusCode::MissingInternalTopics as i8)
+        if let Some(status) =
+            all.find(|status| status.status_code == StatusCode::MissingInternalTopics as i8)
         {
-            status.status_detail = format!("{} The last attempt: {reason}", status.status_detail).into();
+            status.status_detail =
+                format!("{} The last attempt: {reason}", status.status_detail).into();
         }
     }
 }
@@ -45,20 +51,30 @@ impl Streams {
         let member_id = &request.member_id;
         let owned = owned_tasks(request);
         self.refresh_layout(decision);
+
         match topology {
             Some(topology) => self.admit(decision, request, topology)?,
             None => self.check_progress(request, owned.as_ref())?,
         }
+
         let has_changed = self.update_member(decision, caller, request);
         self.update_epoch(decision, has_changed);
         self.update_target(decision);
         let has_moved = self.reconcile(decision, request, owned.as_ref());
         self.next_check = self.next_check.min(self.members[member_id].deadline());
         self.take_shutdown(decision, request);
+
         // members report their tasks after every error, which may be a lost reply with an assignment
         let response = self.response(decision, request, has_moved || owned.is_some());
-        let missing_topics = self.layout.as_ref().map(|layout| layout.missing.clone()).unwrap_or_default();
-        Ok(StreamsHeartbeatReply { response, missing_topics })
+        let missing_topics = self
+            .layout
+            .as_ref()
+            .map(|layout| layout.missing.clone())
+            .unwrap_or_default();
+        Ok(StreamsHeartbeatReply {
+            response,
+            missing_topics,
+        })
     }
 
     pub(crate) fn leave(
@@ -67,30 +83,57 @@ impl Streams {
         request: &StreamsGroupHeartbeatRequest,
     ) -> Result<StreamsHeartbeatReply, Refusal> {
         let assigned = self.sender(request)?.current.assigned.clone();
-        let (member_id, member_epoch) = (request.member_id.clone(), request.member_epoch);
+        let member_id = request.member_id.clone();
+        let member_epoch = request.member_epoch;
         self.take_shutdown(decision, request);
+
         if member_epoch == AWAY {
-            let away = Current { epoch: AWAY, previous_epoch: AWAY, assigned, ..Current::default() };
+            let away = Current {
+                epoch: AWAY,
+                previous_epoch: AWAY,
+                assigned,
+                ..Current::default()
+            };
             self.write_current(decision, &member_id, &away);
         } else {
             self.remove(decision, &member_id, "it has left");
         }
+
         let status = Some(Vec::new());
-        let response =
-            StreamsGroupHeartbeatResponse { member_id, member_epoch, status, ..Default::default() };
-        Ok(StreamsHeartbeatReply { response, missing_topics: Vec::new() })
+        let response = StreamsGroupHeartbeatResponse {
+            member_id,
+            member_epoch,
+            status,
+            ..Default::default()
+        };
+        Ok(StreamsHeartbeatReply {
+            response,
+            missing_topics: Vec::new(),
+        })
     }
 
     /// The member that sent `request`.
     fn sender(&self, request: &StreamsGroupHeartbeatRequest) -> Result<&Member, Refusal> {
-        let unknown =
-            |id: &Str| (ErrorCode::UnknownMemberId, format!("The group has no member {}.", Quoted(id)));
+        let unknown = |id: &Str| {
+            (
+                ErrorCode::UnknownMemberId,
+                format!("The group has no member {}.", Quoted(id)),
+            )
+        };
+
         if let Some(instance) = &request.instance_id
-            && *self.instances.get(instance).ok_or_else(|| unknown(instance))? != request.member_id
+            && *self
+                .instances
+                .get(instance)
+                .ok_or_else(|| unknown(instance))?
+                != request.member_id
         {
             return Err((ErrorCode::FencedInstanceId, instance_in_use(instance)));
         }
-        self.members.get(&request.member_id).ok_or_else(|| unknown(&request.member_id))
+
+        self.members
+            .get(&request.member_id)
+            .ok_or_else(|| unknown(&request.member_id))
     }
 
     /// Checks the epoch and the tasks that a member reports.
@@ -99,22 +142,46 @@ impl Streams {
         request: &StreamsGroupHeartbeatRequest,
         owned: Option<&Tasks>,
     ) -> Result<(), Refusal> {
-        let (current, epoch) = (&self.sender(request)?.current, request.member_epoch);
-        let foreign = || owned.into_iter().flat_map(Tasks::keys).filter(|task| current.get(task).is_none());
+        let current = &self.sender(request)?.current;
+        let epoch = request.member_epoch;
+        let foreign = || {
+            owned
+                .into_iter()
+                .flat_map(Tasks::keys)
+                .filter(|task| current.get(task).is_none())
+        };
+
         let has_lost_reply =
             || epoch == current.previous_epoch && owned.is_some() && foreign().next().is_none();
         if epoch != current.epoch && !has_lost_reply() {
-            let problem =
-                format!("The member's epoch is {}, not {epoch}: it must join again.", current.epoch);
+            let problem = format!(
+                "The member's epoch is {}, not {epoch}: it must join again.",
+                current.epoch
+            );
             return Err((ErrorCode::FencedMemberEpoch, problem));
         }
-        let Some(layout) = self.layout.as_ref().filter(|layout| layout.problem.is_none()) else {
+
+        let Some(layout) = self
+            .layout
+            .as_ref()
+            .filter(|layout| layout.problem.is_none())
+        else {
             return Ok(());
         };
-        let count = |task: &Task| layout.tasks.get(&task.subtopology).map_or(0, |set| set.count);
+
+        let count = |task: &Task| {
+            layout
+                .tasks
+                .get(&task.subtopology)
+                .map_or(0, |set| set.count)
+        };
+
         match foreign().find(|task| !(0..count(task)).contains(&task.partition)) {
             None => Ok(()),
-            Some(Task { subtopology, partition }) => Err((
+            Some(Task {
+                subtopology,
+                partition,
+            }) => Err((
                 ErrorCode::InvalidRequest,
                 format!("The topology has no task {subtopology}_{partition}."),
             )),
@@ -130,19 +197,28 @@ impl Streams {
     ) -> Result<(), Refusal> {
         let config = decision.config();
         let is_known = self.members.contains_key(&request.member_id);
+
         let mut replaced = None;
         if let Some(instance) = &request.instance_id
-            && let Some(other) = self.instances.get(instance).filter(|id| **id != request.member_id)
+            && let Some(other) = self
+                .instances
+                .get(instance)
+                .filter(|id| **id != request.member_id)
         {
             if is_known || self.members[other].current.epoch != AWAY {
                 return Err((ErrorCode::UnreleasedInstanceId, instance_in_use(instance)));
             }
             replaced = Some(other.clone());
         }
+
         if !is_known && replaced.is_none() && self.members.len() >= config.streams.max_size {
-            let problem = format!("The group has {} members (group.streams.max.size).", self.members.len());
+            let problem = format!(
+                "The group has {} members (group.streams.max.size).",
+                self.members.len()
+            );
             return Err((ErrorCode::GroupMaxSizeReached, problem));
         }
+
         match &self.topology {
             None => self.write_topology(decision, topology),
             // a member with an older topology is told so in each reply
@@ -153,17 +229,27 @@ impl Streams {
                 return Err((ErrorCode::InvalidRequest, problem.to_owned()));
             }
         }
+
         self.refresh_layout(decision);
         if self.members.is_empty() {
-            self.assign_at = decision.time().after(config.streams.initial_rebalance_delay);
+            self.assign_at = decision
+                .time()
+                .after(config.streams.initial_rebalance_delay);
         }
+
         if let Some(replaced) = replaced {
-            let Member { profile, current, target, .. } = self.members[&replaced].clone();
+            let Member {
+                profile,
+                current,
+                target,
+                ..
+            } = self.members[&replaced].clone();
             self.delete_member(decision, &replaced);
             self.write_profile(decision, &request.member_id, profile);
             self.write_target(decision, &request.member_id, &target);
             self.write_current(decision, &request.member_id, &current);
         }
+
         Ok(())
     }
 
@@ -174,9 +260,17 @@ impl Streams {
         caller: &Caller,
         request: &StreamsGroupHeartbeatRequest,
     ) -> bool {
-        let known = self.members.get(&request.member_id).map(|member| &member.profile);
-        let profile = updated(known.cloned().unwrap_or_else(|| Member::default().profile), caller, request);
+        let known = self
+            .members
+            .get(&request.member_id)
+            .map(|member| &member.profile);
+        let profile = updated(
+            known.cloned().unwrap_or_else(|| Member::default().profile),
+            caller,
+            request,
+        );
         let has_changed = known.is_none_or(|known| known.process_id != profile.process_id);
+
         if known.is_none() {
             decision.note(format_args!(
                 "member {} joins from {}",
@@ -184,44 +278,70 @@ impl Streams {
                 caller.client_host
             ));
         }
+
         if known != Some(&profile) {
             self.write_profile(decision, &request.member_id, profile);
         }
-        let member = self.members.get_mut(&request.member_id).expect("it has a profile");
-        member.session_ends = decision.time().after(decision.config().streams.session_timeout);
+
+        let member = self
+            .members
+            .get_mut(&request.member_id)
+            .expect("it has a profile");
+        member.session_ends = decision
+            .time()
+            .after(decision.config().streams.session_timeout);
         if let Some(offsets) = &request.task_offsets {
             member.offsets = by_task(offsets);
         }
+
         if let Some(offsets) = &request.task_end_offsets {
             member.end_offsets = by_task(offsets);
         }
+
         has_changed
     }
 
     fn refresh_layout(&mut self, decision: &mut Decision<'_>) {
-        let is_current =
-            self.layout.as_ref().is_some_and(|layout| layout.version == decision.cluster.version());
-        let Some(topology) = self.topology.as_ref().filter(|_| !is_current) else { return };
+        let is_current = self
+            .layout
+            .as_ref()
+            .is_some_and(|layout| layout.version == decision.cluster.version());
+        let Some(topology) = self.topology.as_ref().filter(|_| !is_current) else {
+            return;
+        };
+
         let layout = Layout::new(topology, decision.cluster);
         if let Some(problem) = &layout.problem
-            && self.layout.as_ref().is_none_or(|before| before.problem != layout.problem)
+            && self
+                .layout
+                .as_ref()
+                .is_none_or(|before| before.problem != layout.problem)
         {
             decision.note(format_args!("not ready: {}", problem.status_detail));
         }
+
         self.layout = Some(layout);
     }
 
     /// Raises the group epoch if a member, a topic or a setting has changed.
     fn update_epoch(&mut self, decision: &mut Decision<'_>, has_member_changed: bool) {
-        let (Some(topology), Some(layout)) = (&self.topology, &self.layout) else { return };
+        let (Some(topology), Some(layout)) = (&self.topology, &self.layout) else {
+            return;
+        };
+
         let standbys = LastAssignmentConfig {
             key: Str::from("num.standby.replicas"),
             value: Str::from(decision.config().streams.num_standby_replicas.to_string()),
             ..Default::default()
         };
+
         let metadata = StreamsGroupMetadataValue {
             metadata_hash: layout.hash,
-            validated_topology_epoch: if layout.problem.is_none() { topology.epoch() } else { -1 },
+            validated_topology_epoch: if layout.problem.is_none() {
+                topology.epoch()
+            } else {
+                -1
+            },
             last_assignment_configs: Some(vec![standbys]),
             ..self.metadata.clone()
         };
@@ -232,20 +352,34 @@ impl Streams {
 
     fn update_target(&mut self, decision: &mut Decision<'_>) {
         let is_due = self.target_epoch < self.metadata.epoch && self.assign_at <= decision.time();
-        let Some(layout) = self.layout.as_ref().filter(|_| is_due) else { return };
+        let Some(layout) = self.layout.as_ref().filter(|_| is_due) else {
+            return;
+        };
+
         let config = decision.config();
         let members: Vec<&Member> = self.members.values().collect();
-        let targets = assignor::assign(&members, &layout.tasks, config.streams.num_standby_replicas);
-        let changed =
-            self.members.iter().zip(targets).filter(|((_, member), target)| member.target != *target);
-        let changed: Vec<(Str, Tasks)> = changed.map(|((id, _), target)| (id.clone(), target)).collect();
+        let targets =
+            assignor::assign(&members, &layout.tasks, config.streams.num_standby_replicas);
+        let changed = self
+            .members
+            .iter()
+            .zip(targets)
+            .filter(|((_, member), target)| member.target != *target);
+        let changed: Vec<(Str, Tasks)> = changed
+            .map(|((id, _), target)| (id.clone(), target))
+            .collect();
         for (member_id, target) in &changed {
             self.write_target(decision, member_id, target);
         }
+
         self.write_target_epoch(decision);
         self.assign_at = decision.time().after(config.streams.assignment_interval);
-        let (epoch, changed, all) = (self.target_epoch, changed.len(), self.members.len());
-        decision.note(format_args!("epoch {epoch} changes the tasks of {changed} of {all} members"));
+        let epoch = self.target_epoch;
+        let changed = changed.len();
+        let all = self.members.len();
+        decision.note(format_args!(
+            "epoch {epoch} changes the tasks of {changed} of {all} members"
+        ));
     }
 
     /// Lets the member take its next step. Returns whether there was one.
@@ -260,27 +394,53 @@ impl Streams {
         if member.current.is_reconciled(self.target_epoch) {
             return false;
         }
+
         let is_free = |task: &Task, role: Role| {
-            let others = self.holders.get(task).into_iter().flatten().filter(|id| *id != member_id);
+            let others = self
+                .holders
+                .get(task)
+                .into_iter()
+                .flatten()
+                .filter(|id| *id != member_id);
+
             others.map(|id| &self.members[id]).all(|other| {
-                let is_active = other.current.get(task).is_some_and(|held| held.role == Role::Active);
-                other.profile.process_id != member.profile.process_id && !(is_active && role == Role::Active)
+                let is_active = other
+                    .current
+                    .get(task)
+                    .is_some_and(|held| held.role == Role::Active);
+                other.profile.process_id != member.profile.process_id
+                    && !(is_active && role == Role::Active)
             })
         };
-        let mut next = member.current.step((self.target_epoch, &member.target), owned, is_free);
+        let mut next = member
+            .current
+            .step((self.target_epoch, &member.target), owned, is_free);
         if next == member.current {
             return false;
         }
+
         next.previous_epoch = request.member_epoch;
         self.write_current(decision, member_id, &next);
-        let member = self.members.get_mut(member_id).expect("it has an assignment");
-        member.revocation_ends = decision.time().after(millis(member.profile.rebalance_timeout_ms));
+        let member = self
+            .members
+            .get_mut(member_id)
+            .expect("it has an assignment");
+        member.revocation_ends = decision
+            .time()
+            .after(millis(member.profile.rebalance_timeout_ms));
         true
     }
 
-    fn take_shutdown(&mut self, decision: &mut Decision<'_>, request: &StreamsGroupHeartbeatRequest) {
+    fn take_shutdown(
+        &mut self,
+        decision: &mut Decision<'_>,
+        request: &StreamsGroupHeartbeatRequest,
+    ) {
         if request.shutdown_application && self.shutdown_by.is_none() {
-            decision.warn(format_args!("member {} asks all members to stop", Quoted(&request.member_id)));
+            decision.warn(format_args!(
+                "member {} asks all members to stop",
+                Quoted(&request.member_id)
+            ));
             self.shutdown_by = Some(request.member_id.detached());
         }
     }
@@ -291,12 +451,19 @@ impl Streams {
         request: &StreamsGroupHeartbeatRequest,
         with_tasks: bool,
     ) -> StreamsGroupHeartbeatResponse {
-        let (member, config) = (&self.members[&request.member_id], decision.config());
-        let ids = |subtopology_id, partitions| TaskIds { subtopology_id, partitions, ..Default::default() };
-        let [active_tasks, standby_tasks, warmup_tasks] = match with_tasks {
-            true => to_lists(&member.current.tasks(), ids).map(Some),
-            false => [None, None, None],
+        let member = &self.members[&request.member_id];
+        let config = decision.config();
+        let ids = |subtopology_id, partitions| TaskIds {
+            subtopology_id,
+            partitions,
+            ..Default::default()
         };
+        let [active_tasks, standby_tasks, warmup_tasks] = if with_tasks {
+            to_lists(&member.current.tasks(), ids).map(Some)
+        } else {
+            [None, None, None]
+        };
+
         let in_millis = |span: Duration| i32::try_from(span.as_millis()).unwrap_or(i32::MAX);
         let lacks_endpoints = request.endpoint_information_epoch != self.endpoints_epoch;
         StreamsGroupHeartbeatResponse {
@@ -317,15 +484,27 @@ impl Streams {
 
     fn statuses(&self, member: &Member) -> Vec<Status> {
         let own = member.profile.topology_epoch;
-        let newer = self.topology.as_ref().map(Topology::epoch).filter(|epoch| *epoch > own);
-        let stale = newer.map(|epoch| format!("The member has topology epoch {own}, the group {epoch}."));
-        let delayed = "The next assignment waits for the initial rebalance delay or the assignment interval.";
-        let shutdown =
-            self.shutdown_by.as_ref().map(|id| format!("Member {id} asks the application to stop."));
+        let newer = self
+            .topology
+            .as_ref()
+            .map(Topology::epoch)
+            .filter(|epoch| *epoch > own);
+        let stale =
+            newer.map(|epoch| format!("The member has topology epoch {own}, the group {epoch}."));
+        let delayed =
+            "The next assignment waits for the initial rebalance delay or the assignment interval.";
+        let shutdown = self
+            .shutdown_by
+            .as_ref()
+            .map(|id| format!("Member {id} asks the application to stop."));
+
         let all = [
             stale.map(|detail| StatusCode::StaleTopology.with(detail)),
-            (self.target_epoch < self.metadata.epoch).then(|| StatusCode::AssignmentDelayed.with(delayed)),
-            self.layout.as_ref().and_then(|layout| layout.problem.clone()),
+            (self.target_epoch < self.metadata.epoch)
+                .then(|| StatusCode::AssignmentDelayed.with(delayed)),
+            self.layout
+                .as_ref()
+                .and_then(|layout| layout.problem.clone()),
             shutdown.map(|detail| StatusCode::ShutdownApplication.with(detail)),
         ];
         all.into_iter().flatten().collect()
@@ -342,33 +521,59 @@ fn owned_tasks(request: &StreamsGroupHeartbeatRequest) -> Option<Tasks> {
         request.standby_tasks.as_deref()?,
         request.warmup_tasks.as_deref()?,
     ];
-    Some(from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions)))
+    Some(from_lists(lists, |ids| {
+        (&ids.subtopology_id, &ids.partitions)
+    }))
 }
 
 fn by_task(offsets: &[TaskOffset]) -> BTreeMap<Task, i64> {
-    let task =
-        |one: &TaskOffset| Task { subtopology: one.subtopology_id.detached(), partition: one.partition };
+    let task = |one: &TaskOffset| Task {
+        subtopology: one.subtopology_id.detached(),
+        partition: one.partition,
+    };
     offsets.iter().map(|one| (task(one), one.offset)).collect()
 }
 
 /// `known` with the fields that `request` has. A heartbeat leaves out what has not changed.
 fn updated(known: Profile, caller: &Caller, request: &StreamsGroupHeartbeatRequest) -> Profile {
     let endpoint = request.user_endpoint.as_ref();
-    let endpoint =
-        endpoint.map(|sent| Endpoint { host: sent.host.clone(), port: sent.port, ..Default::default() });
-    let tags = request.client_tags.as_ref().map(|tags| {
-        let sorted: BTreeMap<Str, Str> =
-            tags.iter().map(|tag| (tag.key.clone(), tag.value.clone())).collect();
-        sorted.into_iter().map(|(key, value)| KeyValue { key, value, ..Default::default() }).collect()
+    let endpoint = endpoint.map(|sent| Endpoint {
+        host: sent.host.clone(),
+        port: sent.port,
+        ..Default::default()
     });
+
+    let tags = request.client_tags.as_ref().map(|tags| {
+        let sorted: BTreeMap<Str, Str> = tags
+            .iter()
+            .map(|tag| (tag.key.clone(), tag.value.clone()))
+            .collect();
+
+        sorted
+            .into_iter()
+            .map(|(key, value)| KeyValue {
+                key,
+                value,
+                ..Default::default()
+            })
+            .collect()
+    });
+
     let timeout = request.rebalance_timeout_ms;
     Profile {
         instance_id: request.instance_id.clone().or(known.instance_id),
         rack_id: request.rack_id.clone().or(known.rack_id),
         client_id: caller.client_id.clone(),
         client_host: caller.client_host.clone(),
-        rebalance_timeout_ms: if timeout < 0 { known.rebalance_timeout_ms } else { timeout },
-        topology_epoch: request.topology.as_ref().map_or(known.topology_epoch, |topology| topology.epoch),
+        rebalance_timeout_ms: if timeout < 0 {
+            known.rebalance_timeout_ms
+        } else {
+            timeout
+        },
+        topology_epoch: request
+            .topology
+            .as_ref()
+            .map_or(known.topology_epoch, |topology| topology.epoch),
         process_id: request.process_id.clone().unwrap_or(known.process_id),
         user_endpoint: endpoint.or(known.user_endpoint.filter(|_| request.member_epoch != JOIN)),
         client_tags: tags.unwrap_or(known.client_tags),

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use milena_wire::Str;
 use milena_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use milena_wire::messages::streams_group_heartbeat_response::Status;
-use milena_wire::messages::streams_group_topology_value::{CopartitionGroup, Subtopology, TopicInfo};
+use milena_wire::messages::streams_group_topology_value::{
+    CopartitionGroup, Subtopology, TopicInfo,
+};
 
 use super::topology::{Counts, Topology, inputs, picked};
 use crate::Cluster;
@@ -29,7 +31,11 @@ pub(super) enum StatusCode {
 
 impl StatusCode {
     pub(super) fn with(self, detail: impl Into<Str>) -> Status {
-        Status { status_code: self as i8, status_detail: detail.into(), ..Status::default() }
+        Status {
+            status_code: self as i8,
+            status_detail: detail.into(),
+            ..Status::default()
+        }
     }
 }
 
@@ -61,24 +67,40 @@ impl Layout {
         let internal = topology.internal_topics().map(|topic| &topic.name);
         let used: BTreeSet<&Str> = topology.readers.keys().chain(internal).collect();
         let hash = metadata_hash(cluster, used.into_iter());
-        let mut layout = Layout { version: cluster.version(), hash, ..Layout::default() };
+        let mut layout = Layout {
+            version: cluster.version(),
+            hash,
+            ..Layout::default()
+        };
         layout.problem = layout.fill(topology, cluster).err();
         layout
     }
 
     fn fill(&mut self, topology: &Topology, cluster: &dyn Cluster) -> Result<(), Status> {
         let sources = topology.parts().iter().flat_map(|part| &part.source_topics);
-        let absent: BTreeSet<&Str> = sources.filter(|name| cluster.topic(name).is_none()).collect();
+        let absent: BTreeSet<&Str> = sources
+            .filter(|name| cluster.topic(name).is_none())
+            .collect();
         if !absent.is_empty() {
-            let detail = format!("These source topics do not exist: {}.", named(absent.into_iter()));
+            let detail = format!(
+                "These source topics do not exist: {}.",
+                named(absent.into_iter())
+            );
             return Err(StatusCode::MissingSourceTopics.with(detail));
         }
+
         let misfit = |detail: String| StatusCode::IncorrectlyPartitionedTopics.with(detail);
-        let mut sizes = Sizes { cluster, wanted: Counts::new() };
+        let mut sizes = Sizes {
+            cluster,
+            wanted: Counts::new(),
+        };
         let tasks = sizes.decide(topology).map_err(misfit)?;
+
         let mut missing = BTreeMap::new();
         for topic in topology.internal_topics() {
-            let (name, wanted) = (&topic.name, sizes.wanted[&topic.name]);
+            let name = &topic.name;
+            let wanted = sizes.wanted[&topic.name];
+
             match cluster.topic(name).map(|found| found.partitions) {
                 None => drop(missing.insert(name, creatable(topic, wanted))),
                 Some(found) if found == wanted => {}
@@ -89,12 +111,16 @@ impl Layout {
                 }
             }
         }
+
         if !missing.is_empty() {
-            let detail =
-                format!("These internal topics do not exist yet: {}.", named(missing.keys().copied()));
+            let detail = format!(
+                "These internal topics do not exist yet: {}.",
+                named(missing.keys().copied())
+            );
             self.missing = missing.into_values().collect();
             return Err(StatusCode::MissingInternalTopics.with(detail));
         }
+
         self.tasks = tasks;
         Ok(())
     }
@@ -110,15 +136,20 @@ impl Sizes<'_> {
     /// The partitions that a topic has or will have.
     fn of(&self, name: &Str) -> i32 {
         let found = self.cluster.topic(name).map(|topic| topic.partitions);
-        found.or_else(|| self.wanted.get(name).copied()).unwrap_or(0)
+        found
+            .or_else(|| self.wanted.get(name).copied())
+            .unwrap_or(0)
     }
 
     /// Gives every internal topic its number, and returns the tasks.
     fn decide(&mut self, topology: &Topology) -> Result<BTreeMap<Str, TaskSet>, String> {
         self.wanted = topology.repartition_counts(|name| self.of(name))?;
         for part in topology.parts() {
-            part.copartition_groups.iter().try_for_each(|group| self.align(part, group))?;
+            part.copartition_groups
+                .iter()
+                .try_for_each(|group| self.align(part, group))?;
         }
+
         let mut tasks = BTreeMap::new();
         for part in topology.parts() {
             let count = inputs(part).map(|name| self.of(name)).max().unwrap_or(0);
@@ -126,13 +157,15 @@ impl Sizes<'_> {
                 let wanted = self.wanted.entry(changelog.name.clone()).or_default();
                 *wanted = count.max(*wanted);
             }
+
             let is_stateful = !part.state_changelog_topics.is_empty();
             tasks.insert(part.subtopology_id.clone(), TaskSet { count, is_stateful });
         }
+
         match tasks.values().map(|set| i64::from(set.count)).sum::<i64>() {
-            all if all > TASKS_MAX as i64 => {
-                Err(format!("The topology has {all} tasks; the limit is {TASKS_MAX}."))
-            }
+            all if all > TASKS_MAX as i64 => Err(format!(
+                "The topology has {all} tasks; the limit is {TASKS_MAX}."
+            )),
             _ => Ok(tasks),
         }
     }
@@ -140,33 +173,56 @@ impl Sizes<'_> {
     /// Topics that are joined need the same number of partitions. Repartition topics adapt unless the
     /// application has set their number.
     fn align(&mut self, part: &Subtopology, group: &CopartitionGroup) -> Result<(), String> {
-        let repartitions = || picked(&part.repartition_source_topics, &group.repartition_source_topics);
-        let sources = picked(&part.source_topics, &group.source_topics).map(|name| (name, self.of(name)));
-        let set =
-            repartitions().filter(|topic| topic.partitions > 0).map(|topic| (&topic.name, topic.partitions));
+        let repartitions = || {
+            picked(
+                &part.repartition_source_topics,
+                &group.repartition_source_topics,
+            )
+        };
+
+        let sources =
+            picked(&part.source_topics, &group.source_topics).map(|name| (name, self.of(name)));
+        let set = repartitions()
+            .filter(|topic| topic.partitions > 0)
+            .map(|topic| (&topic.name, topic.partitions));
         let fixed: Vec<(&Str, i32)> = sources.chain(set).collect();
-        if let Some([(one, first), (other, second)]) = fixed.windows(2).find(|pair| pair[0].1 != pair[1].1) {
-            return Err(format!("{one} and {other} are joined, but have {first} and {second} partitions."));
+        if let Some([(one, first), (other, second)]) =
+            fixed.windows(2).find(|pair| pair[0].1 != pair[1].1)
+        {
+            return Err(format!(
+                "{one} and {other} are joined, but have {first} and {second} partitions."
+            ));
         }
+
         let largest = || repartitions().map(|topic| self.of(&topic.name)).max();
         if let Some(count) = fixed.first().map(|(_, count)| *count).or_else(largest) {
-            self.wanted.extend(repartitions().map(|topic| (topic.name.clone(), count)));
+            self.wanted
+                .extend(repartitions().map(|topic| (topic.name.clone(), count)));
         }
+
         Ok(())
     }
 }
 
 fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
-    let configs = topic.topic_configs.iter().map(|config| CreatableTopicConfig {
-        name: config.key.clone(),
-        value: Some(config.value.clone()),
-        ..Default::default()
-    });
+    let configs = topic
+        .topic_configs
+        .iter()
+        .map(|config| CreatableTopicConfig {
+            name: config.key.clone(),
+            value: Some(config.value.clone()),
+            ..Default::default()
+        });
+
     CreatableTopic {
         name: topic.name.clone(),
         num_partitions,
         // a topology asks for the default with 0, CreateTopics with -1
-        replication_factor: if topic.replication_factor == 0 { -1 } else { topic.replication_factor },
+        replication_factor: if topic.replication_factor == 0 {
+            -1
+        } else {
+            topic.replication_factor
+        },
         configs: configs.collect(),
         ..Default::default()
     }
@@ -175,6 +231,15 @@ fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
 /// The first few of `names`.
 fn named<'a>(names: impl ExactSizeIterator<Item = &'a Str>) -> String {
     let more = names.len().saturating_sub(NAMED_MAX);
-    let first = names.take(NAMED_MAX).map(Str::as_str).collect::<Vec<_>>().join(", ");
-    if more == 0 { first } else { format!("{first} and {more} more") }
+    let first = names
+        .take(NAMED_MAX)
+        .map(Str::as_str)
+        .collect::<Vec<_>>()
+        .join(", ");
+
+    if more == 0 {
+        first
+    } else {
+        format!("{first} and {more} more")
+    }
 }

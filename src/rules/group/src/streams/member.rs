@@ -66,7 +66,10 @@ impl Current {
 
     /// The assigned tasks.
     pub(super) fn tasks(&self) -> Tasks {
-        self.assigned.iter().map(|(task, held)| (task.clone(), held.role)).collect()
+        self.assigned
+            .iter()
+            .map(|(task, held)| (task.clone(), held.role))
+            .collect()
     }
 
     /// The next step towards `target`. `owned` is what the member reports to have, if it reports that.
@@ -78,30 +81,53 @@ impl Current {
         is_free: impl Fn(&Task, Role) -> bool,
     ) -> Current {
         let may_own = |tasks: &BTreeMap<Task, Held>| {
-            tasks.keys().any(|task| owned.is_none_or(|owned| owned.contains_key(task)))
+            tasks
+                .keys()
+                .any(|task| owned.is_none_or(|owned| owned.contains_key(task)))
         };
         if may_own(&self.revoking) {
             return self.clone();
         }
+
         let stays = |(task, held): &(Task, Held)| target.get(task) == Some(&held.role);
         let (assigned, revoking) = self.assigned.clone().into_iter().partition(stays);
-        let mut next = Current { assigned, revoking, is_waiting: false, ..*self };
+        let mut next = Current {
+            assigned,
+            revoking,
+            is_waiting: false,
+            ..*self
+        };
+
         if may_own(&next.revoking) {
             // the epoch rises with each release, so that late commits for the released tasks are refused
-            next.epoch = target_epoch.min(self.epoch.saturating_add((!self.revoking.is_empty()).into()));
+            next.epoch = target_epoch.min(
+                self.epoch
+                    .saturating_add((!self.revoking.is_empty()).into()),
+            );
             return next;
         }
+
         next.revoking.clear();
         next.epoch = target_epoch;
+
         for (task, &role) in target {
             if next.assigned.contains_key(task) {
                 continue;
             }
-            match is_free(task, role) {
-                true => drop(next.assigned.insert(task.clone(), Held { role, since: target_epoch })),
-                false => next.is_waiting = true,
+
+            if is_free(task, role) {
+                drop(next.assigned.insert(
+                    task.clone(),
+                    Held {
+                        role,
+                        since: target_epoch,
+                    },
+                ))
+            } else {
+                next.is_waiting = true;
             }
         }
+
         next
     }
 }
@@ -143,7 +169,11 @@ impl Default for Member {
 impl Member {
     /// When the member is removed unless it acts.
     pub(super) fn deadline(&self) -> Instant {
-        self.session_ends.min(if self.current.revoking.is_empty() { NEVER } else { self.revocation_ends })
+        self.session_ends.min(if self.current.revoking.is_empty() {
+            NEVER
+        } else {
+            self.revocation_ends
+        })
     }
 }
 
@@ -151,10 +181,20 @@ impl Member {
 /// subtopology with its partitions.
 pub(super) fn to_lists<T>(tasks: &Tasks, entry: impl Fn(Str, Vec<i32>) -> T) -> [Vec<T>; 3] {
     [Role::Active, Role::Standby, Role::Warmup].map(|role| {
-        let tasks: Vec<&Task> = tasks.iter().filter(|(_, of)| **of == role).map(|(task, _)| task).collect();
+        let tasks: Vec<&Task> = tasks
+            .iter()
+            .filter(|(_, of)| **of == role)
+            .map(|(task, _)| task)
+            .collect();
+
         let subtopologies = tasks.chunk_by(|one, next| one.subtopology == next.subtopology);
         subtopologies
-            .map(|of| entry(of[0].subtopology.clone(), of.iter().map(|task| task.partition).collect()))
+            .map(|of| {
+                entry(
+                    of[0].subtopology.clone(),
+                    of.iter().map(|task| task.partition).collect(),
+                )
+            })
             .collect()
     })
 }
@@ -162,13 +202,22 @@ pub(super) fn to_lists<T>(tasks: &Tasks, entry: impl Fn(Str, Vec<i32>) -> T) -> 
 /// The reverse of [`to_lists`]. A task in several lists gets the role of the first.
 pub(super) fn from_lists<T>(lists: [&[T]; 3], entry: impl Fn(&T) -> (&Str, &Vec<i32>)) -> Tasks {
     let mut tasks = Tasks::new();
-    for (list, role) in lists.into_iter().zip([Role::Active, Role::Standby, Role::Warmup]) {
+    for (list, role) in lists
+        .into_iter()
+        .zip([Role::Active, Role::Standby, Role::Warmup])
+    {
         for (subtopology, partitions) in list.iter().map(&entry) {
             let subtopology = subtopology.detached();
             for &partition in partitions {
-                tasks.entry(Task { subtopology: subtopology.clone(), partition }).or_insert(role);
+                tasks
+                    .entry(Task {
+                        subtopology: subtopology.clone(),
+                        partition,
+                    })
+                    .or_insert(role);
             }
         }
     }
+
     tasks
 }

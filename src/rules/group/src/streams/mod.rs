@@ -71,7 +71,10 @@ pub(crate) struct Streams {
 impl Default for Streams {
     fn default() -> Streams {
         Streams {
-            metadata: StreamsGroupMetadataValue { epoch: FIRST_EPOCH, ..Default::default() },
+            metadata: StreamsGroupMetadataValue {
+                epoch: FIRST_EPOCH,
+                ..Default::default()
+            },
             topology: None,
             members: BTreeMap::new(),
             target_epoch: FIRST_EPOCH,
@@ -89,9 +92,13 @@ impl Default for Streams {
 impl Streams {
     /// Removes a member, so that its tasks go to others.
     fn remove(&mut self, decision: &mut Decision<'_>, member_id: &Str, reason: &str) {
-        decision.note(format_args!("member {} is removed: {reason}", Quoted(member_id)));
+        decision.note(format_args!(
+            "member {} is removed: {reason}",
+            Quoted(member_id)
+        ));
         self.delete_member(decision, member_id);
         self.raise_epoch(decision, self.metadata.clone());
+
         if self.members.is_empty() {
             self.shutdown_by = None;
             self.write_target_epoch(decision);
@@ -99,7 +106,9 @@ impl Streams {
     }
 
     fn member(&self, member_id: &Str) -> Result<&Member, ErrorCode> {
-        self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)
+        self.members
+            .get(member_id)
+            .ok_or(ErrorCode::UnknownMemberId)
     }
 
     fn is_ready(&self) -> bool {
@@ -121,7 +130,11 @@ impl Membership for Streams {
             "NotReady"
         } else if self.target_epoch < self.metadata.epoch {
             "Assigning"
-        } else if self.members.values().all(|member| member.current.is_reconciled(self.target_epoch)) {
+        } else if self
+            .members
+            .values()
+            .all(|member| member.current.is_reconciled(self.target_epoch))
+        {
             "Stable"
         } else {
             "Reconciling"
@@ -137,12 +150,18 @@ impl Membership for Streams {
     }
 
     fn activate(&mut self, decision: &mut Decision<'_>) {
-        let session_ends = decision.time().after(decision.config().streams.session_timeout);
+        let session_ends = decision
+            .time()
+            .after(decision.config().streams.session_timeout);
+
         for member in self.members.values_mut() {
             member.session_ends = session_ends;
-            member.revocation_ends = decision.time().after(millis(member.profile.rebalance_timeout_ms));
+            member.revocation_ends = decision
+                .time()
+                .after(millis(member.profile.rebalance_timeout_ms));
             self.next_check = self.next_check.min(member.deadline());
         }
+
         // members must not mistake an epoch of this coordinator for one of the last
         self.endpoints_epoch = decision.now.wall.get() as i32 & i32::MAX;
     }
@@ -153,43 +172,83 @@ impl Membership for Streams {
 
     fn expire(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
-        let reason = |member: &Member| match member.session_ends <= now {
-            true => "its session has expired",
-            false => "it did not give up its tasks within its rebalance timeout",
+        let reason = |member: &Member| {
+            if member.session_ends <= now {
+                "its session has expired"
+            } else {
+                "it did not give up its tasks within its rebalance timeout"
+            }
         };
-        let late = self.members.iter().filter(|(_, member)| member.deadline() <= now);
-        let late: Vec<(Str, &str)> = late.map(|(id, member)| (id.clone(), reason(member))).collect();
+
+        let late = self
+            .members
+            .iter()
+            .filter(|(_, member)| member.deadline() <= now);
+        let late: Vec<(Str, &str)> = late
+            .map(|(id, member)| (id.clone(), reason(member)))
+            .collect();
         for (member_id, reason) in late {
             self.remove(decision, &member_id, reason);
         }
-        self.next_check = self.members.values().map(Member::deadline).min().unwrap_or(NEVER);
+
+        self.next_check = self
+            .members
+            .values()
+            .map(Member::deadline)
+            .min()
+            .unwrap_or(NEVER);
     }
 
-    fn check_commit(&self, request: &OffsetCommitRequest, kind: CommitKind) -> Result<(), ErrorCode> {
+    fn check_commit(
+        &self,
+        request: &OffsetCommitRequest,
+        kind: CommitKind,
+    ) -> Result<(), ErrorCode> {
         let current = &self.member(&request.member_id)?.current;
         if matches!(kind, CommitKind::Plain { version } if version < MEMBER_EPOCHS_SINCE) {
             return Err(ErrorCode::UnsupportedVersion);
         }
+
         // A commit may cross a heartbeat that raises the epoch. It is good for tasks that the member has had
         // ever since (KIP-1251).
         let epoch = request.generation_id_or_member_epoch;
         let has_kept = |topic: &Str, partition: i32| {
-            let reader = self.topology.as_ref().and_then(|topology| topology.readers.get(topic));
-            let held = reader.and_then(|id| current.get(&Task { subtopology: id.clone(), partition }));
+            let reader = self
+                .topology
+                .as_ref()
+                .and_then(|topology| topology.readers.get(topic));
+            let held = reader.and_then(|id| {
+                current.get(&Task {
+                    subtopology: id.clone(),
+                    partition,
+                })
+            });
             held.is_some_and(|held| held.role == Role::Active && held.since <= epoch)
         };
+
         let has_kept_all = || {
             let mut topics = request.topics.iter();
-            topics.all(|topic| topic.partitions.iter().all(|one| has_kept(&topic.name, one.partition_index)))
+            topics.all(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .all(|one| has_kept(&topic.name, one.partition_index))
+            })
         };
-        match epoch == current.epoch || (epoch < current.epoch && has_kept_all()) {
-            true => Ok(()),
-            false => Err(ErrorCode::StaleMemberEpoch),
+
+        if epoch == current.epoch || (epoch < current.epoch && has_kept_all()) {
+            Ok(())
+        } else {
+            Err(ErrorCode::StaleMemberEpoch)
         }
     }
 
     fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode> {
-        if self.member(member_id)?.current.epoch == epoch { Ok(()) } else { Err(ErrorCode::StaleMemberEpoch) }
+        if self.member(member_id)?.current.epoch == epoch {
+            Ok(())
+        } else {
+            Err(ErrorCode::StaleMemberEpoch)
+        }
     }
 
     fn subscriptions(&self) -> Subscriptions {
@@ -202,34 +261,55 @@ impl Membership for Streams {
     }
 
     fn tombstones(&self, group_id: &Str) -> Vec<GroupRecord> {
-        let members = self.members.keys().flat_map(|id| records::member_tombstones(group_id, id));
+        let members = self
+            .members
+            .keys()
+            .flat_map(|id| records::member_tombstones(group_id, id));
         members.chain(records::group_tombstones(group_id)).collect()
     }
 
     fn check(&self) -> Result<(), String> {
-        let (mut active, mut targeted) = (BTreeSet::new(), BTreeSet::new());
+        let mut active = BTreeSet::new();
+        let mut targeted = BTreeSet::new();
         let mut holders: BTreeMap<Task, BTreeSet<Str>> = BTreeMap::new();
         for (id, member) in &self.members {
             if member.current.epoch > self.target_epoch || member.deadline() < self.next_check {
-                return Err(format!("the epoch or the deadline of {id} does not fit its group: {self:?}"));
+                return Err(format!(
+                    "the epoch or the deadline of {id} does not fit its group: {self:?}"
+                ));
             }
+
             for (task, held) in member.current.held() {
                 holders.entry(task.clone()).or_default().insert(id.clone());
                 if held.role == Role::Active && !active.insert(task) {
                     return Err(format!("{task:?} is active twice: {self:?}"));
                 }
             }
-            if member.target.iter().any(|(task, role)| *role == Role::Active && !targeted.insert(task)) {
+
+            if member
+                .target
+                .iter()
+                .any(|(task, role)| *role == Role::Active && !targeted.insert(task))
+            {
                 return Err(format!("the target of {id} overlaps another: {self:?}"));
             }
-            let assigned = member.current.assigned.iter().map(|(task, held)| (task, &held.role));
+
+            let assigned = member
+                .current
+                .assigned
+                .iter()
+                .map(|(task, held)| (task, &held.role));
             if member.current.is_reconciled(self.target_epoch) && !assigned.eq(&member.target) {
                 return Err(format!("{id} is stable without its target: {self:?}"));
             }
         }
-        match holders == self.holders && self.target_epoch <= self.metadata.epoch {
-            true => Ok(()),
-            false => Err(format!("the index of tasks or the epoch of the target is wrong: {self:?}")),
+
+        if holders == self.holders && self.target_epoch <= self.metadata.epoch {
+            Ok(())
+        } else {
+            Err(format!(
+                "the index of tasks or the epoch of the target is wrong: {self:?}"
+            ))
         }
     }
 }

@@ -34,23 +34,33 @@ impl Streams {
     pub(super) fn apply(&mut self, record: &GroupRecord) {
         match record {
             GroupRecord::StreamsGroupMetadata(_, Some(value)) => {
-                self.metadata =
-                    StreamsGroupMetadataValue { epoch: value.epoch.max(FIRST_EPOCH), ..detached(value) };
+                self.metadata = StreamsGroupMetadataValue {
+                    epoch: value.epoch.max(FIRST_EPOCH),
+                    ..detached(value)
+                };
             }
             GroupRecord::StreamsGroupTopology(_, value) => {
                 self.topology = value.as_ref().map(|value| Topology::new(detached(value)));
                 self.layout = None;
             }
             GroupRecord::StreamsGroupTargetAssignmentMetadata(_, value) => {
-                self.target_epoch = value.as_ref().map_or(FIRST_EPOCH, |value| value.assignment_epoch);
+                self.target_epoch = value
+                    .as_ref()
+                    .map_or(FIRST_EPOCH, |value| value.assignment_epoch);
             }
             GroupRecord::StreamsGroupMemberMetadata(key, value) => {
                 self.set_profile(&key.member_id.detached(), value.as_ref());
             }
             GroupRecord::StreamsGroupTargetAssignmentMember(key, Some(value)) => {
-                let lists = [&value.active_tasks[..], &value.standby_tasks, &value.warmup_tasks];
-                self.members.entry(key.member_id.detached()).or_default().target =
-                    from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
+                let lists = [
+                    &value.active_tasks[..],
+                    &value.standby_tasks,
+                    &value.warmup_tasks,
+                ];
+                self.members
+                    .entry(key.member_id.detached())
+                    .or_default()
+                    .target = from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
             }
             GroupRecord::StreamsGroupTargetAssignmentMember(key, None) => {
                 if let Some(member) = self.members.get_mut(&key.member_id) {
@@ -62,43 +72,75 @@ impl Streams {
                 if value.is_some() {
                     self.members.entry(member_id.clone()).or_default();
                 }
-                self.set_current(&member_id, value.as_ref().map(read_current).unwrap_or_default());
+
+                self.set_current(
+                    &member_id,
+                    value.as_ref().map(read_current).unwrap_or_default(),
+                );
             }
             _ => {}
         }
     }
 
     fn set_profile(&mut self, member_id: &Str, profile: Option<&Profile>) {
-        let instance = self.members.get(member_id).and_then(|member| member.profile.instance_id.as_ref());
-        if let Some(instance) = instance.filter(|instance| self.instances.get(*instance) == Some(member_id)) {
+        let instance = self
+            .members
+            .get(member_id)
+            .and_then(|member| member.profile.instance_id.as_ref());
+
+        if let Some(instance) =
+            instance.filter(|instance| self.instances.get(*instance) == Some(member_id))
+        {
             self.instances.remove(instance);
         }
+
         let Some(profile) = profile.map(detached) else {
             self.set_current(member_id, Current::default());
             self.members.remove(member_id);
             return;
         };
-        self.instances.extend(profile.instance_id.clone().map(|instance| (instance, member_id.clone())));
+
+        self.instances.extend(
+            profile
+                .instance_id
+                .clone()
+                .map(|instance| (instance, member_id.clone())),
+        );
+
         let member: &mut Member = self.members.entry(member_id.clone()).or_default();
         if member.profile.user_endpoint != profile.user_endpoint {
             self.endpoints_epoch = self.endpoints_epoch.wrapping_add(1);
         }
+
         member.profile = profile;
     }
 
     fn set_current(&mut self, member_id: &Str, current: Current) {
-        let Some(member) = self.members.get_mut(member_id) else { return };
+        let Some(member) = self.members.get_mut(member_id) else {
+            return;
+        };
+
         for (task, _) in member.current.held() {
-            if self.holders.get_mut(task).is_some_and(|all| all.remove(member_id) && all.is_empty()) {
+            if self
+                .holders
+                .get_mut(task)
+                .is_some_and(|all| all.remove(member_id) && all.is_empty())
+            {
                 self.holders.remove(task);
             }
         }
+
         for (task, _) in current.held() {
-            self.holders.entry(task.clone()).or_default().insert(member_id.clone());
+            self.holders
+                .entry(task.clone())
+                .or_default()
+                .insert(member_id.clone());
         }
+
         if member.profile.user_endpoint.is_some() {
             self.endpoints_epoch = self.endpoints_epoch.wrapping_add(1);
         }
+
         member.current = current;
     }
 
@@ -114,38 +156,98 @@ impl Streams {
         mut metadata: StreamsGroupMetadataValue,
     ) {
         metadata.epoch = self.metadata.epoch.saturating_add(1);
-        let key = GroupKey { group_id: decision.group_id.clone() };
-        self.write(decision, GroupRecord::StreamsGroupMetadata(key, Some(metadata)));
+        let key = GroupKey {
+            group_id: decision.group_id.clone(),
+        };
+        self.write(
+            decision,
+            GroupRecord::StreamsGroupMetadata(key, Some(metadata)),
+        );
     }
 
     pub(super) fn write_topology(&mut self, decision: &mut Decision<'_>, topology: Topology) {
-        let key = TopologyKey { group_id: decision.group_id.clone() };
-        self.write(decision, GroupRecord::StreamsGroupTopology(key, Some(topology.value)));
+        let key = TopologyKey {
+            group_id: decision.group_id.clone(),
+        };
+        self.write(
+            decision,
+            GroupRecord::StreamsGroupTopology(key, Some(topology.value)),
+        );
     }
 
-    pub(super) fn write_profile(&mut self, decision: &mut Decision<'_>, member_id: &Str, profile: Profile) {
-        let key = ProfileKey { group_id: decision.group_id.clone(), member_id: member_id.clone() };
-        self.write(decision, GroupRecord::StreamsGroupMemberMetadata(key, Some(profile)));
+    pub(super) fn write_profile(
+        &mut self,
+        decision: &mut Decision<'_>,
+        member_id: &Str,
+        profile: Profile,
+    ) {
+        let key = ProfileKey {
+            group_id: decision.group_id.clone(),
+            member_id: member_id.clone(),
+        };
+        self.write(
+            decision,
+            GroupRecord::StreamsGroupMemberMetadata(key, Some(profile)),
+        );
     }
 
-    pub(super) fn write_target(&mut self, decision: &mut Decision<'_>, member_id: &Str, target: &Tasks) {
-        let key = TargetKey { group_id: decision.group_id.clone(), member_id: member_id.clone() };
-        let ids = |subtopology_id, partitions| TargetIds { subtopology_id, partitions, ..Default::default() };
+    pub(super) fn write_target(
+        &mut self,
+        decision: &mut Decision<'_>,
+        member_id: &Str,
+        target: &Tasks,
+    ) {
+        let key = TargetKey {
+            group_id: decision.group_id.clone(),
+            member_id: member_id.clone(),
+        };
+        let ids = |subtopology_id, partitions| TargetIds {
+            subtopology_id,
+            partitions,
+            ..Default::default()
+        };
         let [active_tasks, standby_tasks, warmup_tasks] = to_lists(target, ids);
-        let value = TargetValue { active_tasks, standby_tasks, warmup_tasks, ..Default::default() };
-        self.write(decision, GroupRecord::StreamsGroupTargetAssignmentMember(key, Some(value)));
+        let value = TargetValue {
+            active_tasks,
+            standby_tasks,
+            warmup_tasks,
+            ..Default::default()
+        };
+        self.write(
+            decision,
+            GroupRecord::StreamsGroupTargetAssignmentMember(key, Some(value)),
+        );
     }
 
     /// Records that the targets are those of the current group epoch.
     pub(super) fn write_target_epoch(&mut self, decision: &mut Decision<'_>) {
-        let key = EpochKey { group_id: decision.group_id.clone() };
-        let (assignment_epoch, assignment_timestamp) = (self.metadata.epoch, decision.now.wall.get());
-        let value = EpochValue { assignment_epoch, assignment_timestamp, ..Default::default() };
-        self.write(decision, GroupRecord::StreamsGroupTargetAssignmentMetadata(key, Some(value)));
+        let key = EpochKey {
+            group_id: decision.group_id.clone(),
+        };
+        let assignment_epoch = self.metadata.epoch;
+        let assignment_timestamp = decision.now.wall.get();
+        let value = EpochValue {
+            assignment_epoch,
+            assignment_timestamp,
+            ..Default::default()
+        };
+        self.write(
+            decision,
+            GroupRecord::StreamsGroupTargetAssignmentMetadata(key, Some(value)),
+        );
     }
 
-    pub(super) fn write_current(&mut self, decision: &mut Decision<'_>, member_id: &Str, current: &Current) {
-        let key = CurrentKey { group_id: decision.group_id.clone(), member_id: member_id.clone() };
+    pub(super) fn write_current(
+        &mut self,
+        decision: &mut Decision<'_>,
+        member_id: &Str,
+        current: &Current,
+    ) {
+        let key = CurrentKey {
+            group_id: decision.group_id.clone(),
+            member_id: member_id.clone(),
+        };
+
         let [active_tasks, standby_tasks, warmup_tasks] = held_lists(&current.assigned);
         let [active, standby, warmup] = held_lists(&current.revoking);
         let value = CurrentValue {
@@ -164,7 +266,11 @@ impl Streams {
             warmup_tasks_pending_revocation: warmup,
             ..Default::default()
         };
-        self.write(decision, GroupRecord::StreamsGroupCurrentMemberAssignment(key, Some(value)));
+
+        self.write(
+            decision,
+            GroupRecord::StreamsGroupCurrentMemberAssignment(key, Some(value)),
+        );
     }
 
     pub(super) fn delete_member(&mut self, decision: &mut Decision<'_>, member_id: &Str) {
@@ -176,9 +282,18 @@ impl Streams {
 
 /// The records that delete a member, in the order that Kafka's coordinator insists on.
 pub(super) fn member_tombstones(group_id: &Str, member_id: &Str) -> [GroupRecord; 3] {
-    let current = CurrentKey { group_id: group_id.clone(), member_id: member_id.clone() };
-    let target = TargetKey { group_id: group_id.clone(), member_id: member_id.clone() };
-    let profile = ProfileKey { group_id: group_id.clone(), member_id: member_id.clone() };
+    let current = CurrentKey {
+        group_id: group_id.clone(),
+        member_id: member_id.clone(),
+    };
+    let target = TargetKey {
+        group_id: group_id.clone(),
+        member_id: member_id.clone(),
+    };
+    let profile = ProfileKey {
+        group_id: group_id.clone(),
+        member_id: member_id.clone(),
+    };
     [
         GroupRecord::StreamsGroupCurrentMemberAssignment(current, None),
         GroupRecord::StreamsGroupTargetAssignmentMember(target, None),
@@ -189,46 +304,101 @@ pub(super) fn member_tombstones(group_id: &Str, member_id: &Str) -> [GroupRecord
 /// The records that delete a group without members.
 pub(super) fn group_tombstones(group_id: &Str) -> [GroupRecord; 3] {
     [
-        GroupRecord::StreamsGroupTargetAssignmentMetadata(EpochKey { group_id: group_id.clone() }, None),
-        GroupRecord::StreamsGroupTopology(TopologyKey { group_id: group_id.clone() }, None),
-        GroupRecord::StreamsGroupMetadata(GroupKey { group_id: group_id.clone() }, None),
+        GroupRecord::StreamsGroupTargetAssignmentMetadata(
+            EpochKey {
+                group_id: group_id.clone(),
+            },
+            None,
+        ),
+        GroupRecord::StreamsGroupTopology(
+            TopologyKey {
+                group_id: group_id.clone(),
+            },
+            None,
+        ),
+        GroupRecord::StreamsGroupMetadata(
+            GroupKey {
+                group_id: group_id.clone(),
+            },
+            None,
+        ),
     ]
 }
 
 fn held_lists(held: &BTreeMap<Task, Held>) -> [Vec<CurrentIds>; 3] {
-    let tasks = held.iter().map(|(task, held)| (task.clone(), held.role)).collect();
-    let ids = |subtopology_id, partitions| CurrentIds { subtopology_id, partitions, ..Default::default() };
+    let tasks = held
+        .iter()
+        .map(|(task, held)| (task.clone(), held.role))
+        .collect();
+    let ids = |subtopology_id, partitions| CurrentIds {
+        subtopology_id,
+        partitions,
+        ..Default::default()
+    };
+
     let mut lists = to_lists(&tasks, ids);
     for active in &mut lists[0] {
-        let since = |&partition| held[&Task { subtopology: active.subtopology_id.clone(), partition }].since;
+        let since = |&partition| {
+            held[&Task {
+                subtopology: active.subtopology_id.clone(),
+                partition,
+            }]
+                .since
+        };
         active.assignment_epochs = Some(active.partitions.iter().map(since).collect());
     }
+
     lists
 }
 
 fn read_current(value: &CurrentValue) -> Current {
     let read = |lists: [&[CurrentIds]; 3]| {
         let tasks = from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions)).into_iter();
+
         // older records have no epochs of tasks
-        let mut all: BTreeMap<Task, Held> =
-            tasks.map(|(task, role)| (task, Held { role, since: value.member_epoch })).collect();
+        let mut all: BTreeMap<Task, Held> = tasks
+            .map(|(task, role)| {
+                (
+                    task,
+                    Held {
+                        role,
+                        since: value.member_epoch,
+                    },
+                )
+            })
+            .collect();
+
         for ids in lists[0] {
-            for (&partition, &since) in ids.partitions.iter().zip(ids.assignment_epochs.iter().flatten()) {
-                let task = Task { subtopology: ids.subtopology_id.clone(), partition };
+            for (&partition, &since) in ids
+                .partitions
+                .iter()
+                .zip(ids.assignment_epochs.iter().flatten())
+            {
+                let task = Task {
+                    subtopology: ids.subtopology_id.clone(),
+                    partition,
+                };
                 all.entry(task).and_modify(|held| held.since = since);
             }
         }
+
         all
     };
+
     let revoking = read([
         &value.active_tasks_pending_revocation,
         &value.standby_tasks_pending_revocation,
         &value.warmup_tasks_pending_revocation,
     ]);
+
     Current {
         epoch: value.member_epoch,
         previous_epoch: value.previous_member_epoch,
-        assigned: read([&value.active_tasks, &value.standby_tasks, &value.warmup_tasks]),
+        assigned: read([
+            &value.active_tasks,
+            &value.standby_tasks,
+            &value.warmup_tasks,
+        ]),
         is_waiting: value.state != STABLE && revoking.is_empty(),
         revoking,
     }
@@ -236,5 +406,8 @@ fn read_current(value: &CurrentValue) -> Current {
 
 /// A copy whose strings do not keep the buffer of a request or of the log alive.
 fn detached<M: Message + Clone>(value: &M) -> M {
-    encode(value, 0).ok().and_then(|bytes| decode(bytes, 0).ok()).unwrap_or_else(|| value.clone())
+    encode(value, 0)
+        .ok()
+        .and_then(|bytes| decode(bytes, 0).ok())
+        .unwrap_or_else(|| value.clone())
 }

@@ -44,37 +44,50 @@ fn long() -> impl Strategy<Value = i64> {
 /// A subscription, or any bytes.
 fn metadata() -> impl Strategy<Value = Bytes> {
     let subscription = Bytes::from_static(&[0, 0, 0, 0, 0, 1, 0, 1, b'a', 0xff, 0xff, 0xff, 0xff]);
-    prop_oneof![Just(subscription), prop::collection::vec(any::<u8>(), 0..12).prop_map(Bytes::from)]
+    prop_oneof![
+        Just(subscription),
+        prop::collection::vec(any::<u8>(), 0..12).prop_map(Bytes::from)
+    ]
 }
 
 fn member() -> impl Strategy<Value = MemberMetadata> {
     (name(), optional_name(), number(), number(), metadata()).prop_map(
-        |(member_id, group_instance_id, session_timeout, rebalance_timeout, subscription)| MemberMetadata {
-            member_id,
-            group_instance_id,
-            session_timeout,
-            rebalance_timeout,
-            subscription,
-            ..MemberMetadata::default()
+        |(member_id, group_instance_id, session_timeout, rebalance_timeout, subscription)| {
+            MemberMetadata {
+                member_id,
+                group_instance_id,
+                session_timeout,
+                rebalance_timeout,
+                subscription,
+                ..MemberMetadata::default()
+            }
         },
     )
 }
 
 fn group_metadata() -> impl Strategy<Value = GroupMetadataValue> {
     let members = prop::collection::vec(member(), 0..4);
-    (number(), name(), optional_name(), optional_name(), long(), members).prop_map(
-        |(generation, protocol_type, protocol, leader, current_state_timestamp, members)| {
-            GroupMetadataValue {
-                generation,
-                protocol_type,
-                protocol,
-                leader,
-                current_state_timestamp,
-                members,
-                ..GroupMetadataValue::default()
-            }
-        },
+    (
+        number(),
+        name(),
+        optional_name(),
+        optional_name(),
+        long(),
+        members,
     )
+        .prop_map(
+            |(generation, protocol_type, protocol, leader, current_state_timestamp, members)| {
+                GroupMetadataValue {
+                    generation,
+                    protocol_type,
+                    protocol,
+                    leader,
+                    current_state_timestamp,
+                    members,
+                    ..GroupMetadataValue::default()
+                }
+            },
+        )
 }
 
 fn group_record() -> impl Strategy<Value = GroupRecord> {
@@ -82,17 +95,38 @@ fn group_record() -> impl Strategy<Value = GroupRecord> {
         let key = milena_wire::messages::group_metadata_key::GroupMetadataKey { group };
         GroupRecord::GroupMetadata(key, value)
     });
-    let value = (long(), long(), long()).prop_map(|(offset, commit_timestamp, expire_timestamp)| {
-        OffsetCommitValue { offset, commit_timestamp, expire_timestamp, ..OffsetCommitValue::default() }
-    });
-    let offset =
-        (name(), name(), number(), prop::option::of(value)).prop_map(|(group, topic, partition, value)| {
-            GroupRecord::OffsetCommit(OffsetCommitKey { group, topic, partition }, value)
+
+    let value =
+        (long(), long(), long()).prop_map(|(offset, commit_timestamp, expire_timestamp)| {
+            OffsetCommitValue {
+                offset,
+                commit_timestamp,
+                expire_timestamp,
+                ..OffsetCommitValue::default()
+            }
         });
+
+    let offset = (name(), name(), number(), prop::option::of(value)).prop_map(
+        |(group, topic, partition, value)| {
+            GroupRecord::OffsetCommit(
+                OffsetCommitKey {
+                    group,
+                    topic,
+                    partition,
+                },
+                value,
+            )
+        },
+    );
+
     let consumer = (name(), name(), any::<bool>()).prop_map(|(group_id, member_id, exists)| {
-        let key = ConsumerGroupMemberMetadataKey { group_id, member_id };
+        let key = ConsumerGroupMemberMetadataKey {
+            group_id,
+            member_id,
+        };
         GroupRecord::ConsumerGroupMemberMetadata(key, exists.then(Default::default))
     });
+
     let streams = (name(), any::<bool>()).prop_map(|(group_id, exists)| {
         let key = StreamsGroupMetadataKey { group_id };
         GroupRecord::StreamsGroupMetadata(key, exists.then(Default::default))
@@ -101,8 +135,11 @@ fn group_record() -> impl Strategy<Value = GroupRecord> {
 }
 
 fn record() -> impl Strategy<Value = Record> {
-    let transaction =
-        |producer| Transaction { producer_id: ProducerId(producer), producer_epoch: ProducerEpoch(0) };
+    let transaction = |producer| Transaction {
+        producer_id: ProducerId(producer),
+        producer_epoch: ProducerEpoch(0),
+    };
+
     prop_oneof![
         4 => group_record().prop_map(Record::Plain),
         2 => (0..2i64, group_record()).prop_map(move |(producer, record)| {
@@ -120,24 +157,38 @@ fn join() -> impl Strategy<Value = Request> {
         metadata,
         ..JoinGroupRequestProtocol::default()
     });
+
     let protocols = prop::collection::vec(protocol, 0..3);
     let ids = (name(), name(), optional_name(), name());
-    (0..10i16, ids, 5000..9000, number(), protocols, any::<[u64; 2]>()).prop_map(
-        |(version, ids, session_timeout_ms, rebalance_timeout_ms, protocols, entropy)| {
-            let (group_id, member_id, group_instance_id, protocol_type) = ids;
-            let request = JoinGroupRequest {
-                group_id,
-                member_id,
-                group_instance_id,
-                protocol_type,
-                session_timeout_ms,
-                rebalance_timeout_ms,
-                protocols,
-                ..JoinGroupRequest::default()
-            };
-            Request::JoinGroup { caller: caller("a", version), entropy, request }
-        },
+    (
+        0..10i16,
+        ids,
+        5000..9000,
+        number(),
+        protocols,
+        any::<[u64; 2]>(),
     )
+        .prop_map(
+            |(version, ids, session_timeout_ms, rebalance_timeout_ms, protocols, entropy)| {
+                let (group_id, member_id, group_instance_id, protocol_type) = ids;
+                let request = JoinGroupRequest {
+                    group_id,
+                    member_id,
+                    group_instance_id,
+                    protocol_type,
+                    session_timeout_ms,
+                    rebalance_timeout_ms,
+                    protocols,
+                    ..JoinGroupRequest::default()
+                };
+
+                Request::JoinGroup {
+                    caller: caller("a", version),
+                    entropy,
+                    request,
+                }
+            },
+        )
 }
 
 fn request_of_member() -> impl Strategy<Value = Request> {
@@ -151,8 +202,11 @@ fn request_of_member() -> impl Strategy<Value = Request> {
                 ..HeartbeatRequest::default()
             }),
             1 => {
-                let assignment =
-                    SyncGroupRequestAssignment { member_id: member_id.clone(), ..Default::default() };
+                let assignment = SyncGroupRequestAssignment {
+                    member_id: member_id.clone(),
+                    ..Default::default()
+                };
+
                 Request::SyncGroup(SyncGroupRequest {
                     group_id,
                     member_id,
@@ -163,9 +217,17 @@ fn request_of_member() -> impl Strategy<Value = Request> {
                 })
             }
             2 => {
-                let identity = MemberIdentity { member_id, group_instance_id, ..MemberIdentity::default() };
+                let identity = MemberIdentity {
+                    member_id,
+                    group_instance_id,
+                    ..MemberIdentity::default()
+                };
                 let members = vec![identity.clone(), identity];
-                let request = LeaveGroupRequest { group_id, members, ..LeaveGroupRequest::default() };
+                let request = LeaveGroupRequest {
+                    group_id,
+                    members,
+                    ..LeaveGroupRequest::default()
+                };
                 Request::LeaveGroup { version, request }
             }
             _ => Request::OffsetCommit {
@@ -184,22 +246,34 @@ fn request_of_member() -> impl Strategy<Value = Request> {
 }
 
 fn administration() -> impl Strategy<Value = Request> {
-    (0..5, 0..10i16, name(), name(), any::<bool>()).prop_map(|(kind, version, group_id, name, flag)| {
-        match kind {
+    (0..5, 0..10i16, name(), name(), any::<bool>()).prop_map(
+        |(kind, version, group_id, name, flag)| match kind {
             0 => Request::DeleteGroup(group_id),
             1 => Request::DescribeGroup { version, group_id },
             2 => Request::ListGroups(Default::default()),
             3 => {
-                let group =
-                    OffsetFetchRequestGroup { group_id, topics: None, ..OffsetFetchRequestGroup::default() };
-                Request::OffsetFetch { group, require_stable: flag }
+                let group = OffsetFetchRequestGroup {
+                    group_id,
+                    topics: None,
+                    ..OffsetFetchRequestGroup::default()
+                };
+                Request::OffsetFetch {
+                    group,
+                    require_stable: flag,
+                }
             }
             _ => {
-                let topic = OffsetDeleteRequestTopic { name, partitions: vec![Default::default()] };
-                Request::OffsetDelete(OffsetDeleteRequest { group_id, topics: vec![topic] })
+                let topic = OffsetDeleteRequestTopic {
+                    name,
+                    partitions: vec![Default::default()],
+                };
+                Request::OffsetDelete(OffsetDeleteRequest {
+                    group_id,
+                    topics: vec![topic],
+                })
             }
-        }
-    })
+        },
+    )
 }
 
 /// A request, or seconds that pass.

@@ -29,16 +29,30 @@ pub(super) fn world() -> World {
 
 /// A heartbeat that reports nothing.
 fn brief(member: &str, member_epoch: i32) -> Beat {
-    Beat { group_id: Str::from("g"), member_id: Str::copy_from(member), member_epoch, ..Beat::default() }
+    Beat {
+        group_id: Str::from("g"),
+        member_id: Str::copy_from(member),
+        member_epoch,
+        ..Beat::default()
+    }
 }
 
 /// A heartbeat with all fields.
 pub(super) fn full(member: &str, epoch: i32, owned: &[i32]) -> Beat {
-    let topic = TopicPartitions { topic_id: ORDERS, partitions: owned.to_vec(), ..Default::default() };
+    let topic = TopicPartitions {
+        topic_id: ORDERS,
+        partitions: owned.to_vec(),
+        ..Default::default()
+    };
+
     Beat {
         rebalance_timeout_ms: 30_000,
         subscribed_topic_names: Some(vec![Str::from("orders")]),
-        topic_partitions: Some(if owned.is_empty() { vec![] } else { vec![topic] }),
+        topic_partitions: Some(if owned.is_empty() {
+            vec![]
+        } else {
+            vec![topic]
+        }),
         ..brief(member, epoch)
     }
 }
@@ -48,12 +62,20 @@ pub(super) fn join(member: &str) -> Beat {
 }
 
 pub(super) fn result(code: i16) -> Result<(), ErrorCode> {
-    if code == 0 { Ok(()) } else { Err(ErrorCode::from_wire(code).unwrap()) }
+    if code == 0 {
+        Ok(())
+    } else {
+        Err(ErrorCode::from_wire(code).unwrap())
+    }
 }
 
 impl World {
     pub(super) fn response(&mut self, request: Beat) -> ConsumerGroupHeartbeatResponse {
-        match self.ask(Request::ConsumerHeartbeat { caller: caller("client", 1), entropy: [1, 2], request }) {
+        match self.ask(Request::ConsumerHeartbeat {
+            caller: caller("client", 1),
+            entropy: [1, 2],
+            request,
+        }) {
             Reply::ConsumerHeartbeat(response) => response,
             other => panic!("{other:?}"),
         }
@@ -63,8 +85,14 @@ impl World {
     pub(super) fn step(&mut self, request: Beat) -> Result<(i32, Vec<i32>), ErrorCode> {
         let response = self.response(request);
         result(response.error_code)?;
-        let topics = response.assignment.into_iter().flat_map(|assignment| assignment.topic_partitions);
-        Ok((response.member_epoch, topics.flat_map(|topic| topic.partitions).collect()))
+        let topics = response
+            .assignment
+            .into_iter()
+            .flat_map(|assignment| assignment.topic_partitions);
+        Ok((
+            response.member_epoch,
+            topics.flat_map(|topic| topic.partitions).collect(),
+        ))
     }
 
     pub(super) fn consumer_group(&mut self) -> DescribedGroup {
@@ -76,9 +104,14 @@ impl World {
 
     fn commit_as(&mut self, member: &str, epoch: i32, partition: i32) -> Result<(), ErrorCode> {
         let mut request = offsets::commit(ORDERS, 5, "");
-        (request.member_id, request.generation_id_or_member_epoch) = (Str::copy_from(member), epoch);
+        request.member_id = Str::copy_from(member);
+        request.generation_id_or_member_epoch = epoch;
         request.topics[0].partitions[0].partition_index = partition;
-        match self.ask(Request::OffsetCommit { version: 9, request }) {
+
+        match self.ask(Request::OffsetCommit {
+            version: 9,
+            request,
+        }) {
             Reply::OffsetCommit(response) => result(response.topics[0].partitions[0].error_code),
             other => panic!("{other:?}"),
         }
@@ -100,14 +133,25 @@ fn a_partition_moves_only_after_its_revocation_also_across_a_failover() {
     world.fail_over();
     assert_eq!(world.step(full("a", 2, &[0, 1, 2])), Ok((2, vec![0, 1])));
     let waiting = world.response(brief("b", 3));
-    assert_eq!((waiting.assignment, waiting.heartbeat_interval_ms), (None, 500));
+    assert_eq!(
+        (waiting.assignment, waiting.heartbeat_interval_ms),
+        (None, 500)
+    );
     assert_eq!(world.consumer_group().group_state, "Reconciling");
     assert_eq!(world.step(full("a", 2, &[0, 1])), Ok((3, vec![0, 1])));
     assert_eq!(world.step(brief("b", 3)), Ok((3, vec![2, 3])));
     assert_eq!(world.consumer_group().group_state, "Stable");
+
     let records = world.log.len();
     let steady = world.response(brief("b", 3));
-    assert_eq!((steady.assignment, steady.heartbeat_interval_ms, world.log.len()), (None, 5000, records));
+    assert_eq!(
+        (
+            steady.assignment,
+            steady.heartbeat_interval_ms,
+            world.log.len()
+        ),
+        (None, 5000, records)
+    );
 }
 
 #[test]
@@ -125,34 +169,55 @@ fn a_late_commit_is_refused_if_one_revocation_follows_another() {
     for member in ["c", "d"] {
         world.step(join(member)).unwrap();
     }
+
     let (epoch, kept) = world.step(full("a", 2, &[0, 1])).unwrap();
     assert_eq!((epoch, kept.len()), (3, 1));
     assert_eq!(world.commit_as("a", 2, 3), Err(ErrorCode::StaleMemberEpoch));
-    assert_eq!(world.commit_as("a", 3, 1), Ok(()), "it has not revoked this partition yet");
+    assert_eq!(
+        world.commit_as("a", 3, 1),
+        Ok(()),
+        "it has not revoked this partition yet"
+    );
 }
 
 #[test]
 fn old_epochs_count_only_for_partitions_that_the_member_has_kept() {
     let mut world = revoking();
     assert_eq!(world.commit_as("a", 2, 3), Ok(()));
+
     for _ in 0..3 {
-        assert_eq!(world.step(full("a", 2, &[0, 1])), Ok((3, vec![0, 1])), "responses may be lost");
+        assert_eq!(
+            world.step(full("a", 2, &[0, 1])),
+            Ok((3, vec![0, 1])),
+            "responses may be lost"
+        );
     }
+
     world.fail_over();
-    for stale in [full("a", 2, &[0, 3]), brief("a", 2), full("a", 1, &[]), full("a", 4, &[])] {
+    for stale in [
+        full("a", 2, &[0, 3]),
+        brief("a", 2),
+        full("a", 1, &[]),
+        full("a", 4, &[]),
+    ] {
         assert_eq!(world.step(stale), Err(ErrorCode::FencedMemberEpoch));
     }
+
     assert_eq!(world.commit_as("a", 2, 0), Ok(()));
     assert_eq!(world.commit_as("a", 2, 3), Err(ErrorCode::StaleMemberEpoch));
     assert_eq!(world.commit_as("a", 4, 0), Err(ErrorCode::StaleMemberEpoch));
     assert_eq!(world.commit_as("", -1, 0), Err(ErrorCode::UnknownMemberId));
+
     let group = OffsetFetchRequestGroup {
         group_id: "g".into(),
         member_id: Some("a".into()),
         member_epoch: 2,
         ..Default::default()
     };
-    let fetched = world.ask(Request::OffsetFetch { group, require_stable: false });
+    let fetched = world.ask(Request::OffsetFetch {
+        group,
+        require_stable: false,
+    });
     assert!(
         matches!(fetched, Reply::OffsetFetch(group) if group.error_code == ErrorCode::StaleMemberEpoch.code())
     );
@@ -170,24 +235,49 @@ fn members_that_do_not_revoke_or_are_silent_are_removed() {
     world.pass(44 * SECOND);
     assert_eq!(world.consumer_group().group_state, "Stable");
     world.pass(2 * SECOND);
+
     let group = world.consumer_group();
-    assert_eq!((&*group.group_state, group.group_epoch, group.assignment_epoch), ("Empty", 5, 5));
+    assert_eq!(
+        (
+            &*group.group_state,
+            group.group_epoch,
+            group.assignment_epoch
+        ),
+        ("Empty", 5, 5)
+    );
 }
 
 #[test]
 fn a_static_member_is_replaced_without_a_new_epoch_after_it_has_left() {
-    let of_instance = |beat| Beat { instance_id: Some("i".into()), ..beat };
+    let of_instance = |beat| Beat {
+        instance_id: Some("i".into()),
+        ..beat
+    };
     let mut world = world();
     world.change_cluster(|cluster| cluster.config.consumer.max_size = 1);
+
     for _ in 0..2 {
-        assert_eq!(world.step(of_instance(join("a"))), Ok((2, vec![0, 1, 2, 3])));
+        assert_eq!(
+            world.step(of_instance(join("a"))),
+            Ok((2, vec![0, 1, 2, 3]))
+        );
     }
-    assert_eq!(world.step(of_instance(join("b"))), Err(ErrorCode::UnreleasedInstanceId));
+
+    assert_eq!(
+        world.step(of_instance(join("b"))),
+        Err(ErrorCode::UnreleasedInstanceId)
+    );
     assert_eq!(world.step(of_instance(brief("a", -2))), Ok((-2, vec![])));
     world.fail_over();
     assert_eq!(world.step(join("c")), Err(ErrorCode::GroupMaxSizeReached));
-    assert_eq!(world.step(of_instance(join("b"))), Ok((2, vec![0, 1, 2, 3])));
-    assert_eq!(world.step(of_instance(brief("a", 2))), Err(ErrorCode::FencedInstanceId));
+    assert_eq!(
+        world.step(of_instance(join("b"))),
+        Ok((2, vec![0, 1, 2, 3]))
+    );
+    assert_eq!(
+        world.step(of_instance(brief("a", 2))),
+        Err(ErrorCode::FencedInstanceId)
+    );
 }
 
 #[test]
@@ -195,51 +285,101 @@ fn the_next_assignment_waits_for_its_interval_but_an_unsubscribed_topic_does_not
     let mut world = world();
     world.change_cluster(|cluster| cluster.config.consumer.assignment_interval = SECOND);
     world.step(join("a")).unwrap();
-    assert_eq!(world.step(Beat { server_assignor: Some("range".into()), ..join("b") }), Ok((2, vec![])));
-    let unsubscribed = |owned: &[i32]| Beat { subscribed_topic_names: Some(vec![]), ..full("a", 2, owned) };
+
+    assert_eq!(
+        world.step(Beat {
+            server_assignor: Some("range".into()),
+            ..join("b")
+        }),
+        Ok((2, vec![]))
+    );
+
+    let unsubscribed = |owned: &[i32]| Beat {
+        subscribed_topic_names: Some(vec![]),
+        ..full("a", 2, owned)
+    };
     assert_eq!(world.step(unsubscribed(&[0, 1, 2, 3])), Ok((2, vec![])));
     world.step(unsubscribed(&[])).unwrap();
+
     let group = world.consumer_group();
-    assert_eq!((&*group.group_state, &*group.assignor_name), ("Assigning", "range"));
+    assert_eq!(
+        (&*group.group_state, &*group.assignor_name),
+        ("Assigning", "range")
+    );
     world.pass(SECOND);
     assert_eq!(world.step(brief("b", 2)), Ok((4, vec![0, 1, 2, 3])));
 }
 
 fn by_pattern(pattern: &'static str) -> Beat {
-    Beat { subscribed_topic_names: None, subscribed_topic_regex: Some(pattern.into()), ..join("a") }
+    Beat {
+        subscribed_topic_names: None,
+        subscribed_topic_regex: Some(pattern.into()),
+        ..join("a")
+    }
 }
 
 #[test]
 fn a_pattern_follows_the_topics() {
     let mut world = world();
     assert_eq!(world.step(by_pattern("new-.*")), Ok((2, vec![])));
+
     for (epoch, partitions) in [(2, 1), (3, 2)] {
         world.change_cluster(|cluster| {
-            _ = cluster.topics.insert("new-1".to_owned(), (Uuid([2; 16]), partitions))
+            _ = cluster
+                .topics
+                .insert("new-1".to_owned(), (Uuid([2; 16]), partitions))
         });
         world.pass(SECOND);
-        assert_eq!(world.step(brief("a", epoch)), Ok((epoch + 1, (0..partitions).collect())));
+        assert_eq!(
+            world.step(brief("a", epoch)),
+            Ok((epoch + 1, (0..partitions).collect()))
+        );
     }
+
     world.fail_over();
     assert_eq!(world.response(brief("a", 4)).member_epoch, 4);
     world.change_cluster(|cluster| _ = cluster.topics.remove("new-1"));
     world.pass(SECOND);
-    assert_eq!(world.response(brief("a", 4)).assignment, Some(Default::default()));
+    assert_eq!(
+        world.response(brief("a", 4)).assignment,
+        Some(Default::default())
+    );
 }
 
 #[test]
 fn a_pattern_matches_only_topics_that_its_subscriber_may_describe() {
     fn partitions_of_ann(world: &mut World, request: Beat) -> (i32, Option<usize>) {
-        let client = Some(crate::Client { principal: "User:ann".into(), address: [10, 0, 0, 1].into() });
-        let caller = crate::Caller { client, ..caller("client", 1) };
-        let reply = world.ask(Request::ConsumerHeartbeat { caller, entropy: [1, 2], request });
-        let Reply::ConsumerHeartbeat(response) = reply else { panic!("{reply:?}") };
-        (response.member_epoch, response.assignment.map(|assignment| assignment.topic_partitions.len()))
+        let client = Some(crate::Client {
+            principal: "User:ann".into(),
+            address: [10, 0, 0, 1].into(),
+        });
+        let caller = crate::Caller {
+            client,
+            ..caller("client", 1)
+        };
+        let reply = world.ask(Request::ConsumerHeartbeat {
+            caller,
+            entropy: [1, 2],
+            request,
+        });
+        let Reply::ConsumerHeartbeat(response) = reply else {
+            panic!("{reply:?}")
+        };
+
+        (
+            response.member_epoch,
+            response
+                .assignment
+                .map(|assignment| assignment.topic_partitions.len()),
+        )
     }
     let denied = |topic: &str| Some([("User:ann".to_owned(), topic.to_owned())].into());
     let mut world = world();
     world.change_cluster(|cluster| cluster.denied = denied("orders"));
-    assert_eq!(partitions_of_ann(&mut world, by_pattern("ord.*")), (2, Some(0)));
+    assert_eq!(
+        partitions_of_ann(&mut world, by_pattern("ord.*")),
+        (2, Some(0))
+    );
 
     world.change_cluster(|cluster| cluster.denied = denied("orders-2"));
     world.pass(SECOND);
@@ -247,8 +387,16 @@ fn a_pattern_matches_only_topics_that_its_subscriber_may_describe() {
 
     // a new coordinator does not know the subscriber until its next heartbeat
     world.fail_over();
-    world.change_cluster(|cluster| _ = cluster.topics.insert("orders-2".to_owned(), (Uuid([2; 16]), 1)));
-    world.change_cluster(|cluster| _ = cluster.topics.insert("orders-3".to_owned(), (Uuid([3; 16]), 1)));
+    world.change_cluster(|cluster| {
+        _ = cluster
+            .topics
+            .insert("orders-2".to_owned(), (Uuid([2; 16]), 1))
+    });
+    world.change_cluster(|cluster| {
+        _ = cluster
+            .topics
+            .insert("orders-3".to_owned(), (Uuid([3; 16]), 1))
+    });
     world.pass(SECOND);
     assert_eq!(world.response(brief("a", 3)).member_epoch, 3);
     assert_eq!(partitions_of_ann(&mut world, brief("a", 3)), (4, Some(2)));
@@ -257,7 +405,8 @@ fn a_pattern_matches_only_topics_that_its_subscriber_may_describe() {
 #[test]
 fn a_costly_pattern_is_matched_in_slices() {
     let mut world = world();
-    let topics = (0..1000u128).map(|number| (format!("topic-{number}"), (Uuid(number.to_be_bytes()), 1)));
+    let topics =
+        (0..1000u128).map(|number| (format!("topic-{number}"), (Uuid(number.to_be_bytes()), 1)));
     world.change_cluster(|cluster| cluster.topics.extend(topics));
     assert_eq!(world.step(by_pattern("(.?){300}7")), Ok((2, vec![])));
     world.pass(5 * SECOND);
@@ -270,22 +419,50 @@ fn invalid_requests_get_kafkas_codes_and_leave_no_trace() {
     for (request, code) in [
         (join(" "), ErrorCode::InvalidRequest),
         (join(&"a".repeat(32_768)), ErrorCode::InvalidRequest),
-        (Beat { group_id: Str::new(), ..join("a") }, ErrorCode::InvalidRequest),
-        (Beat { subscribed_topic_names: None, ..join("a") }, ErrorCode::InvalidRequest),
         (
-            Beat { subscribed_topic_names: Some(vec!["topic".into(); 200_000]), ..join("a") },
+            Beat {
+                group_id: Str::new(),
+                ..join("a")
+            },
             ErrorCode::InvalidRequest,
         ),
-        (Beat { rebalance_timeout_ms: -1, ..join("a") }, ErrorCode::InvalidRequest),
+        (
+            Beat {
+                subscribed_topic_names: None,
+                ..join("a")
+            },
+            ErrorCode::InvalidRequest,
+        ),
+        (
+            Beat {
+                subscribed_topic_names: Some(vec!["topic".into(); 200_000]),
+                ..join("a")
+            },
+            ErrorCode::InvalidRequest,
+        ),
+        (
+            Beat {
+                rebalance_timeout_ms: -1,
+                ..join("a")
+            },
+            ErrorCode::InvalidRequest,
+        ),
         (full("a", 0, &[1]), ErrorCode::InvalidRequest),
         (brief("a", -2), ErrorCode::InvalidRequest),
         (brief("a", -3), ErrorCode::InvalidRequest),
         (brief("a", 1), ErrorCode::GroupIdNotFound),
-        (Beat { server_assignor: Some("sticky".into()), ..join("a") }, ErrorCode::UnsupportedAssignor),
+        (
+            Beat {
+                server_assignor: Some("sticky".into()),
+                ..join("a")
+            },
+            ErrorCode::UnsupportedAssignor,
+        ),
         (by_pattern("*"), ErrorCode::InvalidRegularExpression),
     ] {
         assert_eq!(world.step(request), Err(code));
     }
+
     assert!(world.log.is_empty() && world.groups.groups.is_empty());
 }
 
@@ -293,5 +470,8 @@ fn invalid_requests_get_kafkas_codes_and_leave_no_trace() {
 fn a_group_is_full_before_its_records_outgrow_a_decision() {
     let mut world = world();
     let mut joins = (0..100).map(|number| world.step(join(&format!("{number:x<32000}"))));
-    assert_eq!(joins.position(|joined| joined == Err(ErrorCode::GroupMaxSizeReached)), Some(87));
+    assert_eq!(
+        joins.position(|joined| joined == Err(ErrorCode::GroupMaxSizeReached)),
+        Some(87)
+    );
 }

@@ -25,10 +25,17 @@ fn group_id() -> Str {
 
 /// A consumer group (KIP-848) without members.
 fn consumer_group() -> [Record; 2] {
-    let epoch = ConsumerGroupMetadataKey { group_id: group_id() };
-    let assignment = ConsumerGroupTargetAssignmentMetadataKey { group_id: group_id() };
+    let epoch = ConsumerGroupMetadataKey {
+        group_id: group_id(),
+    };
+    let assignment = ConsumerGroupTargetAssignmentMetadataKey {
+        group_id: group_id(),
+    };
     [
-        Record::Plain(GroupRecord::ConsumerGroupMetadata(epoch, Some(Default::default()))),
+        Record::Plain(GroupRecord::ConsumerGroupMetadata(
+            epoch,
+            Some(Default::default()),
+        )),
         Record::Plain(GroupRecord::ConsumerGroupTargetAssignmentMetadata(
             assignment,
             Some(Default::default()),
@@ -37,13 +44,24 @@ fn consumer_group() -> [Record; 2] {
 }
 
 fn member(exists: bool) -> Record {
-    let key = ConsumerGroupMemberMetadataKey { group_id: group_id(), member_id: Str::from("m") };
-    Record::Plain(GroupRecord::ConsumerGroupMemberMetadata(key, exists.then(Default::default)))
+    let key = ConsumerGroupMemberMetadataKey {
+        group_id: group_id(),
+        member_id: Str::from("m"),
+    };
+    Record::Plain(GroupRecord::ConsumerGroupMemberMetadata(
+        key,
+        exists.then(Default::default),
+    ))
 }
 
 fn share_group() -> Record {
-    let key = ShareGroupMetadataKey { group_id: group_id() };
-    Record::Plain(GroupRecord::ShareGroupMetadata(key, Some(Default::default())))
+    let key = ShareGroupMetadataKey {
+        group_id: group_id(),
+    };
+    Record::Plain(GroupRecord::ShareGroupMetadata(
+        key,
+        Some(Default::default()),
+    ))
 }
 
 fn names(log: &[Record]) -> Vec<&'static str> {
@@ -67,6 +85,7 @@ fn join(world: &mut World) -> Option<ErrorCode> {
             ..JoinGroupRequest::default()
         },
     });
+
     match world.replies.pop() {
         Some((_, Reply::JoinGroup(response))) => ErrorCode::from_wire(response.error_code),
         other => {
@@ -80,25 +99,53 @@ fn listed(world: &mut World) -> Vec<String> {
     let Reply::ListGroups(groups) = world.ask(Request::ListGroups(Default::default())) else {
         panic!("another reply")
     };
-    groups.iter().map(|group| format!("{} {}", group.group_type, group.group_state)).collect()
+
+    groups
+        .iter()
+        .map(|group| format!("{} {}", group.group_type, group.group_state))
+        .collect()
 }
 
 #[test]
 fn requests_of_strangers_to_a_consumer_group_with_members_are_refused() {
     let mut world = World::with_log(SETTINGS, [&consumer_group()[..], &[member(true)]].concat());
     assert_eq!(listed(&mut world), ["consumer Stable"]);
-    let beat = HeartbeatRequest { group_id: group_id(), member_id: Str::from("x"), ..Default::default() };
-    let Reply::Heartbeat(response) = world.ask(Request::Heartbeat(beat)) else { panic!("another reply") };
+    let beat = HeartbeatRequest {
+        group_id: group_id(),
+        member_id: Str::from("x"),
+        ..Default::default()
+    };
+    let Reply::Heartbeat(response) = world.ask(Request::Heartbeat(beat)) else {
+        panic!("another reply")
+    };
+
     assert_eq!(response.error_code, ErrorCode::UnknownMemberId as i16);
-    let request = OffsetCommitRequest { member_id: Str::from("x"), ..commit(TOPIC, 5, "") };
-    assert_eq!(commit_error(&mut world, request), ErrorCode::UnknownMemberId as i16);
+    let request = OffsetCommitRequest {
+        member_id: Str::from("x"),
+        ..commit(TOPIC, 5, "")
+    };
+    assert_eq!(
+        commit_error(&mut world, request),
+        ErrorCode::UnknownMemberId as i16
+    );
+
     let Reply::DeleteGroup(result) = world.ask(Request::DeleteGroup(group_id())) else {
         panic!("another reply")
     };
+
     assert_eq!(result.error_code, ErrorCode::NonEmptyGroup as i16);
-    let describe = Request::DescribeGroup { version: 6, group_id: group_id() };
-    let Reply::DescribeGroup(described) = world.ask(describe) else { panic!("another reply") };
-    assert_eq!(described.error_message.as_deref(), Some("Group g is not a classic group."));
+    let describe = Request::DescribeGroup {
+        version: 6,
+        group_id: group_id(),
+    };
+    let Reply::DescribeGroup(described) = world.ask(describe) else {
+        panic!("another reply")
+    };
+
+    assert_eq!(
+        described.error_message.as_deref(),
+        Some("Group g is not a classic group.")
+    );
     assert_eq!(world.log.len(), 3);
 }
 
@@ -119,7 +166,11 @@ fn an_empty_consumer_group_becomes_a_classic_one_when_a_classic_member_joins() {
     let mut world = World::with_log(SETTINGS, log);
     commit_error(&mut world, commit(TOPIC, 5, ""));
     assert_eq!(join(&mut world), None);
-    let tombstones = ["ConsumerGroupTargetAssignmentMetadata", "ConsumerGroupMetadata"];
+
+    let tombstones = [
+        "ConsumerGroupTargetAssignmentMetadata",
+        "ConsumerGroupMetadata",
+    ];
     assert_eq!(names(&world.log[5..]), tombstones);
     assert_eq!(listed(&mut world), ["classic PreparingRebalance"]);
     world.fail_over();
@@ -133,7 +184,12 @@ fn an_empty_consumer_group_is_deleted_with_all_its_records() {
     commit_error(&mut world, commit(TOPIC, 5, ""));
     let deleted = world.ask(Request::DeleteGroup(group_id()));
     assert!(matches!(deleted, Reply::DeleteGroup(result) if result.error_code == 0));
-    let tombstones = ["OffsetCommit", "ConsumerGroupTargetAssignmentMetadata", "ConsumerGroupMetadata"];
+
+    let tombstones = [
+        "OffsetCommit",
+        "ConsumerGroupTargetAssignmentMetadata",
+        "ConsumerGroupMetadata",
+    ];
     assert_eq!(names(&world.log[3..]), tombstones);
     assert!(world.groups.groups.is_empty());
 }
@@ -143,10 +199,15 @@ fn an_empty_consumer_group_is_deleted_with_all_its_records() {
 fn share_groups_are_left_alone() {
     let mut world = World::with_log(SETTINGS, vec![share_group()]);
     assert_eq!(join(&mut world), Some(ErrorCode::InconsistentGroupProtocol));
-    assert_eq!(commit_error(&mut world, commit(TOPIC, 5, "")), ErrorCode::GroupIdNotFound as i16);
+    assert_eq!(
+        commit_error(&mut world, commit(TOPIC, 5, "")),
+        ErrorCode::GroupIdNotFound as i16
+    );
+
     let Reply::DeleteGroup(result) = world.ask(Request::DeleteGroup(group_id())) else {
         panic!("another reply")
     };
+
     assert_eq!(result.error_code, ErrorCode::UnsupportedVersion as i16);
     assert_eq!(listed(&mut world), ["share Empty"]);
 }
@@ -156,9 +217,14 @@ fn share_groups_are_left_alone() {
 fn the_last_type_counts() {
     let classic = super::records::group(Default::default());
     let deleted = super::records::deleted_group();
-    let mut world =
-        World::with_log(SETTINGS, [&consumer_group()[..], std::slice::from_ref(&classic)].concat());
+    let mut world = World::with_log(
+        SETTINGS,
+        [&consumer_group()[..], std::slice::from_ref(&classic)].concat(),
+    );
     assert_eq!(listed(&mut world), ["classic Empty"]);
-    world = World::with_log(SETTINGS, [&[classic, deleted], &consumer_group()[..]].concat());
+    world = World::with_log(
+        SETTINGS,
+        [&[classic, deleted], &consumer_group()[..]].concat(),
+    );
     assert_eq!(listed(&mut world), ["consumer Empty"]);
 }

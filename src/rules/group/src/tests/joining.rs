@@ -289,7 +289,10 @@ fn after_a_failover_a_rebalance_begins_again() {
 #[test]
 fn a_full_group_refuses_new_members() {
     story_with(
-        Settings { max_size: 2, ..SETTINGS },
+        Settings {
+            max_size: 2,
+            ..SETTINGS
+        },
         &format!(
             "{TWO_MEMBERS}
             > c joins version=3

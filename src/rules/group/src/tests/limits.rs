@@ -31,9 +31,19 @@ fn answer(
     request: JoinGroupRequest,
 ) -> (Str, Option<ErrorCode>) {
     let entropy = [world.next_token, 0];
-    let answer = world.ask(Request::JoinGroup { caller: caller(client_id, version), entropy, request });
-    let Reply::JoinGroup(response) = answer else { panic!("another reply") };
-    (response.member_id, ErrorCode::from_wire(response.error_code))
+    let answer = world.ask(Request::JoinGroup {
+        caller: caller(client_id, version),
+        entropy,
+        request,
+    });
+    let Reply::JoinGroup(response) = answer else {
+        panic!("another reply")
+    };
+
+    (
+        response.member_id,
+        ErrorCode::from_wire(response.error_code),
+    )
 }
 
 #[test]
@@ -41,24 +51,62 @@ fn invalid_requests_are_refused_without_a_trace() {
     let mut world = World::new(SETTINGS);
     let valid = join(&Str::new(), protocols(&["range"], &["orders"]));
     let cases = [
-        (JoinGroupRequest { group_id: Str::new(), ..valid.clone() }, ErrorCode::InvalidGroupId),
-        (JoinGroupRequest { session_timeout_ms: 5999, ..valid.clone() }, ErrorCode::InvalidSessionTimeout),
         (
-            JoinGroupRequest { session_timeout_ms: 1_800_001, ..valid.clone() },
+            JoinGroupRequest {
+                group_id: Str::new(),
+                ..valid.clone()
+            },
+            ErrorCode::InvalidGroupId,
+        ),
+        (
+            JoinGroupRequest {
+                session_timeout_ms: 5999,
+                ..valid.clone()
+            },
             ErrorCode::InvalidSessionTimeout,
         ),
-        (JoinGroupRequest { session_timeout_ms: -1, ..valid.clone() }, ErrorCode::InvalidSessionTimeout),
-        (JoinGroupRequest { protocols: Vec::new(), ..valid.clone() }, ErrorCode::InconsistentGroupProtocol),
         (
-            JoinGroupRequest { protocol_type: Str::new(), ..valid.clone() },
+            JoinGroupRequest {
+                session_timeout_ms: 1_800_001,
+                ..valid.clone()
+            },
+            ErrorCode::InvalidSessionTimeout,
+        ),
+        (
+            JoinGroupRequest {
+                session_timeout_ms: -1,
+                ..valid.clone()
+            },
+            ErrorCode::InvalidSessionTimeout,
+        ),
+        (
+            JoinGroupRequest {
+                protocols: Vec::new(),
+                ..valid.clone()
+            },
             ErrorCode::InconsistentGroupProtocol,
         ),
-        (JoinGroupRequest { member_id: Str::from("stranger"), ..valid }, ErrorCode::UnknownMemberId),
+        (
+            JoinGroupRequest {
+                protocol_type: Str::new(),
+                ..valid.clone()
+            },
+            ErrorCode::InconsistentGroupProtocol,
+        ),
+        (
+            JoinGroupRequest {
+                member_id: Str::from("stranger"),
+                ..valid
+            },
+            ErrorCode::UnknownMemberId,
+        ),
     ];
+
     for (request, code) in cases {
         assert_eq!(answer(&mut world, "a", 9, request).1, Some(code));
         assert!(world.groups.groups.is_empty());
     }
+
     assert!(world.log.is_empty());
 }
 
@@ -66,8 +114,14 @@ fn invalid_requests_are_refused_without_a_trace() {
 fn clients_that_ask_for_an_id_and_vanish_leave_nothing() {
     let mut world = World::new(SETTINGS);
     for _ in 0..20_000 {
-        answer(&mut world, "ghost", 9, join(&Str::new(), protocols(&["range"], &["orders"])));
+        answer(
+            &mut world,
+            "ghost",
+            9,
+            join(&Str::new(), protocols(&["range"], &["orders"])),
+        );
     }
+
     assert_eq!(world.groups.groups.len(), 1);
     world.pass(Duration::from_secs(10));
     assert!(world.groups.groups.is_empty() && world.log.is_empty());
@@ -85,9 +139,17 @@ fn ids_of_members_are_not_as_long_as_clients_like() {
 fn a_protocol_that_is_listed_twice_counts_once() {
     let mut world = World::new(SETTINGS);
     let request = join(&Str::new(), protocols(&["range", "range"], &["orders"]));
-    world.send(Request::JoinGroup { caller: caller("a", 3), entropy: [0, 0], request });
+    world.send(Request::JoinGroup {
+        caller: caller("a", 3),
+        entropy: [0, 0],
+        request,
+    });
     world.pass(Duration::from_secs(3));
-    let Some((_, Reply::JoinGroup(joined))) = world.replies.pop() else { panic!("no reply") };
+
+    let Some((_, Reply::JoinGroup(joined))) = world.replies.pop() else {
+        panic!("no reply")
+    };
+
     assert_eq!(joined.protocol_name.as_deref(), Some("range"));
 }
 
@@ -115,12 +177,14 @@ fn an_assignment_that_is_too_large_is_refused() {
     let request = join(&member_id, protocols(&["range"], &["orders"]));
     let (_, joined) = answer(&mut world, "a", 9, request);
     assert_eq!(joined, Some(ErrorCode::None));
+
     let assignment = SyncGroupRequestAssignment {
         member_id: member_id.clone(),
         assignment: Bytes::from(vec![0; 8 << 20]),
         ..SyncGroupRequestAssignment::default()
     };
     let records = world.log.len();
+
     let sync = SyncGroupRequest {
         group_id: Str::from("g"),
         generation_id: 2,
@@ -128,7 +192,10 @@ fn an_assignment_that_is_too_large_is_refused() {
         assignments: vec![assignment],
         ..SyncGroupRequest::default()
     };
-    let Reply::SyncGroup(response) = world.ask(Request::SyncGroup(sync)) else { panic!("another reply") };
+    let Reply::SyncGroup(response) = world.ask(Request::SyncGroup(sync)) else {
+        panic!("another reply")
+    };
+
     assert_eq!(response.error_code, ErrorCode::UnknownServerError as i16);
     assert_eq!(world.log.len(), records);
 }
@@ -138,17 +205,31 @@ fn a_full_coordinator_refuses_new_groups_until_others_are_gone() {
     let mut world = World::new(SETTINGS);
     let attempt = |world: &mut World, number: usize| {
         let group_id = Str::from(format!("{number:<32256}"));
-        let request = JoinGroupRequest { group_id, ..join(&Str::new(), protocols(&["range"], &["orders"])) };
+        let request = JoinGroupRequest {
+            group_id,
+            ..join(&Str::new(), protocols(&["range"], &["orders"]))
+        };
+
         // `World::ask` would compare the whole state after each request
-        let request = Request::JoinGroup { caller: caller("a", 9), entropy: [number as u64, 0], request };
+        let request = Request::JoinGroup {
+            caller: caller("a", 9),
+            entropy: [number as u64, 0],
+            request,
+        };
+
         match &world.groups.decide(0, request, world.now).replies[..] {
             [(_, Reply::JoinGroup(response))] => ErrorCode::from_wire(response.error_code),
             other => panic!("{other:?}"),
         }
     };
-    let (accepted, refused) = (Some(ErrorCode::MemberIdRequired), Some(ErrorCode::GroupMaxSizeReached));
+
+    let accepted = Some(ErrorCode::MemberIdRequired);
+    let refused = Some(ErrorCode::GroupMaxSizeReached);
     assert!((0..1024).all(|number| attempt(&mut world, number) == accepted));
-    assert_eq!((attempt(&mut world, 1024), attempt(&mut world, 0)), (refused, accepted));
+    assert_eq!(
+        (attempt(&mut world, 1024), attempt(&mut world, 0)),
+        (refused, accepted)
+    );
     world.pass(Duration::from_secs(11));
     assert_eq!(attempt(&mut world, 1024), accepted);
 }

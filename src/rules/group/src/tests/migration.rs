@@ -32,12 +32,16 @@ struct Client {
 
 impl Client {
     fn join(&mut self, world: &mut World) -> JoinGroupResponse {
-        let owned_partitions = vec![Owned { topic: "orders".into(), partitions: self.owned.clone() }];
+        let owned_partitions = vec![Owned {
+            topic: "orders".into(),
+            partitions: self.owned.clone(),
+        }];
         let subscription = ConsumerProtocolSubscription {
             topics: vec!["orders".into()],
             owned_partitions,
             ..Default::default()
         };
+
         let metadata = Bytes::from([&[0, 1][..], &encode(&subscription, 1).unwrap()].concat());
         let request = JoinGroupRequest {
             group_id: "g".into(),
@@ -52,21 +56,41 @@ impl Client {
             }],
             ..Default::default()
         };
-        world.send(Request::JoinGroup { caller: caller("old", 9), entropy: [0, world.next_token], request });
+
+        world.send(Request::JoinGroup {
+            caller: caller("old", 9),
+            entropy: [0, world.next_token],
+            request,
+        });
         if world.replies.is_empty() {
             world.pass(world.settings.initial_rebalance_delay);
         }
+
         let Some((_, Reply::JoinGroup(joined))) = world.replies.pop() else {
             panic!("the join was not answered")
         };
-        (self.id, self.epoch) = (joined.member_id.clone(), joined.generation_id);
+
+        self.id = joined.member_id.clone();
+        self.epoch = joined.generation_id;
         joined
     }
 
     /// Returns its assignment. As the leader, it assigns itself `partitions`.
     fn sync(&self, world: &mut World, partitions: &[i32]) -> Result<Vec<i32>, ErrorCode> {
-        let assigned_partitions = vec![Assigned { topic: "orders".into(), partitions: partitions.to_vec() }];
-        let own = encode(&ConsumerProtocolAssignment { assigned_partitions, user_data: None }, 1).unwrap();
+        let assigned_partitions = vec![Assigned {
+            topic: "orders".into(),
+            partitions: partitions.to_vec(),
+        }];
+
+        let own = encode(
+            &ConsumerProtocolAssignment {
+                assigned_partitions,
+                user_data: None,
+            },
+            1,
+        )
+        .unwrap();
+
         let assignment = Bytes::from([&[0, 1][..], &own].concat());
         let request = SyncGroupRequest {
             group_id: "g".into(),
@@ -82,10 +106,15 @@ impl Client {
         let Reply::SyncGroup(synced) = world.ask(Request::SyncGroup(request)) else {
             panic!("another reply")
         };
+
         result(synced.error_code)?;
         let assignment: ConsumerProtocolAssignment =
             decode_prefix(&mut synced.assignment.slice(2..), 1).unwrap();
-        Ok(assignment.assigned_partitions.into_iter().flat_map(|topic| topic.partitions).collect())
+        Ok(assignment
+            .assigned_partitions
+            .into_iter()
+            .flat_map(|topic| topic.partitions)
+            .collect())
     }
 
     fn heartbeat(&self, world: &mut World) -> Result<(), ErrorCode> {
@@ -120,7 +149,10 @@ fn classic_leader(world: &mut World) -> Client {
 }
 
 fn type_and_state(world: &World) -> (&'static str, &'static str) {
-    (world.groups.groups["g"].type_name(), world.groups.groups["g"].state())
+    (
+        world.groups.groups["g"].type_name(),
+        world.groups.groups["g"].state(),
+    )
 }
 
 #[test]
@@ -133,15 +165,24 @@ fn a_group_changes_its_protocol_in_both_directions_while_a_member_keeps_partitio
     assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![])));
     assert_eq!(old.rejoin(world), (3, vec![0, 1]));
     assert_eq!(world.step(full("new", 3, &[])), Ok((3, vec![2, 3])));
-    assert_eq!((old.heartbeat(world), type_and_state(world)), (Ok(()), ("consumer", "Stable")));
+    assert_eq!(
+        (old.heartbeat(world), type_and_state(world)),
+        (Ok(()), ("consumer", "Stable"))
+    );
 
     world.step(full("new", -1, &[])).unwrap();
     assert_eq!(old.rejoin(world), (4, vec![0, 1, 2, 3]));
     assert_eq!(old.heartbeat(world), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(type_and_state(world), ("classic", "PreparingRebalance"));
-    assert_eq!(world.step(full("new", 3, &[2, 3])), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(
+        world.step(full("new", 3, &[2, 3])),
+        Err(ErrorCode::UnknownMemberId)
+    );
     world.fail_over();
-    assert_eq!((old.sync(world, &[]), type_and_state(world)), (Ok(vec![0, 1, 2, 3]), ("classic", "Stable")));
+    assert_eq!(
+        (old.sync(world, &[]), type_and_state(world)),
+        (Ok(vec![0, 1, 2, 3]), ("classic", "Stable"))
+    );
     let joined = old.join(world);
     assert_eq!((joined.leader, joined.generation_id), (old.id, 5));
 }
@@ -163,28 +204,53 @@ fn a_classic_member_needs_an_id_follows_and_has_its_epoch_as_generation() {
     let world = &mut world();
     world.step(join("new")).unwrap();
     let mut old = Client::default();
-    assert_eq!(result(old.join(world).error_code), Err(ErrorCode::MemberIdRequired));
+    assert_eq!(
+        result(old.join(world).error_code),
+        Err(ErrorCode::MemberIdRequired)
+    );
+
     let joined = old.join(world);
-    assert_eq!((joined.generation_id, &*joined.leader, joined.members.len()), (3, "", 0));
+    assert_eq!(
+        (joined.generation_id, &*joined.leader, joined.members.len()),
+        (3, "", 0)
+    );
     let member = world.consumer_group().members.remove(1);
     assert_eq!((member.member_epoch, member.member_type), (3, 0));
-    assert_eq!(Client { epoch: 2, ..old.clone() }.heartbeat(world), Err(ErrorCode::IllegalGeneration));
+
+    assert_eq!(
+        Client {
+            epoch: 2,
+            ..old.clone()
+        }
+        .heartbeat(world),
+        Err(ErrorCode::IllegalGeneration)
+    );
+
     world.pass(Duration::from_secs(31));
-    assert_eq!(old.heartbeat(world), Err(ErrorCode::UnknownMemberId), "it did not sync in time");
+    assert_eq!(
+        old.heartbeat(world),
+        Err(ErrorCode::UnknownMemberId),
+        "it did not sync in time"
+    );
 }
 
 #[test]
 fn a_refused_upgrade_names_its_reason_and_changes_nothing() {
-    for (protocol_type, is_allowed, reason) in
-        [("consumer", false, "disabled"), ("connect", true, "does not use"), ("consumer", true, "malformed")]
-    {
+    for (protocol_type, is_allowed, reason) in [
+        ("consumer", false, "disabled"),
+        ("connect", true, "does not use"),
+        ("consumer", true, "malformed"),
+    ] {
         let world = &mut world();
         world.change_cluster(|cluster| cluster.config.consumer.allows_upgrade = is_allowed);
         member_of(world, "g", protocol_type);
         let response = world.response(join("new"));
         assert_eq!(result(response.error_code), Err(ErrorCode::GroupIdNotFound));
         assert!(response.error_message.unwrap().contains(reason), "{reason}");
-        assert_eq!((type_and_state(world), world.log.len()), (("classic", "Stable"), 1));
+        assert_eq!(
+            (type_and_state(world), world.log.len()),
+            (("classic", "Stable"), 1)
+        );
     }
 }
 
@@ -199,7 +265,9 @@ fn compact(log: &mut Vec<Record>) {
 /// One exchange of a member. `false`: it revokes nothing yet.
 fn poll(world: &mut World, client: &mut Client, revokes: bool) {
     let assigned = if client.id.starts_with("new") {
-        let (epoch, assigned) = world.step(full(&client.id, client.epoch, &client.owned)).unwrap();
+        let (epoch, assigned) = world
+            .step(full(&client.id, client.epoch, &client.owned))
+            .unwrap();
         client.epoch = epoch;
         assigned
     } else {

@@ -10,7 +10,9 @@ use milena_wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use milena_wire::messages::offset_commit_value::OffsetCommitValue;
-use milena_wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use milena_wire::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 
 use super::joining::TWO_MEMBERS;
 use super::story::story;
@@ -29,18 +31,26 @@ pub(super) fn commit(topic_id: TopicId, offset: i64, metadata: &str) -> OffsetCo
         committed_metadata: Some(Str::copy_from(metadata)),
         ..OffsetCommitRequestPartition::default()
     };
+
     let topic = OffsetCommitRequestTopic {
         name: Str::from("orders"),
         topic_id,
         partitions: vec![partition],
         ..OffsetCommitRequestTopic::default()
     };
-    OffsetCommitRequest { group_id: Str::from("g"), topics: vec![topic], ..OffsetCommitRequest::default() }
+    OffsetCommitRequest {
+        group_id: Str::from("g"),
+        topics: vec![topic],
+        ..OffsetCommitRequest::default()
+    }
 }
 
 /// The error of a commit of one partition.
 pub(super) fn commit_error(world: &mut World, request: OffsetCommitRequest) -> i16 {
-    match world.ask(Request::OffsetCommit { version: 8, request }) {
+    match world.ask(Request::OffsetCommit {
+        version: 8,
+        request,
+    }) {
         Reply::OffsetCommit(response) => response.topics[0].partitions[0].error_code,
         other => panic!("{other:?}"),
     }
@@ -59,11 +69,19 @@ pub(super) fn fetched(world: &mut World, topic_id: TopicId) -> (i64, i32, String
         topics: Some(vec![topic]),
         ..OffsetFetchRequestGroup::default()
     };
-    match world.ask(Request::OffsetFetch { group, require_stable: true }) {
+
+    match world.ask(Request::OffsetFetch {
+        group,
+        require_stable: true,
+    }) {
         Reply::OffsetFetch(response) => {
             let partition = &response.topics[0].partitions[0];
             let metadata = partition.metadata.as_ref().unwrap().to_string();
-            (partition.committed_offset, partition.committed_leader_epoch, metadata)
+            (
+                partition.committed_offset,
+                partition.committed_leader_epoch,
+                metadata,
+            )
         }
         other => panic!("{other:?}"),
     }
@@ -179,7 +197,10 @@ fn long_metadata_are_refused() {
     let mut world = World::new(SETTINGS);
     let longest = "ü".repeat(SETTINGS.offset_metadata_max_bytes);
     assert_eq!(commit_error(&mut world, commit(OLD, 5, &longest)), 0);
-    assert_eq!(commit_error(&mut world, commit(OLD, 6, &format!("{longest}a"))), 12);
+    assert_eq!(
+        commit_error(&mut world, commit(OLD, 6, &format!("{longest}a"))),
+        12
+    );
     assert_eq!(fetched(&mut world, OLD).0, 5);
 }
 
@@ -190,14 +211,20 @@ fn offsets_of_a_deleted_topic_do_not_count_for_its_successor() {
     assert_eq!(fetched(&mut world, NEW).0, -1);
     let orders = TopicName::new("orders").unwrap();
     let other = TopicName::new("payments").unwrap();
-    world.ask(Request::TopicsDeleted(vec![(other, OLD), (orders.clone(), NEW)]));
+    world.ask(Request::TopicsDeleted(vec![
+        (other, OLD),
+        (orders.clone(), NEW),
+    ]));
     assert_eq!(fetched(&mut world, OLD).0, 5);
     commit_error(&mut world, commit(NEW, 6, ""));
     world.ask(Request::TopicsDeleted(vec![(orders.clone(), OLD)]));
     assert_eq!(fetched(&mut world, NEW).0, 6);
     world.ask(Request::TopicsDeleted(vec![(orders, NEW)]));
     assert_eq!(fetched(&mut world, NEW).0, -1);
-    assert!(world.groups.groups.is_empty(), "a group without anything was not forgotten");
+    assert!(
+        world.groups.groups.is_empty(),
+        "a group without anything was not forgotten"
+    );
 }
 
 #[test]
@@ -250,29 +277,52 @@ fn offsets_of_a_live_group_expire_only_for_topics_that_it_does_not_consume() {
     let mut world = World::new(SETTINGS);
     let member_id = member_of(&mut world, "g", "consumer");
     let mut request = commit(OLD, 5, "");
-    request
-        .topics
-        .push(OffsetCommitRequestTopic { name: Str::from("payments"), ..request.topics[0].clone() });
-    request =
-        OffsetCommitRequest { generation_id_or_member_epoch: 1, member_id: member_id.clone(), ..request };
+    request.topics.push(OffsetCommitRequestTopic {
+        name: Str::from("payments"),
+        ..request.topics[0].clone()
+    });
+    request = OffsetCommitRequest {
+        generation_id_or_member_epoch: 1,
+        member_id: member_id.clone(),
+        ..request
+    };
     assert_eq!(commit_error(&mut world, request), 0);
+
     for _ in 0..8 * 24 {
         world.pass(Duration::from_secs(1799));
         beat(&mut world, "g", &member_id);
         world.pass(Duration::from_secs(1799));
         beat(&mut world, "g", &member_id);
     }
-    let group = OffsetFetchRequestGroup { group_id: Str::from("g"), topics: None, ..Default::default() };
-    let Reply::OffsetFetch(left) = world.ask(Request::OffsetFetch { group, require_stable: false }) else {
+
+    let group = OffsetFetchRequestGroup {
+        group_id: Str::from("g"),
+        topics: None,
+        ..Default::default()
+    };
+    let Reply::OffsetFetch(left) = world.ask(Request::OffsetFetch {
+        group,
+        require_stable: false,
+    }) else {
         panic!("another reply")
     };
-    assert_eq!(left.topics.iter().map(|topic| &*topic.name).collect::<Vec<_>>(), ["orders"]);
+
+    assert_eq!(
+        left.topics
+            .iter()
+            .map(|topic| &*topic.name)
+            .collect::<Vec<_>>(),
+        ["orders"]
+    );
 }
 
 #[test]
 fn clients_of_old_versions_choose_how_long_offsets_are_kept() {
     let mut world = World::new(SETTINGS);
-    let request = OffsetCommitRequest { retention_time_ms: 3_600_000, ..commit(OLD, 5, "") };
+    let request = OffsetCommitRequest {
+        retention_time_ms: 3_600_000,
+        ..commit(OLD, 5, "")
+    };
     commit_error(&mut world, request);
     assert_eq!(world.log.last().map(Record::value_version), Some(1));
     world.pass(Duration::from_secs(3000));
@@ -284,10 +334,17 @@ fn clients_of_old_versions_choose_how_long_offsets_are_kept() {
 #[test]
 fn many_offsets_expire_in_parts() {
     let record = |group: i32| {
-        let key = OffsetCommitKey { group: Str::from(format!("g{group}")), ..OffsetCommitKey::default() };
-        Record::Plain(GroupRecord::OffsetCommit(key, Some(OffsetCommitValue::default())))
+        let key = OffsetCommitKey {
+            group: Str::from(format!("g{group}")),
+            ..OffsetCommitKey::default()
+        };
+        Record::Plain(GroupRecord::OffsetCommit(
+            key,
+            Some(OffsetCommitValue::default()),
+        ))
     };
     let mut world = World::with_log(SETTINGS, (0..3000).map(record).collect());
+
     // the parts follow at once, but requests come first
     world.pass(SETTINGS.offsets_retention_check_interval + Duration::from_secs(1));
     assert!(world.groups.groups.is_empty());

@@ -65,6 +65,7 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     let client = || 0..4usize;
+
     // mostly the generation that the client knows
     let generation = || prop_oneof![6 => Just(0), 1 => -1..=1];
     prop_oneof![
@@ -129,7 +130,13 @@ impl History {
 
     fn step(&mut self, step: &Step) {
         match *step {
-            Step::Join { client, version, protocols, session, rebalance } => {
+            Step::Join {
+                client,
+                version,
+                protocols,
+                session,
+                rebalance,
+            } => {
                 self.join(client, version, protocols, session, rebalance);
             }
             Step::Sync { client, generation } => self.sync(client, generation),
@@ -142,16 +149,20 @@ impl History {
             }
             Step::DeleteTopic => {
                 let orders = TopicName::new("orders").unwrap();
-                self.world.ask(Request::TopicsDeleted(vec![(orders, TopicId::default())]));
+                self.world
+                    .ask(Request::TopicsDeleted(vec![(orders, TopicId::default())]));
             }
             Step::Transaction { producer, end } => self.transaction(producer, end),
             Step::Pass { seconds } => self.world.pass(Duration::from_secs(seconds)),
             Step::FailOver => {
                 self.requests.clear();
-                self.clients.iter_mut().for_each(|client| client.is_waiting = false);
+                self.clients
+                    .iter_mut()
+                    .for_each(|client| client.is_waiting = false);
                 self.world.fail_over();
             }
         }
+
         self.read_replies();
         assert_replayed(&self.world);
     }
@@ -173,20 +184,34 @@ impl History {
             protocols: protocols(names, &["orders"]),
             ..JoinGroupRequest::default()
         };
+
         self.clients[client].is_waiting = true;
         let entropy = [self.world.next_token, 0];
-        self.send(client, 0, Request::JoinGroup { caller: caller("c", version), entropy, request });
+        self.send(
+            client,
+            0,
+            Request::JoinGroup {
+                caller: caller("c", version),
+                entropy,
+                request,
+            },
+        );
     }
 
     fn sync(&mut self, client: usize, difference: i32) {
         let known = &self.clients[client];
+
         // the token makes each assignment unique
         let token = self.world.next_token;
-        let assignments = known.led.iter().map(|member_id| SyncGroupRequestAssignment {
-            member_id: member_id.clone(),
-            assignment: Bytes::from(token.to_string()),
-            ..SyncGroupRequestAssignment::default()
-        });
+        let assignments = known
+            .led
+            .iter()
+            .map(|member_id| SyncGroupRequestAssignment {
+                member_id: member_id.clone(),
+                assignment: Bytes::from(token.to_string()),
+                ..SyncGroupRequestAssignment::default()
+            });
+
         let generation_id = known.generation + difference;
         let request = SyncGroupRequest {
             group_id: Str::from("g"),
@@ -196,6 +221,7 @@ impl History {
             assignments: assignments.collect(),
             ..SyncGroupRequest::default()
         };
+
         self.clients[client].is_waiting = true;
         self.send(client, generation_id, Request::SyncGroup(request));
     }
@@ -219,8 +245,15 @@ impl History {
             ..MemberIdentity::default()
         };
         let members = vec![identity];
-        let request = LeaveGroupRequest { group_id: Str::from("g"), members, ..LeaveGroupRequest::default() };
-        self.world.ask(Request::LeaveGroup { version: 5, request });
+        let request = LeaveGroupRequest {
+            group_id: Str::from("g"),
+            members,
+            ..LeaveGroupRequest::default()
+        };
+        self.world.ask(Request::LeaveGroup {
+            version: 5,
+            request,
+        });
     }
 
     /// Commits, and checks that only members of the current generation can.
@@ -233,7 +266,13 @@ impl History {
             group_instance_id: History::instance_id(client),
             ..super::offsets::commit(TopicId::default(), 5, "")
         };
-        let group = self.world.groups.groups.get(&Str::from("g")).map(|group| &group.classic);
+        let group = self
+            .world
+            .groups
+            .groups
+            .get(&Str::from("g"))
+            .map(|group| &group.classic);
+
         let may_commit = match group {
             None => generation < 0,
             Some(group) if group.is_empty() => generation < 0,
@@ -243,15 +282,27 @@ impl History {
                     && group.state() != "CompletingRebalance"
             }
         };
+
         let before = self.world.log.len();
         let error = super::offsets::commit_error(&mut self.world, request);
-        assert_eq!((error == 0, self.world.log.len() > before), (may_commit, may_commit));
+        assert_eq!(
+            (error == 0, self.world.log.len() > before),
+            (may_commit, may_commit)
+        );
     }
 
     fn transaction(&mut self, producer: i64, end: Option<bool>) {
-        let transaction = Transaction { producer_id: ProducerId(producer), producer_epoch: ProducerEpoch(0) };
+        let transaction = Transaction {
+            producer_id: ProducerId(producer),
+            producer_epoch: ProducerEpoch(0),
+        };
+
         let record = match end {
-            Some(is_committed) => Record::End { transaction, is_committed, coordinator_epoch: 0 },
+            Some(is_committed) => Record::End {
+                transaction,
+                is_committed,
+                coordinator_epoch: 0,
+            },
             None => Record::Transactional(transaction, super::transactions::offset(Some(1))),
         };
         self.world.append(record);
@@ -265,6 +316,7 @@ impl History {
             let Some((index, generation)) = self.requests.remove(&token) else {
                 panic!("{token} was answered twice: {reply:?}")
             };
+
             let client = &mut self.clients[index];
             let error = match &reply {
                 Reply::JoinGroup(response) => response.error_code,
@@ -272,6 +324,7 @@ impl History {
                 Reply::Heartbeat(response) => response.error_code,
                 other => panic!("{other:?}"),
             };
+
             match reply {
                 Reply::JoinGroup(response) => {
                     client.is_waiting = false;
@@ -279,16 +332,25 @@ impl History {
                     if !response.member_id.is_empty() {
                         client.member_id = response.member_id;
                     }
+
                     if error == 0 {
                         client.generation = response.generation_id;
-                        client.led = response.members.into_iter().map(|member| member.member_id).collect();
+                        client.led = response
+                            .members
+                            .into_iter()
+                            .map(|member| member.member_id)
+                            .collect();
                     }
                 }
                 Reply::SyncGroup(response) => {
                     client.is_waiting = false;
                     client.needs_sync = false;
+
                     if error == 0 {
-                        let first = self.assignments.entry(generation).or_insert(response.assignment.clone());
+                        let first = self
+                            .assignments
+                            .entry(generation)
+                            .or_insert(response.assignment.clone());
                         // members that the leader did not know get nothing
                         assert!(response.assignment.is_empty() || response.assignment == *first);
                         client.assignment = response.assignment;
@@ -296,6 +358,7 @@ impl History {
                 }
                 _ => {}
             }
+
             match ErrorCode::from_wire(error).unwrap() {
                 ErrorCode::None | ErrorCode::MemberIdRequired => {}
                 ErrorCode::RebalanceInProgress => client.generation = -1,
@@ -311,11 +374,15 @@ impl History {
                 Record::Plain(GroupRecord::GroupMetadata(_, None)) => self.assignments.clear(),
                 Record::Plain(GroupRecord::GroupMetadata(_, Some(value))) => {
                     let newest = self.assignments.keys().next_back();
-                    assert!(newest.is_none_or(|newest| *newest <= value.generation), "the generation fell");
+                    assert!(
+                        newest.is_none_or(|newest| *newest <= value.generation),
+                        "the generation fell"
+                    );
                 }
                 _ => {}
             }
         }
+
         self.checked_records = self.world.log.len();
     }
 
@@ -324,11 +391,13 @@ impl History {
         for _ in 0..CALM.as_secs() {
             self.world.pass(Duration::from_secs(1));
             self.read_replies();
+
             for client in 0..self.clients.len() {
                 let known = &self.clients[client];
                 if known.is_waiting {
                     continue;
                 }
+
                 match (known.generation, known.needs_sync) {
                     // after a failover, the group knows only the selected protocol, so the clients support both
                     (..1, _) => self.join(client, 9, 1, 10, 20),
@@ -346,15 +415,23 @@ fn assert_replayed(world: &World) {
     let live = world.hard_state();
     let replayed = hard_state(&replay(world.settings, &world.log));
     let changes = |live: &HardState, replayed: &HardState| {
-        live.iter().any(|(group_id, (members, foreign, offsets))| match replayed.get(group_id) {
-            Some(other) => {
-                (members.is_some() && *members != other.0) || *foreign != other.1 || *offsets != other.2
-            }
-            None => members.is_some() || foreign.is_some() || !offsets.is_empty(),
-        })
+        live.iter().any(
+            |(group_id, (members, foreign, offsets))| match replayed.get(group_id) {
+                Some(other) => {
+                    (members.is_some() && *members != other.0)
+                        || *foreign != other.1
+                        || *offsets != other.2
+                }
+                None => members.is_some() || foreign.is_some() || !offsets.is_empty(),
+            },
+        )
     };
+
     let is_lost = replayed.keys().any(|group_id| !live.contains_key(group_id));
-    assert!(!changes(&live, &replayed) && !is_lost, "{live:#?}\nreplayed: {replayed:#?}");
+    assert!(
+        !changes(&live, &replayed) && !is_lost,
+        "{live:#?}\nreplayed: {replayed:#?}"
+    );
 }
 
 proptest! {

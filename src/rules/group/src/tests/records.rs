@@ -13,12 +13,16 @@ use super::{SETTINGS, World};
 use crate::{Record, Reply, Request};
 
 pub(super) fn group(value: GroupMetadataValue) -> Record {
-    let key = GroupMetadataKey { group: Str::from("g") };
+    let key = GroupMetadataKey {
+        group: Str::from("g"),
+    };
     Record::Plain(GroupRecord::GroupMetadata(key, Some(value)))
 }
 
 pub(super) fn deleted_group() -> Record {
-    let key = GroupMetadataKey { group: Str::from("g") };
+    let key = GroupMetadataKey {
+        group: Str::from("g"),
+    };
     Record::Plain(GroupRecord::GroupMetadata(key, None))
 }
 
@@ -49,16 +53,32 @@ fn odd_members_do_no_harm() {
     let classic = &world.groups.groups.values().next().unwrap().classic;
     assert_eq!((classic.state(), classic.members().len()), ("Stable", 2));
     assert_eq!(classic.leader, Some(Str::from("a")));
+
     // the timeout of version 0 counts for both
-    assert_eq!(classic.members().get(&Str::from("a")).unwrap().rebalance_timeout, 10_000);
+    assert_eq!(
+        classic
+            .members()
+            .get(&Str::from("a"))
+            .unwrap()
+            .rebalance_timeout,
+        10_000
+    );
+
     world.pass(std::time::Duration::from_secs(20));
     world.groups.check().unwrap();
 }
 
 #[test]
 fn offsets_of_kafka_0_8_are_served() {
-    let key = LegacyOffsetCommitKey { group: Str::from("g"), topic: Str::from("orders"), partition: 3 };
-    let value = LegacyOffsetCommitValue { offset: 5, ..LegacyOffsetCommitValue::default() };
+    let key = LegacyOffsetCommitKey {
+        group: Str::from("g"),
+        topic: Str::from("orders"),
+        partition: 3,
+    };
+    let value = LegacyOffsetCommitValue {
+        offset: 5,
+        ..LegacyOffsetCommitValue::default()
+    };
     let record = Record::Plain(GroupRecord::LegacyOffsetCommit(key, Some(value)));
     let mut world = World::with_log(SETTINGS, vec![record]);
     let group = OffsetFetchRequestGroup {
@@ -66,10 +86,17 @@ fn offsets_of_kafka_0_8_are_served() {
         topics: None,
         ..OffsetFetchRequestGroup::default()
     };
-    let Reply::OffsetFetch(response) = world.ask(Request::OffsetFetch { group, require_stable: true }) else {
+    let Reply::OffsetFetch(response) = world.ask(Request::OffsetFetch {
+        group,
+        require_stable: true,
+    }) else {
         panic!("another reply");
     };
+
     let partition = &response.topics[0].partitions[0];
-    assert_eq!((partition.partition_index, partition.committed_offset), (3, 5));
+    assert_eq!(
+        (partition.partition_index, partition.committed_offset),
+        (3, 5)
+    );
     assert_eq!(partition.committed_leader_epoch, -1);
 }

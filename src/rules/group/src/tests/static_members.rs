@@ -171,7 +171,10 @@ fn an_administrator_removes_static_members() {
 #[test]
 fn a_static_member_restarts_in_a_full_group() {
     story_with(
-        Settings { max_size: 2, ..SETTINGS },
+        Settings {
+            max_size: 2,
+            ..SETTINGS
+        },
         &format!(
             "{STATIC_MEMBERS}
             > c joins instance=i3

@@ -17,7 +17,9 @@ use milena_wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdenti
 use milena_wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use milena_wire::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use milena_wire::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use milena_wire::messages::offset_fetch_response::OffsetFetchResponseTopics;
 use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 
@@ -33,11 +35,16 @@ pub(super) fn story(expected: &str) {
 /// Like [`story`], with other settings.
 #[track_caller]
 pub(super) fn story_with(settings: Settings, expected: &str) {
-    let expected: Vec<&str> = expected.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let expected: Vec<&str> = expected
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .collect();
     let mut teller = Teller::new(settings);
     for step in expected.iter().filter_map(|line| line.strip_prefix("> ")) {
         teller.step(step);
     }
+
     let actual: Vec<&str> = teller.text.lines().collect();
     assert_eq!(actual, expected, "what happened:\n{}", teller.text);
 }
@@ -66,11 +73,14 @@ struct Words<'a>(Vec<&'a str>);
 
 impl<'a> Words<'a> {
     fn value(&self, key: &str) -> Option<&'a str> {
-        self.0.iter().find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
+        self.0
+            .iter()
+            .find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
     }
 
     fn number<T: std::str::FromStr>(&self, key: &str, default: T) -> T {
-        self.value(key).map_or(default, |text| text.parse().ok().expect("a number"))
+        self.value(key)
+            .map_or(default, |text| text.parse().ok().expect("a number"))
     }
 
     fn pairs(&self) -> impl Iterator<Item = (&'a str, &'a str)> {
@@ -94,18 +104,34 @@ impl Teller {
         writeln!(self.text, "> {step}").unwrap();
         let words: Vec<&str> = step.split(' ').collect();
         match words[..] {
-            [seconds, "s", "pass"] => self.world.pass(Duration::from_secs(seconds.parse().unwrap())),
+            [seconds, "s", "pass"] => self
+                .world
+                .pass(Duration::from_secs(seconds.parse().unwrap())),
             [days, "d", "pass"] => {
-                self.world.pass(Duration::from_secs(24 * 3600 * days.parse::<u64>().unwrap()));
+                self.world.pass(Duration::from_secs(
+                    24 * 3600 * days.parse::<u64>().unwrap(),
+                ));
             }
-            ["the", "limit", "is", max_size] => self.world.settings.max_size = max_size.parse().unwrap(),
+            ["the", "limit", "is", max_size] => {
+                self.world.settings.max_size = max_size.parse().unwrap()
+            }
             ["another", "broker", "takes", "over"] => {
                 self.waiting.clear();
                 self.world.fail_over();
             }
             [name, "restarts"] => {
-                let instance_id = self.clients.remove(name).and_then(|client| client.instance_id);
-                self.clients.insert(name.to_owned(), Client { instance_id, ..Client::default() });
+                let instance_id = self
+                    .clients
+                    .remove(name)
+                    .and_then(|client| client.instance_id);
+
+                self.clients.insert(
+                    name.to_owned(),
+                    Client {
+                        instance_id,
+                        ..Client::default()
+                    },
+                );
             }
             [name, verb, ref rest @ ..] => {
                 let request = self.request(name, verb, &Words(rest.to_vec()));
@@ -114,6 +140,7 @@ impl Teller {
             }
             _ => panic!("unknown step: {step}"),
         }
+
         self.tell();
     }
 
@@ -123,9 +150,12 @@ impl Teller {
         if let Some(instance_id) = words.value("instance") {
             client.instance_id = Some(Str::copy_from(instance_id));
         }
+
         let group_id = Str::copy_from(words.value("group").unwrap_or("g"));
-        let (member_id, instance_id) = (client.member_id.clone(), client.instance_id.clone());
+        let member_id = client.member_id.clone();
+        let instance_id = client.instance_id.clone();
         let generation_id = words.number("generation", client.generation);
+
         match verb {
             "joins" => Request::JoinGroup {
                 caller: caller(name, words.number("version", 9)),
@@ -155,20 +185,37 @@ impl Teller {
                 ..HeartbeatRequest::default()
             }),
             "leaves" => {
-                let identity =
-                    MemberIdentity { member_id, group_instance_id: instance_id, ..MemberIdentity::default() };
+                let identity = MemberIdentity {
+                    member_id,
+                    group_instance_id: instance_id,
+                    ..MemberIdentity::default()
+                };
                 let members = vec![identity];
-                let request = LeaveGroupRequest { group_id, members, ..LeaveGroupRequest::default() };
-                Request::LeaveGroup { version: 5, request }
+                let request = LeaveGroupRequest {
+                    group_id,
+                    members,
+                    ..LeaveGroupRequest::default()
+                };
+                Request::LeaveGroup {
+                    version: 5,
+                    request,
+                }
             }
             "commits" => Request::OffsetCommit {
                 version: words.number("version", 10),
                 request: OffsetCommitRequest {
                     group_id,
-                    generation_id_or_member_epoch: if member_id.is_empty() { -1 } else { generation_id },
+                    generation_id_or_member_epoch: if member_id.is_empty() {
+                        -1
+                    } else {
+                        generation_id
+                    },
                     member_id,
                     group_instance_id: instance_id,
-                    topics: words.pairs().filter_map(|(key, offset)| commit(key, offset)).collect(),
+                    topics: words
+                        .pairs()
+                        .filter_map(|(key, offset)| commit(key, offset))
+                        .collect(),
                     ..OffsetCommitRequest::default()
                 },
             },
@@ -188,9 +235,17 @@ impl Teller {
 
     /// The parts that a leader assigns: `name=part` for each member.
     fn assignments(&self, words: &Words<'_>) -> Vec<SyncGroupRequestAssignment> {
-        let parts = words.pairs().filter(|(key, _)| !["generation", "protocol", "type"].contains(key));
+        let parts = words
+            .pairs()
+            .filter(|(key, _)| !["generation", "protocol", "type"].contains(key));
         let assignments = parts.map(|(member, part)| SyncGroupRequestAssignment {
-            member_id: self.names.iter().find(|(_, name)| *name == member).unwrap().0.clone(),
+            member_id: self
+                .names
+                .iter()
+                .find(|(_, name)| *name == member)
+                .unwrap()
+                .0
+                .clone(),
             assignment: Bytes::copy_from_slice(part.as_bytes()),
             ..SyncGroupRequestAssignment::default()
         });
@@ -206,15 +261,21 @@ impl Teller {
                 self.learn(&client_name, response);
             }
         }
+
         for (token, reply) in replies {
-            let client_name = self.waiting.remove(&token).expect("each request is answered once");
+            let client_name = self
+                .waiting
+                .remove(&token)
+                .expect("each request is answered once");
             let told = self.told_reply(reply);
             writeln!(self.text, "{client_name}: {told}").unwrap();
         }
+
         for index in self.told_records..self.world.log.len() {
             let told = self.told_record(&self.world.log[index]);
             writeln!(self.text, "log: {told}").unwrap();
         }
+
         self.told_records = self.world.log.len();
     }
 
@@ -222,18 +283,28 @@ impl Teller {
         match reply {
             Reply::JoinGroup(response) => self.told_join(&response),
             Reply::SyncGroup(response) => match response.error_code {
-                0 => format!("assigned {:?}", String::from_utf8_lossy(&response.assignment)),
+                0 => format!(
+                    "assigned {:?}",
+                    String::from_utf8_lossy(&response.assignment)
+                ),
                 code => error(code),
             },
             Reply::Heartbeat(response) => error(response.error_code),
             Reply::LeaveGroup(response) => error(response.members[0].error_code),
             Reply::OffsetCommit(response) => {
                 let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-                partitions.map(|partition| error(partition.error_code)).collect::<Vec<_>>().join(" ")
+                partitions
+                    .map(|partition| error(partition.error_code))
+                    .collect::<Vec<_>>()
+                    .join(" ")
             }
             Reply::OffsetFetch(response) => {
                 let offsets: Vec<String> = response.topics.iter().flat_map(told_offsets).collect();
-                if offsets.is_empty() { "nothing".to_owned() } else { offsets.join(" ") }
+                if offsets.is_empty() {
+                    "nothing".to_owned()
+                } else {
+                    offsets.join(" ")
+                }
             }
             other => format!("{other:?}"),
         }
@@ -244,12 +315,19 @@ impl Teller {
         let client = self.clients.get_mut(client_name).unwrap();
         if !response.member_id.is_empty() {
             client.member_id = response.member_id.detached();
-            let known =
-                self.names.values().filter(|name| name.split('#').next() == Some(client_name)).count();
-            let name =
-                if known == 0 { client_name.to_owned() } else { format!("{client_name}#{}", known + 1) };
+            let known = self
+                .names
+                .values()
+                .filter(|name| name.split('#').next() == Some(client_name))
+                .count();
+            let name = if known == 0 {
+                client_name.to_owned()
+            } else {
+                format!("{client_name}#{}", known + 1)
+            };
             self.names.entry(client.member_id.clone()).or_insert(name);
         }
+
         if response.error_code == 0 {
             client.generation = response.generation_id;
         }
@@ -259,16 +337,26 @@ impl Teller {
         if response.error_code != 0 {
             return error(response.error_code);
         }
+
         let leader = &self.names[&response.leader];
         let protocol = response.protocol_name.as_deref().unwrap_or_default();
-        let mut told = format!("generation {}, {protocol}, leader {leader}", response.generation_id);
+        let mut told = format!(
+            "generation {}, {protocol}, leader {leader}",
+            response.generation_id
+        );
+
         if !response.members.is_empty() {
-            let names = response.members.iter().map(|member| self.names[&member.member_id].as_str());
+            let names = response
+                .members
+                .iter()
+                .map(|member| self.names[&member.member_id].as_str());
             write!(told, " of {}", names.collect::<Vec<_>>().join(" ")).unwrap();
         }
+
         if response.skip_assignment {
             told.push_str(", skip the assignment");
         }
+
         told
     }
 
@@ -282,12 +370,20 @@ impl Teller {
                     format!(" {name}={}", String::from_utf8_lossy(&member.assignment))
                 });
                 let members = members.collect::<String>();
-                let members = if members.is_empty() { " is empty".to_owned() } else { members };
+                let members = if members.is_empty() {
+                    " is empty".to_owned()
+                } else {
+                    members
+                };
                 format!("{} generation {}{members}", key.group, value.generation)
             }
-            Record::Plain(GroupRecord::GroupMetadata(key, None)) => format!("{} is deleted", key.group),
+            Record::Plain(GroupRecord::GroupMetadata(key, None)) => {
+                format!("{} is deleted", key.group)
+            }
             Record::Plain(GroupRecord::OffsetCommit(key, value)) => {
-                let offset = value.as_ref().map_or("is deleted".to_owned(), |value| value.offset.to_string());
+                let offset = value
+                    .as_ref()
+                    .map_or("is deleted".to_owned(), |value| value.offset.to_string());
                 format!("{} {}-{} {offset}", key.group, key.topic, key.partition)
             }
             Record::Plain(other) => other.name().to_owned(),
@@ -297,13 +393,25 @@ impl Teller {
 }
 
 fn error(code: i16) -> String {
-    ErrorCode::from_wire(code).unwrap().name().replace("NONE", "ok")
+    ErrorCode::from_wire(code)
+        .unwrap()
+        .name()
+        .replace("NONE", "ok")
 }
 
 /// The protocols and timeouts that a client joins with.
 fn join(words: &Words<'_>) -> JoinGroupRequest {
-    let topics: Vec<&str> = words.value("topics").unwrap_or("orders").split(',').collect();
-    let protocols: Vec<&str> = words.value("protocols").unwrap_or("range").split(',').collect();
+    let topics: Vec<&str> = words
+        .value("topics")
+        .unwrap_or("orders")
+        .split(',')
+        .collect();
+    let protocols: Vec<&str> = words
+        .value("protocols")
+        .unwrap_or("range")
+        .split(',')
+        .collect();
+
     JoinGroupRequest {
         session_timeout_ms: words.number("session", 10) * 1000,
         rebalance_timeout_ms: words.number("rebalance", 60) * 1000,
@@ -327,7 +435,11 @@ fn commit(key: &str, offset: &str) -> Option<OffsetCommitRequestTopic> {
         ..OffsetCommitRequestPartition::default()
     };
     let partitions = vec![partition];
-    Some(OffsetCommitRequestTopic { name, partitions, ..OffsetCommitRequestTopic::default() })
+    Some(OffsetCommitRequestTopic {
+        name,
+        partitions,
+        ..OffsetCommitRequestTopic::default()
+    })
 }
 
 fn fetch(text: &str) -> OffsetFetchRequestTopics {
@@ -342,8 +454,19 @@ fn fetch(text: &str) -> OffsetFetchRequestTopics {
 }
 
 fn told_offsets(topic: &OffsetFetchResponseTopics) -> impl Iterator<Item = String> {
-    topic.partitions.iter().map(|partition| match partition.error_code {
-        0 => format!("{}-{}={}", topic.name, partition.partition_index, partition.committed_offset),
-        code => format!("{}-{} {}", topic.name, partition.partition_index, error(code)),
-    })
+    topic
+        .partitions
+        .iter()
+        .map(|partition| match partition.error_code {
+            0 => format!(
+                "{}-{}={}",
+                topic.name, partition.partition_index, partition.committed_offset
+            ),
+            code => format!(
+                "{}-{} {}",
+                topic.name,
+                partition.partition_index,
+                error(code)
+            ),
+        })
 }

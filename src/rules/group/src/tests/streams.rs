@@ -29,8 +29,22 @@ type Tasks = BTreeSet<(Str, i32)>;
 
 /// A subtopology with its source, repartition source, sink and changelog topics, each separated by spaces.
 fn part(id: &str, [sources, repartitions, sinks, changelogs]: [&str; 4]) -> Subtopology {
-    let names = |list: &str| list.split_whitespace().map(Str::copy_from).collect::<Vec<_>>();
-    let infos = |list| names(list).into_iter().map(|name| TopicInfo { name, ..Default::default() }).collect();
+    let names = |list: &str| {
+        list.split_whitespace()
+            .map(Str::copy_from)
+            .collect::<Vec<_>>()
+    };
+
+    let infos = |list| {
+        names(list)
+            .into_iter()
+            .map(|name| TopicInfo {
+                name,
+                ..Default::default()
+            })
+            .collect()
+    };
+
     Subtopology {
         subtopology_id: Str::copy_from(id),
         source_topics: names(sources),
@@ -55,7 +69,11 @@ struct Thread {
 
 impl Thread {
     fn new(id: &str) -> Thread {
-        Thread { id: Str::copy_from(id), endpoints_epoch: -1, ..Thread::default() }
+        Thread {
+            id: Str::copy_from(id),
+            endpoints_epoch: -1,
+            ..Thread::default()
+        }
     }
 
     fn request(&self) -> Beat {
@@ -65,8 +83,11 @@ impl Thread {
             ..Default::default()
         };
         let list = |tasks: &Tasks| Some(tasks.iter().cloned().map(ids).collect());
-        let subtopologies =
-            vec![part("0", ["words", "", "keyed", ""]), part("1", ["", "keyed", "", "counts"])];
+        let subtopologies = vec![
+            part("0", ["words", "", "keyed", ""]),
+            part("1", ["", "keyed", "", "counts"]),
+        ];
+
         let process = Str::copy_from(&self.id[..1]);
         Beat {
             group_id: GROUP.into(),
@@ -75,8 +96,15 @@ impl Thread {
             member_epoch: self.epoch,
             endpoint_information_epoch: self.endpoints_epoch,
             rebalance_timeout_ms: REBALANCE.as_millis() as i32,
-            topology: (self.epoch == 0).then(|| Topology { subtopologies, ..Default::default() }),
-            user_endpoint: Some(Endpoint { host: process.clone(), port: 80, ..Default::default() }),
+            topology: (self.epoch == 0).then(|| Topology {
+                subtopologies,
+                ..Default::default()
+            }),
+            user_endpoint: Some(Endpoint {
+                host: process.clone(),
+                port: 80,
+                ..Default::default()
+            }),
             process_id: Some(process),
             active_tasks: list(&self.active),
             standby_tasks: list(&self.standby),
@@ -87,14 +115,22 @@ impl Thread {
 
     fn take(&mut self, response: &StreamsGroupHeartbeatResponse) {
         assert_eq!(response.error_code, 0, "{response:?}");
-        (self.epoch, self.endpoints_epoch) = (response.member_epoch, response.endpoint_information_epoch);
+        self.epoch = response.member_epoch;
+        self.endpoints_epoch = response.endpoint_information_epoch;
+
         let set = |list: &[response::TaskIds]| -> Tasks {
             list.iter()
-                .flat_map(|ids| ids.partitions.iter().map(|at| (ids.subtopology_id.clone(), *at)))
+                .flat_map(|ids| {
+                    ids.partitions
+                        .iter()
+                        .map(|at| (ids.subtopology_id.clone(), *at))
+                })
                 .collect()
         };
+
         if let (Some(active), Some(standby)) = (&response.active_tasks, &response.standby_tasks) {
-            (self.active, self.standby) = (set(active), set(standby));
+            self.active = set(active);
+            self.standby = set(standby);
         }
     }
 
@@ -103,15 +139,32 @@ impl Thread {
     fn beat(&mut self, world: &mut World) -> String {
         let response = send(world, self.request()).response;
         self.take(&response);
-        let active = self.active.iter().map(|(id, partition)| format!("{id}_{partition}"));
-        let standby = self.standby.iter().map(|(id, partition)| format!("({id}_{partition})"));
-        let status = response.status.iter().flatten().map(|status| format!("status {}", status.status_code));
-        active.chain(standby).chain(status).collect::<Vec<_>>().join(" ")
+        let active = self
+            .active
+            .iter()
+            .map(|(id, partition)| format!("{id}_{partition}"));
+        let standby = self
+            .standby
+            .iter()
+            .map(|(id, partition)| format!("({id}_{partition})"));
+        let status = response
+            .status
+            .iter()
+            .flatten()
+            .map(|status| format!("status {}", status.status_code));
+        active
+            .chain(standby)
+            .chain(status)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 }
 
 fn send(world: &mut World, request: Beat) -> StreamsHeartbeatReply {
-    match world.ask(Request::StreamsHeartbeat { caller: caller("c", 0), request: Box::new(request) }) {
+    match world.ask(Request::StreamsHeartbeat {
+        caller: caller("c", 0),
+        request: Box::new(request),
+    }) {
         Reply::StreamsHeartbeat(reply) => reply,
         other => panic!("{other:?}"),
     }
@@ -129,16 +182,30 @@ fn describe(world: &mut World) -> DescribedGroup {
 }
 
 fn commit(world: &mut World, thread: &Thread, partition_index: i32) -> ErrorCode {
-    let partitions = vec![OffsetCommitRequestPartition { partition_index, ..Default::default() }];
+    let partitions = vec![OffsetCommitRequestPartition {
+        partition_index,
+        ..Default::default()
+    }];
+
     let request = OffsetCommitRequest {
         group_id: GROUP.into(),
         member_id: thread.id.clone(),
         generation_id_or_member_epoch: thread.epoch,
-        topics: vec![OffsetCommitRequestTopic { name: "words".into(), partitions, ..Default::default() }],
+        topics: vec![OffsetCommitRequestTopic {
+            name: "words".into(),
+            partitions,
+            ..Default::default()
+        }],
         ..Default::default()
     };
-    match world.ask(Request::OffsetCommit { version: 9, request }) {
-        Reply::OffsetCommit(reply) => ErrorCode::from_wire(reply.topics[0].partitions[0].error_code).unwrap(),
+
+    match world.ask(Request::OffsetCommit {
+        version: 9,
+        request,
+    }) {
+        Reply::OffsetCommit(reply) => {
+            ErrorCode::from_wire(reply.topics[0].partitions[0].error_code).unwrap()
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -165,7 +232,9 @@ fn world_with(topics: &str) -> World {
 
 /// Member `a` has all tasks, and `b` has just joined.
 fn two_members() -> (World, Thread, Thread) {
-    let (mut world, mut a, mut b) = (world_with("words keyed counts"), Thread::new("a"), Thread::new("b"));
+    let mut world = world_with("words keyed counts");
+    let mut a = Thread::new("a");
+    let mut b = Thread::new("b");
     assert_eq!(a.beat(&mut world), "0_0 0_1 1_0 1_1");
     assert_eq!(b.beat(&mut world), "");
     (world, a, b)
@@ -173,7 +242,8 @@ fn two_members() -> (World, Thread, Thread) {
 
 #[test]
 fn tasks_are_assigned_while_all_topics_exist_and_fit() {
-    let (mut world, mut a) = (world_with(""), Thread::new("a"));
+    let mut world = world_with("");
+    let mut a = Thread::new("a");
     assert_eq!(a.beat(&mut world), "status 1");
     create(&mut world, "words", 2);
     assert_eq!(a.beat(&mut world), "status 3");
@@ -194,10 +264,15 @@ fn a_task_moves_only_after_its_release_also_across_a_failover() {
     assert_eq!(describe(&mut world).group_state, "Reconciling");
     assert_eq!(a.beat(&mut world), "0_0 1_0");
     assert_eq!(b.beat(&mut world), "0_1 1_1");
+
     let records = world.log.len();
     world.fail_over();
     assert_eq!(b.beat(&mut world), "0_1 1_1");
-    assert_eq!(world.log.len(), records, "a failover of a stable group writes nothing");
+    assert_eq!(
+        world.log.len(),
+        records,
+        "a failover of a stable group writes nothing"
+    );
     world.change_cluster(|cluster| cluster.config.streams.num_standby_replicas = 1);
     assert_eq!(a.beat(&mut world), "0_0 1_0 (1_1)");
 }
@@ -205,7 +280,14 @@ fn a_task_moves_only_after_its_release_also_across_a_failover() {
 #[test]
 fn an_assignment_whose_reply_is_lost_is_sent_again() {
     let (mut world, a, mut b) = two_members();
-    send(&mut world, Beat { member_epoch: -1, ..a.request() });
+    send(
+        &mut world,
+        Beat {
+            member_epoch: -1,
+            ..a.request()
+        },
+    );
+
     send(&mut world, b.request());
     world.fail_over();
     assert_eq!(b.beat(&mut world), "0_0 0_1 1_0 1_1");
@@ -219,12 +301,30 @@ fn an_old_epoch_commits_only_for_tasks_that_the_member_has_kept() {
     assert_eq!(commit(&mut world, &old, 1), ErrorCode::None);
     a.beat(&mut world);
     assert_eq!(commit(&mut world, &old, 1), ErrorCode::StaleMemberEpoch);
-    assert_eq!(code(&mut world, Thread { epoch: -1, ..b.clone() }.request()), ErrorCode::None);
+
+    assert_eq!(
+        code(
+            &mut world,
+            Thread {
+                epoch: -1,
+                ..b.clone()
+            }
+            .request()
+        ),
+        ErrorCode::None
+    );
+
     assert_eq!(a.beat(&mut world), "0_0 0_1 1_0 1_1");
     world.fail_over();
-    assert_eq!([0, 1].map(|at| commit(&mut world, &old, at)), [ErrorCode::None, ErrorCode::StaleMemberEpoch]);
+    assert_eq!(
+        [0, 1].map(|at| commit(&mut world, &old, at)),
+        [ErrorCode::None, ErrorCode::StaleMemberEpoch]
+    );
     assert_eq!(commit(&mut world, &b, 1), ErrorCode::UnknownMemberId);
-    assert_eq!(code(&mut world, old.request()), ErrorCode::FencedMemberEpoch);
+    assert_eq!(
+        code(&mut world, old.request()),
+        ErrorCode::FencedMemberEpoch
+    );
 }
 
 #[test]
@@ -234,43 +334,84 @@ fn silent_members_and_those_that_keep_revoked_tasks_are_removed() {
         assert_eq!(code(&mut world, a.request()), ErrorCode::None);
         world.pass(REBALANCE / 2);
     }
+
     assert_eq!(code(&mut world, a.request()), ErrorCode::UnknownMemberId);
     assert_eq!(b.beat(&mut world), "0_0 0_1 1_0 1_1");
     world.fail_over();
     world.pass(SESSION);
+
     let group = describe(&mut world);
-    assert_eq!((&*group.group_state, group.assignment_epoch), ("Empty", group.group_epoch));
+    assert_eq!(
+        (&*group.group_state, group.assignment_epoch),
+        ("Empty", group.group_epoch)
+    );
 }
 
 #[test]
 fn the_first_assignment_waits_for_more_members_and_later_ones_for_the_interval() {
-    let (mut world, mut a, mut b) = (World::new(SETTINGS), Thread::new("a"), Thread::new("b"));
+    let mut world = World::new(SETTINGS);
+    let mut a = Thread::new("a");
+    let mut b = Thread::new("b");
     create(&mut world, "words keyed counts", 2);
-    assert_eq!([a.beat(&mut world), b.beat(&mut world)], ["status 5", "status 5"]);
+    assert_eq!(
+        [a.beat(&mut world), b.beat(&mut world)],
+        ["status 5", "status 5"]
+    );
     assert_eq!(describe(&mut world).group_state, "Assigning");
     world.pass(Duration::from_secs(3));
-    assert_eq!([a.beat(&mut world), b.beat(&mut world)], ["0_0 1_0", "0_1 1_1"]);
+    assert_eq!(
+        [a.beat(&mut world), b.beat(&mut world)],
+        ["0_0 1_0", "0_1 1_1"]
+    );
     assert_eq!(Thread::new("c").beat(&mut world), "status 5");
 }
 
 #[test]
 fn a_static_member_gets_its_tasks_back_without_a_rebalance() {
     let mut world = world_with("words keyed counts");
-    let [mut first, mut second] =
-        ["a1", "a2"].map(|id| Thread { instance: Some("i".into()), ..Thread::new(id) });
+    let [mut first, mut second] = ["a1", "a2"].map(|id| Thread {
+        instance: Some("i".into()),
+        ..Thread::new(id)
+    });
     first.beat(&mut world);
-    assert_eq!(code(&mut world, second.request()), ErrorCode::UnreleasedInstanceId);
-    assert_eq!(code(&mut world, Thread { epoch: -2, ..first.clone() }.request()), ErrorCode::None);
+    assert_eq!(
+        code(&mut world, second.request()),
+        ErrorCode::UnreleasedInstanceId
+    );
+
+    assert_eq!(
+        code(
+            &mut world,
+            Thread {
+                epoch: -2,
+                ..first.clone()
+            }
+            .request()
+        ),
+        ErrorCode::None
+    );
+
     world.fail_over();
     assert_eq!(second.beat(&mut world), "0_0 0_1 1_0 1_1");
     assert_eq!(second.epoch, first.epoch);
-    assert_eq!(code(&mut world, first.request()), ErrorCode::FencedInstanceId);
+    assert_eq!(
+        code(&mut world, first.request()),
+        ErrorCode::FencedInstanceId
+    );
 }
 
 #[test]
 fn a_request_to_shut_down_lasts_until_the_group_is_empty() {
     let (mut world, a, mut b) = two_members();
-    send(&mut world, Beat { member_epoch: -1, shutdown_application: true, ..a.request() });
+    send(
+        &mut world,
+        Beat {
+            member_epoch: -1,
+            shutdown_application: true,
+            ..a.request()
+        },
+    );
+
     assert_eq!(b.beat(&mut world), "0_0 0_1 1_0 1_1 status 4");
     world.pass(SESSION);
     assert_eq!(Thread::new("c").beat(&mut world), "0_0 0_1 1_0 1_1");
@@ -278,27 +419,46 @@ fn a_request_to_shut_down_lasts_until_the_group_is_empty() {
 
 #[test]
 fn endpoints_are_sent_when_they_change_with_one_entry_for_each_process() {
-    let (mut world, mut one, mut two) =
-        (world_with("words keyed counts"), Thread::new("a1"), Thread::new("a2"));
+    let mut world = world_with("words keyed counts");
+    let mut one = Thread::new("a1");
+    let mut two = Thread::new("a2");
     for _ in 0..3 {
         one.beat(&mut world);
         two.beat(&mut world);
     }
-    assert_eq!(send(&mut world, two.request()).response.partitions_by_user_endpoint, None);
-    let endpoints = send(&mut world, one.request()).response.partitions_by_user_endpoint.unwrap();
-    let read = endpoints.iter().flat_map(|endpoint| &endpoint.active_partitions);
-    let read: Vec<String> = read.map(|topic| format!("{} {:?}", topic.topic, topic.partitions)).collect();
+
+    assert_eq!(
+        send(&mut world, two.request())
+            .response
+            .partitions_by_user_endpoint,
+        None
+    );
+
+    let endpoints = send(&mut world, one.request())
+        .response
+        .partitions_by_user_endpoint
+        .unwrap();
+    let read = endpoints
+        .iter()
+        .flat_map(|endpoint| &endpoint.active_partitions);
+    let read: Vec<String> = read
+        .map(|topic| format!("{} {:?}", topic.topic, topic.partitions))
+        .collect();
     assert_eq!(read, ["words [0, 1]", "keyed [0, 1]"]);
 }
 
 #[test]
 fn an_empty_group_changes_between_classic_and_streams_and_keeps_its_offsets() {
-    let (mut world, mut a) = (world_with("words keyed counts"), Thread::new("a"));
+    let mut world = world_with("words keyed counts");
+    let mut a = Thread::new("a");
     a.beat(&mut world);
     commit(&mut world, &a, 0);
     world.pass(SESSION);
     member_of(&mut world, GROUP, "consumer");
-    assert_eq!(code(&mut world, Thread::new("b").request()), ErrorCode::GroupIdNotFound);
+    assert_eq!(
+        code(&mut world, Thread::new("b").request()),
+        ErrorCode::GroupIdNotFound
+    );
     world.pass(SETTINGS.max_session_timeout);
     assert_eq!(Thread::new("b").beat(&mut world), "0_0 0_1 1_0 1_1");
     world.fail_over();
@@ -311,30 +471,134 @@ fn bad_heartbeats_get_kafkas_codes_and_write_nothing() {
     use ErrorCode::{
         FencedMemberEpoch, GroupIdNotFound, GroupMaxSizeReached, InvalidRequest, UnknownMemberId,
     };
+
     let (mut world, a, _) = two_members();
     world.change_cluster(|cluster| cluster.config.streams.max_size = 2);
-    let (join, stay) = (|| Thread::new("a").request(), || a.request());
-    let other = Topology { subtopologies: vec![part("0", ["words", "", "", ""])], ..Default::default() };
+    let join = || Thread::new("a").request();
+    let stay = || a.request();
+    let other = Topology {
+        subtopologies: vec![part("0", ["words", "", "", ""])],
+        ..Default::default()
+    };
     let records = world.log.len();
+
     for (request, expected) in [
-        (Beat { member_id: " ".into(), ..join() }, InvalidRequest),
-        (Beat { member_id: "m".repeat(256).into(), ..join() }, InvalidRequest),
-        (Beat { group_id: "".into(), ..join() }, InvalidRequest),
-        (Beat { rebalance_timeout_ms: -1, ..join() }, InvalidRequest),
-        (Beat { topology: None, ..join() }, InvalidRequest),
-        (Beat { topology: Some(other), ..join() }, InvalidRequest),
-        (Beat { active_tasks: stay().active_tasks, ..join() }, InvalidRequest),
-        (Beat { member_id: "c".into(), ..join() }, GroupMaxSizeReached),
-        (Beat { topology: join().topology, ..stay() }, InvalidRequest),
-        (Beat { standby_tasks: None, ..stay() }, InvalidRequest),
-        (Beat { member_epoch: -2, ..stay() }, InvalidRequest),
-        (Beat { member_epoch: -3, ..stay() }, InvalidRequest),
-        (Beat { member_epoch: 99, ..stay() }, FencedMemberEpoch),
-        (Beat { member_id: "c".into(), ..stay() }, UnknownMemberId),
-        (Beat { group_id: "other".into(), ..stay() }, GroupIdNotFound),
-        (Thread { active: [("0".into(), 2)].into(), ..a.clone() }.request(), InvalidRequest),
+        (
+            Beat {
+                member_id: " ".into(),
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                member_id: "m".repeat(256).into(),
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                group_id: "".into(),
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                rebalance_timeout_ms: -1,
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                topology: None,
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                topology: Some(other),
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                active_tasks: stay().active_tasks,
+                ..join()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                member_id: "c".into(),
+                ..join()
+            },
+            GroupMaxSizeReached,
+        ),
+        (
+            Beat {
+                topology: join().topology,
+                ..stay()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                standby_tasks: None,
+                ..stay()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                member_epoch: -2,
+                ..stay()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                member_epoch: -3,
+                ..stay()
+            },
+            InvalidRequest,
+        ),
+        (
+            Beat {
+                member_epoch: 99,
+                ..stay()
+            },
+            FencedMemberEpoch,
+        ),
+        (
+            Beat {
+                member_id: "c".into(),
+                ..stay()
+            },
+            UnknownMemberId,
+        ),
+        (
+            Beat {
+                group_id: "other".into(),
+                ..stay()
+            },
+            GroupIdNotFound,
+        ),
+        (
+            Thread {
+                active: [("0".into(), 2)].into(),
+                ..a.clone()
+            }
+            .request(),
+            InvalidRequest,
+        ),
     ] {
         assert_eq!(code(&mut world, request.clone()), expected, "{request:?}");
     }
+
     assert_eq!(world.log.len(), records);
 }

@@ -175,7 +175,10 @@ fn a_rebalance_timeout_of_zero_harms_only_its_member() {
 #[test]
 fn without_an_initial_delay_the_first_member_gets_its_answer_at_once() {
     story_with(
-        Settings { initial_rebalance_delay: std::time::Duration::ZERO, ..SETTINGS },
+        Settings {
+            initial_rebalance_delay: std::time::Duration::ZERO,
+            ..SETTINGS
+        },
         "
         > a joins version=3
         > 0 s pass

@@ -11,18 +11,32 @@ use super::{SETTINGS, World};
 use crate::{Record, Reply, Request, Transaction};
 
 fn transaction(producer: i64) -> Transaction {
-    Transaction { producer_id: ProducerId(producer), producer_epoch: ProducerEpoch(0) }
+    Transaction {
+        producer_id: ProducerId(producer),
+        producer_epoch: ProducerEpoch(0),
+    }
 }
 
 /// A record with the offset of `orders-0`, or the one that deletes it.
 pub(super) fn offset(offset: Option<i64>) -> GroupRecord {
-    let key = OffsetCommitKey { group: Str::from("g"), topic: Str::from("orders"), partition: 0 };
-    let value = offset.map(|offset| OffsetCommitValue { offset, ..OffsetCommitValue::default() });
+    let key = OffsetCommitKey {
+        group: Str::from("g"),
+        topic: Str::from("orders"),
+        partition: 0,
+    };
+    let value = offset.map(|offset| OffsetCommitValue {
+        offset,
+        ..OffsetCommitValue::default()
+    });
     GroupRecord::OffsetCommit(key, value)
 }
 
 fn end(producer: i64, is_committed: bool) -> Record {
-    Record::End { transaction: transaction(producer), is_committed, coordinator_epoch: 0 }
+    Record::End {
+        transaction: transaction(producer),
+        is_committed,
+        coordinator_epoch: 0,
+    }
 }
 
 /// The offsets of the group: `Err` if a transaction may change them.
@@ -32,11 +46,17 @@ fn fetched(world: &mut World, require_stable: bool) -> Vec<Result<i64, i16>> {
         topics: None,
         ..OffsetFetchRequestGroup::default()
     };
-    match world.ask(Request::OffsetFetch { group, require_stable }) {
+
+    match world.ask(Request::OffsetFetch {
+        group,
+        require_stable,
+    }) {
         Reply::OffsetFetch(response) => {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             let result = |code, offset| if code == 0 { Ok(offset) } else { Err(code) };
-            partitions.map(|partition| result(partition.error_code, partition.committed_offset)).collect()
+            partitions
+                .map(|partition| result(partition.error_code, partition.committed_offset))
+                .collect()
         }
         other => panic!("{other:?}"),
     }

@@ -21,11 +21,15 @@ impl Image {
             port: endpoint.port,
             security_protocol: endpoint.security_protocol,
         });
+
         let features = record.features.iter().map(|feature| {
-            let levels =
-                BrokerFeature { min: feature.min_supported_version, max: feature.max_supported_version };
+            let levels = BrokerFeature {
+                min: feature.min_supported_version,
+                max: feature.max_supported_version,
+            };
             (feature.name.to_string(), levels)
         });
+
         let broker = Broker {
             id,
             incarnation: record.incarnation_id,
@@ -40,14 +44,20 @@ impl Image {
             // the records of a snapshot have no offsets of their own
             registered_at: offset.max(Offset(record.broker_epoch)),
         };
+
         if let Some(before) = self.brokers.get(&id) {
-            always!(broker.epoch >= before.epoch, "the epoch of broker {id} fell");
+            always!(
+                broker.epoch >= before.epoch,
+                "the epoch of broker {id} fell"
+            );
+
             let same = broker.epoch == before.epoch;
             always!(
                 !same || broker.incarnation == before.incarnation,
                 "two incarnations of broker {id} have one epoch"
             );
         }
+
         self.brokers.insert(id, Arc::new(broker));
     }
 
@@ -67,12 +77,15 @@ impl Image {
         if record.fenced != 0 {
             broker.fenced = record.fenced == 1;
         }
+
         if record.in_controlled_shutdown == 1 {
             broker.in_controlled_shutdown = true;
         }
+
         if !record.log_dirs.is_empty() {
             broker.log_dirs = record.log_dirs.clone();
         }
+
         if let Some(cordoned) = &record.cordoned_log_dirs {
             broker.cordoned_log_dirs = Some(cordoned.clone());
         }
@@ -83,8 +96,14 @@ impl Image {
     }
 
     fn broker_to_change(&mut self, id: i32, epoch: i64) -> &mut Broker {
-        let broker = self.brokers.get_mut(&NodeId(id)).expect("the broker is registered");
-        always!(broker.epoch == BrokerEpoch(epoch), "a change of broker {id} has another epoch");
+        let broker = self
+            .brokers
+            .get_mut(&NodeId(id))
+            .expect("the broker is registered");
+        always!(
+            broker.epoch == BrokerEpoch(epoch),
+            "a change of broker {id} has another epoch"
+        );
         Arc::make_mut(broker)
     }
 

@@ -21,16 +21,29 @@ impl Image {
     /// Applies `record`, which is at `offset` in the metadata log. Offsets must rise. Control batches leave
     /// gaps.
     pub fn apply(&mut self, record: &MetadataRecord, offset: Offset) {
-        always!(offset >= self.next_offset, "a record at {offset:?} is applied after {:?}", self.next_offset);
+        always!(
+            offset >= self.next_offset,
+            "a record at {offset:?} is applied after {:?}",
+            self.next_offset
+        );
+
         match record {
             MetadataRecord::FeatureLevel(record) => self.apply_feature_level(record),
             MetadataRecord::RegisterBroker(record) => self.apply_register_broker(record, offset),
             MetadataRecord::UnregisterBroker(record) => self.apply_unregister_broker(record),
-            MetadataRecord::BrokerRegistrationChange(record) => self.apply_registration_change(record),
-            MetadataRecord::FenceBroker(record) => self.apply_fencing(record.id, record.epoch, true),
-            MetadataRecord::UnfenceBroker(record) => self.apply_fencing(record.id, record.epoch, false),
+            MetadataRecord::BrokerRegistrationChange(record) => {
+                self.apply_registration_change(record)
+            }
+            MetadataRecord::FenceBroker(record) => {
+                self.apply_fencing(record.id, record.epoch, true)
+            }
+            MetadataRecord::UnfenceBroker(record) => {
+                self.apply_fencing(record.id, record.epoch, false)
+            }
             MetadataRecord::RegisterController(record) => self.apply_register_controller(record),
-            MetadataRecord::UnregisterController(record) => self.apply_unregister_controller(record),
+            MetadataRecord::UnregisterController(record) => {
+                self.apply_unregister_controller(record)
+            }
             MetadataRecord::Topic(record) => self.apply_topic(record),
             MetadataRecord::RemoveTopic(record) => self.apply_remove_topic(record),
             MetadataRecord::Partition(record) => self.apply_partition(record),
@@ -47,6 +60,7 @@ impl Image {
                 always!(is_stored, "C11: {} would be lost", other.name());
             }
         }
+
         self.next_offset = offset.next();
     }
 
@@ -67,6 +81,7 @@ impl Image {
     fn apply_config(&mut self, record: &ConfigRecord) {
         let resource = ConfigResource::of(record);
         let overrides = self.configs.entry(resource.clone()).or_default();
+
         match &record.value {
             Some(value) => {
                 overrides.insert(record.name.to_string(), value.to_string());
@@ -75,29 +90,43 @@ impl Image {
                 overrides.remove(record.name.as_str());
             }
         }
+
         if overrides.is_empty() {
             self.configs.remove(&resource);
         }
     }
 
     fn apply_producer_ids(&mut self, record: &ProducerIdsRecord) {
-        let (next, before) = (record.next_producer_id, self.next_producer_id);
-        always!(next > before, "I3: producer ids would be allocated twice: {next} after {before}");
+        let next = record.next_producer_id;
+        let before = self.next_producer_id;
+        always!(
+            next > before,
+            "I3: producer ids would be allocated twice: {next} after {before}"
+        );
         self.next_producer_id = next;
     }
 
     fn begin_transaction(&mut self) {
-        always!(self.before_transaction.is_none(), "a metadata transaction begins inside another one");
+        always!(
+            self.before_transaction.is_none(),
+            "a metadata transaction begins inside another one"
+        );
         self.before_transaction = Some(Box::new(self.clone()));
     }
 
     fn end_transaction(&mut self) {
-        always!(self.before_transaction.is_some(), "a metadata transaction ends before it began");
+        always!(
+            self.before_transaction.is_some(),
+            "a metadata transaction ends before it began"
+        );
         self.before_transaction = None;
     }
 
     fn abort_transaction(&mut self) {
-        let before = self.before_transaction.take().expect("only an open transaction can be aborted");
+        let before = self
+            .before_transaction
+            .take()
+            .expect("only an open transaction can be aborted");
         sometimes!("a metadata transaction was aborted");
         *self = *before;
     }

@@ -27,14 +27,27 @@ fn recovery(state: i8) -> LeaderRecovery {
 
 /// Checks L12 for one partition.
 fn assert_valid(partition: &Partition) {
-    let within = |members: &[NodeId]| members.iter().all(|member| partition.replicas.contains(member));
-    always!(within(&partition.isr), "L12: ISR outside the replicas: {partition:?}");
-    always!(within(&partition.elr), "L12: ELR outside the replicas: {partition:?}");
+    let within = |members: &[NodeId]| {
+        members
+            .iter()
+            .all(|member| partition.replicas.contains(member))
+    };
+    always!(
+        within(&partition.isr),
+        "L12: ISR outside the replicas: {partition:?}"
+    );
+    always!(
+        within(&partition.elr),
+        "L12: ELR outside the replicas: {partition:?}"
+    );
     always!(
         partition.directories.len() == partition.replicas.len(),
         "one directory per replica: {partition:?}"
     );
-    let in_sync = partition.leader.is_none_or(|leader| partition.isr.contains(&leader));
+
+    let in_sync = partition
+        .leader
+        .is_none_or(|leader| partition.isr.contains(&leader));
     always!(in_sync, "L12: the leader is not in the ISR: {partition:?}");
 }
 
@@ -46,11 +59,20 @@ impl Image {
         } else {
             record.directories.clone()
         };
+
         let partition = Partition {
             directories,
             isr: nodes(&record.isr),
-            elr: record.eligible_leader_replicas.as_deref().map(nodes).unwrap_or_default(),
-            last_known_elr: record.last_known_elr.as_deref().map(nodes).unwrap_or_default(),
+            elr: record
+                .eligible_leader_replicas
+                .as_deref()
+                .map(nodes)
+                .unwrap_or_default(),
+            last_known_elr: record
+                .last_known_elr
+                .as_deref()
+                .map(nodes)
+                .unwrap_or_default(),
             removing: nodes(&record.removing_replicas),
             adding: nodes(&record.adding_replicas),
             leader: leader(record.leader),
@@ -60,17 +82,32 @@ impl Image {
             replicas,
         };
         assert_valid(&partition);
+
         let index = PartitionIndex(record.partition_id);
-        let topic = self.topics.get_mut(&record.topic_id).expect("the topic of a partition exists");
+        let topic = self
+            .topics
+            .get_mut(&record.topic_id)
+            .expect("the topic of a partition exists");
+
         if let Some(before) = topic.partitions.get(&index) {
-            always!(partition.partition_epoch >= before.partition_epoch, "C10: {record:?} after {before:?}");
-            always!(partition.leader_epoch >= before.leader_epoch, "{record:?} after {before:?}");
+            always!(
+                partition.partition_epoch >= before.partition_epoch,
+                "C10: {record:?} after {before:?}"
+            );
+            always!(
+                partition.leader_epoch >= before.leader_epoch,
+                "{record:?} after {before:?}"
+            );
         }
+
         Arc::make_mut(topic).partitions.insert(index, partition);
     }
 
     pub(super) fn apply_partition_change(&mut self, record: &PartitionChangeRecord) {
-        let topic = self.topics.get_mut(&record.topic_id).expect("the topic of a partition exists");
+        let topic = self
+            .topics
+            .get_mut(&record.topic_id)
+            .expect("the topic of a partition exists");
         let partition = Arc::make_mut(topic)
             .partitions
             .get_mut(&PartitionIndex(record.partition_id))
@@ -87,29 +124,40 @@ pub(crate) fn change(partition: &mut Partition, record: &PartitionChangeRecord) 
             *members = nodes(new);
         }
     };
+
     if let Some(replicas) = &record.replicas {
         let replicas = nodes(replicas);
         if record.directories.is_none() {
-            let directories = replicas.iter().map(|replica| partition.directory_of(*replica));
-            partition.directories = directories.map(|dir| dir.unwrap_or(directory::UNASSIGNED)).collect();
+            let directories = replicas
+                .iter()
+                .map(|replica| partition.directory_of(*replica));
+            partition.directories = directories
+                .map(|dir| dir.unwrap_or(directory::UNASSIGNED))
+                .collect();
         }
+
         partition.replicas = replicas;
     }
+
     if let Some(directories) = &record.directories {
         partition.directories = directories.clone();
     }
+
     set(&mut partition.isr, &record.isr);
     set(&mut partition.elr, &record.eligible_leader_replicas);
     set(&mut partition.last_known_elr, &record.last_known_elr);
     set(&mut partition.removing, &record.removing_replicas);
     set(&mut partition.adding, &record.adding_replicas);
+
     if record.leader != NO_LEADER_CHANGE {
         partition.leader = leader(record.leader);
         partition.leader_epoch = partition.leader_epoch.next();
     }
+
     if record.leader_recovery_state >= 0 {
         partition.leader_recovery = recovery(record.leader_recovery_state);
     }
+
     partition.partition_epoch = partition.partition_epoch.next();
 }
 

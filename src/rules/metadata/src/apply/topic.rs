@@ -17,27 +17,58 @@ impl Image {
     pub(super) fn apply_topic(&mut self, record: &TopicRecord) {
         let name = TopicName::new(&record.name).expect("the controller logs only valid names");
         let id = record.topic_id;
-        always!(!self.names.contains_key(&name), "topic {name} is created twice");
-        always!(!self.topics.contains_key(&id), "L18: topic id {id} is used twice");
+        always!(
+            !self.names.contains_key(&name),
+            "topic {name} is created twice"
+        );
+        always!(
+            !self.topics.contains_key(&id),
+            "L18: topic id {id} is used twice"
+        );
+
         if let Some(metric) = metric_name(name.as_str()) {
-            self.metric_names.entry(metric).or_default().insert(name.clone());
+            self.metric_names
+                .entry(metric)
+                .or_default()
+                .insert(name.clone());
         }
+
         self.names.insert(name.clone(), id);
-        self.topics.insert(id, Arc::new(Topic { id, name, partitions: BTreeMap::new() }));
+        self.topics.insert(
+            id,
+            Arc::new(Topic {
+                id,
+                name,
+                partitions: BTreeMap::new(),
+            }),
+        );
     }
 
     pub(super) fn apply_remove_topic(&mut self, record: &RemoveTopicRecord) {
-        let topic = self.topics.remove(&record.topic_id).expect("a removed topic exists");
+        let topic = self
+            .topics
+            .remove(&record.topic_id)
+            .expect("a removed topic exists");
         let named = self.names.remove(&topic.name);
-        always!(named == Some(topic.id), "the name {} belonged to {named:?}", topic.name);
+        always!(
+            named == Some(topic.id),
+            "the name {} belonged to {named:?}",
+            topic.name
+        );
+
         if let Some(metric) = metric_name(topic.name.as_str()) {
-            let names = self.metric_names.get_mut(&metric).expect("the name was added with its topic");
+            let names = self
+                .metric_names
+                .get_mut(&metric)
+                .expect("the name was added with its topic");
             always!(names.remove(&topic.name));
             if names.is_empty() {
                 self.metric_names.remove(&metric);
             }
         }
-        self.configs.remove(&ConfigResource::topic(topic.name.as_str()));
+
+        self.configs
+            .remove(&ConfigResource::topic(topic.name.as_str()));
     }
 
     /// Clears the eligible leader replicas of one topic, or of all if the name is empty, because its
@@ -49,14 +80,19 @@ impl Image {
             last_known_elr: Some(Vec::new()),
             ..Default::default()
         };
-        let has_elr =
-            |partition: &Partition| !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
-        for topic in
-            self.topics.values_mut().filter(|topic| only.is_none_or(|name| topic.name.as_str() == name))
+        let has_elr = |partition: &Partition| {
+            !partition.elr.is_empty() || !partition.last_known_elr.is_empty()
+        };
+
+        for topic in self
+            .topics
+            .values_mut()
+            .filter(|topic| only.is_none_or(|name| topic.name.as_str() == name))
         {
             if !topic.partitions.values().any(has_elr) {
                 continue;
             }
+
             let partitions = Arc::make_mut(topic).partitions.values_mut();
             partitions
                 .filter(|partition| has_elr(partition))

@@ -34,8 +34,12 @@ pub(crate) use partitions::list_reassignments::list_reassignments;
 pub(crate) use partitions::unclean_election::{elect_uncleanly, may_allow_unclean};
 pub(crate) use security::acls::{create_acls, created as acl_created, delete_acls, failed_filter};
 pub(crate) use security::client_quotas::{alter_client_quotas, answer as quota_altered};
-pub(crate) use security::scram_credentials::{alter_scram_credentials, answer as credential_altered};
-pub(crate) use security::tokens::{REMOVALS_MAX, TokenIndex, Tokens, remove_expired_tokens, token_response};
+pub(crate) use security::scram_credentials::{
+    alter_scram_credentials, answer as credential_altered,
+};
+pub(crate) use security::tokens::{
+    REMOVALS_MAX, TokenIndex, Tokens, remove_expired_tokens, token_response,
+};
 pub(crate) use topics::create_partitions::{answer as partitions_created, create_partitions};
 pub(crate) use topics::create_topics::{create_topics, failed_topic};
 pub(crate) use topics::delete_topics::delete_topics;
@@ -44,7 +48,10 @@ pub(crate) use topics::delete_topics::delete_topics;
 const RECORDS_MAX: usize = 10_000;
 
 fn too_many_records() -> ApiError {
-    ApiError::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")
+    ApiError::new(
+        ErrorCode::PolicyViolation,
+        "Unable to perform excessively large batch operation.",
+    )
 }
 
 /// The records and log messages of a decision.
@@ -64,12 +71,18 @@ impl Decision {
 
     /// A decision without log messages.
     pub(crate) fn of(records: Vec<MetadataRecord>) -> Decision {
-        Decision { records, notes: Vec::new() }
+        Decision {
+            records,
+            notes: Vec::new(),
+        }
     }
 
     /// Adds a log message.
     pub(crate) fn note(&mut self, line: String) {
-        self.notes.push(Note { line, is_warning: false });
+        self.notes.push(Note {
+            line,
+            is_warning: false,
+        });
     }
 
     /// Adds the records and messages of `other`, which must be about other things.
@@ -80,20 +93,32 @@ impl Decision {
 
     /// Adds a warning: an operator must act.
     pub(crate) fn warn(&mut self, line: String) {
-        self.notes.push(Note { line, is_warning: true });
+        self.notes.push(Note {
+            line,
+            is_warning: true,
+        });
     }
 }
 
 /// The broker that sent a request. `STALE_BROKER_EPOCH` unless `epoch` is that of its current registration.
-pub(crate) fn check_broker_epoch(image: &Image, id: NodeId, epoch: BrokerEpoch) -> Result<&Broker, ApiError> {
+pub(crate) fn check_broker_epoch(
+    image: &Image,
+    id: NodeId,
+    epoch: BrokerEpoch,
+) -> Result<&Broker, ApiError> {
     let Some(broker) = image.broker(id) else {
         let message = format!("No broker registration found for broker id {id}");
         return Err(ApiError::new(ErrorCode::StaleBrokerEpoch, message));
     };
+
     if broker.epoch != epoch {
         milena_probe::sometimes!("a broker sent a stale epoch");
-        let message = format!("Expected broker epoch {}, but got broker epoch {epoch}", broker.epoch);
+        let message = format!(
+            "Expected broker epoch {}, but got broker epoch {epoch}",
+            broker.epoch
+        );
         return Err(ApiError::new(ErrorCode::StaleBrokerEpoch, message));
     }
+
     Ok(broker)
 }

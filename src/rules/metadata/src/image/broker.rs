@@ -98,11 +98,15 @@ impl From<&RegisterControllerRecord> for Controller {
             port: endpoint.port,
             security_protocol: endpoint.security_protocol,
         });
+
         let features = record.features.iter().map(|feature| {
-            let levels =
-                BrokerFeature { min: feature.min_supported_version, max: feature.max_supported_version };
+            let levels = BrokerFeature {
+                min: feature.min_supported_version,
+                max: feature.max_supported_version,
+            };
             (feature.name.to_string(), levels)
         });
+
         Controller {
             id: NodeId(record.controller_id),
             incarnation: record.incarnation_id,

@@ -28,27 +28,42 @@ impl ConfigResource {
 
     /// A group.
     pub fn group(id: &str) -> ConfigResource {
-        ConfigResource { kind: Self::GROUP, name: id.to_owned() }
+        ConfigResource {
+            kind: Self::GROUP,
+            name: id.to_owned(),
+        }
     }
 
     /// A topic.
     pub fn topic(name: &str) -> ConfigResource {
-        ConfigResource { kind: Self::TOPIC, name: name.to_owned() }
+        ConfigResource {
+            kind: Self::TOPIC,
+            name: name.to_owned(),
+        }
     }
 
     /// The default for all brokers.
     pub fn cluster() -> ConfigResource {
-        ConfigResource { kind: Self::BROKER, name: String::new() }
+        ConfigResource {
+            kind: Self::BROKER,
+            name: String::new(),
+        }
     }
 
     /// One broker.
     pub fn broker(node: NodeId) -> ConfigResource {
-        ConfigResource { kind: Self::BROKER, name: node.to_string() }
+        ConfigResource {
+            kind: Self::BROKER,
+            name: node.to_string(),
+        }
     }
 
     /// The resource of a record.
     pub(crate) fn of(record: &ConfigRecord) -> ConfigResource {
-        ConfigResource { kind: record.resource_type, name: record.resource_name.to_string() }
+        ConfigResource {
+            kind: record.resource_type,
+            name: record.resource_name.to_string(),
+        }
     }
 }
 
@@ -74,20 +89,25 @@ impl Image {
     /// A topic's value, otherwise the cluster's default.
     fn topic_config(&self, topic: &str, name: &str) -> Option<&str> {
         let own = self.topic_overrides(topic).get(name);
-        own.or_else(|| self.cluster_overrides().get(name)).map(String::as_str)
+        own.or_else(|| self.cluster_overrides().get(name))
+            .map(String::as_str)
     }
 
     /// `min.insync.replicas` of a topic; 1 if it is missing or invalid. A value above the number of replicas
     /// counts as that number.
     pub(crate) fn min_insync_replicas(&self, topic: &str) -> usize {
-        let value = self.topic_config(topic, MIN_INSYNC_REPLICAS).and_then(|value| value.trim().parse().ok());
+        let value = self
+            .topic_config(topic, MIN_INSYNC_REPLICAS)
+            .and_then(|value| value.trim().parse().ok());
         value.unwrap_or(1usize).max(1)
     }
 
     /// Whether a topic allows unclean leader elections.
     pub(crate) fn unclean_leader_election(&self, topic: &str, settings: &Settings) -> bool {
         let value = self.topic_config(topic, UNCLEAN_LEADER_ELECTION);
-        value.map_or(settings.unclean_leader_election, |value| value.trim().eq_ignore_ascii_case("true"))
+        value.map_or(settings.unclean_leader_election, |value| {
+            value.trim().eq_ignore_ascii_case("true")
+        })
     }
 
     /// Whether all brokers sync the records of a topic before they acknowledge them.
@@ -95,8 +115,13 @@ impl Image {
         if let Some(own) = self.topic_overrides(topic).get(FLUSH_MESSAGES) {
             return own.trim() == "1";
         }
+
         let brokers = self.configs.range(ConfigResource::cluster()..);
-        let mut brokers = brokers.take_while(|(resource, _)| resource.kind == ConfigResource::BROKER);
-        brokers.all(|(_, set)| set.get(LOG_FLUSH_INTERVAL_MESSAGES).is_none_or(|value| value.trim() == "1"))
+        let mut brokers =
+            brokers.take_while(|(resource, _)| resource.kind == ConfigResource::BROKER);
+        brokers.all(|(_, set)| {
+            set.get(LOG_FLUSH_INTERVAL_MESSAGES)
+                .is_none_or(|value| value.trim() == "1")
+        })
     }
 }

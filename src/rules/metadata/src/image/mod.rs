@@ -64,11 +64,13 @@ impl Image {
         if self.in_transaction() {
             return;
         }
+
         target.next_offset = self.next_offset;
         target.security.clone_from(&self.security);
         if target.features != self.features {
             target.features.clone_from(&self.features);
         }
+
         if target.controllers != self.controllers {
             target.controllers.clone_from(&self.controllers);
         }
@@ -106,7 +108,9 @@ impl Image {
 
     /// The finalized features and their levels.
     pub fn finalized_features(&self) -> impl Iterator<Item = (&str, i16)> {
-        self.features.iter().map(|(name, level)| (name.as_str(), *level))
+        self.features
+            .iter()
+            .map(|(name, level)| (name.as_str(), *level))
     }
 
     /// A registered broker.
@@ -133,7 +137,10 @@ impl Image {
     pub(crate) fn partitions(&self) -> impl Iterator<Item = (TopicId, PartitionIndex, &Partition)> {
         let of = |topic: &'_ Arc<Topic>| topic.id;
         self.topics.values().flat_map(move |topic| {
-            topic.partitions.iter().map(move |(index, partition)| (of(topic), *index, partition))
+            topic
+                .partitions
+                .iter()
+                .map(move |(index, partition)| (of(topic), *index, partition))
         })
     }
 
@@ -176,9 +183,14 @@ impl Image {
 
     /// The names of the resources of a type that have overrides.
     pub(crate) fn configured(&self, kind: i8) -> impl Iterator<Item = &str> {
-        let first = ConfigResource { kind, name: String::new() };
+        let first = ConfigResource {
+            kind,
+            name: String::new(),
+        };
         let resources = self.configs.range(first..).map(|(resource, _)| resource);
-        resources.take_while(move |resource| resource.kind == kind).map(|resource| resource.name.as_str())
+        resources
+            .take_while(move |resource| resource.kind == kind)
+            .map(|resource| resource.name.as_str())
     }
 
     /// The overrides of a topic.

@@ -97,12 +97,17 @@ impl Partition {
 
     /// Whether all replicas have lost their logs and were created again.
     pub fn is_emptied(&self) -> bool {
-        self.directories.iter().all(|directory| *directory == directory::EMPTIED)
+        self.directories
+            .iter()
+            .all(|directory| *directory == directory::EMPTIED)
     }
 
     /// The log directory of a replica; `None` if the broker is not a replica.
     pub fn directory_of(&self, replica: NodeId) -> Option<DirectoryId> {
-        let index = self.replicas.iter().position(|candidate| *candidate == replica)?;
+        let index = self
+            .replicas
+            .iter()
+            .position(|candidate| *candidate == replica)?;
         self.directories.get(index).copied()
     }
 }

@@ -8,7 +8,9 @@ use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::messages::feature_level_record::FeatureLevelRecord;
 use milena_wire::messages::partition_record::PartitionRecord;
 use milena_wire::messages::producer_ids_record::ProducerIdsRecord;
-use milena_wire::messages::register_broker_record::{BrokerEndpoint, BrokerFeature, RegisterBrokerRecord};
+use milena_wire::messages::register_broker_record::{
+    BrokerEndpoint, BrokerFeature, RegisterBrokerRecord,
+};
 use milena_wire::messages::register_controller_record::{
     ControllerEndpoint, ControllerFeature, RegisterControllerRecord,
 };
@@ -30,20 +32,37 @@ impl Image {
     /// The records that create this image when they are applied to an empty one. Must not be called during a
     /// transaction.
     pub fn to_records(&self) -> Vec<MetadataRecord> {
-        always!(!self.in_transaction(), "a snapshot must not split a metadata transaction");
+        always!(
+            !self.in_transaction(),
+            "a snapshot must not split a metadata transaction"
+        );
         let mut records = Vec::new();
+
         // the metadata version defines the format of all other records, so it comes first
-        let (first, rest): (Vec<_>, Vec<_>) =
-            self.features.iter().partition(|(name, _)| *name == METADATA_VERSION);
+        let (first, rest): (Vec<_>, Vec<_>) = self
+            .features
+            .iter()
+            .partition(|(name, _)| *name == METADATA_VERSION);
+
         for (name, level) in first.into_iter().chain(rest) {
-            let record = FeatureLevelRecord { name: text(name), feature_level: *level, ..Default::default() };
+            let record = FeatureLevelRecord {
+                name: text(name),
+                feature_level: *level,
+                ..Default::default()
+            };
             records.push(MetadataRecord::FeatureLevel(record));
         }
-        records.extend(self.controllers.values().map(|controller| controller_record(controller)));
+
+        records.extend(
+            self.controllers
+                .values()
+                .map(|controller| controller_record(controller)),
+        );
         records.extend(self.brokers.values().map(|broker| broker_record(broker)));
         for topic in self.topics.values() {
             topic_records(topic, &mut records);
         }
+
         for (resource, overrides) in &self.configs {
             records.extend(overrides.iter().map(|(name, value)| {
                 MetadataRecord::Config(ConfigRecord {
@@ -55,34 +74,51 @@ impl Image {
                 })
             }));
         }
+
         if self.next_producer_id > 0 {
             let next_producer_id = self.next_producer_id;
-            let record =
-                ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id, ..Default::default() };
+            let record = ProducerIdsRecord {
+                broker_id: -1,
+                broker_epoch: -1,
+                next_producer_id,
+                ..Default::default()
+            };
             records.push(MetadataRecord::ProducerIds(record));
         }
+
         records.extend(self.security.records());
         records
     }
 
     /// Creates the image of a snapshot that ends at `end`.
-    pub fn restore<'r>(records: impl IntoIterator<Item = &'r MetadataRecord>, end: Offset) -> Image {
+    pub fn restore<'r>(
+        records: impl IntoIterator<Item = &'r MetadataRecord>,
+        end: Offset,
+    ) -> Image {
         let mut image = Image::new();
         for record in records {
             // snapshot records have no offsets in the log
             image.next_offset = Offset::ZERO;
             image.apply(record, Offset::ZERO);
         }
+
         image.next_offset = end;
-        always!(!image.in_transaction(), "a snapshot must not split a metadata transaction");
+        always!(
+            !image.in_transaction(),
+            "a snapshot must not split a metadata transaction"
+        );
         image
     }
 
     /// Whether two images describe the same cluster. Offsets may differ.
     pub fn has_same_state(&self, other: &Image) -> bool {
         fn without_offset(broker: &Broker) -> Broker {
-            Broker { registered_at: Offset::ZERO, ..broker.clone() }
+            Broker {
+                registered_at: Offset::ZERO,
+                ..broker.clone()
+            }
         }
+
         self.features == other.features
             && self.controllers == other.controllers
             && self.topics == other.topics
@@ -91,7 +127,10 @@ impl Image {
             && self.configs == other.configs
             && self.next_producer_id == other.next_producer_id
             && self.security == other.security
-            && self.brokers().map(without_offset).eq(other.brokers().map(without_offset))
+            && self
+                .brokers()
+                .map(without_offset)
+                .eq(other.brokers().map(without_offset))
     }
 }
 
@@ -103,12 +142,14 @@ fn broker_record(broker: &Broker) -> MetadataRecord {
         security_protocol: endpoint.security_protocol,
         ..Default::default()
     });
+
     let features = broker.features.iter().map(|(name, levels)| BrokerFeature {
         name: text(name),
         min_supported_version: levels.min,
         max_supported_version: levels.max,
         ..Default::default()
     });
+
     MetadataRecord::RegisterBroker(RegisterBrokerRecord {
         broker_id: broker.id.get(),
         is_migrating_zk_broker: false,
@@ -126,19 +167,27 @@ fn broker_record(broker: &Broker) -> MetadataRecord {
 }
 
 fn controller_record(controller: &Controller) -> MetadataRecord {
-    let end_points = controller.endpoints.iter().map(|endpoint| ControllerEndpoint {
-        name: text(&endpoint.name),
-        host: text(&endpoint.host),
-        port: endpoint.port,
-        security_protocol: endpoint.security_protocol,
-        ..Default::default()
-    });
-    let features = controller.features.iter().map(|(name, levels)| ControllerFeature {
-        name: text(name),
-        min_supported_version: levels.min,
-        max_supported_version: levels.max,
-        ..Default::default()
-    });
+    let end_points = controller
+        .endpoints
+        .iter()
+        .map(|endpoint| ControllerEndpoint {
+            name: text(&endpoint.name),
+            host: text(&endpoint.host),
+            port: endpoint.port,
+            security_protocol: endpoint.security_protocol,
+            ..Default::default()
+        });
+
+    let features = controller
+        .features
+        .iter()
+        .map(|(name, levels)| ControllerFeature {
+            name: text(name),
+            min_supported_version: levels.min,
+            max_supported_version: levels.max,
+            ..Default::default()
+        });
+
     MetadataRecord::RegisterController(RegisterControllerRecord {
         controller_id: controller.id.get(),
         incarnation_id: controller.incarnation,
@@ -150,8 +199,13 @@ fn controller_record(controller: &Controller) -> MetadataRecord {
 }
 
 fn topic_records(topic: &Topic, records: &mut Vec<MetadataRecord>) {
-    let record = TopicRecord { name: Str::from(&topic.name), topic_id: topic.id, ..Default::default() };
+    let record = TopicRecord {
+        name: Str::from(&topic.name),
+        topic_id: topic.id,
+        ..Default::default()
+    };
     records.push(MetadataRecord::Topic(record));
+
     let partitions = topic.partitions.iter();
     records.extend(partitions.map(|(index, partition)| {
         MetadataRecord::Partition(partition_record(topic.id, index.get(), partition))

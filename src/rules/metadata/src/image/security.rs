@@ -47,17 +47,24 @@ impl Security {
         let (key, is_set) = match record {
             MetadataRecord::AccessControlEntry(entry) => (Key::Acl(entry.id), true),
             MetadataRecord::RemoveAccessControlEntry(entry) => (Key::Acl(entry.id), false),
-            MetadataRecord::UserScramCredential(user) => (credential(&user.name, user.mechanism), true),
+            MetadataRecord::UserScramCredential(user) => {
+                (credential(&user.name, user.mechanism), true)
+            }
             MetadataRecord::RemoveUserScramCredential(user) => {
                 (credential(&user.name, user.mechanism), false)
             }
-            MetadataRecord::DelegationToken(token) => (Key::Token(token.token_id.to_string()), true),
-            MetadataRecord::RemoveDelegationToken(token) => (Key::Token(token.token_id.to_string()), false),
+            MetadataRecord::DelegationToken(token) => {
+                (Key::Token(token.token_id.to_string()), true)
+            }
+            MetadataRecord::RemoveDelegationToken(token) => {
+                (Key::Token(token.token_id.to_string()), false)
+            }
             MetadataRecord::ClientQuota(quota) => (quota_key(quota), !quota.remove),
             MetadataRecord::ZkMigrationState(_) => (Key::Migration, true),
             _ => return false,
         };
         self.remove(&key);
+
         if is_set {
             let encoded = record.encode_at(record.version_newest());
             let encoded = encoded.expect("the newest version has all fields");
@@ -65,6 +72,7 @@ impl Security {
             self.add(&decode(&encoded));
             self.records.insert(key, encoded);
         }
+
         true
     }
 
@@ -75,7 +83,8 @@ impl Security {
             }
             MetadataRecord::UserScramCredential(user) => {
                 let key = (user.name.to_string(), user.mechanism);
-                self.credentials.insert(key, ScramCredential::from_record(user));
+                self.credentials
+                    .insert(key, ScramCredential::from_record(user));
             }
             MetadataRecord::DelegationToken(record) => {
                 if let Ok(token) = DelegationToken::from_record(record) {
@@ -83,7 +92,10 @@ impl Security {
                 }
             }
             MetadataRecord::ClientQuota(quota) => {
-                let parts = quota.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref()));
+                let parts = quota
+                    .entity
+                    .iter()
+                    .map(|part| (&*part.entity_type, part.entity_name.as_deref()));
                 if let Some(entity) = Entity::from_parts(parts) {
                     self.quotas.set(&entity, &quota.key, Some(quota.value));
                 }
@@ -96,12 +108,17 @@ impl Security {
         if !self.records.remove(key) {
             return;
         }
+
         match key {
             Key::Acl(id) => drop(self.acls.remove(*id)),
-            Key::Credential(user, mechanism) => drop(self.credentials.remove(&(user.clone(), *mechanism))),
+            Key::Credential(user, mechanism) => {
+                drop(self.credentials.remove(&(user.clone(), *mechanism)))
+            }
             Key::Token(id) => drop(self.tokens.remove(id)),
             Key::Quota(parts, key) => {
-                let parts = parts.iter().map(|(kind, name)| (kind.as_str(), name.as_deref()));
+                let parts = parts
+                    .iter()
+                    .map(|(kind, name)| (kind.as_str(), name.as_deref()));
                 if let Some(entity) = Entity::from_parts(parts) {
                     self.quotas.set(&entity, key, None);
                 }
@@ -155,14 +172,20 @@ impl Image {
         &self,
         first: &str,
     ) -> impl Iterator<Item = (&str, i8, &ScramCredential)> + use<'_> {
-        let entries = self.security.credentials.range_from(&(first.to_owned(), i8::MIN));
+        let entries = self
+            .security
+            .credentials
+            .range_from(&(first.to_owned(), i8::MIN));
         entries.map(|((user, mechanism), credential)| (user.as_str(), *mechanism, credential))
     }
 }
 
 impl Credentials for Image {
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
-        self.security.credentials.get(&(user.to_owned(), mechanism.code())).cloned()
+        self.security
+            .credentials
+            .get(&(user.to_owned(), mechanism.code()))
+            .cloned()
     }
 
     fn token(&self, id: &str) -> Option<DelegationToken> {
@@ -180,8 +203,11 @@ fn credential(user: &Str, mechanism: i8) -> Key {
 
 fn quota_key(quota: &ClientQuotaRecord) -> Key {
     let of = |part: &Option<Str>| part.as_ref().map(Str::to_string);
-    let mut entity: Vec<_> =
-        quota.entity.iter().map(|part| (part.entity_type.to_string(), of(&part.entity_name))).collect();
+    let mut entity: Vec<_> = quota
+        .entity
+        .iter()
+        .map(|part| (part.entity_type.to_string(), of(&part.entity_name)))
+        .collect();
     entity.sort();
     Key::Quota(entity, quota.key.to_string())
 }

@@ -25,6 +25,9 @@ impl Topic {
 
     /// The number of replicas of the first partition, which Kafka uses as the topic's replication factor.
     pub fn replication_factor(&self) -> usize {
-        self.partitions.values().next().map_or(0, |partition| partition.replicas.len())
+        self.partitions
+            .values()
+            .next()
+            .map_or(0, |partition| partition.replicas.len())
     }
 }

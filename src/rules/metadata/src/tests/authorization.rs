@@ -2,7 +2,9 @@
 
 use milena_security::acl::{CLUSTER_NAME, Operation, ResourceType};
 use milena_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
-use milena_wire::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
+use milena_wire::messages::create_partitions_request::{
+    CreatePartitionsRequest, CreatePartitionsTopic,
+};
 
 use super::security::{acls_of, allow, error, quota, secured, upsertion};
 use super::*;
@@ -22,17 +24,31 @@ impl World {
 
     /// Allows `ann` an operation on a topic, or on the cluster.
     fn grant(&mut self, operation: Operation, name: &str) {
-        let kind = if name == CLUSTER_NAME { ResourceType::Cluster } else { ResourceType::Topic };
+        let kind = if name == CLUSTER_NAME {
+            ResourceType::Cluster
+        } else {
+            ResourceType::Topic
+        };
         self.log_in("admin");
-        assert_eq!(self.create_acls(vec![allow("ann", operation, kind, name)]), [ErrorCode::None]);
+        assert_eq!(
+            self.create_acls(vec![allow("ann", operation, kind, name)]),
+            [ErrorCode::None]
+        );
         self.log_in("ann");
     }
 
     fn delete_one(&mut self, names: &[&str], ids: &[Uuid]) -> (ErrorCode, Option<String>, Uuid) {
         let reply = self.ask(delete(names, ids));
-        let Reply::DeleteTopics(response) = reply else { panic!("{reply:?}") };
+        let Reply::DeleteTopics(response) = reply else {
+            panic!("{reply:?}")
+        };
+
         let result = &response.responses[0];
-        (error(result.error_code), result.name.as_ref().map(Str::to_string), result.topic_id)
+        (
+            error(result.error_code),
+            result.name.as_ref().map(Str::to_string),
+            result.topic_id,
+        )
     }
 
     fn grow(&mut self, name: &str, count: i32) -> ErrorCode {
@@ -46,7 +62,10 @@ impl World {
             topics: vec![topic],
             ..Default::default()
         }));
-        let Reply::CreatePartitions(response) = reply else { panic!("{reply:?}") };
+        let Reply::CreatePartitions(response) = reply else {
+            panic!("{reply:?}")
+        };
+
         error(response.results[0].error_code)
     }
 }
@@ -57,15 +76,33 @@ fn a_topic_is_created_and_described_only_with_permission() {
     world.grant(Operation::Create, "c");
     world.grant(Operation::Create, "d");
     world.grant(Operation::DescribeConfigs, "d");
-    let results =
-        world.create(vec![topic("a", 1, 1), topic("c", 2, 1), topic("d", 2, 1), topic("e", 20_000, 1)]);
-    let seen =
-        results.iter().map(|it| (error(it.error_code), error(it.topic_config_error_code), it.num_partitions));
+
+    let results = world.create(vec![
+        topic("a", 1, 1),
+        topic("c", 2, 1),
+        topic("d", 2, 1),
+        topic("e", 20_000, 1),
+    ]);
+
+    let seen = results.iter().map(|it| {
+        (
+            error(it.error_code),
+            error(it.topic_config_error_code),
+            it.num_partitions,
+        )
+    });
+
     let none = ErrorCode::None;
     assert_eq!(
         Vec::from_iter(seen),
-        [(DENIED, none, -1), (none, DENIED, -1), (none, none, 2), (DENIED, none, -1)]
+        [
+            (DENIED, none, -1),
+            (none, DENIED, -1),
+            (none, none, 2),
+            (DENIED, none, -1)
+        ]
     );
+
     assert_eq!(results[1].configs, Some(Vec::new()));
     assert_eq!(world.replayed.topic_count(), 4);
     world.grant(Operation::Create, CLUSTER_NAME);
@@ -77,13 +114,25 @@ fn a_denied_deletion_reveals_only_what_the_client_may_describe() {
     let mut world = World::of_ann();
     let id = world.replayed.topic("a").unwrap().id;
     let named = |name: &str| Some(name.to_owned());
-    assert_eq!(world.delete_one(&["a"], &[]), (DENIED, named("a"), Uuid::ZERO));
-    assert_eq!(world.delete_one(&["x"], &[]), (DENIED, named("x"), Uuid::ZERO));
+    assert_eq!(
+        world.delete_one(&["a"], &[]),
+        (DENIED, named("a"), Uuid::ZERO)
+    );
+    assert_eq!(
+        world.delete_one(&["x"], &[]),
+        (DENIED, named("x"), Uuid::ZERO)
+    );
     assert_eq!(world.delete_one(&[], &[id]), (DENIED, None, id));
     assert_eq!(world.delete_one(&["a"], &[id]), (DENIED, None, id));
     world.grant(Operation::Describe, "*");
-    assert_eq!(world.delete_one(&["a"], &[]), (DENIED, named("a"), Uuid::ZERO));
-    assert_eq!(world.delete_one(&["x"], &[]).0, ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(
+        world.delete_one(&["a"], &[]),
+        (DENIED, named("a"), Uuid::ZERO)
+    );
+    assert_eq!(
+        world.delete_one(&["x"], &[]).0,
+        ErrorCode::UnknownTopicOrPartition
+    );
     assert_eq!(world.delete_one(&[], &[id]), (DENIED, named("a"), id));
     assert_eq!(world.replayed.topic_count(), 2);
     world.grant(Operation::Delete, "a");
@@ -101,16 +150,34 @@ fn partitions_and_configurations_need_permission_on_their_resource() {
         [world.grow("a", 2), world.grow("b", 2), world.grow("x", 2)],
         [ErrorCode::None, DENIED, DENIED]
     );
+
     let resources = [(2, "a"), (2, "b"), (4, ""), (32, "b")].map(|(resource_type, name)| {
-        AlterConfigsResource { resource_type, resource_name: Str::from(name), ..Default::default() }
+        AlterConfigsResource {
+            resource_type,
+            resource_name: Str::from(name),
+            ..Default::default()
+        }
     });
+
     let reply = world.ask(Request::ReplaceConfigs(AlterConfigsRequest {
         resources: resources.to_vec(),
         ..Default::default()
     }));
-    let Reply::ReplaceConfigs(response) = reply else { panic!("{reply:?}") };
+    let Reply::ReplaceConfigs(response) = reply else {
+        panic!("{reply:?}")
+    };
+
     let errors = Vec::from_iter(response.responses.iter().map(|it| error(it.error_code)));
-    assert_eq!(errors, [DENIED, ErrorCode::None, CLUSTER_DENIED, ErrorCode::GroupAuthorizationFailed]);
+    assert_eq!(
+        errors,
+        [
+            DENIED,
+            ErrorCode::None,
+            CLUSTER_DENIED,
+            ErrorCode::GroupAuthorizationFailed
+        ]
+    );
+
     world.take_fresh();
     world.ask(configs::setting("a", &[("retention.ms", Some("1"))]));
     assert_eq!(world.take_fresh(), []);
@@ -121,7 +188,11 @@ fn changes_of_the_cluster_need_permission_on_it() {
     let mut world = World::of_ann();
     let attempt = |world: &mut World| {
         let heartbeat = world.heartbeat(1);
-        let quotas = vec![quota(&[("user", None)], &[("request_percentage", Some(5.0))])];
+        let quotas = vec![quota(
+            &[("user", None)],
+            &[("request_percentage", Some(5.0))],
+        )];
+
         [
             world.beat(heartbeat).error_code == code(CLUSTER_DENIED),
             world.alter_quotas(quotas, false) == ["Cluster authorization failed."],
@@ -131,8 +202,12 @@ fn changes_of_the_cluster_need_permission_on_it() {
             world.delete_acls(vec![acls_of(None)]) == [(CLUSTER_DENIED, 0)],
         ]
     };
+
     world.take_fresh();
-    assert_eq!((attempt(&mut world), world.take_fresh()), ([true; 5], vec![]));
+    assert_eq!(
+        (attempt(&mut world), world.take_fresh()),
+        ([true; 5], vec![])
+    );
     world.grant(Operation::ClusterAction, CLUSTER_NAME);
     assert_eq!(attempt(&mut world), [false, true, true, true, true]);
     world.grant(Operation::AlterConfigs, CLUSTER_NAME);
@@ -146,22 +221,49 @@ fn changes_of_the_cluster_need_permission_on_it() {
 fn new_versions_are_rejected_and_old_ones_throttled_above_the_mutation_quota() {
     let mut world = World::of_ann();
     world.log_in("admin");
+
     world.alter_quotas(
-        vec![quota(&[("client-id", Some("app"))], &[("controller_mutation_rate", Some(1.0))])],
+        vec![quota(
+            &[("client-id", Some("app"))],
+            &[("controller_mutation_rate", Some(1.0))],
+        )],
         false,
     );
+
     let create = |world: &mut World, name, partitions| {
         let topics = vec![topic(name, partitions, 1)];
-        let reply = world.ask(Request::CreateTopics(CreateTopicsRequest { topics, ..Default::default() }));
-        let Reply::CreateTopics(response) = &reply else { panic!("{reply:?}") };
-        (error(response.topics[0].error_code), reply.throttle_time_ms())
+        let reply = world.ask(Request::CreateTopics(CreateTopicsRequest {
+            topics,
+            ..Default::default()
+        }));
+        let Reply::CreateTopics(response) = &reply else {
+            panic!("{reply:?}")
+        };
+
+        (
+            error(response.topics[0].error_code),
+            reply.throttle_time_ms(),
+        )
     };
+
     let exceeded = ErrorCode::ThrottlingQuotaExceeded;
+
     // a full bucket has 11 partitions
     assert_eq!(create(&mut world, "c", 14), (ErrorCode::None, 0));
     assert_eq!(create(&mut world, "d", 1), (exceeded, 3_000));
-    assert_eq!((world.grow("a", 2), world.delete_one(&["a"], &[]).0), (exceeded, exceeded));
-    assert_eq!((world.replayed.topic_count(), world.replayed.topic("a").unwrap().partitions.len()), (3, 1));
+    assert_eq!(
+        (world.grow("a", 2), world.delete_one(&["a"], &[]).0),
+        (exceeded, exceeded)
+    );
+
+    assert_eq!(
+        (
+            world.replayed.topic_count(),
+            world.replayed.topic("a").unwrap().partitions.len()
+        ),
+        (3, 1)
+    );
+
     world.log_in("admin").version = 5;
     assert_eq!(create(&mut world, "d", 1), (ErrorCode::None, 4_000));
     world.log_in("admin").client_id = "other".to_owned();

@@ -10,15 +10,21 @@ use super::*;
 impl World {
     /// Registers a controller with the features of this version.
     fn controller_starts(&mut self, controller_id: i32) {
-        let features =
-            supported_features().iter().map(|(name, levels)| controller_registration_request::Feature {
+        let features = supported_features().iter().map(|(name, levels)| {
+            controller_registration_request::Feature {
                 name: Str::from(*name),
                 min_supported_version: *levels.start(),
                 max_supported_version: *levels.end(),
                 ..Default::default()
-            });
+            }
+        });
         let features = features.collect();
-        let request = ControllerRegistrationRequest { controller_id, features, ..Default::default() };
+        let request = ControllerRegistrationRequest {
+            controller_id,
+            features,
+            ..Default::default()
+        };
+
         match self.ask(Request::RegisterController(request)) {
             Reply::RegisterController(response) => assert_eq!(response.error_code, 0),
             other => panic!("{other:?}"),
@@ -26,7 +32,11 @@ impl World {
     }
 
     fn unregister_controller(&mut self, id: NodeId) -> i16 {
-        let request = UnregisterControllerRequest { controller_id: id.get(), ..Default::default() };
+        let request = UnregisterControllerRequest {
+            controller_id: id.get(),
+            ..Default::default()
+        };
+
         match self.ask(Request::UnregisterController(request)) {
             Reply::UnregisterController(response) => response.error_code,
             other => panic!("{other:?}"),
@@ -35,10 +45,21 @@ impl World {
 
     fn set_level(&mut self, feature: &str, max_version_level: i16) -> Option<String> {
         let feature = Str::copy_from(feature);
-        let update = FeatureUpdateKey { feature, max_version_level, upgrade_type: 2, ..Default::default() };
-        let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+        let update = FeatureUpdateKey {
+            feature,
+            max_version_level,
+            upgrade_type: 2,
+            ..Default::default()
+        };
+        let request = UpdateFeaturesRequest {
+            feature_updates: vec![update],
+            ..Default::default()
+        };
+
         match self.ask(Request::UpdateFeatures(request)) {
-            Reply::UpdateFeatures(response) => response.error_message.map(|message| message.to_string()),
+            Reply::UpdateFeatures(response) => {
+                response.error_message.map(|message| message.to_string())
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -48,7 +69,9 @@ impl World {
 fn a_voter_without_a_registration_prevents_feature_updates() {
     let mut world = World::new();
     world.voters = vec![NodeId(101)];
-    let error = world.set_level("group.version", 0).expect("the features of 101 are unknown");
+    let error = world
+        .set_level("group.version", 0)
+        .expect("the features of 101 are unknown");
     assert!(error.ends_with("controller 101 has not registered, and may not support this feature"));
     world.controller_starts(101);
     assert_eq!(world.set_level("group.version", 0), None);
@@ -57,18 +80,36 @@ fn a_voter_without_a_registration_prevents_feature_updates() {
 #[test]
 fn only_controllers_that_do_not_vote_can_be_unregistered() {
     let mut world = World::new();
-    let (voter, removed) = (NodeId(101), NodeId(102));
+    let voter = NodeId(101);
+    let removed = NodeId(102);
     world.voters = vec![voter];
     world.controller_starts(voter.get());
     world.controller_starts(removed.get());
     world.take_fresh();
+
     for id in [ACTIVE, voter] {
-        assert_eq!(world.unregister_controller(id), code(ErrorCode::InvalidRequest));
+        assert_eq!(
+            world.unregister_controller(id),
+            code(ErrorCode::InvalidRequest)
+        );
     }
-    assert_eq!(world.unregister_controller(NodeId(103)), code(ErrorCode::ControllerIdNotRegistered));
+
+    assert_eq!(
+        world.unregister_controller(NodeId(103)),
+        code(ErrorCode::ControllerIdNotRegistered)
+    );
     assert_eq!(world.take_fresh(), []);
     assert_eq!(world.unregister_controller(removed), 0);
-    let remaining: Vec<NodeId> = world.controller.image().controllers().map(|one| one.id).collect();
+
+    let remaining: Vec<NodeId> = world
+        .controller
+        .image()
+        .controllers()
+        .map(|one| one.id)
+        .collect();
     assert_eq!(remaining, [voter]);
-    assert_eq!(world.unregister_controller(removed), code(ErrorCode::ControllerIdNotRegistered));
+    assert_eq!(
+        world.unregister_controller(removed),
+        code(ErrorCode::ControllerIdNotRegistered)
+    );
 }

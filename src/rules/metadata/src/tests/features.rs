@@ -17,7 +17,10 @@ impl World {
             ..Default::default()
         };
         let feature_updates = updates.iter().map(update).collect();
-        self.update_features(UpdateFeaturesRequest { feature_updates, ..Default::default() })
+        self.update_features(UpdateFeaturesRequest {
+            feature_updates,
+            ..Default::default()
+        })
     }
 
     fn update_features(&mut self, request: UpdateFeaturesRequest) -> UpdateFeaturesResponse {
@@ -33,8 +36,16 @@ impl World {
         let response = self.update(&[(name, level, upgrade_type)]);
         assert_eq!(response.error_code, code(ErrorCode::InvalidUpdateVersion));
         assert_eq!(self.take_fresh(), [], "an invalid update changes nothing");
-        let message = response.error_message.expect("the error has a message").to_string();
-        message.trim_start_matches(&format!("Invalid update version {level} for feature {name}. ")).to_owned()
+
+        let message = response
+            .error_message
+            .expect("the error has a message")
+            .to_string();
+        message
+            .trim_start_matches(&format!(
+                "Invalid update version {level} for feature {name}. "
+            ))
+            .to_owned()
     }
 }
 
@@ -43,11 +54,29 @@ fn levels_can_be_lowered_and_raised_again() {
     let mut world = World::new();
     world.start(1);
     let level = |world: &World, name: &str| world.controller.image().feature(name);
-    assert_eq!(world.update(&[("group.version", 0, 2), ("share.version", 1, 3)]).error_code, 0);
-    assert_eq!((level(&world, "group.version"), level(&world, "share.version")), (0, 1));
+    assert_eq!(
+        world
+            .update(&[("group.version", 0, 2), ("share.version", 1, 3)])
+            .error_code,
+        0
+    );
+
+    assert_eq!(
+        (
+            level(&world, "group.version"),
+            level(&world, "share.version")
+        ),
+        (0, 1)
+    );
+
     assert_eq!(world.update(&[("group.version", 1, 1)]).error_code, 0);
     assert_eq!(level(&world, "group.version"), 1);
-    assert_eq!(world.update(&[("kraft.version", 1, 1)]).error_code, 0, "the level stays the same");
+    assert_eq!(
+        world.update(&[("kraft.version", 1, 1)]).error_code,
+        0,
+        "the level stays the same"
+    );
+
     let both = world.update(&[("group.version", 0, 2), ("share.version", 9, 1)]);
     assert_eq!(both.error_code, code(ErrorCode::InvalidUpdateVersion));
     assert_eq!(level(&world, "group.version"), 1, "all or nothing");
@@ -57,19 +86,36 @@ fn levels_can_be_lowered_and_raised_again() {
 fn kraft_version_can_be_raised_when_all_voters_support_it() {
     let mut world = World::new();
     world.start(1);
-    (world.kraft_version, world.unready) = (0, vec![NodeId(7), NodeId(8)]);
+    world.kraft_version = 0;
+    world.unready = vec![NodeId(7), NodeId(8)];
+
     let error = world.update_error("kraft.version", 1, 1);
     assert!(error.contains("that they support it: 7, 8."), "{error}");
     world.unready.clear();
     assert!(
-        world.update_error("kraft.version", 1, 1).contains("has not changed"),
+        world
+            .update_error("kraft.version", 1, 1)
+            .contains("has not changed"),
         "only the quorum can raise it"
     );
+
     let feature = Str::from("kraft.version");
-    let update = FeatureUpdateKey { feature, max_version_level: 1, upgrade_type: 1, ..Default::default() };
-    let validation =
-        UpdateFeaturesRequest { validate_only: true, feature_updates: vec![update], ..Default::default() };
-    assert_eq!(world.update_features(validation).error_code, 0, "it can be raised");
+    let update = FeatureUpdateKey {
+        feature,
+        max_version_level: 1,
+        upgrade_type: 1,
+        ..Default::default()
+    };
+    let validation = UpdateFeaturesRequest {
+        validate_only: true,
+        feature_updates: vec![update],
+        ..Default::default()
+    };
+    assert_eq!(
+        world.update_features(validation).error_code,
+        0,
+        "it can be raised"
+    );
 }
 
 #[test]
@@ -79,14 +125,26 @@ fn disabling_the_elr_puts_its_members_into_the_isr() {
     world.create(vec![topic("t", 1, 1)]);
     world.pass(SESSION + Duration::from_millis(1));
     assert_eq!(world.partition("t", 0).elr, [NodeId(1)]);
-    assert_eq!(world.update(&[(ELIGIBLE_LEADER_REPLICAS, 0, 2)]).error_code, 0);
     assert_eq!(
-        (&world.partition("t", 0).elr[..], &world.partition("t", 0).isr[..]),
+        world.update(&[(ELIGIBLE_LEADER_REPLICAS, 0, 2)]).error_code,
+        0
+    );
+
+    assert_eq!(
+        (
+            &world.partition("t", 0).elr[..],
+            &world.partition("t", 0).isr[..]
+        ),
         (&[][..], &[NodeId(1)][..])
     );
+
     let back = world.heartbeat(1);
     world.beat(back);
-    assert_eq!(world.partition("t", 0).leader, Some(NodeId(1)), "the only replica leads");
+    assert_eq!(
+        world.partition("t", 0).leader,
+        Some(NodeId(1)),
+        "the only replica leads"
+    );
 }
 
 #[test]
@@ -94,7 +152,13 @@ fn disabling_the_elr_leaves_out_brokers_that_are_no_replicas() {
     let mut world = World::new();
     world.start(1);
     world.create(vec![topic("t", 1, 1)]);
-    let topic_id = world.controller.image().topic("t").expect("the topic exists").id;
+    let topic_id = world
+        .controller
+        .image()
+        .topic("t")
+        .expect("the topic exists")
+        .id;
+
     // the state after a cancelled reassignment whose new replica was the last leader
     let lost = PartitionChangeRecord {
         topic_id,
@@ -105,7 +169,10 @@ fn disabling_the_elr_leaves_out_brokers_that_are_no_replicas() {
         ..Default::default()
     };
     world.commit(vec![MetadataRecord::PartitionChange(lost)]);
-    assert_eq!(world.update(&[(ELIGIBLE_LEADER_REPLICAS, 0, 2)]).error_code, 0);
+    assert_eq!(
+        world.update(&[(ELIGIBLE_LEADER_REPLICAS, 0, 2)]).error_code,
+        0
+    );
     assert_eq!(world.partition("t", 0).isr, []);
 }
 
@@ -113,8 +180,11 @@ fn disabling_the_elr_leaves_out_brokers_that_are_no_replicas() {
 fn invalid_updates_get_kafkas_messages() {
     let mut world = World::new();
     let mut old = world.registration(1, -1);
-    let group =
-        old.features.iter_mut().find(|feature| feature.name == *"share.version").expect("the feature exists");
+    let group = old
+        .features
+        .iter_mut()
+        .find(|feature| feature.name == *"share.version")
+        .expect("the feature exists");
     group.max_supported_version = 2;
     assert_eq!(world.register(old).error_code, 0);
     assert_eq!(
@@ -125,13 +195,27 @@ fn invalid_updates_get_kafkas_messages() {
         world.update_error("group.version", 1, 0),
         "The controller does not support the given upgrade type."
     );
-    assert_eq!(world.update_error("group.version", -1, 2), "A feature version cannot be less than 0.");
-    assert_eq!(world.update_error("group.version", 2, 1), "The active controller only supports versions 0-1");
+    assert_eq!(
+        world.update_error("group.version", -1, 2),
+        "A feature version cannot be less than 0."
+    );
+    assert_eq!(
+        world.update_error("group.version", 2, 1),
+        "The active controller only supports versions 0-1"
+    );
+
     for (level, upgrade_type) in [(1, 1), (0, 1), (0, 2), (0, 3)] {
         let error = world.update_error("no.such", level, upgrade_type);
-        assert_eq!(error, "The active controller does not support this feature.");
+        assert_eq!(
+            error,
+            "The active controller does not support this feature."
+        );
     }
-    assert_eq!(world.update_error("kraft.version", 0, 2), "The level of kraft.version cannot be lowered.");
+
+    assert_eq!(
+        world.update_error("kraft.version", 0, 2),
+        "The level of kraft.version cannot be lowered."
+    );
     assert_eq!(
         world.update_error(METADATA_VERSION, 32, 2),
         "Unsupported metadata.version downgrade from 33 to 32. Refusing to perform the requested downgrade because it \

@@ -4,7 +4,9 @@
 use milena_wire::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,
 };
-use milena_wire::messages::alter_partition_response::{AlterPartitionResponse, PartitionData as Altered};
+use milena_wire::messages::alter_partition_response::{
+    AlterPartitionResponse, PartitionData as Altered,
+};
 use milena_wire::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
 };
@@ -19,7 +21,10 @@ type Assignments<'a> = Option<&'a [&'a [i32]]>;
 
 impl World {
     fn epoch_of(&self, broker: i32) -> i64 {
-        self.controller.image().broker(NodeId(broker)).map_or(-1, |broker| broker.epoch.get())
+        self.controller
+            .image()
+            .broker(NodeId(broker))
+            .map_or(-1, |broker| broker.epoch.get())
     }
 
     /// An AlterPartition request for `isr` with the current epochs.
@@ -30,6 +35,7 @@ impl World {
             broker_epoch: self.epoch_of(*broker),
             ..Default::default()
         };
+
         PartitionData {
             partition_index: index,
             leader_epoch: partition.leader_epoch.get(),
@@ -39,9 +45,23 @@ impl World {
         }
     }
 
-    pub(super) fn alteration(&self, broker: i32, name: &str, data: PartitionData) -> AlterPartitionRequest {
-        let topic_id = self.controller.image().topic(name).map(|topic| topic.id).unwrap_or_default();
-        let topics = vec![TopicData { topic_id, partitions: vec![data], ..Default::default() }];
+    pub(super) fn alteration(
+        &self,
+        broker: i32,
+        name: &str,
+        data: PartitionData,
+    ) -> AlterPartitionRequest {
+        let topic_id = self
+            .controller
+            .image()
+            .topic(name)
+            .map(|topic| topic.id)
+            .unwrap_or_default();
+        let topics = vec![TopicData {
+            topic_id,
+            partitions: vec![data],
+            ..Default::default()
+        }];
         AlterPartitionRequest {
             broker_id: broker,
             broker_epoch: self.epoch_of(broker),
@@ -50,7 +70,10 @@ impl World {
         }
     }
 
-    pub(super) fn alter_partition(&mut self, request: AlterPartitionRequest) -> AlterPartitionResponse {
+    pub(super) fn alter_partition(
+        &mut self,
+        request: AlterPartitionRequest,
+    ) -> AlterPartitionResponse {
         match self.ask(Request::AlterPartition(request)) {
             Reply::AlterPartition(response) => response,
             other => panic!("{other:?}"),
@@ -65,12 +88,20 @@ impl World {
     }
 
     fn set_isr(&mut self, name: &str, isr: &[i32]) -> i16 {
-        let leader = self.partition(name, 0).leader.expect("the partition has a leader").get();
+        let leader = self
+            .partition(name, 0)
+            .leader
+            .expect("the partition has a leader")
+            .get();
         let data = self.isr_request(name, 0, isr);
         self.alter_one(leader, name, data).error_code
     }
 
-    pub(super) fn elect(&mut self, election_type: i8, named: Option<(&str, i32)>) -> ElectLeadersResponse {
+    pub(super) fn elect(
+        &mut self,
+        election_type: i8,
+        named: Option<(&str, i32)>,
+    ) -> ElectLeadersResponse {
         let topic_partitions = named.map(|(name, index)| {
             vec![TopicPartitions {
                 topic: Str::copy_from(name),
@@ -78,7 +109,13 @@ impl World {
                 ..Default::default()
             }]
         });
-        let request = ElectLeadersRequest { election_type, topic_partitions, ..Default::default() };
+
+        let request = ElectLeadersRequest {
+            election_type,
+            topic_partitions,
+            ..Default::default()
+        };
+
         match self.ask(Request::ElectLeaders(request)) {
             Reply::ElectLeaders(response) => response,
             other => panic!("{other:?}"),
@@ -86,7 +123,9 @@ impl World {
     }
 
     fn elect_code(&mut self, election_type: i8, name: &str, index: i32) -> i16 {
-        self.elect(election_type, Some((name, index))).replica_election_results[0].partition_result[0]
+        self.elect(election_type, Some((name, index)))
+            .replica_election_results[0]
+            .partition_result[0]
             .error_code
     }
 
@@ -103,21 +142,35 @@ impl World {
             };
             all.iter().map(one).collect()
         });
-        let topic =
-            CreatePartitionsTopic { name: Str::copy_from(name), count, assignments, ..Default::default() };
-        let request = CreatePartitionsRequest { topics: vec![topic], ..Default::default() };
+
+        let topic = CreatePartitionsTopic {
+            name: Str::copy_from(name),
+            count,
+            assignments,
+            ..Default::default()
+        };
+        let request = CreatePartitionsRequest {
+            topics: vec![topic],
+            ..Default::default()
+        };
+
         match self.ask(Request::CreatePartitions(request)) {
             Reply::CreatePartitions(mut response) => {
                 let result = response.results.remove(0);
-                (result.error_code, result.error_message.map(|message| message.to_string()))
+                (
+                    result.error_code,
+                    result.error_message.map(|message| message.to_string()),
+                )
             }
             other => panic!("{other:?}"),
         }
     }
 
     pub(super) fn unregister(&mut self, broker_id: i32) -> i16 {
-        match self.ask(Request::UnregisterBroker(UnregisterBrokerRequest { broker_id, ..Default::default() }))
-        {
+        match self.ask(Request::UnregisterBroker(UnregisterBrokerRequest {
+            broker_id,
+            ..Default::default()
+        })) {
             Reply::UnregisterBroker(response) => response.error_code,
             other => panic!("{other:?}"),
         }
@@ -143,15 +196,29 @@ fn each_isr_change_raises_the_partition_epoch_by_one() {
     let mut world = three();
     let data = world.isr_request("t", 0, &[1, 2]);
     let altered = world.alter_one(1, "t", data);
-    let expected =
-        Altered { leader_id: 1, isr: vec![1, 2], leader_epoch: 0, partition_epoch: 1, ..Default::default() };
+
+    let expected = Altered {
+        leader_id: 1,
+        isr: vec![1, 2],
+        leader_epoch: 0,
+        partition_epoch: 1,
+        ..Default::default()
+    };
     assert_eq!(altered, expected);
     assert_eq!(world.set_isr("t", &[3, 1, 2]), 0);
+
     let partition = world.partition("t", 0);
-    assert_eq!((ids(&partition.isr), partition.partition_epoch.get()), (vec![3, 1, 2], 2));
+    assert_eq!(
+        (ids(&partition.isr), partition.partition_epoch.get()),
+        (vec![3, 1, 2], 2)
+    );
     assert_eq!(partition.leader_epoch.get(), 0, "the leader stays");
     world.take_fresh();
-    assert_eq!(world.set_isr("t", &[3, 1, 2]), 0, "the same ISR is accepted");
+    assert_eq!(
+        world.set_isr("t", &[3, 1, 2]),
+        0,
+        "the same ISR is accepted"
+    );
     assert_eq!(world.take_fresh(), []);
 }
 
@@ -159,34 +226,113 @@ fn each_isr_change_raises_the_partition_epoch_by_one() {
 fn invalid_isr_changes_get_kafkas_errors() {
     let mut world = three();
     assert_eq!(world.set_isr("t", &[1, 2]), 0);
+
     let good = world.isr_request("t", 0, &[1, 2, 3]);
     let cases: Vec<(ErrorCode, i32, PartitionData)> = vec![
-        (ErrorCode::NotController, 1, PartitionData { leader_epoch: 1, ..good.clone() }),
-        (ErrorCode::NotController, 1, PartitionData { partition_epoch: 9, ..good.clone() }),
-        (ErrorCode::FencedLeaderEpoch, 2, PartitionData { leader_epoch: -1, ..good.clone() }),
+        (
+            ErrorCode::NotController,
+            1,
+            PartitionData {
+                leader_epoch: 1,
+                ..good.clone()
+            },
+        ),
+        (
+            ErrorCode::NotController,
+            1,
+            PartitionData {
+                partition_epoch: 9,
+                ..good.clone()
+            },
+        ),
+        (
+            ErrorCode::FencedLeaderEpoch,
+            2,
+            PartitionData {
+                leader_epoch: -1,
+                ..good.clone()
+            },
+        ),
         (ErrorCode::InvalidRequest, 2, good.clone()),
-        (ErrorCode::InvalidUpdateVersion, 1, PartitionData { partition_epoch: 0, ..good.clone() }),
-        (ErrorCode::InvalidRequest, 1, world.isr_request("t", 0, &[1, 2, 4])),
-        (ErrorCode::InvalidRequest, 1, world.isr_request("t", 0, &[1, 2, 2])),
-        (ErrorCode::InvalidRequest, 1, world.isr_request("t", 0, &[2, 3])),
+        (
+            ErrorCode::InvalidUpdateVersion,
+            1,
+            PartitionData {
+                partition_epoch: 0,
+                ..good.clone()
+            },
+        ),
+        (
+            ErrorCode::InvalidRequest,
+            1,
+            world.isr_request("t", 0, &[1, 2, 4]),
+        ),
+        (
+            ErrorCode::InvalidRequest,
+            1,
+            world.isr_request("t", 0, &[1, 2, 2]),
+        ),
+        (
+            ErrorCode::InvalidRequest,
+            1,
+            world.isr_request("t", 0, &[2, 3]),
+        ),
         (ErrorCode::InvalidRequest, 1, world.isr_request("t", 0, &[])),
-        (ErrorCode::InvalidRequest, 1, PartitionData { leader_recovery_state: 1, ..good.clone() }),
-        (ErrorCode::InvalidRequest, 1, PartitionData { leader_recovery_state: 2, ..good.clone() }),
-        (ErrorCode::UnknownTopicOrPartition, 1, PartitionData { partition_index: 1, ..good.clone() }),
+        (
+            ErrorCode::InvalidRequest,
+            1,
+            PartitionData {
+                leader_recovery_state: 1,
+                ..good.clone()
+            },
+        ),
+        (
+            ErrorCode::InvalidRequest,
+            1,
+            PartitionData {
+                leader_recovery_state: 2,
+                ..good.clone()
+            },
+        ),
+        (
+            ErrorCode::UnknownTopicOrPartition,
+            1,
+            PartitionData {
+                partition_index: 1,
+                ..good.clone()
+            },
+        ),
     ];
+
     world.take_fresh();
     for (error, broker, data) in cases {
         let altered = world.alter_one(broker, "t", data.clone());
         assert_eq!(altered.error_code, code(error), "{data:?} of {broker}");
     }
-    assert_eq!(world.alter_one(1, "nothing", good.clone()).error_code, code(ErrorCode::UnknownTopicId));
-    let stale = AlterPartitionRequest { broker_epoch: 0, ..world.alteration(1, "t", good.clone()) };
-    assert_eq!(world.alter_partition(stale).error_code, code(ErrorCode::StaleBrokerEpoch));
+
+    assert_eq!(
+        world.alter_one(1, "nothing", good.clone()).error_code,
+        code(ErrorCode::UnknownTopicId)
+    );
+
+    let stale = AlterPartitionRequest {
+        broker_epoch: 0,
+        ..world.alteration(1, "t", good.clone())
+    };
+    assert_eq!(
+        world.alter_partition(stale).error_code,
+        code(ErrorCode::StaleBrokerEpoch)
+    );
+
     let mut twice = world.alteration(1, "t", good.clone());
     twice.topics[0].partitions.push(good);
     let codes = world.alter_partition(twice).topics.remove(0).partitions;
     let codes: Vec<i16> = codes.iter().map(|altered| altered.error_code).collect();
-    assert_eq!(codes, [0, code(ErrorCode::InvalidRequest)], "a request can change a partition once");
+    assert_eq!(
+        codes,
+        [0, code(ErrorCode::InvalidRequest)],
+        "a request can change a partition once"
+    );
 }
 
 #[test]
@@ -194,12 +340,14 @@ fn fenced_stopping_and_restarted_replicas_cannot_join_the_isr() {
     let mut world = three();
     assert_eq!(world.set_isr("t", &[1]), 0);
     let seen = world.isr_request("t", 0, &[1, 2]);
+
     // the broker has restarted since the leader saw it, perhaps with an empty disk (KIP-903)
     world.pass(SESSION + Duration::from_millis(1));
     for broker in [1, 2, 3] {
         let request = world.registration(broker, world.epoch_of(broker));
         assert_eq!(world.register(request).error_code, 0);
     }
+
     let beat = world.heartbeat(1);
     world.beat(beat);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(1)));
@@ -209,6 +357,7 @@ fn fenced_stopping_and_restarted_replicas_cannot_join_the_isr() {
         code(ErrorCode::IneligibleReplica),
         "fenced"
     );
+
     let beat = world.heartbeat(2);
     world.beat(beat);
     again.new_isr_with_epochs[1].broker_epoch = seen.new_isr_with_epochs[1].broker_epoch;
@@ -218,14 +367,34 @@ fn fenced_stopping_and_restarted_replicas_cannot_join_the_isr() {
         "restarted"
     );
     again.new_isr_with_epochs[1].broker_epoch = -1;
-    assert_eq!(world.alter_one(1, "t", again).error_code, 0, "old versions have no epoch");
+    assert_eq!(
+        world.alter_one(1, "t", again).error_code,
+        0,
+        "old versions have no epoch"
+    );
     world.create(vec![assigned("u", &[(0, &[2])])]);
-    let shutdown = BrokerHeartbeatRequest { want_shut_down: true, ..world.heartbeat(2) };
+
+    let shutdown = BrokerHeartbeatRequest {
+        want_shut_down: true,
+        ..world.heartbeat(2)
+    };
     world.beat(shutdown);
-    assert_eq!(world.set_isr("t", &[1, 2]), code(ErrorCode::IneligibleReplica), "shutting down");
-    let old =
-        PartitionData { new_isr: vec![1], new_isr_with_epochs: Vec::new(), ..world.isr_request("t", 0, &[]) };
-    assert_eq!(world.alter_one(1, "t", old).error_code, 0, "the field of version 2 is used");
+    assert_eq!(
+        world.set_isr("t", &[1, 2]),
+        code(ErrorCode::IneligibleReplica),
+        "shutting down"
+    );
+
+    let old = PartitionData {
+        new_isr: vec![1],
+        new_isr_with_epochs: Vec::new(),
+        ..world.isr_request("t", 0, &[])
+    };
+    assert_eq!(
+        world.alter_one(1, "t", old).error_code,
+        0,
+        "the field of version 2 is used"
+    );
 }
 
 #[test]
@@ -234,14 +403,26 @@ fn replicas_that_leave_a_small_isr_become_eligible() {
     for broker in 1..=3 {
         world.start(broker);
     }
-    let requested = with_config(assigned("t", &[(0, &[1, 2, 3])]), &[("min.insync.replicas", Some("2"))]);
+
+    let requested = with_config(
+        assigned("t", &[(0, &[1, 2, 3])]),
+        &[("min.insync.replicas", Some("2"))],
+    );
     world.create(vec![requested]);
     assert_eq!(world.set_isr("t", &[1, 2]), 0);
     assert_eq!(ids(&world.partition("t", 0).elr), [0; 0]);
     assert_eq!(world.set_isr("t", &[1]), 0);
-    assert_eq!(ids(&world.partition("t", 0).elr), [2], "3 left while the others could commit without it");
+    assert_eq!(
+        ids(&world.partition("t", 0).elr),
+        [2],
+        "3 left while the others could commit without it"
+    );
     assert_eq!(world.set_isr("t", &[1, 3]), 0);
-    assert_eq!(ids(&world.partition("t", 0).elr), [0; 0], "the ISR is large enough again");
+    assert_eq!(
+        ids(&world.partition("t", 0).elr),
+        [0; 0],
+        "the ISR is large enough again"
+    );
 }
 
 #[test]
@@ -250,12 +431,17 @@ fn a_recovered_leader_reports_it_with_its_isr() {
     world.start(1);
     world.create(vec![topic("t", 1, 1)]);
     world.pass(SESSION + Duration::from_millis(1));
+
     let request = world.registration(1, -1);
     world.register(request);
     let beat = world.heartbeat(1);
     world.beat(beat);
     assert!(is_recovering(world.partition("t", 0)));
-    let recovering = PartitionData { leader_recovery_state: 1, ..world.isr_request("t", 0, &[1]) };
+
+    let recovering = PartitionData {
+        leader_recovery_state: 1,
+        ..world.isr_request("t", 0, &[1])
+    };
     world.take_fresh();
     assert_eq!(world.alter_one(1, "t", recovering).error_code, 0);
     assert_eq!(world.take_fresh(), []);
@@ -266,48 +452,105 @@ fn a_recovered_leader_reports_it_with_its_isr() {
 #[test]
 fn the_preferred_leader_is_elected_if_it_is_in_sync() {
     let mut world = three();
-    assert_eq!(world.elect_code(0, "t", 0), code(ErrorCode::ElectionNotNeeded));
-    assert_eq!(world.elect(2, None).error_code, code(ErrorCode::InvalidRequest));
-    assert_eq!(world.elect_code(0, "t", 7), code(ErrorCode::UnknownTopicOrPartition));
-    assert_eq!(world.elect_code(0, "nothing", 0), code(ErrorCode::UnknownTopicOrPartition));
+    assert_eq!(
+        world.elect_code(0, "t", 0),
+        code(ErrorCode::ElectionNotNeeded)
+    );
+    assert_eq!(
+        world.elect(2, None).error_code,
+        code(ErrorCode::InvalidRequest)
+    );
+    assert_eq!(
+        world.elect_code(0, "t", 7),
+        code(ErrorCode::UnknownTopicOrPartition)
+    );
+    assert_eq!(
+        world.elect_code(0, "nothing", 0),
+        code(ErrorCode::UnknownTopicOrPartition)
+    );
+
     // 1 shuts down and 2 becomes the leader
-    let shutdown = BrokerHeartbeatRequest { want_shut_down: true, ..world.heartbeat(1) };
+    let shutdown = BrokerHeartbeatRequest {
+        want_shut_down: true,
+        ..world.heartbeat(1)
+    };
     world.beat(shutdown);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
-    assert_eq!(world.elect_code(0, "t", 0), code(ErrorCode::PreferredLeaderNotAvailable));
+    assert_eq!(
+        world.elect_code(0, "t", 0),
+        code(ErrorCode::PreferredLeaderNotAvailable)
+    );
     world.pass(SESSION + Duration::from_millis(1));
-    assert_eq!(world.partition("t", 0).leader, None, "all sessions have expired");
+    assert_eq!(
+        world.partition("t", 0).leader,
+        None,
+        "all sessions have expired"
+    );
+
     for broker in [1, 3] {
         let request = world.registration(broker, world.epoch_of(broker));
         world.register(request);
         let beat = world.heartbeat(broker);
         world.beat(beat);
     }
-    let leader = world.partition("t", 0).leader.expect("a replica that was in sync is back").get();
+
+    let leader = world
+        .partition("t", 0)
+        .leader
+        .expect("a replica that was in sync is back")
+        .get();
     assert_ne!(leader, 1);
     assert_eq!(world.set_isr("t", &[leader, 1]), 0);
+
     let epoch = world.partition("t", 0).leader_epoch;
     let elected = world.elect(0, None);
-    assert_eq!(elected.replica_election_results[0].partition_result[0].error_code, 0);
+    assert_eq!(
+        elected.replica_election_results[0].partition_result[0].error_code,
+        0
+    );
+
     let partition = world.partition("t", 0);
-    assert_eq!((partition.leader, partition.leader_epoch), (Some(NodeId(1)), epoch.next()));
-    assert_eq!(world.elect(0, None).replica_election_results[0].partition_result, []);
+    assert_eq!(
+        (partition.leader, partition.leader_epoch),
+        (Some(NodeId(1)), epoch.next())
+    );
+    assert_eq!(
+        world.elect(0, None).replica_election_results[0].partition_result,
+        []
+    );
 }
 
 #[test]
 fn an_operator_can_elect_a_leader_uncleanly_if_there_is_none() {
     let mut world = three();
     assert_eq!(world.set_isr("t", &[1]), 0);
-    assert_eq!(world.elect_code(1, "t", 0), code(ErrorCode::ElectionNotNeeded), "there is a leader");
+    assert_eq!(
+        world.elect_code(1, "t", 0),
+        code(ErrorCode::ElectionNotNeeded),
+        "there is a leader"
+    );
     world.pass(SESSION + Duration::from_millis(1));
     assert_eq!(world.partition("t", 0).leader, None);
-    assert_eq!(world.elect_code(1, "t", 0), code(ErrorCode::EligibleLeadersNotAvailable), "all are fenced");
+    assert_eq!(
+        world.elect_code(1, "t", 0),
+        code(ErrorCode::EligibleLeadersNotAvailable),
+        "all are fenced"
+    );
+
     let beat = world.heartbeat(3);
     world.beat(beat);
-    assert_eq!(world.partition("t", 0).leader, None, "3 lacks records that 1 committed alone");
+    assert_eq!(
+        world.partition("t", 0).leader,
+        None,
+        "3 lacks records that 1 committed alone"
+    );
     assert_eq!(world.elect_code(1, "t", 0), 0);
+
     let partition = world.partition("t", 0);
-    assert_eq!((partition.leader, ids(&partition.isr)), (Some(NodeId(3)), vec![3]));
+    assert_eq!(
+        (partition.leader, ids(&partition.isr)),
+        (Some(NodeId(3)), vec![3])
+    );
     assert!(is_recovering(partition));
 }
 
@@ -316,10 +559,12 @@ fn leaderless() -> World {
     let mut world = three();
     assert_eq!(world.set_isr("t", &[1]), 0);
     world.pass(SESSION + Duration::from_millis(1));
+
     for broker in [2, 3] {
         let beat = world.heartbeat(broker);
         world.beat(beat);
     }
+
     assert_eq!(world.partition("t", 0).leader, None);
     world
 }
@@ -330,15 +575,23 @@ fn allowing_unclean_elections_starts_one_at_once() {
     let allowed = ("unclean.leader.election.enable", Some("true"));
     world.ask(super::configs::setting("t", &[allowed]));
     world.pass(Duration::ZERO);
+
     let partition = world.partition("t", 0);
-    assert_eq!((partition.leader, ids(&partition.isr)), (Some(NodeId(2)), vec![2]));
+    assert_eq!(
+        (partition.leader, ids(&partition.isr)),
+        (Some(NodeId(2)), vec![2])
+    );
     assert!(is_recovering(partition));
 }
 
 #[test]
 fn a_controller_that_allows_unclean_elections_runs_them_periodically() {
     let mut world = leaderless();
-    let allowing = Settings { unclean_leader_election: true, session_timeout: UNCLEAN * 2, ..settings() };
+    let allowing = Settings {
+        unclean_leader_election: true,
+        session_timeout: UNCLEAN * 2,
+        ..settings()
+    };
     world.controller = Metadata::new(allowing, world.replayed.clone());
     world.controller.activate(world.time(), None);
     world.pass(UNCLEAN - Duration::from_nanos(1));
@@ -350,21 +603,39 @@ fn a_controller_that_allows_unclean_elections_runs_them_periodically() {
 #[test]
 fn elections_that_are_due_at_the_same_time_all_run() {
     let mut world = leaderless();
-    let same_interval =
-        Settings { balance_interval: Some(UNCLEAN), session_timeout: UNCLEAN * 5, ..settings() };
+    let same_interval = Settings {
+        balance_interval: Some(UNCLEAN),
+        session_timeout: UNCLEAN * 5,
+        ..settings()
+    };
     world.controller = Metadata::new(same_interval, world.replayed.clone());
     world.controller.activate(world.time(), None);
     world.pass(UNCLEAN * 3);
-    assert!(world.controller.next_deadline().is_some_and(|next| next > world.now));
+    assert!(
+        world
+            .controller
+            .next_deadline()
+            .is_some_and(|next| next > world.now)
+    );
 }
 
 #[test]
 fn partitions_can_be_added_but_not_removed() {
     let mut world = three();
     assert_eq!(world.add_partitions("t", 3, None).0, 0);
-    assert_eq!(world.controller.image().topic("t").map(|topic| topic.partitions.len()), Some(3));
+
+    assert_eq!(
+        world
+            .controller
+            .image()
+            .topic("t")
+            .map(|topic| topic.partitions.len()),
+        Some(3)
+    );
+
     assert_eq!(world.add_partitions("t", 4, Some(&[&[3, 1, 2]])).0, 0);
     assert_eq!(ids(&world.partition("t", 3).replicas), [3, 1, 2]);
+
     let cases: [(ErrorCode, i32, Assignments); 6] = [
         (ErrorCode::InvalidPartitions, 4, None),
         (ErrorCode::InvalidPartitions, -1, None),
@@ -373,19 +644,47 @@ fn partitions_can_be_added_but_not_removed() {
         (ErrorCode::InvalidReplicaAssignment, 5, Some(&[&[1, 2, 9]])),
         (ErrorCode::PolicyViolation, 20_000, None),
     ];
+
     world.take_fresh();
     for (error, count, assignments) in cases {
-        assert_eq!(world.add_partitions("t", count, assignments).0, code(error), "{count} {assignments:?}");
+        assert_eq!(
+            world.add_partitions("t", count, assignments).0,
+            code(error),
+            "{count} {assignments:?}"
+        );
     }
-    assert_eq!(world.add_partitions("nothing", 2, None).0, code(ErrorCode::UnknownTopicOrPartition));
-    let of =
-        |name: &str| CreatePartitionsTopic { name: Str::copy_from(name), count: 9, ..Default::default() };
-    let twice = CreatePartitionsRequest { topics: vec![of("t"), of("u"), of("t")], ..Default::default() };
-    let Reply::CreatePartitions(reply) = world.ask(Request::CreatePartitions(twice)) else { panic!() };
-    let codes: Vec<(String, i16)> =
-        reply.results.iter().map(|result| (result.name.to_string(), result.error_code)).collect();
-    let expected = [("t", ErrorCode::InvalidRequest), ("u", ErrorCode::UnknownTopicOrPartition)];
-    assert_eq!(codes, expected.map(|(name, error)| (name.to_owned(), code(error))));
+
+    assert_eq!(
+        world.add_partitions("nothing", 2, None).0,
+        code(ErrorCode::UnknownTopicOrPartition)
+    );
+
+    let of = |name: &str| CreatePartitionsTopic {
+        name: Str::copy_from(name),
+        count: 9,
+        ..Default::default()
+    };
+    let twice = CreatePartitionsRequest {
+        topics: vec![of("t"), of("u"), of("t")],
+        ..Default::default()
+    };
+    let Reply::CreatePartitions(reply) = world.ask(Request::CreatePartitions(twice)) else {
+        panic!()
+    };
+
+    let codes: Vec<(String, i16)> = reply
+        .results
+        .iter()
+        .map(|result| (result.name.to_string(), result.error_code))
+        .collect();
+    let expected = [
+        ("t", ErrorCode::InvalidRequest),
+        ("u", ErrorCode::UnknownTopicOrPartition),
+    ];
+    assert_eq!(
+        codes,
+        expected.map(|(name, error)| (name.to_owned(), code(error)))
+    );
     assert_eq!(world.take_fresh(), []);
 }
 
@@ -395,19 +694,33 @@ fn an_unregistered_broker_leaves_all_isrs() {
     assert_eq!(world.unregister(9), code(ErrorCode::BrokerIdNotRegistered));
     assert_eq!(world.unregister(1), 0);
     let partition = world.partition("t", 0);
-    assert_eq!((partition.leader, ids(&partition.isr)), (Some(NodeId(2)), vec![2, 3]));
+    assert_eq!(
+        (partition.leader, ids(&partition.isr)),
+        (Some(NodeId(2)), vec![2, 3])
+    );
     assert_eq!(world.unregister(1), code(ErrorCode::BrokerIdNotRegistered));
-    let beat = BrokerHeartbeatRequest { broker_id: 1, ..Default::default() };
-    assert_eq!(world.beat(beat).error_code, code(ErrorCode::StaleBrokerEpoch));
+
+    let beat = BrokerHeartbeatRequest {
+        broker_id: 1,
+        ..Default::default()
+    };
+    assert_eq!(
+        world.beat(beat).error_code,
+        code(ErrorCode::StaleBrokerEpoch)
+    );
     assert!(world.start(1) > 0);
 }
 
 #[test]
 fn the_preferred_leader_is_restored_periodically() {
     let mut world = three();
-    let beat = BrokerHeartbeatRequest { want_fence: true, ..world.heartbeat(1) };
+    let beat = BrokerHeartbeatRequest {
+        want_fence: true,
+        ..world.heartbeat(1)
+    };
     world.beat(beat);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
+
     let alive = |world: &mut World| {
         for broker in 1..=3 {
             let beat = world.heartbeat(broker);
@@ -421,13 +734,21 @@ fn the_preferred_leader_is_restored_periodically() {
         }
     };
     minute(&mut world);
-    assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)), "1 is not in sync");
+    assert_eq!(
+        world.partition("t", 0).leader,
+        Some(NodeId(2)),
+        "1 is not in sync"
+    );
     assert_eq!(world.set_isr("t", &[2, 3, 1]), 0);
     minute(&mut world);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(1)));
     world.take_fresh();
     minute(&mut world);
-    assert_eq!(world.take_fresh(), [], "all partitions have their preferred leaders");
+    assert_eq!(
+        world.take_fresh(),
+        [],
+        "all partitions have their preferred leaders"
+    );
 }
 
 #[test]
@@ -435,13 +756,21 @@ fn a_forced_leader_stays_before_its_broker_reports_the_directory() {
     let mut world = World::new();
     world.start(3);
     world.create(vec![topic("t", 1, 1)]);
-    assert_eq!(world.assign(3, directory_of(70), "t", &[0]), [0], "the broker no longer has that directory");
+    assert_eq!(
+        world.assign(3, directory_of(70), "t", &[0]),
+        [0],
+        "the broker no longer has that directory"
+    );
     assert_eq!(world.partition("t", 0).leader, None);
     world.elect(1, Some(("t", 0)));
+
     let elected = world.partition("t", 0).clone();
     assert_eq!(elected.leader, Some(NodeId(3)));
     let wanted = world.isr_request("t", 0, &[3]);
     let request = world.alteration(3, "t", wanted);
-    assert_eq!(world.alter_partition(request).topics[0].partitions[0].error_code, 0);
+    assert_eq!(
+        world.alter_partition(request).topics[0].partitions[0].error_code,
+        0
+    );
     assert_eq!(world.partition("t", 0), &elected);
 }

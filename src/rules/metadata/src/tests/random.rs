@@ -142,27 +142,58 @@ impl World {
     fn take_step(&mut self, step: Step) {
         match step {
             Step::Register { broker, orderly } => {
-                let epoch = self.controller.image().broker(NodeId(broker)).map(|broker| broker.epoch.get());
+                let epoch = self
+                    .controller
+                    .image()
+                    .broker(NodeId(broker))
+                    .map(|broker| broker.epoch.get());
                 let request = self.registration(broker, epoch.filter(|_| orderly).unwrap_or(-1));
+
                 // brokers with odd ids behave like Kafka's
-                self.register(if broker % 2 == 0 { syncing(request) } else { request });
+                self.register(if broker % 2 == 0 {
+                    syncing(request)
+                } else {
+                    request
+                });
             }
             Step::End { broker, millis } => self.end_process(broker, millis),
             Step::Amend { broker } => self.amend(broker),
-            Step::Beat { broker, behind, want_fence, want_shut_down, loses_directory } => {
-                let mut request =
-                    BrokerHeartbeatRequest { want_fence, want_shut_down, ..self.heartbeat(broker) };
-                request.offline_log_dirs =
-                    loses_directory.then(|| directory_of(broker)).into_iter().collect();
+            Step::Beat {
+                broker,
+                behind,
+                want_fence,
+                want_shut_down,
+                loses_directory,
+            } => {
+                let mut request = BrokerHeartbeatRequest {
+                    want_fence,
+                    want_shut_down,
+                    ..self.heartbeat(broker)
+                };
+                request.offline_log_dirs = loses_directory
+                    .then(|| directory_of(broker))
+                    .into_iter()
+                    .collect();
                 request.current_metadata_offset -= if behind { 1000 } else { 0 };
                 self.beat(request);
             }
-            Step::Create { name, partitions, replicas, min, unclean } => {
+            Step::Create {
+                name,
+                partitions,
+                replicas,
+                min,
+                unclean,
+            } => {
                 let min = min.map(|min| min.to_string());
-                let mut configs =
-                    vec![("unclean.leader.election.enable", Some(if unclean { "true" } else { "false" }))];
+                let mut configs = vec![(
+                    "unclean.leader.election.enable",
+                    Some(if unclean { "true" } else { "false" }),
+                )];
                 configs.extend(min.as_deref().map(|min| ("min.insync.replicas", Some(min))));
-                self.create(vec![with_config(topic(NAMES[name], partitions, replicas), &configs)]);
+                self.create(vec![with_config(
+                    topic(NAMES[name], partitions, replicas),
+                    &configs,
+                )]);
             }
             Step::Assign { name, brokers } => {
                 self.create(vec![assigned(NAMES[name], &[(0, &brokers), (1, &brokers)])]);
@@ -185,22 +216,38 @@ impl World {
                 let epoch = self.heartbeat(broker).broker_epoch;
                 self.ask(allocate(broker, epoch));
             }
-            Step::AlterPartition { name, isr, asker, behind, recovering } => {
+            Step::AlterPartition {
+                name,
+                isr,
+                asker,
+                behind,
+                recovering,
+            } => {
                 self.request_isr(NAMES[name], isr, asker, behind, recovering);
             }
             Step::Elect { unclean, name } => {
                 self.elect(i8::from(unclean), name.map(|name| (NAMES[name], 0)));
             }
-            Step::AddPartitions { name, count } => drop(self.add_partitions(NAMES[name], count, None)),
+            Step::AddPartitions { name, count } => {
+                drop(self.add_partitions(NAMES[name], count, None))
+            }
             Step::Unregister { broker } => drop(self.unregister(broker)),
             Step::Remember { eligible } => self.set_elr_feature(eligible),
-            Step::Reassign { name, brokers } => self.reassign_at_random(NAMES[name], brokers.as_deref()),
-            Step::Place { broker, name, is_offline } => {
+            Step::Reassign { name, brokers } => {
+                self.reassign_at_random(NAMES[name], brokers.as_deref())
+            }
+            Step::Place {
+                broker,
+                name,
+                is_offline,
+            } => {
                 let directory = directory_of(if is_offline { 70 } else { broker });
                 self.assign(broker, directory, NAMES[name], &[0]);
             }
             Step::Pass { millis } => self.pass(Duration::from_millis(millis)),
-            Step::PassUnnoticed { millis } => self.now = self.now.after(Duration::from_millis(millis)),
+            Step::PassUnnoticed { millis } => {
+                self.now = self.now.after(Duration::from_millis(millis))
+            }
             Step::Failover => self.fail_over(),
             Step::Secure { kind, user, other } => self.change_security(kind, user, other),
         }
@@ -212,9 +259,15 @@ impl World {
     fn change_security(&mut self, kind: u8, user: &str, other: &str) {
         let may_alter = |(_, acl): (Uuid, &AclBinding)| acl.principal == format!("User:{user}");
         let is_allowed = user == "admin" || self.replayed.acls().iter().any(may_alter);
-        let rate = |value| vec![quota(&[("user", Some(other))], &[("producer_byte_rate", value)])];
+        let rate = |value| {
+            vec![quota(
+                &[("user", Some(other))],
+                &[("producer_byte_rate", value)],
+            )]
+        };
         self.take_fresh();
         self.log_in(user);
+
         match kind {
             0 | 1 => drop(self.create_acls(vec![allow(
                 other,
@@ -229,9 +282,17 @@ impl World {
             6 => drop(self.alter_quotas(rate(None), false)),
             _ => drop(self.create_token(Some(other), "User")),
         }
+
         self.requester = None;
-        let may_change = if kind == 7 { user == "admin" || user == other } else { is_allowed };
-        assert!(may_change || self.take_fresh().is_empty(), "{user} made change {kind}");
+        let may_change = if kind == 7 {
+            user == "admin" || user == other
+        } else {
+            is_allowed
+        };
+        assert!(
+            may_change || self.take_fresh().is_empty(),
+            "{user} made change {kind}"
+        );
         assert!(self.replayed.acls().len() <= 2, "an ACL is stored twice");
     }
 
@@ -242,21 +303,40 @@ impl World {
 
     /// The same incarnation registers again.
     fn amend(&mut self, broker: i32) {
-        let known = self.controller.image().broker(NodeId(broker)).map(|broker| broker.incarnation);
+        let known = self
+            .controller
+            .image()
+            .broker(NodeId(broker))
+            .map(|broker| broker.incarnation);
         let Some(incarnation_id) = known else { return };
-        let request = BrokerRegistrationRequest { incarnation_id, ..self.registration(broker, -1) };
+        let request = BrokerRegistrationRequest {
+            incarnation_id,
+            ..self.registration(broker, -1)
+        };
         assert_eq!(self.register(request).error_code, 0);
     }
 
     /// The controller learns that the broker's process ended some time ago.
     fn end_process(&mut self, broker: i32, millis: u64) {
         let since = Instant(self.now.0.saturating_sub(millis * 1_000_000));
-        let known = self.controller.image().broker(NodeId(broker)).map(|broker| broker.epoch);
+        let known = self
+            .controller
+            .image()
+            .broker(NodeId(broker))
+            .map(|broker| broker.epoch);
         let Some(epoch) = known else { return };
         let ended = self.controller.process_ended(NodeId(broker), epoch, since);
         self.pass(SESSION / 4 + Duration::from_nanos(1));
-        let fenced = self.controller.image().broker(NodeId(broker)).is_some_and(|known| known.fenced);
-        assert!(!ended || fenced, "a broker whose process ended is not fenced");
+
+        let fenced = self
+            .controller
+            .image()
+            .broker(NodeId(broker))
+            .is_some_and(|known| known.fenced);
+        assert!(
+            !ended || fenced,
+            "a broker whose process ended is not fenced"
+        );
     }
 
     /// A rejected request changes nothing, and an accepted one sets exactly the requested ISR.
@@ -268,32 +348,63 @@ impl World {
         behind: i32,
         recovering: bool,
     ) {
-        let Some(before) = self.controller.image().topic(name).map(|_| self.partition(name, 0).clone())
+        let Some(before) = self
+            .controller
+            .image()
+            .topic(name)
+            .map(|_| self.partition(name, 0).clone())
         else {
             return;
         };
-        let Some(leader) = asker.or(before.leader.map(NodeId::get)) else { return };
+
+        let Some(leader) = asker.or(before.leader.map(NodeId::get)) else {
+            return;
+        };
+
         // usually the ISR contains the sender
         if behind == 0 && !isr.contains(&leader) {
             isr.push(leader);
         }
+
         isr.sort_unstable();
         isr.dedup();
         let mut data = self.isr_request(name, 0, &isr);
         data.partition_epoch -= behind;
         data.leader_recovery_state = i8::from(recovering);
+
         let request = self.alteration(leader, name, data);
         let response = self.alter_partition(request);
         let after = self.partition(name, 0);
         let granted = response.error_code == 0 && response.topics[0].partitions[0].error_code == 0;
+
         if before.is_reassigning() {
             // the request may have completed the reassignment and changed the leader
-            let is_valid = after.isr.iter().all(|one| isr.contains(&one.get()) || before.isr.contains(one));
-            assert!(is_valid, "the ISR has an unexpected member: {before:?} {after:?}");
+            let is_valid = after
+                .isr
+                .iter()
+                .all(|one| isr.contains(&one.get()) || before.isr.contains(one));
+            assert!(
+                is_valid,
+                "the ISR has an unexpected member: {before:?} {after:?}"
+            );
         } else if granted {
-            assert_eq!(after.isr.iter().map(|replica| replica.get()).collect::<Vec<i32>>(), isr);
-            assert_eq!((before.leader, after.leader), (Some(NodeId(leader)), Some(NodeId(leader))));
-            assert_eq!(after.leader_epoch, before.leader_epoch, "an ISR change keeps the leader epoch");
+            assert_eq!(
+                after
+                    .isr
+                    .iter()
+                    .map(|replica| replica.get())
+                    .collect::<Vec<i32>>(),
+                isr
+            );
+
+            assert_eq!(
+                (before.leader, after.leader),
+                (Some(NodeId(leader)), Some(NodeId(leader)))
+            );
+            assert_eq!(
+                after.leader_epoch, before.leader_epoch,
+                "an ISR change keeps the leader epoch"
+            );
         } else {
             assert_eq!(*after, before);
         }
@@ -307,19 +418,30 @@ impl World {
         let before = image.topic(name).map(|_| self.partition(name, 0).clone());
         let min = image.min_insync_replicas(name);
         let code = self.reassign(name, 0, brokers, true).0;
+
         if brokers.is_some() {
             self.take_fresh();
             assert_eq!(self.reassign(name, 0, brokers, true).0, code);
-            assert_eq!(self.take_fresh(), [], "a repeated reassignment changes nothing");
+            assert_eq!(
+                self.take_fresh(),
+                [],
+                "a repeated reassignment changes nothing"
+            );
         }
+
         let Some(before) = before else { return };
         let after = self.partition(name, 0);
         if code != 0 {
             assert_eq!(*after, before, "a rejected reassignment changes nothing");
             return;
         }
-        let have_all: Vec<NodeId> =
-            before.isr.iter().copied().filter(|one| after.replicas.contains(one)).collect();
+
+        let have_all: Vec<NodeId> = before
+            .isr
+            .iter()
+            .copied()
+            .filter(|one| after.replicas.contains(one))
+            .collect();
         let promised = min.min(before.isr.len()).min(after.replicas.len());
         let unclean = is_recovering(after) && !is_recovering(&before);
         assert!(
@@ -336,8 +458,15 @@ type Leaders = BTreeMap<(Uuid, i32, i32), (i32, i64)>;
 fn check_leaders(image: &Image, leaders: &mut Leaders) {
     for topic in image.topics() {
         for (index, partition) in &topic.partitions {
-            let Some(leader) = partition.leader else { continue };
-            let incarnation = image.broker(leader).expect("a leader is registered").epoch.get();
+            let Some(leader) = partition.leader else {
+                continue;
+            };
+
+            let incarnation = image
+                .broker(leader)
+                .expect("a leader is registered")
+                .epoch
+                .get();
             let key = (topic.id, index.get(), partition.leader_epoch.get());
             let known = leaders.entry(key).or_insert((leader.get(), incarnation));
             assert_eq!(

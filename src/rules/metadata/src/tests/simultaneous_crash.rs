@@ -9,9 +9,11 @@ fn brokers_whose_sessions_end_together_are_fenced_together() {
     for broker in 1..=3 {
         world.start(broker);
     }
+
     world.create(vec![assigned("t", &[(0, &[1, 2, 3])])]);
     world.take_fresh();
     world.pass(SESSION + Duration::from_millis(1));
+
     assert_eq!(
         changes(&world.take_fresh()),
         [
@@ -29,14 +31,25 @@ fn brokers_with_nearly_equal_last_heartbeats_are_fenced_together() {
     for broker in 1..=4 {
         world.start(broker);
     }
+
     world.create(vec![assigned("t", &[(0, &[1, 2, 3, 4])])]);
-    for (broker, pause) in [(1, SESSION / 10), (2, SESSION / 10), (3, SESSION / 2), (4, Duration::ZERO)] {
+    for (broker, pause) in [
+        (1, SESSION / 10),
+        (2, SESSION / 10),
+        (3, SESSION / 2),
+        (4, Duration::ZERO),
+    ] {
         let beat = world.heartbeat(broker);
         world.beat(beat);
         world.now = world.now.after(pause);
     }
+
     world.pass(SESSION * 4 / 10);
-    assert_eq!(world.partition("t", 0).isr.len(), 4, "the first session is over, and two others end soon");
+    assert_eq!(
+        world.partition("t", 0).isr.len(),
+        4,
+        "the first session is over, and two others end soon"
+    );
     world.pass(SESSION / 10 + Duration::from_nanos(1));
     assert_eq!(world.partition("t", 0).isr, [NodeId(4)]);
 }
@@ -47,21 +60,38 @@ fn brokers_whose_processes_end_together_are_fenced_together() {
     for broker in 1..=3 {
         world.start(broker);
     }
+
     world.create(vec![assigned("t", &[(0, &[1, 2, 3])])]);
     for broker in 1..=3 {
         world.pass(SESSION / 18);
         let beat = world.heartbeat(broker);
         world.beat(beat);
     }
+
     for broker in [1, 2] {
-        let epoch = world.controller.image().broker(NodeId(broker)).expect("registered").epoch;
-        assert!(world.controller.process_ended(NodeId(broker), epoch, world.now));
+        let epoch = world
+            .controller
+            .image()
+            .broker(NodeId(broker))
+            .expect("registered")
+            .epoch;
+        assert!(
+            world
+                .controller
+                .process_ended(NodeId(broker), epoch, world.now)
+        );
     }
+
     world.take_fresh();
     world.pass(SESSION / 4);
+
     assert_eq!(
         changes(&world.take_fresh()),
-        ["isr [3] leader 3", "fenced 1 shutdown 0", "fenced 1 shutdown 0"]
+        [
+            "isr [3] leader 3",
+            "fenced 1 shutdown 0",
+            "fenced 1 shutdown 0"
+        ]
     );
 }
 
@@ -75,6 +105,7 @@ fn after_a_power_loss() -> World {
         let beat = world.heartbeat(broker);
         world.beat(beat);
     }
+
     world.create(vec![assigned("t", &[(0, &[1, 2, 3])])]);
     world.now = world.now.after(Duration::from_secs(3600));
     world.controller = Metadata::new(settings(), world.replayed.clone());
@@ -100,7 +131,11 @@ fn brokers_stay_eligible_if_another_one_that_crashed_with_them_does_not_return()
     );
     world.pass(SESSION + Duration::from_millis(1));
     assert_eq!((world.comes_back(1), world.comes_back(2)), (0, 0));
-    assert_eq!(world.partition("t", 0).elr, [NodeId(1), NodeId(2), NodeId(3)]);
+    assert_eq!(
+        world.partition("t", 0).elr,
+        [NodeId(1), NodeId(2), NodeId(3)]
+    );
+
     let beat = world.heartbeat(2);
     world.beat(beat);
     assert_eq!(world.partition("t", 0).leader, Some(NodeId(2)));
@@ -123,10 +158,15 @@ fn a_broker_waits_even_if_it_shares_no_partition_with_the_missing_one() {
     world.create(vec![assigned("u", &[(0, &[1, 2]), (1, &[1, 3])])]);
     world.controller = Metadata::new(settings(), world.replayed.clone());
     world.controller.activate(world.time(), None);
+
     let waits = code(ErrorCode::RequestTimedOut);
     assert_eq!((world.comes_back(1), world.comes_back(2)), (waits, waits));
     world.pass(Duration::from_nanos(1));
-    assert_eq!(world.partition("u", 1).isr.len(), 2, "1 stays in the ISR of a partition that 3 may continue");
+    assert_eq!(
+        world.partition("u", 1).isr.len(),
+        2,
+        "1 stays in the ISR of a partition that 3 may continue"
+    );
     world.pass(SESSION);
     assert_eq!((world.comes_back(1), world.comes_back(2)), (0, 0));
     assert_eq!(world.partition("u", 1).elr, [NodeId(1), NodeId(3)]);
@@ -137,6 +177,10 @@ fn a_broker_that_crashed_alone_does_not_wait() {
     let mut world = after_a_power_loss();
     let beat = world.heartbeat(3);
     world.beat(beat);
-    assert_eq!(world.comes_back(1), 0, "3 is alive and may have continued without 1");
+    assert_eq!(
+        world.comes_back(1),
+        0,
+        "3 is alive and may have continued without 1"
+    );
     assert_eq!(world.partition("t", 0).isr, [NodeId(2), NodeId(3)]);
 }

@@ -3,10 +3,23 @@
 use super::*;
 
 fn error_of(results: &[CreatableTopicResult]) -> (ErrorCode, String) {
-    let [result] = results else { panic!("{results:?}") };
+    let [result] = results else {
+        panic!("{results:?}")
+    };
+
     let code = ErrorCode::from_wire(result.error_code).expect("a known code");
-    assert!(result.topic_id.is_zero() && result.num_partitions == -1 && result.replication_factor == -1);
-    (code, result.error_message.as_ref().map(ToString::to_string).unwrap_or_default())
+    assert!(
+        result.topic_id.is_zero() && result.num_partitions == -1 && result.replication_factor == -1
+    );
+
+    (
+        code,
+        result
+            .error_message
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
+    )
 }
 
 #[test]
@@ -16,8 +29,12 @@ fn a_new_log_starts_like_kafkas() {
         .take_fresh()
         .iter()
         .map(|record| match record {
-            MetadataRecord::BeginTransaction(record) => format!("begin {:?}", record.name.as_deref()),
-            MetadataRecord::FeatureLevel(record) => format!("{} {}", record.name, record.feature_level),
+            MetadataRecord::BeginTransaction(record) => {
+                format!("begin {:?}", record.name.as_deref())
+            }
+            MetadataRecord::FeatureLevel(record) => {
+                format!("{} {}", record.name, record.feature_level)
+            }
             MetadataRecord::Config(record) => {
                 let value = record.value.as_deref().unwrap_or_default();
                 format!(
@@ -31,6 +48,7 @@ fn a_new_log_starts_like_kafkas() {
             other => format!("unexpected {other:?}"),
         })
         .collect();
+
     assert_eq!(
         lines,
         [
@@ -45,23 +63,33 @@ fn a_new_log_starts_like_kafkas() {
             "end",
         ]
     );
+
     let again = world.controller.activate(world.time(), None);
-    assert_eq!(again.records, [], "a log with content gets no first records");
+    assert_eq!(
+        again.records,
+        [],
+        "a log with content gets no first records"
+    );
 }
 
 #[test]
 fn an_open_transaction_is_aborted_at_the_next_activation() {
     let world = World::new();
     let mut image = Image::new();
+
     // the controller crashed before it wrote the last record of its first transaction
     let half = &world.log[..world.log.len() - 1];
     for (offset, record) in (0..).zip(half) {
         image.apply(record, Offset(offset));
     }
+
     assert!(image.in_transaction());
     let mut successor = Metadata::new(settings(), image);
     let outcome = successor.activate(world.time(), None);
-    assert!(matches!(outcome.records[0], MetadataRecord::AbortTransaction(_)));
+    assert!(matches!(
+        outcome.records[0],
+        MetadataRecord::AbortTransaction(_)
+    ));
     assert_eq!(outcome.records[1..], world.log[..]);
     successor.apply_batch(&outcome.records, Offset(half.len() as i64));
     assert!(successor.image().has_same_state(world.controller.image()));
@@ -72,15 +100,42 @@ fn a_topic_is_logged_as_in_kafka() {
     let mut world = World::new();
     world.start(1);
     world.take_fresh();
-    let configs = [("retention.ms", Some("1000")), ("min.insync.replicas", Some("2"))];
+    let configs = [
+        ("retention.ms", Some("1000")),
+        ("min.insync.replicas", Some("2")),
+    ];
     let results = world.create(vec![with_config(topic("a.b", 2, 1), &configs)]);
-    let [result] = &results[..] else { panic!("{results:?}") };
-    assert_eq!((result.error_code, result.error_message.as_ref()), (0, None));
+    let [result] = &results[..] else {
+        panic!("{results:?}")
+    };
+
+    assert_eq!(
+        (result.error_code, result.error_message.as_ref()),
+        (0, None)
+    );
     assert_eq!((result.num_partitions, result.replication_factor), (2, 1));
-    let shown: Vec<_> =
-        result.configs.iter().flatten().map(|c| (c.name.to_string(), c.config_source)).collect();
-    assert_eq!(shown, [("min.insync.replicas".to_owned(), 1), ("retention.ms".to_owned(), 1)]);
-    let names: Vec<&str> = world.take_fresh().iter().map(MetadataRecord::name).collect();
+
+    let shown: Vec<_> = result
+        .configs
+        .iter()
+        .flatten()
+        .map(|c| (c.name.to_string(), c.config_source))
+        .collect();
+
+    assert_eq!(
+        shown,
+        [
+            ("min.insync.replicas".to_owned(), 1),
+            ("retention.ms".to_owned(), 1)
+        ]
+    );
+
+    let names: Vec<&str> = world
+        .take_fresh()
+        .iter()
+        .map(MetadataRecord::name)
+        .collect();
+
     assert_eq!(
         names,
         [
@@ -92,10 +147,22 @@ fn a_topic_is_logged_as_in_kafka() {
             "PartitionRecord"
         ]
     );
+
     let partition = world.partition("a.b", 1);
-    assert_eq!((partition.leader, partition.isr.as_slice()), (Some(NodeId(1)), [NodeId(1)].as_slice()));
+    assert_eq!(
+        (partition.leader, partition.isr.as_slice()),
+        (Some(NodeId(1)), [NodeId(1)].as_slice())
+    );
     assert_eq!(partition.directories, [directory_of(1)]);
-    assert_eq!((partition.leader_epoch.get(), partition.partition_epoch.get()), (0, 0));
+
+    assert_eq!(
+        (
+            partition.leader_epoch.get(),
+            partition.partition_epoch.get()
+        ),
+        (0, 0)
+    );
+
     assert_eq!(world.controller.image().topic_overrides("a.b").len(), 2);
 }
 
@@ -105,17 +172,38 @@ fn invalid_names_get_kafkas_messages() {
     world.start(1);
     world.create(vec![topic("a.b", 1, 1)]);
     let long = "a".repeat(250);
-    let invalid = |what: String| (ErrorCode::InvalidTopicException, format!("Topic name is invalid: {what}"));
-    let characters = "contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'";
+    let invalid = |what: String| {
+        (
+            ErrorCode::InvalidTopicException,
+            format!("Topic name is invalid: {what}"),
+        )
+    };
+
+    let characters =
+        "contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'";
     for (name, expected) in [
         ("", invalid("the empty string is not allowed".to_owned())),
         ("..", invalid("'..' is not allowed".to_owned())),
-        (&long, invalid(format!("the length of '{long}' is longer than the max allowed length 249"))),
+        (
+            &long,
+            invalid(format!(
+                "the length of '{long}' is longer than the max allowed length 249"
+            )),
+        ),
         ("a b", invalid(format!("'a b' {characters}"))),
-        ("a.b", (ErrorCode::TopicAlreadyExists, "Topic 'a.b' already exists.".to_owned())),
+        (
+            "a.b",
+            (
+                ErrorCode::TopicAlreadyExists,
+                "Topic 'a.b' already exists.".to_owned(),
+            ),
+        ),
         (
             "a_b",
-            (ErrorCode::InvalidTopicException, "Topic 'a_b' collides with existing topic: a.b".to_owned()),
+            (
+                ErrorCode::InvalidTopicException,
+                "Topic 'a_b' collides with existing topic: a.b".to_owned(),
+            ),
         ),
         (
             "__cluster_metadata",
@@ -127,14 +215,19 @@ fn invalid_names_get_kafkas_messages() {
     ] {
         assert_eq!(error_of(&world.create(vec![topic(name, 1, 1)])), expected);
     }
+
     assert_eq!(world.controller.image().topic_count(), 1);
-    assert!(world.create(vec![topic("a-b", 1, 1)])[0].error_code == 0, "a dash causes no collision");
+    assert!(
+        world.create(vec![topic("a-b", 1, 1)])[0].error_code == 0,
+        "a dash causes no collision"
+    );
 }
 
 #[test]
 fn invalid_counts_get_kafkas_messages() {
     let mut world = World::new();
     world.start(1);
+
     let partitions = "Number of partitions was set to an invalid non-positive value.";
     let factor = "Replication factor must be larger than 0, or -1 to use the default value.";
     let too_many = "Unable to replicate the partition 2 time(s): The target replication factor of 2 cannot be \
@@ -144,16 +237,43 @@ fn invalid_counts_get_kafkas_messages() {
     for (requested, code, message) in [
         (topic("t", 0, 1), ErrorCode::InvalidPartitions, partitions),
         (topic("t", -5, 1), ErrorCode::InvalidPartitions, partitions),
-        (topic("t", 1, 0), ErrorCode::InvalidReplicationFactor, factor),
-        (topic("t", 1, -3), ErrorCode::InvalidReplicationFactor, factor),
-        (topic("t", 1, 2), ErrorCode::InvalidReplicationFactor, too_many),
+        (
+            topic("t", 1, 0),
+            ErrorCode::InvalidReplicationFactor,
+            factor,
+        ),
+        (
+            topic("t", 1, -3),
+            ErrorCode::InvalidReplicationFactor,
+            factor,
+        ),
+        (
+            topic("t", 1, 2),
+            ErrorCode::InvalidReplicationFactor,
+            too_many,
+        ),
         (topic("t", 10_001, 1), ErrorCode::PolicyViolation, excessive),
-        (topic("t", i32::MAX, 1), ErrorCode::PolicyViolation, excessive),
+        (
+            topic("t", i32::MAX, 1),
+            ErrorCode::PolicyViolation,
+            excessive,
+        ),
     ] {
-        assert_eq!(error_of(&world.create(vec![requested])), (code, message.to_owned()));
+        assert_eq!(
+            error_of(&world.create(vec![requested])),
+            (code, message.to_owned())
+        );
     }
+
     let results = world.create(vec![topic("t", -1, -1)]);
-    assert_eq!((results[0].error_code, results[0].num_partitions, results[0].replication_factor), (0, 1, 1));
+    assert_eq!(
+        (
+            results[0].error_code,
+            results[0].num_partitions,
+            results[0].replication_factor
+        ),
+        (0, 1, 1)
+    );
 }
 
 #[test]
@@ -163,6 +283,7 @@ fn invalid_assignments_get_kafkas_messages() {
     world.start(2);
     let fenced = world.registration(3, -1);
     world.register(fenced);
+
     let wrong = ErrorCode::InvalidReplicaAssignment;
     let includes = "The manual partition assignment includes";
     for (requested, code, message) in [
@@ -207,10 +328,22 @@ fn invalid_assignments_get_kafkas_messages() {
     ] {
         assert_eq!(error_of(&world.create(vec![requested])), (code, message));
     }
+
     let results = world.create(vec![assigned("t", &[(1, &[3, 2]), (0, &[1, 3])])]);
-    assert_eq!((results[0].error_code, results[0].num_partitions, results[0].replication_factor), (0, 2, 2));
+    assert_eq!(
+        (
+            results[0].error_code,
+            results[0].num_partitions,
+            results[0].replication_factor
+        ),
+        (0, 2, 2)
+    );
+
     let partition = world.partition("t", 1);
-    assert_eq!((partition.leader, partition.isr.as_slice()), (Some(NodeId(2)), [NodeId(2)].as_slice()));
+    assert_eq!(
+        (partition.leader, partition.isr.as_slice()),
+        (Some(NodeId(2)), [NodeId(2)].as_slice())
+    );
 }
 
 #[test]
@@ -218,6 +351,7 @@ fn invalid_configurations_affect_only_their_topics() {
     let mut world = World::new();
     world.start(1);
     world.take_fresh();
+
     let results = world.create(vec![
         with_config(topic("null", 1, 1), &[("retention.ms", None)]),
         with_config(topic("bad", 1, 1), &[("unknown.key", Some("1"))]),
@@ -225,10 +359,18 @@ fn invalid_configurations_affect_only_their_topics() {
         topic("good", 1, 1),
         topic("twice", 1, 1),
     ]);
+
     let errors: Vec<_> = results
         .iter()
-        .map(|result| (result.name.as_str(), result.error_code, result.error_message.as_deref()))
+        .map(|result| {
+            (
+                result.name.as_str(),
+                result.error_code,
+                result.error_message.as_deref(),
+            )
+        })
         .collect();
+
     assert_eq!(
         errors,
         [
@@ -237,13 +379,26 @@ fn invalid_configurations_affect_only_their_topics() {
                 code(ErrorCode::InvalidConfig),
                 Some("Null value not supported for topic configs: retention.ms")
             ),
-            ("bad", code(ErrorCode::InvalidConfig), Some("Unknown topic config name: unknown.key")),
+            (
+                "bad",
+                code(ErrorCode::InvalidConfig),
+                Some("Unknown topic config name: unknown.key")
+            ),
             ("good", 0, None),
-            ("twice", code(ErrorCode::InvalidRequest), Some("Duplicate topic name.")),
+            (
+                "twice",
+                code(ErrorCode::InvalidRequest),
+                Some("Duplicate topic name.")
+            ),
         ]
     );
+
     assert_eq!(world.controller.image().topic_count(), 1);
-    assert_eq!(world.take_fresh().len(), 2, "only the valid topic is logged");
+    assert_eq!(
+        world.take_fresh().len(),
+        2,
+        "only the valid topic is logged"
+    );
 }
 
 #[test]
@@ -251,8 +406,11 @@ fn validate_only_gives_the_same_response_and_creates_nothing() {
     let mut world = World::new();
     world.start(1);
     world.take_fresh();
-    let request =
-        CreateTopicsRequest { topics: vec![topic("t", 3, 1)], validate_only: true, ..Default::default() };
+    let request = CreateTopicsRequest {
+        topics: vec![topic("t", 3, 1)],
+        validate_only: true,
+        ..Default::default()
+    };
     let results = world.create_all(request);
     assert_eq!((results[0].error_code, results[0].num_partitions), (0, 3));
     assert!(world.take_fresh().is_empty());
@@ -263,18 +421,44 @@ fn validate_only_gives_the_same_response_and_creates_nothing() {
 fn a_deleted_topic_loses_its_configuration_and_its_id() {
     let mut world = World::new();
     world.start(1);
-    world.create(vec![with_config(topic("a.b", 1, 1), &[("retention.ms", Some("5"))]), topic("other", 1, 1)]);
+    world.create(vec![
+        with_config(topic("a.b", 1, 1), &[("retention.ms", Some("5"))]),
+        topic("other", 1, 1),
+    ]);
+
     let id = world.controller.image().topic("a.b").expect("created").id;
-    let Reply::DeleteTopics(response) = world.ask(delete(&["a.b", "nope"], &[Uuid::from_entropy(1, 1)]))
+    let Reply::DeleteTopics(response) =
+        world.ask(delete(&["a.b", "nope"], &[Uuid::from_entropy(1, 1)]))
     else {
         panic!("another reply");
     };
-    let codes: Vec<i16> = response.responses.iter().map(|response| response.error_code).collect();
-    assert_eq!(codes, [code(ErrorCode::UnknownTopicId), 0, code(ErrorCode::UnknownTopicOrPartition)]);
+
+    let codes: Vec<i16> = response
+        .responses
+        .iter()
+        .map(|response| response.error_code)
+        .collect();
+
+    assert_eq!(
+        codes,
+        [
+            code(ErrorCode::UnknownTopicId),
+            0,
+            code(ErrorCode::UnknownTopicOrPartition)
+        ]
+    );
+
     assert!(world.controller.image().topic("a.b").is_none());
     assert!(world.controller.image().topic_overrides("a.b").is_empty());
-    assert_eq!(world.create(vec![topic("a_b", 1, 1)])[0].error_code, 0, "the collision is gone");
-    assert_ne!(world.controller.image().topic("a_b").expect("created").id, id);
+    assert_eq!(
+        world.create(vec![topic("a_b", 1, 1)])[0].error_code,
+        0,
+        "the collision is gone"
+    );
+    assert_ne!(
+        world.controller.image().topic("a_b").expect("created").id,
+        id
+    );
 }
 
 #[test]
@@ -282,10 +466,22 @@ fn a_topic_that_is_named_twice_is_not_deleted() {
     let mut world = World::new();
     world.start(1);
     world.create(vec![topic("t", 1, 1)]);
+
     let id = world.controller.image().topic("t").expect("created").id;
-    for request in [delete(&["t", "t"], &[]), delete(&["t"], &[id]), delete(&[], &[id, id])] {
-        let Reply::DeleteTopics(response) = world.ask(request) else { panic!("another reply") };
-        let codes: Vec<i16> = response.responses.iter().map(|response| response.error_code).collect();
+    for request in [
+        delete(&["t", "t"], &[]),
+        delete(&["t"], &[id]),
+        delete(&[], &[id, id]),
+    ] {
+        let Reply::DeleteTopics(response) = world.ask(request) else {
+            panic!("another reply")
+        };
+
+        let codes: Vec<i16> = response
+            .responses
+            .iter()
+            .map(|response| response.error_code)
+            .collect();
         assert_eq!(codes, [code(ErrorCode::InvalidRequest)]);
         assert!(world.controller.image().topic("t").is_some());
     }
@@ -295,17 +491,28 @@ fn a_topic_that_is_named_twice_is_not_deleted() {
 fn producer_id_blocks_are_consecutive_and_stale_brokers_get_none() {
     let mut world = World::new();
     let epoch = world.start(1);
+
     for start in [0, 1000, 2000] {
         let Reply::AllocateProducerIds(block) = world.ask(allocate(1, epoch)) else {
             panic!("another reply")
         };
-        assert_eq!((block.error_code, block.producer_id_start, block.producer_id_len), (0, start, 1000));
+
+        assert_eq!(
+            (
+                block.error_code,
+                block.producer_id_start,
+                block.producer_id_len
+            ),
+            (0, start, 1000)
+        );
     }
+
     for (broker, epoch) in [(1, epoch - 1), (2, 0)] {
         let Reply::AllocateProducerIds(block) = world.ask(allocate(broker, epoch)) else {
             panic!("another reply")
         };
         assert_eq!(block.error_code, code(ErrorCode::StaleBrokerEpoch));
     }
+
     assert_eq!(world.controller.image().next_producer_id().0, 3000);
 }

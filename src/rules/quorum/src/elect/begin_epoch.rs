@@ -16,11 +16,19 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let mut error = self.learn_leader((request.epoch, request.leader), &request.endpoints, now, actions);
-        let is_other = request.voter.is_some_and(|voter| !voter.is_same(self.local));
+        let mut error = self.learn_leader(
+            (request.epoch, request.leader),
+            &request.endpoints,
+            now,
+            actions,
+        );
+        let is_other = request
+            .voter
+            .is_some_and(|voter| !voter.is_same(self.local));
         if !error.is_error() && is_other {
             error = ErrorCode::InvalidVoterKey;
         }
+
         self.answer(token, error, Body::BeginQuorumEpoch, actions);
     }
 
@@ -28,10 +36,13 @@ impl Quorum {
     /// election and then grows.
     pub(crate) fn send_begin_quorum_epochs(&mut self, now: Now, actions: &mut Vec<Action>) {
         let period = self.timeouts.begin_quorum_epoch();
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         if leader.epoch_start.is_none() || now.monotonic < leader.begin_deadline {
             return;
         }
+
         leader.begin_deadline = now.monotonic.after(leader.begin_pause);
         leader.begin_pause = exponential_backoff(leader.begin_pause, period, 1);
         let epoch = leader.epoch;
@@ -40,7 +51,13 @@ impl Quorum {
                 .progress_of(&self.voters.set, id)
                 .is_none_or(|progress| now.monotonic.since(progress.fetched_at) >= period)
         };
-        let others = self.voters.set.iter().map(|voter| voter.key).filter(|key| key.id != self.local.id);
+        let others = self
+            .voters
+            .set
+            .iter()
+            .map(|voter| voter.key)
+            .filter(|key| key.id != self.local.id);
+
         let silent: Vec<_> = others.filter(|key| is_silent(key.id)).collect();
         for voter in silent {
             let request = Request::BeginQuorumEpoch(BeginQuorumEpochRequest {

@@ -15,7 +15,12 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let error = self.learn_leader((request.epoch, request.leader), &request.endpoints, now, actions);
+        let error = self.learn_leader(
+            (request.epoch, request.leader),
+            &request.endpoints,
+            now,
+            actions,
+        );
         if !error.is_error() {
             self.schedule_election(request, now);
         }
@@ -25,7 +30,11 @@ impl Quorum {
     /// Schedules this replica's election according to its position in the list of successors.
     fn schedule_election(&mut self, request: &EndQuorumEpochRequest, now: Now) {
         let preferred = &request.preferred;
-        let position = preferred.iter().position(|key| key.is_same(self.local)).unwrap_or(preferred.len());
+        let position = preferred
+            .iter()
+            .position(|key| key.is_same(self.local))
+            .unwrap_or(preferred.len());
+
         let wait = self.timeouts.succession(position, preferred.len());
         if let Role::Follower(follower) = &mut self.role
             && follower.leader() == request.leader
@@ -43,8 +52,13 @@ impl Quorum {
 
     /// Notifies the voters that have not confirmed the resignation.
     pub(crate) fn send_end_quorum_epochs(&mut self, now: Now, actions: &mut Vec<Action>) {
-        let Role::Resigned(resigned) = &self.role else { return };
-        let (epoch, preferred) = (resigned.epoch, resigned.preferred.clone());
+        let Role::Resigned(resigned) = &self.role else {
+            return;
+        };
+
+        let epoch = resigned.epoch;
+        let preferred = resigned.preferred.clone();
+
         let voters = resigned.unacknowledged.clone();
         for voter in voters {
             let request = Request::EndQuorumEpoch(EndQuorumEpochRequest {
@@ -59,11 +73,22 @@ impl Quorum {
 
     /// The other voters, the one with the longest log first.
     pub(crate) fn successors(&self) -> Vec<ReplicaKey> {
-        let Role::Leader(leader) = &self.role else { return Vec::new() };
-        let others = self.voters.set.iter().map(|voter| voter.key).filter(|key| key.id != self.local.id);
+        let Role::Leader(leader) = &self.role else {
+            return Vec::new();
+        };
+
+        let others = self
+            .voters
+            .set
+            .iter()
+            .map(|voter| voter.key)
+            .filter(|key| key.id != self.local.id);
         let mut successors: Vec<ReplicaKey> = others.collect();
-        let end =
-            |key: &ReplicaKey| leader.progress_of(&self.voters.set, key.id).map(|progress| progress.end);
+        let end = |key: &ReplicaKey| {
+            leader
+                .progress_of(&self.voters.set, key.id)
+                .map(|progress| progress.end)
+        };
         successors.sort_by(|a, b| end(b).cmp(&end(a)).then(a.cmp(b)));
         successors
     }

@@ -13,7 +13,9 @@ pub(crate) fn is_given(role: &Role, is_up_to_date: bool, now: Instant) -> bool {
         Role::Leader(_) => false,
         // before its first fetch the follower cannot know whether the leader is alive
         Role::Follower(follower) => !follower.has_live_leader(now) && is_up_to_date,
-        Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) | Role::Resigned(_) => is_up_to_date,
+        Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) | Role::Resigned(_) => {
+            is_up_to_date
+        }
     }
 }
 
@@ -31,15 +33,27 @@ mod tests {
 
     #[test]
     fn a_follower_with_a_live_leader_rejects_pre_votes() {
-        let led = ElectionState { epoch: LeaderEpoch(3), leader: Some(NodeId(1)), voted: None };
+        let led = ElectionState {
+            epoch: LeaderEpoch(3),
+            leader: Some(NodeId(1)),
+            voted: None,
+        };
+
         let mut follower = Follower::new(led, voter(1).endpoints, None);
         let given = |follower: &Follower, is_up_to_date, now| {
-            is_given(&Role::Follower(follower.clone()), is_up_to_date, Instant(now))
+            is_given(
+                &Role::Follower(follower.clone()),
+                is_up_to_date,
+                Instant(now),
+            )
         };
         assert!(given(&follower, true, 0) && !given(&follower, false, 0));
-        let (timeout, election_delay) = (Duration::from_nanos(10), Duration::from_nanos(5));
+
+        let timeout = Duration::from_nanos(10);
+        let election_delay = Duration::from_nanos(5);
         follower.fetched(Instant(0), timeout, election_delay);
         assert!(!given(&follower, true, 9));
+
         // until the leader's host has refused several connections in a row
         assert!(
             (1..MAX_REFUSALS).all(|_| !follower.refused() && !given(&follower, true, 9))
@@ -48,6 +62,7 @@ mod tests {
         assert!(given(&follower, true, 9));
         follower.not_refused();
         assert!(!given(&follower, true, 9));
+
         // or until the fetch timeout, even before this follower's own election delay has passed
         assert!(given(&follower, true, 10) && follower.fetch_deadline == Some(Instant(15)));
     }

@@ -26,26 +26,37 @@ impl Quorum {
         if epoch < self.epoch() {
             return Ok(());
         }
+
         let known = self.needed_state().leader;
         let endpoints = match leader {
             Some(leader) if endpoints.is_empty() => self.voters.set.endpoints(leader).to_vec(),
             _ => endpoints.to_vec(),
         };
+
         match leader {
             Some(leader) if leader == self.local.id => {
                 if epoch > self.epoch() {
                     // This replica has led an epoch that it no longer remembers. It must not lead or vote in
                     // that epoch again.
-                    reachable!("quorum: a replica was told that it led an epoch that it does not remember");
-                    if !endpoints.is_empty() && !endpoints.iter().any(|one| self.has_endpoint(one)) {
+                    reachable!(
+                        "quorum: a replica was told that it led an epoch that it does not remember"
+                    );
+
+                    if !endpoints.is_empty() && !endpoints.iter().any(|one| self.has_endpoint(one))
+                    {
                         actions.push(Action::ReportFault(Fault::DuplicateNodeId { id: leader }));
                     }
                     self.resign_from(epoch, now, actions);
                 }
+
                 Ok(())
             }
             Some(leader) if epoch == self.epoch() && known.is_some_and(|known| known != leader) => {
-                Err(Fault::TwoLeaders { epoch, known: known.unwrap_or(NodeId::NONE), claimed: leader })
+                Err(Fault::TwoLeaders {
+                    epoch,
+                    known: known.unwrap_or(NodeId::NONE),
+                    claimed: leader,
+                })
             }
             Some(leader) => {
                 let is_new = epoch > self.epoch()
@@ -68,7 +79,9 @@ impl Quorum {
     }
 
     fn has_endpoint(&self, place: &Endpoint) -> bool {
-        self.endpoints.iter().any(|own| (&own.host, own.port) == (&place.host, place.port))
+        self.endpoints
+            .iter()
+            .any(|own| (&own.host, own.port) == (&place.host, place.port))
     }
 
     /// Processes a request in which the sender claims to lead `epoch`. Returns the error to answer when the
@@ -86,6 +99,7 @@ impl Quorum {
         if leader.get() < 0 {
             return ErrorCode::InvalidRequest;
         }
+
         match self.learn_epoch(epoch, Some(leader), endpoints, now, actions) {
             Ok(()) => ErrorCode::None,
             Err(fault) => {

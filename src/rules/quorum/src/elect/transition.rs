@@ -32,7 +32,11 @@ const MAX_EPOCH_JUMP: i32 = 1 << 20;
 /// Whether a replica in epoch `own` accepts an epoch reported by a peer. Otherwise a single message could use
 /// up all epochs, and no leader could be elected again.
 pub(crate) fn is_plausible(reported: LeaderEpoch, own: LeaderEpoch) -> bool {
-    let highest = own.get().max(MAX_EXPECTED_EPOCH).saturating_add(MAX_EPOCH_JUMP).min(EPOCH_MAX.get());
+    let highest = own
+        .get()
+        .max(MAX_EXPECTED_EPOCH)
+        .saturating_add(MAX_EPOCH_JUMP)
+        .min(EPOCH_MAX.get());
     reported.get() <= highest
 }
 
@@ -57,22 +61,47 @@ impl Quorum {
             Some(deadline) if waits_on && self.may_be_candidate() => Some(deadline),
             _ => fresh,
         };
-        let voted = if epoch == self.epoch() { self.needed_state().voted } else { None };
-        let election = ElectionState { epoch, leader, voted };
+        let voted = if epoch == self.epoch() {
+            self.needed_state().voted
+        } else {
+            None
+        };
+        let election = ElectionState {
+            epoch,
+            leader,
+            voted,
+        };
         self.become_role(Role::Unattached(Unattached { election, deadline }), actions);
     }
 
     /// Votes for `candidate` in the current epoch and restarts the election timeout, to give the candidate
     /// time to win.
-    pub(crate) fn grant_vote(&mut self, candidate: ReplicaKey, now: Now, actions: &mut Vec<Action>) {
-        always!(candidate.id != self.local.id, "a replica does not send its vote to itself");
+    pub(crate) fn grant_vote(
+        &mut self,
+        candidate: ReplicaKey,
+        now: Now,
+        actions: &mut Vec<Action>,
+    ) {
+        always!(
+            candidate.id != self.local.id,
+            "a replica does not send its vote to itself"
+        );
+
         let deadline = self.election_deadline(now.monotonic);
-        let election = ElectionState { voted: Some(candidate), ..self.needed_state() };
-        always!(election.leader.is_none(), "no vote is granted in an epoch that has a leader");
+        let election = ElectionState {
+            voted: Some(candidate),
+            ..self.needed_state()
+        };
+        always!(
+            election.leader.is_none(),
+            "no vote is granted in an epoch that has a leader"
+        );
+
         let next = match &self.role {
             Role::Unattached(_) => Role::Unattached(Unattached { election, deadline }),
             Role::Prospective(_) => {
-                let (local, set) = (self.local, &self.voters.set);
+                let local = self.local;
+                let set = &self.voters.set;
                 Role::Prospective(Prospective::new(election, Vec::new(), local, set, deadline))
             }
             other => unreachable!("invariant broken: a vote granted by {other:?}"),
@@ -89,10 +118,21 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let voted = if epoch == self.epoch() { self.needed_state().voted } else { None };
-        let election = ElectionState { epoch, leader: Some(leader), voted };
+        let voted = if epoch == self.epoch() {
+            self.needed_state().voted
+        } else {
+            None
+        };
+        let election = ElectionState {
+            epoch,
+            leader: Some(leader),
+            voted,
+        };
         let deadline = now.monotonic.after(self.timeouts.fetch);
-        self.become_role(Role::Follower(Follower::new(election, endpoints, Some(deadline))), actions);
+        self.become_role(
+            Role::Follower(Follower::new(election, endpoints, Some(deadline))),
+            actions,
+        );
     }
 
     /// Starts a pre-vote.
@@ -110,7 +150,9 @@ impl Quorum {
         let Role::Prospective(role) = &mut self.role else {
             unreachable!("invariant broken: only a prospective replica gives up");
         };
-        let (election, endpoints) = (role.election, std::mem::take(&mut role.endpoints));
+
+        let election = role.election;
+        let endpoints = std::mem::take(&mut role.endpoints);
         match election.leader {
             Some(leader) if !endpoints.is_empty() => {
                 self.become_follower(election.epoch, leader, endpoints, now, actions);
@@ -123,15 +165,28 @@ impl Quorum {
     pub(crate) fn become_candidate(&mut self, now: Now, actions: &mut Vec<Action>) {
         let epoch = self.epoch().next();
         always!(epoch <= EPOCH_MAX);
+
         let deadline = self.election_deadline(now.monotonic);
-        self.become_role(Role::Candidate(Candidate { epoch, tally: Tally::default(), deadline }), actions);
+        self.become_role(
+            Role::Candidate(Candidate {
+                epoch,
+                tally: Tally::default(),
+                deadline,
+            }),
+            actions,
+        );
     }
 
     /// Won the election.
     pub(crate) fn become_leader(&mut self, tally: &Tally, now: Now, actions: &mut Vec<Action>) {
-        always!(tally.is_won(&self.voters.set), "a leader is elected by a majority");
+        always!(
+            tally.is_won(&self.voters.set),
+            "a leader is elected by a majority"
+        );
+
         let granting = tally.granted().clone();
-        let (epoch, end) = (self.epoch(), self.durable_end);
+        let epoch = self.epoch();
+        let end = self.durable_end;
         let leader = Leader::new(epoch, granting, end, now.monotonic, &self.timeouts);
         self.become_role(Role::Leader(leader), actions);
     }
@@ -143,13 +198,27 @@ impl Quorum {
         let unacknowledged = preferred.iter().map(|key| key.id).collect();
         let epoch = self.epoch();
         reachable!("quorum: a leader resigned");
-        self.become_role(Role::Resigned(Resigned { epoch, deadline, unacknowledged, preferred }), actions);
+
+        self.become_role(
+            Role::Resigned(Resigned {
+                epoch,
+                deadline,
+                unacknowledged,
+                preferred,
+            }),
+            actions,
+        );
     }
 
     /// Changes to the role `next` and persists the election state that it needs.
     pub(crate) fn become_role(&mut self, next: Role, actions: &mut Vec<Action>) {
-        let (before, after) = (self.needed_state(), next.election(self.local));
-        always!(before.may_become(&after), "{before:?} cannot become {after:?}");
+        let before = self.needed_state();
+        let after = next.election(self.local);
+        always!(
+            before.may_become(&after),
+            "{before:?} cannot become {after:?}"
+        );
+
         match &next {
             Role::Leader(leader) => {
                 always!(
@@ -157,23 +226,32 @@ impl Quorum {
                     "an earlier incarnation may have led {}",
                     leader.epoch
                 );
-                always!(self.durable.voted == Some(self.local), "the leader's own vote is not durable");
+                always!(
+                    self.durable.voted == Some(self.local),
+                    "the leader's own vote is not durable"
+                );
             }
-            Role::Candidate(_) => always!(after.epoch > before.epoch, "a candidate raises the epoch"),
+            Role::Candidate(_) => {
+                always!(after.epoch > before.epoch, "a candidate raises the epoch")
+            }
             _ => {}
         }
+
         let led = matches!(&self.role, Role::Leader(_));
+
         // when only the vote changed, requests in flight are still valid
         let stays = after.epoch == before.epoch
             && std::mem::discriminant(&self.role) == std::mem::discriminant(&next);
         if !stays {
             self.connections.reset_all();
         }
+
         self.leader_high_watermark = None;
         self.role = next;
         if after != before {
             actions.push(Action::Persist(after));
         }
+
         if led {
             // while this replica led, it did not track whether the previous leader is alive
             self.last_leader = None;
@@ -192,10 +270,16 @@ mod tests {
     fn a_single_message_cannot_use_up_the_epochs() {
         let own = LeaderEpoch(7);
         assert!(!is_plausible(EPOCH_MAX, own) && !is_plausible(LeaderEpoch(i32::MAX), own));
-        let reported =
-            (0..31).map(|bit| LeaderEpoch(1 << bit)).filter(|reported| is_plausible(*reported, own)).max();
+        let reported = (0..31)
+            .map(|bit| LeaderEpoch(1 << bit))
+            .filter(|reported| is_plausible(*reported, own))
+            .max();
         let reported = reported.expect("some epochs are accepted");
-        assert!(EPOCH_MAX.get() - reported.get() > 1 << 29, "{reported:?} leaves too few elections");
+        assert!(
+            EPOCH_MAX.get() - reported.get() > 1 << 29,
+            "{reported:?} leaves too few elections"
+        );
+
         // a replica that missed that many elections can still catch up
         assert!(is_plausible(LeaderEpoch(reported.get() + 100_000), own));
         assert!(is_plausible(EPOCH_MAX, LeaderEpoch(EPOCH_MAX.get() - 1)));

@@ -12,7 +12,11 @@ use crate::{Action, Body, ElectionState, Quorum, ReplicaKey, VoteRequest};
 /// Whether a replica with the saved state `election` votes for `candidate`. `is_up_to_date` says whether the
 /// candidate's log is at least as long as its own. The same candidate gets the same answer again, because the
 /// first answer may have been lost.
-pub(crate) fn is_given(election: &ElectionState, candidate: ReplicaKey, is_up_to_date: bool) -> bool {
+pub(crate) fn is_given(
+    election: &ElectionState,
+    candidate: ReplicaKey,
+    is_up_to_date: bool,
+) -> bool {
     match election.voted {
         Some(voted) => voted.is_same(candidate),
         None => election.leader.is_none() && is_up_to_date,
@@ -20,7 +24,13 @@ pub(crate) fn is_given(election: &ElectionState, candidate: ReplicaKey, is_up_to
 }
 
 impl Quorum {
-    pub(crate) fn on_vote(&mut self, token: u64, request: &VoteRequest, now: Now, actions: &mut Vec<Action>) {
+    pub(crate) fn on_vote(
+        &mut self,
+        token: u64,
+        request: &VoteRequest,
+        now: Now,
+        actions: &mut Vec<Action>,
+    ) {
         let refused = |quorum: &mut Quorum, error, actions: &mut Vec<Action>| {
             quorum.answer(token, error, Body::Vote { granted: false }, actions);
         };
@@ -30,36 +40,56 @@ impl Quorum {
         {
             return refused(self, ErrorCode::InvalidRequest, actions);
         }
+
         if request.epoch < self.epoch() {
             return refused(self, ErrorCode::FencedLeaderEpoch, actions);
         }
+
         if request.epoch > self.epoch() {
             self.become_unattached(request.epoch, None, now, actions);
         }
-        if request.voter.is_some_and(|voter| !voter.is_same(self.local)) {
+
+        if request
+            .voter
+            .is_some_and(|voter| !voter.is_same(self.local))
+        {
             // The candidate addressed this node with another directory id, and that disk may already have
             // voted (KIP-853).
             return refused(self, ErrorCode::InvalidVoterKey, actions);
         }
+
         let is_up_to_date = request.log.is_up_to_date_with(self.log);
-        let granted = match request.pre_vote {
-            true => pre_vote::is_given(&self.role, is_up_to_date, now.monotonic),
-            false => match &self.role {
+        let granted = if request.pre_vote {
+            pre_vote::is_given(&self.role, is_up_to_date, now.monotonic)
+        } else {
+            match &self.role {
                 Role::Unattached(_) | Role::Prospective(_) => {
                     is_given(&self.needed_state(), request.candidate, is_up_to_date)
                 }
                 // in these roles the vote of this epoch is already used
-                Role::Candidate(_) | Role::Leader(_) | Role::Follower(_) | Role::Resigned(_) => false,
-            },
+                Role::Candidate(_) | Role::Leader(_) | Role::Follower(_) | Role::Resigned(_) => {
+                    false
+                }
+            }
         };
-        sometimes!("quorum: a vote was refused because the candidate's log is too short", !is_up_to_date);
+
+        sometimes!(
+            "quorum: a vote was refused because the candidate's log is too short",
+            !is_up_to_date
+        );
         if granted && !request.pre_vote && self.needed_state().voted.is_none() {
             self.grant_vote(request.candidate, now, actions);
         }
+
         if granted && !request.pre_vote {
-            always!(self.needed_state().voted.is_some_and(|voted| voted.is_same(request.candidate)));
+            always!(
+                self.needed_state()
+                    .voted
+                    .is_some_and(|voted| voted.is_same(request.candidate))
+            );
             always!(self.needed_state().epoch == request.epoch);
         }
+
         self.answer(token, ErrorCode::None, Body::Vote { granted }, actions);
     }
 }
@@ -67,9 +97,10 @@ impl Quorum {
 /// Whether a correct replica can have sent this request. Before a pre-vote, the sender is in the epoch of its
 /// log or a later one. A candidate is in an epoch that has no records yet.
 fn is_possible(request: &VoteRequest) -> bool {
-    let epochs = match request.pre_vote {
-        true => request.log.epoch <= request.epoch,
-        false => request.log.epoch < request.epoch,
+    let epochs = if request.pre_vote {
+        request.log.epoch <= request.epoch
+    } else {
+        request.log.epoch < request.epoch
     };
     epochs
         && request.log.end >= Offset::ZERO
@@ -86,13 +117,29 @@ mod tests {
 
     #[test]
     fn a_vote_is_granted_once_and_only_without_a_leader() {
-        let (one, two) = (voter(1).key, voter(2).key);
-        let none = ElectionState { epoch: LeaderEpoch(3), leader: None, voted: None };
+        let one = voter(1).key;
+        let two = voter(2).key;
+        let none = ElectionState {
+            epoch: LeaderEpoch(3),
+            leader: None,
+            voted: None,
+        };
         assert!(is_given(&none, one, true));
-        assert!(!is_given(&none, one, false), "the candidate's log is too short");
-        let voted = ElectionState { voted: Some(one), ..none };
+        assert!(
+            !is_given(&none, one, false),
+            "the candidate's log is too short"
+        );
+
+        let voted = ElectionState {
+            voted: Some(one),
+            ..none
+        };
         assert!(is_given(&voted, one, true) && !is_given(&voted, two, true));
-        let led = ElectionState { leader: Some(NodeId(2)), ..none };
+
+        let led = ElectionState {
+            leader: Some(NodeId(2)),
+            ..none
+        };
         assert!(!is_given(&led, two, true));
     }
 }

@@ -20,9 +20,11 @@ impl Quorum {
             reachable!("quorum: a removed voter answered a vote request");
             return;
         }
-        match granted {
-            true => tally.grant(voter, &self.voters.set),
-            false => tally.refuse(voter, &self.voters.set),
+
+        if granted {
+            tally.grant(voter, &self.voters.set)
+        } else {
+            tally.refuse(voter, &self.voters.set)
         }
     }
 
@@ -36,8 +38,13 @@ impl Quorum {
         if tally.is_lost(&self.voters.set) {
             return;
         }
-        let unasked =
-            self.voters.set.iter().filter(|voter| !tally.has(voter.key.id) && voter.key.id != self.local.id);
+
+        let unasked = self
+            .voters
+            .set
+            .iter()
+            .filter(|voter| !tally.has(voter.key.id) && voter.key.id != self.local.id);
+
         let voters: Vec<_> = unasked.map(|voter| voter.key).collect();
         for voter in voters {
             let request = Request::Vote(VoteRequest {

@@ -19,7 +19,12 @@ impl Quorum {
     ) {
         if self.connections.is_ready(peer, now.monotonic) {
             let correlation = self.connections.send(peer, now.monotonic);
-            actions.push(Action::Send { to: peer, endpoints, correlation, request });
+            actions.push(Action::Send {
+                to: peer,
+                endpoints,
+                correlation,
+                request,
+            });
         }
     }
 
@@ -29,16 +34,19 @@ impl Quorum {
         if self.durable_end < self.log.end || self.pending.is_some() {
             return;
         }
+
         let at = now.monotonic;
         let leader = match &self.role {
             Role::Follower(follower) => Some(Peer::Node(follower.leader())),
             _ => None,
         };
         let is_free = leader.is_some_and(|leader| self.connections.is_ready(leader, at));
-        let change = match is_free && !self.connections.any_in_flight(at) {
-            true => self.wanted_change(now),
-            false => None,
+        let change = if is_free && !self.connections.any_in_flight(at) {
+            self.wanted_change(now)
+        } else {
+            None
         };
+
         match &self.role {
             Role::Unattached(_) => self.fetch_from_anyone(now, actions),
             Role::Follower(follower) => {
@@ -68,6 +76,7 @@ impl Quorum {
         if self.bootstrap.is_empty() || self.connections.any_in_flight(now.monotonic) {
             return;
         }
+
         let count = self.bootstrap.len();
         let first = self.jitter.below(count as u64) as usize;
         let own = |endpoint: &Endpoint| self.endpoints.contains(endpoint);
@@ -75,14 +84,26 @@ impl Quorum {
             let peer = Peer::Bootstrap(u16::try_from(index).unwrap_or(u16::MAX));
             (peer, vec![self.bootstrap[index].clone()])
         });
-        let mut servers: Vec<_> = servers.filter(|(_, endpoints)| !endpoints.iter().any(own)).collect();
+
+        let mut servers: Vec<_> = servers
+            .filter(|(_, endpoints)| !endpoints.iter().any(own))
+            .collect();
         if servers.is_empty() {
             // The configuration lists only this node, for example because it was the first voter and was
             // removed later. Its log knows the other voters.
-            let others = self.voters.set.iter().filter(|voter| voter.key.id != self.local.id);
-            servers = others.map(|voter| (Peer::Node(voter.key.id), voter.endpoints.clone())).collect();
+            let others = self
+                .voters
+                .set
+                .iter()
+                .filter(|voter| voter.key.id != self.local.id);
+            servers = others
+                .map(|voter| (Peer::Node(voter.key.id), voter.endpoints.clone()))
+                .collect();
         }
-        let ready = servers.into_iter().find(|(peer, _)| self.connections.is_ready(*peer, now.monotonic));
+
+        let ready = servers
+            .into_iter()
+            .find(|(peer, _)| self.connections.is_ready(*peer, now.monotonic));
         if let Some((peer, endpoints)) = ready {
             let request = self.fetch_request();
             self.send(peer, endpoints, request, now, actions);
@@ -96,7 +117,8 @@ impl Quorum {
             log: self.log,
             // Kafka uses -1 for "unknown", and the leader then reports its first high watermark at once
             high_watermark: Some(
-                self.leader_high_watermark.map_or(milena_types::Offset(-1), HighWatermark::offset),
+                self.leader_high_watermark
+                    .map_or(milena_types::Offset(-1), HighWatermark::offset),
             ),
             may_wait: true,
         })

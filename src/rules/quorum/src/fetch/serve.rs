@@ -17,38 +17,72 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         let log = request.log;
-        let possible = log.end >= Offset::ZERO && log.epoch.get() >= 0 && log.epoch <= request.epoch;
-        let error = match possible && request.replica.id != self.local.id {
-            true => self.check_leads(request.epoch),
-            false => ErrorCode::InvalidRequest,
+        let possible =
+            log.end >= Offset::ZERO && log.epoch.get() >= 0 && log.epoch <= request.epoch;
+        let error = if possible && request.replica.id != self.local.id {
+            self.check_leads(request.epoch)
+        } else {
+            ErrorCode::InvalidRequest
         };
-        let has_own_id =
-            request.replica.id == self.local.id && request.replica.directory != self.local.directory;
+
+        let has_own_id = request.replica.id == self.local.id
+            && request.replica.directory != self.local.directory;
         if has_own_id && self.leadership().is_self && request.epoch < self.epoch() {
             // reported once: the answer brings the other node into this epoch
-            actions.push(Action::ReportFault(Fault::DuplicateNodeId { id: self.local.id }));
+            actions.push(Action::ReportFault(Fault::DuplicateNodeId {
+                id: self.local.id,
+            }));
         }
+
         if error.is_error() {
-            let body = Body::Fetch { high_watermark: None, outcome: FetchOutcome::Nothing };
+            let body = Body::Fetch {
+                high_watermark: None,
+                outcome: FetchOutcome::Nothing,
+            };
             return self.answer(token, error, body, actions);
         }
+
         let outcome = self.find(log);
-        if matches!(outcome, FetchOutcome::Nothing | FetchOutcome::Records { .. })
-            && request.replica.id.get() >= 0
+        if matches!(
+            outcome,
+            FetchOutcome::Nothing | FetchOutcome::Records { .. }
+        ) && request.replica.id.get() >= 0
         {
             self.record_fetch(request, now, actions);
         }
+
         let committed = self.leader_watermark();
-        let is_behind =
-            request.high_watermark.is_some_and(|known| committed.is_some_and(|hw| hw.offset() > known));
+        let is_behind = request
+            .high_watermark
+            .is_some_and(|known| committed.is_some_and(|hw| hw.offset() > known));
         if outcome == FetchOutcome::Nothing && request.may_wait && !is_behind {
             let until = now.monotonic.after(self.timeouts.fetch_wait);
-            let (replica, high_watermark) = (request.replica, request.high_watermark);
-            if self.park(Parked { token, replica, log, high_watermark, until }).is_ok() {
+            let replica = request.replica;
+            let high_watermark = request.high_watermark;
+
+            if self
+                .park(Parked {
+                    token,
+                    replica,
+                    log,
+                    high_watermark,
+                    until,
+                })
+                .is_ok()
+            {
                 return;
             }
         }
-        self.answer(token, ErrorCode::None, Body::Fetch { high_watermark: committed, outcome }, actions);
+
+        self.answer(
+            token,
+            ErrorCode::None,
+            Body::Fetch {
+                high_watermark: committed,
+                outcome,
+            },
+            actions,
+        );
     }
 
     /// Whether this replica leads `epoch`. Returns the error to answer if not.
@@ -73,17 +107,22 @@ impl Quorum {
             // for an empty replica a snapshot is faster than a long log
             return FetchOutcome::Snapshot(newest);
         }
+
         if let Some((oldest, newest)) = self.snapshots {
             let is_below = log.end < self.log_start
-                || (log.end == self.log_start && self.log_start > Offset::ZERO && log.epoch != oldest.epoch)
+                || (log.end == self.log_start
+                    && self.log_start > Offset::ZERO
+                    && log.epoch != oldest.epoch)
                 || log.epoch < oldest.epoch;
             if is_below && self.log_start > Offset::ZERO {
                 return FetchOutcome::Snapshot(newest);
             }
         }
+
         if log.end == Offset::ZERO {
             return self.records_from(Offset::ZERO);
         }
+
         let mut shared = self.epochs.end_of(log.epoch, self.log);
         if let Some((oldest, _)) = self.snapshots
             && shared.end == oldest.end
@@ -92,25 +131,34 @@ impl Quorum {
             // Below the log start, the only known epoch is that of the snapshot.
             shared.epoch = shared.epoch.min(oldest.epoch);
         }
+
         if shared.epoch != log.epoch || shared.end < log.end {
             reachable!("quorum: a replica's log differs from the leader's");
             return FetchOutcome::Diverging(shared);
         }
+
         self.records_from(log.end)
     }
 
     fn records_from(&self, base: Offset) -> FetchOutcome {
         always!(base >= self.log_start && base <= self.log.end);
-        match base < self.log.end {
-            true => FetchOutcome::Records { base, end: self.log.end },
-            false => FetchOutcome::Nothing,
+        if base < self.log.end {
+            FetchOutcome::Records {
+                base,
+                end: self.log.end,
+            }
+        } else {
+            FetchOutcome::Nothing
         }
     }
 
     /// Records that the sender has everything below the fetch offset durably, and is alive.
     fn record_fetch(&mut self, request: &FetchRequest, now: Now, actions: &mut Vec<Action>) {
         let until = now.monotonic.after(self.timeouts.check_quorum());
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+
         let ends = (request.log.end, self.log.end);
         leader.record_progress(request.replica, &self.voters.set, ends, now.monotonic);
         leader.record_contact(request.replica, &self.voters.set, self.local, until);
@@ -121,7 +169,9 @@ impl Quorum {
     /// this node it is exposed only up to the durable end of the local log, so that a crash cannot take back
     /// what was exposed.
     pub(crate) fn advance_as_leader(&mut self, actions: &mut Vec<Action>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
         leader.advance(&self.voters.set, self.local);
         let committed = leader.high_watermark();
         self.expose(committed, actions);
@@ -132,11 +182,16 @@ impl Quorum {
         let Some(to) = to else { return };
         let exposed = HighWatermark(to.offset().min(self.durable_end));
         sometimes!("quorum: committed further than durable here", exposed < to);
+
         if self.high_watermark.is_none_or(|before| before < exposed) {
             self.high_watermark = Some(exposed);
             actions.push(Action::Commit(exposed));
         }
-        always!(self.high_watermark.is_none_or(|hw| hw.offset() <= self.log.end));
+
+        always!(
+            self.high_watermark
+                .is_none_or(|hw| hw.offset() <= self.log.end)
+        );
     }
 
     fn leader_watermark(&self) -> Option<HighWatermark> {
@@ -151,13 +206,18 @@ impl Quorum {
         let committed = self.leader_watermark();
         for parked in std::mem::take(&mut self.parked) {
             let outcome = self.find(parked.log);
-            let knows =
-                parked.high_watermark.is_none_or(|known| committed.is_none_or(|hw| hw.offset() <= known));
+            let knows = parked
+                .high_watermark
+                .is_none_or(|known| committed.is_none_or(|hw| hw.offset() <= known));
             if outcome == FetchOutcome::Nothing && knows && now.monotonic < parked.until {
                 self.parked.push(parked);
                 continue;
             }
-            let body = Body::Fetch { high_watermark: committed, outcome };
+
+            let body = Body::Fetch {
+                high_watermark: committed,
+                outcome,
+            };
             self.answer(parked.token, ErrorCode::None, body, actions);
         }
     }
@@ -165,7 +225,10 @@ impl Quorum {
     /// This replica no longer leads: the waiting replicas must look for the next leader.
     pub(crate) fn release_parked(&mut self, actions: &mut Vec<Action>) {
         for parked in std::mem::take(&mut self.parked) {
-            let body = Body::Fetch { high_watermark: None, outcome: FetchOutcome::Nothing };
+            let body = Body::Fetch {
+                high_watermark: None,
+                outcome: FetchOutcome::Nothing,
+            };
             self.answer(parked.token, ErrorCode::NotLeaderOrFollower, body, actions);
         }
     }

@@ -8,7 +8,9 @@ use milena_types::ErrorCode;
 
 use crate::role::Role;
 use crate::state::Pending;
-use crate::{Action, Body, FetchSnapshotRequest, LogEnd, Peer, Quorum, SnapshotId, Voters, VotersOrigin};
+use crate::{
+    Action, Body, FetchSnapshotRequest, LogEnd, Peer, Quorum, SnapshotId, Voters, VotersOrigin,
+};
 
 impl Quorum {
     /// Whether the replica may have the chunk. The shell fills the bytes into the answer.
@@ -19,16 +21,24 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let error = match request.replica.id == self.local.id {
-            true => ErrorCode::InvalidRequest,
-            false => self.check_leads(request.epoch),
+        let error = if request.replica.id == self.local.id {
+            ErrorCode::InvalidRequest
+        } else {
+            self.check_leads(request.epoch)
         };
+
         let until = now.monotonic.after(self.timeouts.check_quorum());
         if let (Role::Leader(leader), false) = (&mut self.role, error.is_error()) {
             // a replica that fetches a snapshot is alive too
             leader.record_contact(request.replica, &self.voters.set, self.local, until);
         }
-        let body = Body::FetchSnapshot { id: request.id, size: 0, position: request.position, bytes: 0 };
+
+        let body = Body::FetchSnapshot {
+            id: request.id,
+            size: 0,
+            position: request.position,
+            bytes: 0,
+        };
         self.answer(token, error, body, actions);
     }
 
@@ -41,29 +51,44 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) -> bool {
-        let (timeout, election_delay) = (self.timeouts.fetch, self.election_delay());
-        let Role::Follower(follower) = &mut self.role else { return false };
-        let Some(partial) = &mut follower.snapshot else { return false };
+        let timeout = self.timeouts.fetch;
+        let election_delay = self.election_delay();
+        let Role::Follower(follower) = &mut self.role else {
+            return false;
+        };
+        let Some(partial) = &mut follower.snapshot else {
+            return false;
+        };
+
         let end = position.saturating_add(bytes);
         if partial.id != id || partial.position != position || bytes == 0 || end > size {
             // not the requested chunk: start over
             follower.snapshot = None;
             return false;
         }
+
         partial.position = end;
         follower.fetched(now.monotonic, timeout, election_delay);
         let is_last = end == size;
-        actions.push(Action::StoreSnapshot { correlation, id, position, is_last });
+        actions.push(Action::StoreSnapshot {
+            correlation,
+            id,
+            position,
+            is_last,
+        });
+
         if is_last {
             follower.snapshot = None;
             self.pending = Some(Pending::Install(id));
         }
+
         true
     }
 
     /// The leader has deleted this snapshot. The next fetch tells which one it has now.
     pub(crate) fn on_snapshot_deleted(&mut self, now: Now) {
-        let (timeout, election_delay) = (self.timeouts.fetch, self.election_delay());
+        let timeout = self.timeouts.fetch;
+        let election_delay = self.election_delay();
         if let Role::Follower(follower) = &mut self.role {
             reachable!("quorum: a snapshot was deleted while it was fetched");
             follower.snapshot = None;
@@ -73,21 +98,33 @@ impl Quorum {
 
     /// A complete snapshot replaced the log.
     pub(crate) fn on_installed(&mut self, id: SnapshotId, voters: Option<Voters>) {
-        always!(self.pending == Some(Pending::Install(id)), "{id:?} was installed, but not asked for");
+        always!(
+            self.pending == Some(Pending::Install(id)),
+            "{id:?} was installed, but not asked for"
+        );
         always!(
             self.high_watermark.is_none_or(|hw| hw.offset() <= id.end),
             "the snapshot ends below the high watermark"
         );
         self.pending = None;
-        self.log = LogEnd { end: id.end, epoch: id.epoch };
+        self.log = LogEnd {
+            end: id.end,
+            epoch: id.epoch,
+        };
         self.log_start = id.end;
         self.durable_end = id.end;
         self.epochs.cleared();
         self.snapshots = Some((id, id));
+
         // The voter sets of the old log are gone with it. Voters in a snapshot are committed. If the snapshot
         // has none, the configured or formatted set is in force.
         let formatted = |voters: &Voters| voters.origin == VotersOrigin::Bootstrap;
-        let before = self.earlier.iter().find(|voters| formatted(voters)).cloned();
+        let before = self
+            .earlier
+            .iter()
+            .find(|voters| formatted(voters))
+            .cloned();
+
         if let Some(voters) = voters.or(before.filter(|_| !formatted(&self.voters))) {
             self.voters = voters;
             self.earlier.clear();
@@ -97,11 +134,16 @@ impl Quorum {
     /// The snapshot from the leader was unusable. After the retry backoff, the next fetch asks again which
     /// one to take.
     pub(crate) fn on_not_installed(&mut self, id: SnapshotId, now: Now) {
-        always!(self.pending == Some(Pending::Install(id)), "{id:?} was reported, but not asked for");
+        always!(
+            self.pending == Some(Pending::Install(id)),
+            "{id:?} was reported, but not asked for"
+        );
         reachable!("quorum: a fetched snapshot was unusable");
         self.pending = None;
+
         if let Role::Follower(follower) = &self.role {
-            self.connections.back_off(Peer::Node(follower.leader()), now.monotonic);
+            self.connections
+                .back_off(Peer::Node(follower.leader()), now.monotonic);
         }
     }
 
@@ -115,7 +157,8 @@ impl Quorum {
         always!(oldest <= newest && log_start >= self.log_start);
         always!(log_start <= newest.end && newest.end <= self.log.end);
         always!(
-            self.high_watermark.is_some_and(|hw| newest.end <= hw.offset()),
+            self.high_watermark
+                .is_some_and(|hw| newest.end <= hw.offset()),
             "the snapshot covers uncommitted records"
         );
         self.snapshots = Some((oldest, newest));

@@ -18,28 +18,45 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) -> bool {
-        let Role::Follower(_) = &self.role else { return false };
-        always!(self.pending.is_none(), "the shell already has a pending log operation");
+        let Role::Follower(_) = &self.role else {
+            return false;
+        };
+
+        always!(
+            self.pending.is_none(),
+            "the shell already has a pending log operation"
+        );
+
         let taken = match outcome {
             FetchOutcome::Nothing => Ok(()),
-            FetchOutcome::Records { base, end } => self.take_records(correlation, base, end, actions),
+            FetchOutcome::Records { base, end } => {
+                self.take_records(correlation, base, end, actions)
+            }
             FetchOutcome::Diverging(end) => self.take_divergence(end, actions),
             FetchOutcome::Snapshot(id) => self.take_snapshot_id(id),
         };
+
         if let Err(fault) = taken {
             actions.push(Action::ReportFault(fault));
             return false;
         }
-        let (timeout, election_delay) = (self.timeouts.fetch, self.election_delay());
+
+        let timeout = self.timeouts.fetch;
+        let election_delay = self.election_delay();
         if let Role::Follower(follower) = &mut self.role {
             follower.fetched(now.monotonic, timeout, election_delay);
             self.last_leader = Some((follower.leader(), now.monotonic));
         }
-        if matches!(outcome, FetchOutcome::Nothing | FetchOutcome::Records { .. }) {
+
+        if matches!(
+            outcome,
+            FetchOutcome::Nothing | FetchOutcome::Records { .. }
+        ) {
             // the logs agree up to the fetch offset, so the leader's high watermark is valid here
             self.leader_high_watermark = self.leader_high_watermark.max(high_watermark);
             self.advance_as_follower(actions);
         }
+
         true
     }
 
@@ -51,42 +68,70 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) -> Result<(), Fault> {
         if base != self.log.end || end <= base {
-            return Err(Fault::UnexpectedOffset { epoch: self.epoch(), asked: self.log.end, got: base });
+            return Err(Fault::UnexpectedOffset {
+                epoch: self.epoch(),
+                asked: self.log.end,
+                got: base,
+            });
         }
+
         self.pending = Some(Pending::Fetched(end));
-        actions.push(Action::AppendFetched { correlation, base, end });
+        actions.push(Action::AppendFetched {
+            correlation,
+            base,
+            end,
+        });
         Ok(())
     }
 
     /// The logs agree at most up to the end of the last epoch that both have, in the shorter log (KIP-595).
     fn take_divergence(&mut self, leader: LogEnd, actions: &mut Vec<Action>) -> Result<(), Fault> {
         let own = self.epochs.end_of(leader.epoch, self.log);
-        let to = match own.epoch == leader.epoch {
-            true => own.end.min(leader.end),
-            false => own.end,
+        let to = if own.epoch == leader.epoch {
+            own.end.min(leader.end)
+        } else {
+            own.end
         };
         let to = to.min(self.log.end);
-        let committed = self.high_watermark.map_or(self.log_start, HighWatermark::offset).max(self.log_start);
+        let committed = self
+            .high_watermark
+            .map_or(self.log_start, HighWatermark::offset)
+            .max(self.log_start);
+
         if to < committed {
             // KAFKA-12460: committed records are never truncated, whatever the leader says
-            return Err(Fault::TruncationOfCommitted { epoch: self.epoch(), to, committed });
+            return Err(Fault::TruncationOfCommitted {
+                epoch: self.epoch(),
+                to,
+                committed,
+            });
         }
+
         if to < self.log.end {
             reachable!("quorum: a follower truncated records that its leader does not have");
             self.pending = Some(Pending::Truncate(to));
             actions.push(Action::Truncate { to });
         }
+
         Ok(())
     }
 
     fn take_snapshot_id(&mut self, id: SnapshotId) -> Result<(), Fault> {
-        let committed = self.high_watermark.map_or(self.log_start, HighWatermark::offset);
+        let committed = self
+            .high_watermark
+            .map_or(self.log_start, HighWatermark::offset);
         if id.end < committed || id.epoch > self.epoch() || id.epoch < self.log.epoch {
-            return Err(Fault::TruncationOfCommitted { epoch: self.epoch(), to: id.end, committed });
+            return Err(Fault::TruncationOfCommitted {
+                epoch: self.epoch(),
+                to: id.end,
+                committed,
+            });
         }
+
         if let Role::Follower(follower) = &mut self.role {
             follower.snapshot = Some(Partial { id, position: 0 });
         }
+
         Ok(())
     }
 

@@ -10,7 +10,9 @@ use crate::message::{Change, ChangeVotersRequest};
 use crate::role::{Leader, Role};
 use crate::state::Pending;
 use crate::state::waiting::VoterChange;
-use crate::{Action, Body, ControlRecord, Quorum, ReplicaKey, Voter, VoterSet, Voters, VotersOrigin};
+use crate::{
+    Action, Body, ControlRecord, Quorum, ReplicaKey, Voter, VoterSet, Voters, VotersOrigin,
+};
 
 impl Quorum {
     pub(crate) fn on_change_voters(
@@ -26,18 +28,24 @@ impl Quorum {
             let error = self.store_voter_info(voter, request.epoch);
             return self.answer(token, error, Body::ChangeVoters, actions);
         }
-        let next = match self.may_change(request.epoch).and_then(|()| self.voters_after(&request.change, now))
+
+        let next = match self
+            .may_change(request.epoch)
+            .and_then(|()| self.voters_after(&request.change, now))
         {
             Ok(next) => next,
             Err(error) => return self.answer(token, error, Body::ChangeVoters, actions),
         };
+
         match &request.change {
             Change::Remove(_) => {
                 self.wait_to_remove(token, request, now, actions);
                 // with a single remaining voter, the removal can start now
                 self.check_removal(now, actions);
             }
-            Change::Add(_) | Change::Update(_) => self.begin_change(token, request, next, now, actions),
+            Change::Add(_) | Change::Update(_) => {
+                self.begin_change(token, request, next, now, actions)
+            }
         }
     }
 
@@ -51,23 +59,40 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         let difference = self.voters.set.difference(&next);
-        always!(difference <= 1, "voters change one at a time (KIP-853): {} to {next}", self.voters.set);
-        always!(self.pending.is_none(), "the shell already has a pending log operation");
+        always!(
+            difference <= 1,
+            "voters change one at a time (KIP-853): {} to {next}",
+            self.voters.set
+        );
+        always!(
+            self.pending.is_none(),
+            "the shell already has a pending log operation"
+        );
         reachable!("quorum: the voter set changes");
+
         let record = ControlRecord::Voters(next.to_wire());
         let origin = VotersOrigin::Log(self.log.end);
-        let next = Voters { set: next, kraft_version: self.voters.kraft_version, origin };
+        let next = Voters {
+            set: next,
+            kraft_version: self.voters.kraft_version,
+            origin,
+        };
         let until = now.monotonic.after(self.timeouts.request);
-        let answers_at_once = !request.ack_when_committed || matches!(request.change, Change::Update(_));
+        let answers_at_once =
+            !request.ack_when_committed || matches!(request.change, Change::Update(_));
         self.voter_change = Some(VoterChange::new(token, next, until, answers_at_once));
         self.restart_check_quorum(now);
         self.pending = Some(Pending::Control);
-        actions.push(Action::AppendControl { epoch: self.epoch(), records: vec![record] });
+        actions.push(Action::AppendControl {
+            epoch: self.epoch(),
+            records: vec![record],
+        });
     }
 
     /// A sole voter receives no fetches, so its check-quorum deadline is stale when a second voter is added.
     fn restart_check_quorum(&mut self, now: Now) {
-        let (is_sole, until) = (self.is_sole_voter(), now.monotonic.after(self.timeouts.check_quorum()));
+        let is_sole = self.is_sole_voter();
+        let until = now.monotonic.after(self.timeouts.check_quorum());
         if let Role::Leader(leader) = &mut self.role
             && is_sole
         {
@@ -78,13 +103,18 @@ impl Quorum {
     /// Whether `key` could be added as a voter now, as far as this replica can tell without contacting it.
     /// Changes nothing.
     pub fn may_add(&self, key: ReplicaKey, now: Now) -> Result<(), ErrorCode> {
-        self.may_change(None).and_then(|()| self.check_can_join(key, now))
+        self.may_change(None)
+            .and_then(|()| self.check_can_join(key, now))
     }
 
     /// Whether the voter set may be changed now.
     pub(crate) fn may_change(&self, epoch: Option<LeaderEpoch>) -> Result<(), ErrorCode> {
         self.may_write_voters(epoch)?;
-        if self.voters.kraft_version < 1 { Err(ErrorCode::UnsupportedVersion) } else { Ok(()) }
+        if self.voters.kraft_version < 1 {
+            Err(ErrorCode::UnsupportedVersion)
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether a voters record may be appended now: this replica leads, and all earlier voters records are
@@ -94,7 +124,9 @@ impl Quorum {
         if error.is_error() {
             return Err(error);
         }
-        let Role::Leader(leader) = &self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
+        let Role::Leader(leader) = &self.role else {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        };
         if leader.high_watermark().is_none() {
             // The log may hold a previous leader's uncommitted change. Only a committed record of this epoch
             // settles it.
@@ -103,16 +135,22 @@ impl Quorum {
         if self.voter_change.is_some() || !self.is_voter_set_committed() {
             return Err(ErrorCode::RequestTimedOut);
         }
+
         Ok(())
     }
 
     /// Whether this leader knows that the voter set in force is committed.
     pub(crate) fn is_voter_set_committed(&self) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
+
         match self.voters.origin {
             // A configured voter set needs no record. Voters from a checkpoint are first copied into the log.
             VotersOrigin::Bootstrap => self.voters.kraft_version < 1,
-            VotersOrigin::Log(at) => leader.high_watermark().is_some_and(|committed| at < committed.offset()),
+            VotersOrigin::Log(at) => leader
+                .high_watermark()
+                .is_some_and(|committed| at < committed.offset()),
         }
     }
 
@@ -130,13 +168,16 @@ impl Quorum {
             }
             Change::Remove(key) => {
                 let is_member = set.get(key.id).is_some_and(|voter| voter.key == *key);
-                set.without(key.id).filter(|_| is_member).ok_or(ErrorCode::VoterNotFound)
+                set.without(key.id)
+                    .filter(|_| is_member)
+                    .ok_or(ErrorCode::VoterNotFound)
             }
             Change::Update(voter) => {
                 self.check_voter(voter)?;
                 if self.has_new_loopback_address(voter) {
                     return Err(ErrorCode::InvalidRequest);
                 }
+
                 match set.get(voter.key.id) {
                     Some(member) if member.key.is_same(voter.key) => Ok(set.with(voter.clone())),
                     _ => Err(ErrorCode::VoterNotFound),
@@ -150,34 +191,55 @@ impl Quorum {
         if self.voters.set.get(key.id).is_some() {
             return Err(ErrorCode::DuplicateVoter);
         }
-        let Role::Leader(leader) = &self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
+        let Role::Leader(leader) = &self.role else {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        };
+
         // a voter that lags would hold back the high watermark
-        leader.is_caught_up(key, now.monotonic).then_some(()).ok_or(ErrorCode::RequestTimedOut)
+        leader
+            .is_caught_up(key, now.monotonic)
+            .then_some(())
+            .ok_or(ErrorCode::RequestTimedOut)
     }
 
     pub(crate) fn check_voter(&self, voter: &Voter) -> Result<(), ErrorCode> {
         let (min, max) = voter.kraft_versions;
         let speaks = (min..=max).contains(&self.voters.kraft_version);
         let possible = voter.key.id.get() >= 0 && !voter.endpoints.is_empty();
-        if speaks && possible { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
+        if speaks && possible {
+            Ok(())
+        } else {
+            Err(ErrorCode::InvalidRequest)
+        }
     }
 
     /// The records of a change were appended from `base` to `end`: the new set is in force.
     pub(crate) fn change_appended(&mut self, base: Offset, end: Offset, actions: &mut Vec<Action>) {
-        let Some(voter_change) = self.voter_change.as_mut().filter(|voter_change| voter_change.at.is_none())
+        let Some(voter_change) = self
+            .voter_change
+            .as_mut()
+            .filter(|voter_change| voter_change.at.is_none())
         else {
             return;
         };
+
         let is_there = |at: Offset| base <= at && at.next() == end;
         let at = match voter_change.next.origin {
             VotersOrigin::Log(at) if is_there(at) => at,
             other => {
-                unreachable!("invariant broken: voters for {other:?} were appended from {base} to {end}")
+                unreachable!(
+                    "invariant broken: voters for {other:?} were appended from {base} to {end}"
+                )
             }
         };
         voter_change.at = Some(at);
+
         let next = voter_change.next.clone();
-        let answered = if voter_change.answers_at_once { voter_change.token.take() } else { None };
+        let answered = if voter_change.answers_at_once {
+            voter_change.token.take()
+        } else {
+            None
+        };
         self.set_voters(next);
         if let Some(token) = answered {
             self.answer(token, ErrorCode::None, Body::ChangeVoters, actions);
@@ -186,12 +248,19 @@ impl Quorum {
 
     /// Puts `next` in force. The previous set is kept, because the record of `next` may be truncated.
     pub(crate) fn set_voters(&mut self, next: Voters) {
-        if let (VotersOrigin::Log(before), VotersOrigin::Log(after)) = (self.voters.origin, next.origin) {
-            always!(before < after, "voters at {after} come after those at {before}");
+        if let (VotersOrigin::Log(before), VotersOrigin::Log(after)) =
+            (self.voters.origin, next.origin)
+        {
+            always!(
+                before < after,
+                "voters at {after} come after those at {before}"
+            );
         }
+
         let committed = self.high_watermark;
         let before = std::mem::replace(&mut self.voters, next);
         self.earlier.push(before);
+
         // a committed set is never truncated, so the sets before it are not needed
         let is_committed = |voters: &Voters| match voters.origin {
             VotersOrigin::Bootstrap => true,
@@ -218,8 +287,13 @@ impl Quorum {
 
     /// Answers the request for a change that is committed or has timed out.
     pub(crate) fn finish_change(&mut self, now: Now, actions: &mut Vec<Action>) {
-        let Role::Leader(leader) = &self.role else { return };
-        let Some(voter_change) = &self.voter_change else { return };
+        let Role::Leader(leader) = &self.role else {
+            return;
+        };
+        let Some(voter_change) = &self.voter_change else {
+            return;
+        };
+
         let committed = leader.high_watermark();
         let error = match voter_change.at {
             Some(at)
@@ -236,22 +310,35 @@ impl Quorum {
 
     /// Whether every voter holds the record at `at` durably.
     fn is_on_all_voters(&self, leader: &Leader, at: Offset) -> bool {
-        let has =
-            |id: NodeId| leader.progress_of(&self.voters.set, id).is_some_and(|progress| progress.end > at);
-        self.voters.set.iter().all(|voter| voter.key.id == self.local.id || has(voter.key.id))
+        let has = |id: NodeId| {
+            leader
+                .progress_of(&self.voters.set, id)
+                .is_some_and(|progress| progress.end > at)
+        };
+        self.voters
+            .set
+            .iter()
+            .all(|voter| voter.key.id == self.local.id || has(voter.key.id))
     }
 
     /// Stops tracking the current change and answers its request with `error`.
     pub(crate) fn end_change(&mut self, error: ErrorCode, actions: &mut Vec<Action>) {
-        if let Some(VoterChange { token: Some(token), .. }) = self.voter_change.take() {
+        if let Some(VoterChange {
+            token: Some(token), ..
+        }) = self.voter_change.take()
+        {
             self.answer(token, error, Body::ChangeVoters, actions);
         }
     }
 
     /// Whether this replica leads although a committed change removed it from the voter set.
     pub(crate) fn was_removed(&self) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        let VotersOrigin::Log(at) = self.voters.origin else { return false };
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
+        let VotersOrigin::Log(at) = self.voters.origin else {
+            return false;
+        };
         !self.is_voter() && leader.high_watermark().is_some_and(|hw| hw.offset() > at)
     }
 }

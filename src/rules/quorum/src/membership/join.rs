@@ -20,27 +20,50 @@ impl Quorum {
     pub(crate) fn wanted_change(&mut self, now: Now) -> Option<Request> {
         let change = self.own_change(now.monotonic);
         let timeout = self.timeouts.fetch;
-        let Role::Follower(follower) = &mut self.role else { return None };
-        if follower.update_deadline.is_some_and(|deadline| deadline <= now.monotonic) {
+        let Role::Follower(follower) = &mut self.role else {
+            return None;
+        };
+
+        if follower
+            .update_deadline
+            .is_some_and(|deadline| deadline <= now.monotonic)
+        {
             follower.update_deadline = Some(now.monotonic.after(timeout));
         }
+
         let change = change?;
         reachable!("quorum: a follower asked for a change of its own place among the voters");
         let epoch = Some(self.epoch());
+
         // the follower sees the result in the log
-        Some(Request::ChangeVoters(ChangeVotersRequest { change, epoch, ack_when_committed: false }))
+        Some(Request::ChangeVoters(ChangeVotersRequest {
+            change,
+            epoch,
+            ack_when_committed: false,
+        }))
     }
 
     fn own_change(&self, now: Instant) -> Option<Change> {
-        let Role::Follower(follower) = &self.role else { return None };
-        if follower.update_deadline.is_none_or(|deadline| deadline > now) {
+        let Role::Follower(follower) = &self.role else {
+            return None;
+        };
+
+        if follower
+            .update_deadline
+            .is_none_or(|deadline| deadline > now)
+        {
             return None;
         }
-        let own =
-            Voter { key: self.local, endpoints: self.endpoints.clone(), kraft_versions: self.kraft_versions };
+
+        let own = Voter {
+            key: self.local,
+            endpoints: self.endpoints.clone(),
+            kraft_versions: self.kraft_versions,
+        };
         if self.voters.kraft_version < 1 {
             return (self.is_voter() && !follower.has_updated).then_some(Change::Update(own));
         }
+
         match self.voters.set.get(self.local.id) {
             Some(member) if member.key.is_same(self.local) => {
                 (*member != own && !follower.has_updated).then_some(Change::Update(own))
@@ -73,8 +96,16 @@ mod tests {
     /// The change that a follower of voter 1 requests after the fetch timeout. The voters are 1 to 3.
     fn asked(change: impl Fn(&mut Setup)) -> Option<Change> {
         let set = VoterSet::new((1..=3).map(voter).collect()).unwrap();
-        let voters = Voters { set, kraft_version: 1, origin: VotersOrigin::Bootstrap };
-        let saved = ElectionState { epoch: LeaderEpoch(1), leader: Some(NodeId(1)), voted: None };
+        let voters = Voters {
+            set,
+            kraft_version: 1,
+            origin: VotersOrigin::Bootstrap,
+        };
+        let saved = ElectionState {
+            epoch: LeaderEpoch(1),
+            leader: Some(NodeId(1)),
+            voted: None,
+        };
         let mut setup = Setup {
             saved: Some(saved),
             endpoints: voter(2).endpoints,
@@ -82,6 +113,7 @@ mod tests {
             ..Setup::new(voter(2).key, voters)
         };
         change(&mut setup);
+
         let mut quorum = Quorum::new(setup);
         let mut actions = Vec::new();
         let at = |millis| Now {
@@ -89,13 +121,34 @@ mod tests {
             wall: Timestamp(0),
         };
         quorum.on_event(Event::Started, at(0), &mut actions);
-        let Role::Follower(follower) = &mut quorum.role else { panic!("not a follower") };
-        follower.fetched(at(1500).monotonic, Duration::from_millis(2000), Duration::ZERO);
-        quorum.on_event(Event::Response { correlation: 0, response: None }, at(1990), &mut actions);
+
+        let Role::Follower(follower) = &mut quorum.role else {
+            panic!("not a follower")
+        };
+
+        follower.fetched(
+            at(1500).monotonic,
+            Duration::from_millis(2000),
+            Duration::ZERO,
+        );
+
+        quorum.on_event(
+            Event::Response {
+                correlation: 0,
+                response: None,
+            },
+            at(1990),
+            &mut actions,
+        );
+
         actions.clear();
         quorum.on_event(Event::Timer, at(2500), &mut actions);
+
         actions.into_iter().find_map(|action| match action {
-            Action::Send { request: Request::ChangeVoters(request), .. } => Some(request.change),
+            Action::Send {
+                request: Request::ChangeVoters(request),
+                ..
+            } => Some(request.change),
             _ => None,
         })
     }
@@ -119,7 +172,13 @@ mod tests {
 
     #[test]
     fn a_controller_joins_only_with_auto_join_and_kraft_version_1() {
-        assert_eq!(asked(|setup| (setup.local, setup.auto_join) = (voter(4).key, false)), None);
-        assert_eq!(asked(|setup| (setup.local, setup.voters.kraft_version) = (voter(4).key, 0)), None);
+        assert_eq!(
+            asked(|setup| (setup.local, setup.auto_join) = (voter(4).key, false)),
+            None
+        );
+        assert_eq!(
+            asked(|setup| (setup.local, setup.voters.kraft_version) = (voter(4).key, 0)),
+            None
+        );
     }
 }

@@ -21,24 +21,53 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         if self.removal.is_some() {
-            return self.answer(token, ErrorCode::RequestTimedOut, Body::ChangeVoters, actions);
+            return self.answer(
+                token,
+                ErrorCode::RequestTimedOut,
+                Body::ChangeVoters,
+                actions,
+            );
         }
-        let (since, until) = (now.monotonic, now.monotonic.after(self.timeouts.request));
-        self.removal = Some(Removal { token, request: request.clone(), since, until });
+
+        let since = now.monotonic;
+        let until = now.monotonic.after(self.timeouts.request);
+        self.removal = Some(Removal {
+            token,
+            request: request.clone(),
+            since,
+            until,
+        });
     }
 
     /// Starts the waiting removal once enough remaining voters are alive, or rejects it.
     pub(crate) fn check_removal(&mut self, now: Now, actions: &mut Vec<Action>) {
-        let Some(removal) = self.removal.take() else { return };
-        let Removal { token, request, since, until } = &removal;
-        match self.may_change(request.epoch).and_then(|()| self.voters_after(&request.change, now)) {
+        let Some(removal) = self.removal.take() else {
+            return;
+        };
+
+        let Removal {
+            token,
+            request,
+            since,
+            until,
+        } = &removal;
+
+        match self
+            .may_change(request.epoch)
+            .and_then(|()| self.voters_after(&request.change, now))
+        {
             Ok(left) if self.is_majority_alive(&left, *since) => {
                 self.begin_change(*token, request, left, now, actions);
             }
             Ok(_) if now.monotonic < *until => self.removal = Some(removal),
             Ok(_) => {
                 reachable!("quorum: a removal was rejected because too few other voters are alive");
-                self.answer(*token, ErrorCode::RequestTimedOut, Body::ChangeVoters, actions);
+                self.answer(
+                    *token,
+                    ErrorCode::RequestTimedOut,
+                    Body::ChangeVoters,
+                    actions,
+                );
             }
             Err(error) => self.answer(*token, error, Body::ChangeVoters, actions),
         }
@@ -47,13 +76,21 @@ impl Quorum {
     /// This replica no longer leads: the request must go to the new leader.
     pub(crate) fn end_removal(&mut self, actions: &mut Vec<Action>) {
         if let Some(removal) = self.removal.take() {
-            self.answer(removal.token, ErrorCode::NotLeaderOrFollower, Body::ChangeVoters, actions);
+            self.answer(
+                removal.token,
+                ErrorCode::NotLeaderOrFollower,
+                Body::ChangeVoters,
+                actions,
+            );
         }
     }
 
     /// Whether a majority of `voters` has fetched since `since`. Kafka does not check this.
     fn is_majority_alive(&self, voters: &VoterSet, since: Instant) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
+        let Role::Leader(leader) = &self.role else {
+            return false;
+        };
+
         let has_fetched = |leader: &Leader, voter: &Voter| {
             let progress = leader.progress_of(&self.voters.set, voter.key.id);
             progress.is_some_and(|progress| progress.fetched_at > since)

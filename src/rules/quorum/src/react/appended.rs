@@ -16,10 +16,18 @@ impl Quorum {
         epoch: LeaderEpoch,
         actions: &mut Vec<Action>,
     ) {
-        always!(base == self.log.end, "appended at {base}, but the log ended at {}", self.log.end);
+        always!(
+            base == self.log.end,
+            "appended at {base}, but the log ended at {}",
+            self.log.end
+        );
         always!(end.offset() > base, "an append adds something");
         always!(epoch >= self.log.epoch, "epochs never fall along the log");
-        always!(epoch <= self.epoch(), "appended in an epoch above the current one");
+        always!(
+            epoch <= self.epoch(),
+            "appended in an epoch above the current one"
+        );
+
         match self.pending {
             Some(Pending::Fetched(to)) => {
                 always!(end.offset() <= to, "more was appended than was fetched");
@@ -34,9 +42,14 @@ impl Quorum {
             }
             Some(other) => always!(false, "an append while {other:?} is pending"),
         }
+
         self.epochs.appended(epoch, base);
-        self.log = LogEnd { end: end.offset(), epoch };
+        self.log = LogEnd {
+            end: end.offset(),
+            epoch,
+        };
         self.change_appended(base, end.offset(), actions);
+
         if let Role::Leader(leader) = &mut self.role
             && leader.epoch == epoch
             && leader.epoch_start.is_none()
@@ -44,9 +57,16 @@ impl Quorum {
             leader.begin(base);
             if self.voters.origin == VotersOrigin::Bootstrap && self.voters.kraft_version >= 1 {
                 // the voters record is the third, after LeaderChange and KRaftVersion
-                always!(end.offset().since(base) == 3, "the first batch carries the bootstrap voters");
-                self.set_voters(Voters { origin: VotersOrigin::Log(base.plus(2)), ..self.voters.clone() });
+                always!(
+                    end.offset().since(base) == 3,
+                    "the first batch carries the bootstrap voters"
+                );
+                self.set_voters(Voters {
+                    origin: VotersOrigin::Log(base.plus(2)),
+                    ..self.voters.clone()
+                });
             }
+
             self.announce(actions);
         }
     }

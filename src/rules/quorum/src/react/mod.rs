@@ -34,21 +34,40 @@ impl React for Quorum {
             Event::Truncated(end) => self.on_truncated(end),
             Event::Installed { id, voters } => self.on_installed(id, voters),
             Event::NotInstalled(id) => self.on_not_installed(id, now),
-            Event::Snapshots { oldest, newest, log_start } => self.on_snapshots(oldest, newest, log_start),
+            Event::Snapshots {
+                oldest,
+                newest,
+                log_start,
+            } => self.on_snapshots(oldest, newest, log_start),
             Event::Request { token, request } => self.on_request(token, &request, now, actions),
-            Event::Upgrade { token, kraft_version } => self.on_upgrade(token, kraft_version, now, actions),
-            Event::Response { correlation, response } => {
-                self.on_response(correlation, response, now, actions)
-            }
+            Event::Upgrade {
+                token,
+                kraft_version,
+            } => self.on_upgrade(token, kraft_version, now, actions),
+            Event::Response {
+                correlation,
+                response,
+            } => self.on_response(correlation, response, now, actions),
             Event::Refused { correlation } => self.on_refused(correlation, now),
             Event::Resign => self.on_resign(now, actions),
         }
+
         self.poll(now, actions);
         if self.started {
             self.announce(actions);
         }
-        always!(self.epoch() >= before.0, "the epoch fell from {} to {}", before.0, self.epoch());
-        always!(self.high_watermark() >= before.1, "the high watermark fell from {:?}", before.1);
+
+        always!(
+            self.epoch() >= before.0,
+            "the epoch fell from {} to {}",
+            before.0,
+            self.epoch()
+        );
+        always!(
+            self.high_watermark() >= before.1,
+            "the high watermark fell from {:?}",
+            before.1
+        );
         self.check();
     }
 

@@ -20,21 +20,30 @@ impl Quorum {
         if !self.started {
             return;
         }
+
         let mut steps = 0;
+
         // while the shell has a log operation pending, the role must not change
         while !self.stopping && self.pending.is_none() && self.step(now, actions) {
             steps += 1;
-            always!(steps < STEPS_MAX, "the role changes endlessly: {:?}", self.role);
+            always!(
+                steps < STEPS_MAX,
+                "the role changes endlessly: {:?}",
+                self.role
+            );
         }
+
         if self.is_state_durable() {
             self.release_held(actions);
             self.send_end_quorum_epochs(now, actions);
+
             if !self.stopping {
                 self.send_votes(now, actions);
                 self.send_begin_quorum_epochs(now, actions);
                 self.send_fetches(now, actions);
             }
         }
+
         self.finish_change(now, actions);
         self.check_removal(now, actions);
         self.connections.expire(now.monotonic);
@@ -43,7 +52,11 @@ impl Quorum {
 
     /// Changes the role if that is due and the state that it needs is durable. Returns whether it did.
     fn step(&mut self, now: Now, actions: &mut Vec<Action>) -> bool {
-        let is_late = self.role.election_deadline().is_some_and(|deadline| deadline <= now.monotonic);
+        let is_late = self
+            .role
+            .election_deadline()
+            .is_some_and(|deadline| deadline <= now.monotonic);
+
         match &self.role {
             Role::Unattached(_) | Role::Resigned(_) if self.is_sole_voter() => {
                 // no other replica can lead, so there is no reason to wait
@@ -57,14 +70,18 @@ impl Quorum {
                 let epoch = resigned.epoch.next();
                 self.become_unattached(epoch, None, now, actions);
             }
-            Role::Prospective(role) if role.tally.is_won(&self.voters.set) && self.epoch() < EPOCH_MAX => {
+            Role::Prospective(role)
+                if role.tally.is_won(&self.voters.set) && self.epoch() < EPOCH_MAX =>
+            {
                 self.become_candidate(now, actions);
             }
             Role::Prospective(role) if is_late || role.tally.is_lost(&self.voters.set) => {
                 self.end_pre_vote(now, actions)
             }
             Role::Candidate(_) => return self.step_candidate(is_late, now, actions),
-            Role::Leader(leader) if leader.check_deadline <= now.monotonic && !self.is_sole_voter() => {
+            Role::Leader(leader)
+                if leader.check_deadline <= now.monotonic && !self.is_sole_voter() =>
+            {
                 reachable!("quorum: a leader cut off from the majority resigned");
                 self.become_resigned(now, actions);
             }
@@ -78,42 +95,64 @@ impl Quorum {
             }
             Role::Follower(follower)
                 if self.may_be_candidate()
-                    && follower.fetch_deadline.is_some_and(|deadline| deadline <= now.monotonic) =>
+                    && follower
+                        .fetch_deadline
+                        .is_some_and(|deadline| deadline <= now.monotonic) =>
             {
                 self.become_prospective(now, actions);
             }
             _ => return false,
         }
+
         true
     }
 
     fn step_candidate(&mut self, is_late: bool, now: Now, actions: &mut Vec<Action>) -> bool {
-        let (is_state_durable, local) = (self.is_state_durable(), self.local);
-        let Role::Candidate(role) = &mut self.role else { return false };
+        let is_state_durable = self.is_state_durable();
+        let local = self.local;
+        let Role::Candidate(role) = &mut self.role else {
+            return false;
+        };
+
         if is_state_durable && self.voters.set.contains(local) {
             role.tally.grant(local.id, &self.voters.set);
         }
+
         if is_state_durable && role.tally.is_won(&self.voters.set) {
             let tally = role.tally.clone();
             self.become_leader(&tally, now, actions);
             return true;
         }
+
         if is_late {
             // lost or timed out: start again with a pre-vote (KIP-996)
             self.become_prospective(now, actions);
         }
+
         is_late
     }
 
     fn ask_for_first_batch(&mut self, actions: &mut Vec<Action>) {
-        let Role::Leader(leader) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else {
+            return;
+        };
+
         leader.asked = true;
         let granting = leader.granting.iter().copied();
         let records = control::epoch_start(self.local.id, granting, &self.voters);
-        always!(leader.epoch > self.log.epoch, "the log already has a batch of this epoch");
-        always!(self.pending.is_none(), "the shell already has a pending log operation");
+        always!(
+            leader.epoch > self.log.epoch,
+            "the log already has a batch of this epoch"
+        );
+        always!(
+            self.pending.is_none(),
+            "the shell already has a pending log operation"
+        );
         self.pending = Some(Pending::Control);
-        actions.push(Action::AppendControl { epoch: leader.epoch, records });
+        actions.push(Action::AppendControl {
+            epoch: leader.epoch,
+            records,
+        });
     }
 
     /// When time alone makes the next step due.
@@ -129,9 +168,23 @@ impl Quorum {
             Role::Resigned(resigned) if resigned.epoch >= EPOCH_MAX => None,
             role => role.election_deadline(),
         };
+
         let parked = self.parked.iter().map(|parked| parked.until).min();
-        let change = self.voter_change.as_ref().map(|voter_change| voter_change.until);
+        let change = self
+            .voter_change
+            .as_ref()
+            .map(|voter_change| voter_change.until);
+
         let removal = self.removal.as_ref().map(|removal| removal.until);
-        [step, self.connections.next_deadline(), parked, change, removal].into_iter().flatten().min()
+        [
+            step,
+            self.connections.next_deadline(),
+            parked,
+            change,
+            removal,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 }

@@ -11,11 +11,17 @@ use crate::{Peer, Quorum};
 
 impl Quorum {
     pub(super) fn on_refused(&mut self, correlation: u64, now: Now) {
-        let Some(peer) = self.connections.answered(correlation) else { return };
+        let Some(peer) = self.connections.answered(correlation) else {
+            return;
+        };
+
         self.note_alive(peer, true, now.monotonic);
         self.connections.back_off(peer, now.monotonic);
         let election_delay = self.election_delay();
-        let Role::Follower(follower) = &mut self.role else { return };
+        let Role::Follower(follower) = &mut self.role else {
+            return;
+        };
+
         let leader = follower.leader();
         if peer == Peer::Node(leader) && follower.refused() {
             sometimes!("quorum: a follower was refused by its leader until it believed it");

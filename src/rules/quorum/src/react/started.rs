@@ -10,6 +10,7 @@ impl Quorum {
         always!(!self.started, "a replica starts once");
         self.started = true;
         self.start_timers(now);
+
         if !self.is_state_durable() && !self.is_sole_voter() {
             // The log's epoch is above the saved one. A sole voter skips this and enters the next epoch at
             // once.

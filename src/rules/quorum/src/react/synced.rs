@@ -9,13 +9,26 @@ use crate::{Action, Quorum};
 
 impl Quorum {
     pub(super) fn on_synced(&mut self, end: LogEndOffset, actions: &mut Vec<Action>) {
-        always!(end.offset() <= self.log.end, "durable up to {end}, but the log ends at {}", self.log.end);
-        always!(end.offset() >= self.durable_end, "durability fell from {} to {end}", self.durable_end);
+        always!(
+            end.offset() <= self.log.end,
+            "durable up to {end}, but the log ends at {}",
+            self.log.end
+        );
+        always!(
+            end.offset() >= self.durable_end,
+            "durability fell from {} to {end}",
+            self.durable_end
+        );
         self.durable_end = end.offset();
+
         if let Role::Leader(leader) = &mut self.role {
             leader.own_log_synced(end.offset());
-            sometimes!("quorum: a sync of part of the log", end.offset() < self.log.end);
+            sometimes!(
+                "quorum: a sync of part of the log",
+                end.offset() < self.log.end
+            );
         }
+
         self.advance_as_leader(actions);
         self.advance_as_follower(actions);
     }

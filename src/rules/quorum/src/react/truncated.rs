@@ -10,7 +10,12 @@ impl Quorum {
         let Some(Pending::Truncate(to)) = self.pending else {
             unreachable!("invariant broken: truncated to {end:?} without a request");
         };
-        always!(end.end <= to, "the log should end at {to} at most, but ends at {}", end.end);
+
+        always!(
+            end.end <= to,
+            "the log should end at {to} at most, but ends at {}",
+            end.end
+        );
         always!(
             self.high_watermark.is_none_or(|hw| hw.offset() <= end.end),
             "KAFKA-12460: a committed record was truncated"
@@ -20,6 +25,9 @@ impl Quorum {
         self.durable_end = self.durable_end.min(end.end);
         self.epochs.truncated(end.end);
         self.drop_voters_from(end.end);
-        always!(self.epochs.last() == end.epoch || self.snapshots.is_some(), "the log ends in another epoch");
+        always!(
+            self.epochs.last() == end.epoch || self.snapshots.is_some(),
+            "the log ends in another epoch"
+        );
     }
 }

@@ -9,12 +9,24 @@ impl Quorum {
     pub(super) fn on_voters(&mut self, voters: Voters) {
         // while the batch was being appended, the follower may have changed to another role, but not to
         // leader
-        always!(!matches!(self.role, Role::Leader(_)), "a leader does not fetch voter sets");
+        always!(
+            !matches!(self.role, Role::Leader(_)),
+            "a leader does not fetch voter sets"
+        );
+
         let VotersOrigin::Log(at) = voters.origin else {
             unreachable!("invariant broken: a fetched voter set has no offset");
         };
-        always!(at < self.log.end, "voters at {at} in a log that ends at {}", self.log.end);
-        sometimes!("quorum: an observer became a voter", !self.is_voter() && voters.set.contains(self.local));
+
+        always!(
+            at < self.log.end,
+            "voters at {at} in a log that ends at {}",
+            self.log.end
+        );
+        sometimes!(
+            "quorum: an observer became a voter",
+            !self.is_voter() && voters.set.contains(self.local)
+        );
         self.set_voters(voters);
     }
 }

@@ -18,6 +18,10 @@ pub(crate) struct Candidate {
 
 impl Candidate {
     pub(crate) fn election(&self, local: ReplicaKey) -> ElectionState {
-        ElectionState { epoch: self.epoch, leader: None, voted: Some(local) }
+        ElectionState {
+            epoch: self.epoch,
+            leader: None,
+            voted: Some(local),
+        }
     }
 }

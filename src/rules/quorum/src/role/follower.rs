@@ -49,7 +49,11 @@ impl Follower {
         fetch_deadline: Option<Instant>,
     ) -> Follower {
         always!(election.leader.is_some(), "a follower knows its leader");
-        always!(!endpoints.is_empty(), "a follower knows its leader's endpoints");
+        always!(
+            !endpoints.is_empty(),
+            "a follower knows its leader's endpoints"
+        );
+
         Follower {
             election,
             endpoints,

@@ -102,7 +102,11 @@ impl Leader {
 
     /// The local log is durable up to `end`.
     pub(crate) fn own_log_synced(&mut self, end: Offset) {
-        always!(self.own_end <= end, "the leader lost durable records: {} to {end}", self.own_end);
+        always!(
+            self.own_end <= end,
+            "the leader lost durable records: {} to {end}",
+            self.own_end
+        );
         self.own_end = end;
     }
 
@@ -120,23 +124,37 @@ impl Leader {
         if before.is_some_and(|before| before.end > end) {
             reachable!("quorum: a replica fetched from a lower offset than before");
         }
+
         if voters.contains(replica) {
             // when the voter set has no directory ids, keep one entry per node
             let is_other =
                 |key: &ReplicaKey| key.id == replica.id && *key != replica && voters.contains(*key);
             self.progress.retain(|key, _| !is_other(key));
         } else if before.is_none() && self.progress.len() >= REPLICAS_MAX {
-            self.progress.retain(|_, progress| now.since(progress.fetched_at) < OBSERVER_SESSION);
+            self.progress
+                .retain(|_, progress| now.since(progress.fetched_at) < OBSERVER_SESSION);
             if self.progress.len() >= REPLICAS_MAX {
                 return;
             }
         }
+
         let caught_up_at = match before {
             _ if end >= leader_end => Some(now),
-            Some(before) if end >= before.leader_end => before.caught_up_at.max(Some(before.fetched_at)),
+            Some(before) if end >= before.leader_end => {
+                before.caught_up_at.max(Some(before.fetched_at))
+            }
             before => before.and_then(|before| before.caught_up_at),
         };
-        self.progress.insert(replica, Progress { end, fetched_at: now, leader_end, caught_up_at });
+
+        self.progress.insert(
+            replica,
+            Progress {
+                end,
+                fetched_at: now,
+                leader_end,
+                caught_up_at,
+            },
+        );
     }
 
     /// Whether `replica` still fetches and has had the leader's whole log at some time.
@@ -160,6 +178,7 @@ impl Leader {
         if !voters.contains(replica) {
             return;
         }
+
         self.fetched.insert(replica.id);
         let own = usize::from(voters.contains(own));
         if self.fetched.len() + own >= voters.majority() {
@@ -172,7 +191,9 @@ impl Leader {
     pub(crate) fn progress_of(&self, voters: &VoterSet, voter: NodeId) -> Option<Progress> {
         let of_node = |key: &ReplicaKey| key.id == voter && voters.contains(*key);
         let matching = self.progress.iter().filter(|(key, _)| of_node(key));
-        matching.map(|(_, progress)| *progress).max_by_key(|progress| progress.fetched_at)
+        matching
+            .map(|(_, progress)| *progress)
+            .max_by_key(|progress| progress.fetched_at)
     }
 
     /// All replicas that fetched in this epoch.
@@ -185,17 +206,23 @@ impl Leader {
         let start = self.epoch_start?;
         let mut ends = BTreeMap::new();
         for voter in voters.iter() {
-            let end = match voter.key.id == own.id {
-                true => voters.contains(own).then_some(self.own_end),
-                false => self.progress_of(voters, voter.key.id).map(|progress| progress.end),
+            let end = if voter.key.id == own.id {
+                voters.contains(own).then_some(self.own_end)
+            } else {
+                self.progress_of(voters, voter.key.id)
+                    .map(|progress| progress.end)
             };
             ends.extend(end.map(|end| (voter.key.id, end)));
         }
+
         let majority = watermark::majority_end(voters, &ends);
         let exposed = watermark::exposed(majority, start, self.exposed);
         let rose = exposed > self.exposed;
         self.exposed = exposed;
-        always!(exposed.is_none_or(|hw| hw.offset() > start), "exposed {exposed:?} in an epoch from {start}");
+        always!(
+            exposed.is_none_or(|hw| hw.offset() > start),
+            "exposed {exposed:?} in an epoch from {start}"
+        );
         if rose { exposed } else { None }
     }
 
@@ -205,7 +232,11 @@ impl Leader {
     }
 
     pub(crate) fn election(&self, local: ReplicaKey) -> ElectionState {
-        ElectionState { epoch: self.epoch, leader: Some(local.id), voted: None }
+        ElectionState {
+            epoch: self.epoch,
+            leader: Some(local.id),
+            voted: None,
+        }
     }
 }
 
@@ -220,18 +251,34 @@ mod tests {
     fn voters_are_tracked_however_many_observers_fetch() {
         let voters = VoterSet::new((1..=3).map(voter).collect()).unwrap();
         let key = |id: i32| voter(id).key;
-        let (now, timeouts) = (Instant::default(), Timeouts::default());
-        let mut leader = Leader::new(LeaderEpoch(4), BTreeSet::from([NodeId(1)]), Offset(10), now, &timeouts);
+
+        let now = Instant::default();
+        let timeouts = Timeouts::default();
+        let mut leader = Leader::new(
+            LeaderEpoch(4),
+            BTreeSet::from([NodeId(1)]),
+            Offset(10),
+            now,
+            &timeouts,
+        );
         leader.asked = true;
         leader.begin(Offset(10));
         leader.own_log_synced(Offset(20));
+
         for number in 0..2 * REPLICAS_MAX as u64 {
-            let observer = ReplicaKey { id: NodeId(9), directory: Uuid::from_entropy(number, 1) };
+            let observer = ReplicaKey {
+                id: NodeId(9),
+                directory: Uuid::from_entropy(number, 1),
+            };
             leader.record_progress(observer, &voters, (Offset(0), Offset(20)), now);
         }
+
         assert_eq!(leader.replicas().count(), REPLICAS_MAX);
         assert_eq!(leader.advance(&voters, key(1)), None);
         leader.record_progress(key(2), &voters, (Offset(15), Offset(20)), now);
-        assert_eq!(leader.advance(&voters, key(1)), Some(HighWatermark(Offset(15))));
+        assert_eq!(
+            leader.advance(&voters, key(1)),
+            Some(HighWatermark(Offset(15)))
+        );
     }
 }

@@ -29,11 +29,21 @@ impl Prospective {
         voters: &VoterSet,
         deadline: Option<Instant>,
     ) -> Prospective {
-        always!(election.leader.is_some() || endpoints.is_empty(), "endpoints without a leader");
+        always!(
+            election.leader.is_some() || endpoints.is_empty(),
+            "endpoints without a leader"
+        );
+
         let mut tally = Tally::default();
         if voters.contains(local) {
             tally.grant(local.id, voters);
         }
-        Prospective { election, endpoints, tally, deadline }
+
+        Prospective {
+            election,
+            endpoints,
+            tally,
+            deadline,
+        }
     }
 }

@@ -23,6 +23,10 @@ pub(crate) struct Resigned {
 
 impl Resigned {
     pub(crate) fn election(&self, local: ReplicaKey) -> ElectionState {
-        ElectionState { epoch: self.epoch, leader: Some(local.id), voted: None }
+        ElectionState {
+            epoch: self.epoch,
+            leader: Some(local.id),
+            voted: None,
+        }
     }
 }

@@ -17,16 +17,26 @@ pub(crate) struct Tally {
 impl Tally {
     /// Counts the vote of `voter`, which must be in `voters`.
     pub(crate) fn grant(&mut self, voter: NodeId, voters: &VoterSet) {
-        always!(voters.iter().any(|member| member.key.id == voter), "only voters vote: {voter}");
+        always!(
+            voters.iter().any(|member| member.key.id == voter),
+            "only voters vote: {voter}"
+        );
         if !self.refused.contains(&voter) {
             self.granted.insert(voter);
         }
-        always!(self.granted.len() <= voters.count(), "more votes than voters");
+
+        always!(
+            self.granted.len() <= voters.count(),
+            "more votes than voters"
+        );
     }
 
     /// Counts the refusal of `voter`, which must be in `voters`.
     pub(crate) fn refuse(&mut self, voter: NodeId, voters: &VoterSet) {
-        always!(voters.iter().any(|member| member.key.id == voter), "only voters refuse: {voter}");
+        always!(
+            voters.iter().any(|member| member.key.id == voter),
+            "only voters refuse: {voter}"
+        );
         if !self.granted.contains(&voter) {
             self.refused.insert(voter);
         }
@@ -40,13 +50,19 @@ impl Tally {
 
     /// Whether a majority of `voters` granted.
     pub(crate) fn is_won(&self, voters: &VoterSet) -> bool {
-        let granted = voters.iter().filter(|member| self.granted.contains(&member.key.id)).count();
+        let granted = voters
+            .iter()
+            .filter(|member| self.granted.contains(&member.key.id))
+            .count();
         granted >= voters.majority()
     }
 
     /// Whether so many of `voters` refused that a majority is impossible.
     pub(crate) fn is_lost(&self, voters: &VoterSet) -> bool {
-        let refused = voters.iter().filter(|member| self.refused.contains(&member.key.id)).count();
+        let refused = voters
+            .iter()
+            .filter(|member| self.refused.contains(&member.key.id))
+            .count();
         voters.count() - refused < voters.majority()
     }
 
@@ -68,7 +84,10 @@ mod tests {
         assert!(!tally.is_won(&voters));
         tally.grant(NodeId(2), &voters);
         tally.grant(NodeId(2), &voters);
-        assert!(!tally.is_won(&voters), "one voter granting twice is one vote");
+        assert!(
+            !tally.is_won(&voters),
+            "one voter granting twice is one vote"
+        );
         tally.grant(NodeId(3), &voters);
         assert!(tally.is_won(&voters));
     }

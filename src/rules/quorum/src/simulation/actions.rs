@@ -19,8 +19,16 @@ impl Simulation {
                     Some(Defect::EarlyPersisted) => millis(self.rng.below(2000)),
                     _ => self.disk_time(),
                 };
+
                 let incarnation = self.nodes[index].incarnation;
-                self.schedule(wait, Scheduled::Persisted { node: index, incarnation });
+                self.schedule(
+                    wait,
+                    Scheduled::Persisted {
+                        node: index,
+                        incarnation,
+                    },
+                );
+
                 if self.defect == Some(Defect::EarlyPersisted) {
                     events.push_back(Event::Persisted(state));
                 }
@@ -31,7 +39,11 @@ impl Simulation {
             }
             Action::AppendFetched { base, end, .. } => {
                 let entries = std::mem::take(&mut self.arrived);
-                assert_eq!(entries.len() as i64, end.since(base), "the fetched records are appended");
+                assert_eq!(
+                    entries.len() as i64,
+                    end.since(base),
+                    "the fetched records are appended"
+                );
                 self.append_fetched(index, &entries, events);
             }
             Action::Truncate { to } => {
@@ -40,27 +52,49 @@ impl Simulation {
                 disk.truncate(to.get() as usize);
                 events.push_back(Event::Truncated(disk.end()));
             }
-            Action::Send { to, endpoints, correlation, request } => {
+            Action::Send {
+                to,
+                endpoints,
+                correlation,
+                request,
+            } => {
                 self.send(index, to, endpoints[0].port, correlation, request);
             }
             Action::Answer { token, response } => self.answer(index, token, response),
-            Action::LeadershipChanged { leadership, epoch_start } => {
+            Action::LeadershipChanged {
+                leadership,
+                epoch_start,
+            } => {
                 if leadership.is_self {
                     assert!(epoch_start.is_some());
                     self.stats.elections += 1;
                     let node = &self.nodes[index];
-                    self.invariants.leads(index, node.incarnation, leadership.epoch, &node.disk.log);
+                    self.invariants.leads(
+                        index,
+                        node.incarnation,
+                        leadership.epoch,
+                        &node.disk.log,
+                    );
                 }
             }
             Action::Commit(watermark) => {
                 let to = watermark.offset().get() as usize;
-                let durable: Vec<&[Entry]> =
-                    self.nodes.iter().map(|node| &node.disk.log[..node.disk.synced]).collect();
-                let epoch = self.nodes[index].quorum.as_ref().map_or(LeaderEpoch(0), Quorum::epoch);
-                self.invariants.commits(index, epoch, to, &self.nodes[index].disk.log, &durable);
+                let durable: Vec<&[Entry]> = self
+                    .nodes
+                    .iter()
+                    .map(|node| &node.disk.log[..node.disk.synced])
+                    .collect();
+                let epoch = self.nodes[index]
+                    .quorum
+                    .as_ref()
+                    .map_or(LeaderEpoch(0), Quorum::epoch);
+                self.invariants
+                    .commits(index, epoch, to, &self.nodes[index].disk.log, &durable);
                 self.stats.committed = self.stats.committed.max(to as u64);
             }
-            Action::ReportFault(fault) => panic!("a replica reported a protocol violation: {fault}"),
+            Action::ReportFault(fault) => {
+                panic!("a replica reported a protocol violation: {fault}")
+            }
             Action::StoreSnapshot { id, is_last, .. } => {
                 if is_last && self.rng.below(5) == 0 {
                     events.push_back(Event::NotInstalled(id));
@@ -75,7 +109,12 @@ impl Simulation {
         }
     }
 
-    fn append_control(&mut self, index: usize, epoch: LeaderEpoch, records: &[ControlRecord]) -> Event {
+    fn append_control(
+        &mut self,
+        index: usize,
+        epoch: LeaderEpoch,
+        records: &[ControlRecord],
+    ) -> Event {
         self.stats.upgrades += u64::from(matches!(records[0], ControlRecord::KRaftVersion(_)));
         let mut entries = Vec::new();
         for record in records {
@@ -83,12 +122,20 @@ impl Simulation {
                 ControlRecord::Voters(record) => mask_of(&VoterSet::from_wire(record).unwrap()),
                 _ => 0,
             };
-            entries.push(Entry { voters, ..self.entry(epoch) });
+            entries.push(Entry {
+                voters,
+                ..self.entry(epoch)
+            });
         }
+
         let event = self.append(index, entries);
-        let durable: Vec<&[Entry]> =
-            self.nodes.iter().map(|node| &node.disk.log[..node.disk.synced]).collect();
-        self.invariants.changes_voters(index, &self.nodes[index].disk.log, &durable);
+        let durable: Vec<&[Entry]> = self
+            .nodes
+            .iter()
+            .map(|node| &node.disk.log[..node.disk.synced])
+            .collect();
+        self.invariants
+            .changes_voters(index, &self.nodes[index].disk.log, &durable);
         event
     }
 
@@ -108,7 +155,11 @@ impl Simulation {
 
     pub(super) fn entry(&mut self, epoch: milena_types::LeaderEpoch) -> Entry {
         self.sequence += 1;
-        Entry { epoch, tag: self.sequence, voters: 0 }
+        Entry {
+            epoch,
+            tag: self.sequence,
+            voters: 0,
+        }
     }
 
     /// Appends records of one epoch and schedules their sync.
@@ -116,13 +167,19 @@ impl Simulation {
         let disk = &mut self.nodes[index].disk;
         let base = disk.log.len();
         let epoch = entries[0].epoch;
+
         for entry in entries {
             disk.log.push(entry);
             self.invariants.appended(disk.log.len() - 1, &disk.log);
         }
+
         let end = disk.log.len();
         self.sync_soon(index);
-        Event::Appended { base: Offset(base as i64), end: LogEndOffset(Offset(end as i64)), epoch }
+        Event::Appended {
+            base: Offset(base as i64),
+            end: LogEndOffset(Offset(end as i64)),
+            epoch,
+        }
     }
 
     fn sync_soon(&mut self, index: usize) {
@@ -130,13 +187,21 @@ impl Simulation {
         if std::mem::replace(&mut node.sync_under_way, true) {
             return;
         }
+
         node.disk.covered = node.disk.log.len();
         let incarnation = node.incarnation;
         let wait = match self.defect {
             Some(Defect::EarlySynced) => millis(0),
             _ => self.disk_time(),
         };
-        self.schedule(wait, Scheduled::Synced { node: index, incarnation });
+
+        self.schedule(
+            wait,
+            Scheduled::Synced {
+                node: index,
+                incarnation,
+            },
+        );
     }
 
     /// A sync ended: the records that existed when it began, and were not truncated since, are durable.
@@ -147,9 +212,16 @@ impl Simulation {
         if self.defect != Some(Defect::EarlySynced) {
             node.disk.synced = end;
         }
+
         let more = node.disk.log.len() > end;
-        let known = node.quorum.as_ref().map_or(end, |quorum| quorum.durable_end().offset().get() as usize);
-        self.event(index, Event::Synced(LogEndOffset(Offset(end.max(known) as i64))));
+        let known = node
+            .quorum
+            .as_ref()
+            .map_or(end, |quorum| quorum.durable_end().offset().get() as usize);
+        self.event(
+            index,
+            Event::Synced(LogEndOffset(Offset(end.max(known) as i64))),
+        );
         if more && self.nodes[index].quorum.is_some() {
             self.sync_soon(index);
         }
@@ -158,22 +230,46 @@ impl Simulation {
     /// A node takes a snapshot of its committed records, and may delete the log below it.
     pub(super) fn take_snapshot(&mut self, index: usize) {
         let node = &mut self.nodes[index];
-        let Some(watermark) = node.quorum.as_ref().and_then(|quorum| quorum.high_watermark()) else { return };
+        let Some(watermark) = node
+            .quorum
+            .as_ref()
+            .and_then(|quorum| quorum.high_watermark())
+        else {
+            return;
+        };
+
         let end = watermark.offset().get() as usize;
-        let newest = node.disk.snapshots.map_or(0, |(_, newest)| newest.end.get() as usize);
+        let newest = node
+            .disk
+            .snapshots
+            .map_or(0, |(_, newest)| newest.end.get() as usize);
         if end <= newest || end < node.disk.start {
             return;
         }
+
         self.stats.snapshots += 1;
-        let start = if self.rng.below(2) == 0 { node.disk.start } else { end };
+        let start = if self.rng.below(2) == 0 {
+            node.disk.start
+        } else {
+            end
+        };
+
         let (oldest, newest) = node.disk.snapshot(end, start);
-        self.event(index, Event::Snapshots { oldest, newest, log_start: Offset(start as i64) });
+        self.event(
+            index,
+            Event::Snapshots {
+                oldest,
+                newest,
+                log_start: Offset(start as i64),
+            },
+        );
     }
 
     fn disk_time(&mut self) -> std::time::Duration {
-        match self.rng.below(1000) < self.knobs.slow_disk {
-            true => millis(100 + self.rng.below(4000)),
-            false => millis(self.rng.below(6)),
+        if self.rng.below(1000) < self.knobs.slow_disk {
+            millis(100 + self.rng.below(4000))
+        } else {
+            millis(self.rng.below(6))
         }
     }
 }

@@ -26,12 +26,21 @@ impl Simulation {
     pub(super) fn apply_defect(&mut self, request: Request) -> Request {
         match (self.defect, request) {
             (Some(Defect::SkipLogComparison), Request::Vote(vote)) => {
-                let longest = LogEnd { end: milena_types::Offset(i64::MAX), epoch: last_before(&vote) };
-                Request::Vote(VoteRequest { log: longest, ..vote })
+                let longest = LogEnd {
+                    end: milena_types::Offset(i64::MAX),
+                    epoch: last_before(&vote),
+                };
+                Request::Vote(VoteRequest {
+                    log: longest,
+                    ..vote
+                })
             }
             (Some(Defect::CountLogTwice), Request::Fetch(fetch)) => {
                 let other = self.rng.below(self.voters as u64) as usize;
-                Request::Fetch(FetchRequest { replica: self.nodes[other].key, ..fetch })
+                Request::Fetch(FetchRequest {
+                    replica: self.nodes[other].key,
+                    ..fetch
+                })
             }
             (_, request) => request,
         }

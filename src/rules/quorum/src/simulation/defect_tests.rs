@@ -5,10 +5,14 @@ use super::random_tests::run_one;
 
 /// Counts the runs in which an invariant fails, and checks that it is one of `expected`.
 fn failures(defect: Defect, voters: usize, seeds: u64, expected: &[&str]) -> usize {
-    let broken: Vec<String> =
-        (0..seeds).filter_map(|seed| run_one(seed, voters, 0, Some(defect)).err()).collect();
+    let broken: Vec<String> = (0..seeds)
+        .filter_map(|seed| run_one(seed, voters, 0, Some(defect)).err())
+        .collect();
     for text in &broken {
-        assert!(expected.iter().any(|invariant| text.contains(invariant)), "{defect:?}: {text}");
+        assert!(
+            expected.iter().any(|invariant| text.contains(invariant)),
+            "{defect:?}: {text}"
+        );
     }
     broken.len()
 }
@@ -43,7 +47,11 @@ fn not_comparing_logs_is_detected() {
         Defect::SkipLogComparison,
         3,
         200,
-        &["C4", "KAFKA-12460", "a replica reported a protocol violation"],
+        &[
+            "C4",
+            "KAFKA-12460",
+            "a replica reported a protocol violation",
+        ],
     );
     assert!(broken >= 10, "{broken}");
 }

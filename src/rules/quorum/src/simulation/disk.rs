@@ -35,24 +35,34 @@ pub(super) struct Disk {
 
 /// Converts the bits of `mask` to a voter set.
 pub(super) fn set_of(mask: u8) -> VoterSet {
-    let members = (0..8).filter(|index| mask & (1 << index) != 0).map(super::Simulation::member);
+    let members = (0..8)
+        .filter(|index| mask & (1 << index) != 0)
+        .map(super::Simulation::member);
     VoterSet::new(members.collect()).unwrap_or_else(|_| VoterSet::unknown())
 }
 
 /// Converts a voter set to one bit per node.
 pub(super) fn mask_of(set: &VoterSet) -> u8 {
-    set.iter().map(|voter| 1u8 << super::Simulation::index_of(voter.key.id)).sum()
+    set.iter()
+        .map(|voter| 1u8 << super::Simulation::index_of(voter.key.id))
+        .sum()
 }
 
 impl Disk {
     pub(super) fn end(&self) -> LogEnd {
         let epoch = self.log.last().map_or(LeaderEpoch(0), |entry| entry.epoch);
-        LogEnd { end: Offset(self.log.len() as i64), epoch }
+        LogEnd {
+            end: Offset(self.log.len() as i64),
+            epoch,
+        }
     }
 
     pub(super) fn epochs(&self) -> EpochStarts {
-        let starts =
-            self.log.iter().enumerate().filter(|(i, entry)| *i == 0 || self.log[i - 1].epoch != entry.epoch);
+        let starts = self
+            .log
+            .iter()
+            .enumerate()
+            .filter(|(i, entry)| *i == 0 || self.log[i - 1].epoch != entry.epoch);
         EpochStarts::new(starts.map(|(i, entry)| (entry.epoch, Offset(i as i64))))
     }
 
@@ -65,13 +75,19 @@ impl Disk {
 
     fn save(&mut self, state: ElectionState) {
         let before = self.saved.unwrap_or(ElectionState::FIRST);
-        assert!(before.may_become(&state), "C2: {before:?} was overwritten with {state:?}");
+        assert!(
+            before.may_become(&state),
+            "C2: {before:?} was overwritten with {state:?}"
+        );
         self.saved = Some(state);
     }
 
     /// All voter sets in `log`, the oldest first.
     pub(super) fn voters(log: &[Entry]) -> Vec<Voters> {
-        let made = log.iter().enumerate().filter(|(_, entry)| entry.voters != 0);
+        let made = log
+            .iter()
+            .enumerate()
+            .filter(|(_, entry)| entry.voters != 0);
         made.map(|(at, entry)| Voters {
             set: set_of(entry.voters),
             kraft_version: 1,
@@ -83,7 +99,10 @@ impl Disk {
     /// Takes a snapshot of everything below `end`, and deletes the log below `start`.
     pub(super) fn snapshot(&mut self, end: usize, start: usize) -> (SnapshotId, SnapshotId) {
         assert!(start <= end && end <= self.synced && start >= self.start);
-        let id = SnapshotId { end: Offset(end as i64), epoch: self.log[end - 1].epoch };
+        let id = SnapshotId {
+            end: Offset(end as i64),
+            epoch: self.log[end - 1].epoch,
+        };
         let oldest = match self.snapshots {
             // a log that starts above 0 starts where a snapshot ends
             Some((oldest, _)) if start == self.start => oldest,
@@ -96,7 +115,9 @@ impl Disk {
     /// Replaces the log with a snapshot.
     pub(super) fn install(&mut self, id: SnapshotId, state: &[Entry]) {
         self.log = state.to_vec();
-        (self.start, self.synced, self.covered) = (state.len(), state.len(), state.len());
+        self.start = state.len();
+        self.synced = state.len();
+        self.covered = state.len();
         self.snapshots = Some((id, id));
     }
 
@@ -111,9 +132,13 @@ impl Disk {
     /// unsynced records. Returns the number of lost records.
     pub(super) fn crash(&mut self, rng: &mut Jitter) -> u64 {
         let got_through = rng.below(self.persists.len() as u64 + 1) as usize;
-        for state in std::mem::take(&mut self.persists).into_iter().take(got_through) {
+        for state in std::mem::take(&mut self.persists)
+            .into_iter()
+            .take(got_through)
+        {
             self.save(state);
         }
+
         let unsynced = self.log.len() - self.synced;
         let kept = match rng.below(3) {
             0 => 0,

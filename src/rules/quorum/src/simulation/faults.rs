@@ -99,17 +99,22 @@ impl Simulation {
             93..98 => self.event(node, Event::Timer),
             _ => self.event(node, Event::Resign),
         }
+
         self.fault_soon();
     }
 
     /// Asks every node to add or remove `node` as a voter. Only the leader accepts.
     fn toggle_voter(&mut self, node: usize) {
         for asked in 0..self.nodes.len() {
-            let Some(quorum) = &self.nodes[asked].quorum else { continue };
+            let Some(quorum) = &self.nodes[asked].quorum else {
+                continue;
+            };
+
             let member = Simulation::member(node);
-            let change = match quorum.voters().set.contains(member.key) {
-                true => Change::Remove(member.key),
-                false => Change::Add(member),
+            let change = if quorum.voters().set.contains(member.key) {
+                Change::Remove(member.key)
+            } else {
+                Change::Add(member)
             };
             self.change_voters(asked, change);
         }
@@ -120,7 +125,13 @@ impl Simulation {
         for asked in 0..self.nodes.len() {
             if self.nodes[asked].quorum.is_some() {
                 let token = self.admin_token(asked);
-                self.event(asked, Event::Upgrade { token, kraft_version: 1 });
+                self.event(
+                    asked,
+                    Event::Upgrade {
+                        token,
+                        kraft_version: 1,
+                    },
+                );
             }
         }
     }
@@ -169,12 +180,18 @@ impl Simulation {
     pub(super) fn heal(&mut self) {
         self.knobs = Knobs::CALM;
         self.network.heal();
+
         for node in 0..self.nodes.len() {
             self.nodes[node].paused = Instant::default();
-            if self.nodes[node].quorum.as_ref().is_some_and(|quorum| quorum.stopping) {
+            if self.nodes[node]
+                .quorum
+                .as_ref()
+                .is_some_and(|quorum| quorum.stopping)
+            {
                 self.crash(node);
             }
         }
+
         self.start_all();
     }
 
@@ -199,32 +216,55 @@ impl Simulation {
         self.fault_soon();
         self.run(faulty);
         self.heal();
+
         // delayed messages arrive within two seconds; then there is time for one or two elections
         self.run(millis(12_000));
         let leader = self
             .leader()
             .unwrap_or_else(|| panic!("liveness: there is no leader: {}", self.describe_nodes()));
-        let is_voter = self.nodes[leader].quorum.as_ref().is_some_and(Quorum::is_voter);
+        let is_voter = self.nodes[leader]
+            .quorum
+            .as_ref()
+            .is_some_and(Quorum::is_voter);
         assert!(is_voter, "C6: the leader is not a voter");
+
         if self.upgrades {
             self.upgrade();
             self.run(millis(2_000));
-            let level = self.nodes[leader].quorum.as_ref().map(|quorum| quorum.voters().kraft_version);
+            let level = self.nodes[leader]
+                .quorum
+                .as_ref()
+                .map(|quorum| quorum.voters().kraft_version);
             assert_eq!(level, Some(1), "liveness: kraft.version cannot be raised");
         }
+
         let before = self.invariants.committed.len();
         self.client_append();
         self.run(millis(2_000));
-        assert!(self.invariants.committed.len() > before, "liveness: no new record is committed");
+        assert!(
+            self.invariants.committed.len() > before,
+            "liveness: no new record is committed"
+        );
+
         let log = self.nodes[leader].disk.log.clone();
         let epoch = self.nodes[leader].quorum.as_ref().map(Quorum::epoch);
-        assert_eq!(self.invariants.committed, log, "liveness: the leader's log is not committed");
+        assert_eq!(
+            self.invariants.committed, log,
+            "liveness: the leader's log is not committed"
+        );
+
         for node in &self.nodes {
             let quorum = node.quorum.as_ref().expect("all run");
             assert_eq!(Some(quorum.epoch()), epoch, "liveness: the epochs differ");
             assert_eq!(node.disk.log, log, "liveness: the logs differ");
-            let watermark = quorum.high_watermark().map(|watermark| watermark.offset().get() as usize);
-            assert_eq!(watermark, Some(log.len()), "liveness: the high watermarks differ");
+            let watermark = quorum
+                .high_watermark()
+                .map(|watermark| watermark.offset().get() as usize);
+            assert_eq!(
+                watermark,
+                Some(log.len()),
+                "liveness: the high watermarks differ"
+            );
         }
     }
 }

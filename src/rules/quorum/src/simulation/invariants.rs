@@ -46,43 +46,76 @@ impl Invariants {
     /// `node` sent a message with `epoch`.
     pub(super) fn sends_epoch(&mut self, node: usize, epoch: LeaderEpoch) {
         let before = self.sent[node];
-        assert!(epoch >= before, "C2: node {node} sent epoch {before}, and now {epoch}");
+        assert!(
+            epoch >= before,
+            "C2: node {node} sent epoch {before}, and now {epoch}"
+        );
         self.sent[node] = epoch;
     }
 
     /// `node` restarts in `epoch`.
     pub(super) fn starts(&mut self, node: usize, epoch: LeaderEpoch) {
         let sent = self.sent[node];
-        assert!(epoch >= sent, "C2: node {node} sent epoch {sent}, and restarts in {epoch}");
+        assert!(
+            epoch >= sent,
+            "C2: node {node} sent epoch {sent}, and restarts in {epoch}"
+        );
         self.seen[node] = epoch;
     }
 
     /// `node` is in `epoch`.
     pub(super) fn sees_epoch(&mut self, node: usize, epoch: LeaderEpoch) {
-        assert!(epoch >= self.seen[node], "C2: node {node} went back to epoch {epoch}");
+        assert!(
+            epoch >= self.seen[node],
+            "C2: node {node} went back to epoch {epoch}"
+        );
         self.seen[node] = epoch;
     }
 
     /// `node` knows `leader` as the leader of `epoch`.
     pub(super) fn sees_leader(&mut self, node: usize, epoch: LeaderEpoch, leader: NodeId) {
         let known = *self.led_by.entry(epoch).or_insert(leader);
-        assert_eq!(known, leader, "C1: node {node} sees another leader of epoch {epoch}");
+        assert_eq!(
+            known, leader,
+            "C1: node {node} sees another leader of epoch {epoch}"
+        );
     }
 
     /// `node` starts to lead `epoch` with `log`, which must hold everything committed in earlier epochs. It
     /// may lack records that the leader of a later epoch has already committed (Raft §5.4.3).
-    pub(super) fn leads(&mut self, node: usize, incarnation: u32, epoch: LeaderEpoch, log: &[Entry]) {
+    pub(super) fn leads(
+        &mut self,
+        node: usize,
+        incarnation: u32,
+        epoch: LeaderEpoch,
+        log: &[Entry],
+    ) {
         let leader = *self.leaders.entry(epoch).or_insert((node, incarnation));
-        assert_eq!(leader, (node, incarnation), "C1: epoch {epoch} has two leaders");
-        let before = self.committed_in.iter().filter(|committed| **committed < epoch).count();
+        assert_eq!(
+            leader,
+            (node, incarnation),
+            "C1: epoch {epoch} has two leaders"
+        );
+
+        let before = self
+            .committed_in
+            .iter()
+            .filter(|committed| **committed < epoch)
+            .count();
         let has_all = log.len() >= before && log[..before] == self.committed[..before];
-        assert!(has_all, "C4: the leader of epoch {epoch} lacks committed records");
+        assert!(
+            has_all,
+            "C4: the leader of epoch {epoch} lacks committed records"
+        );
     }
 
     /// `node` votes for `candidate` in `epoch`.
     pub(super) fn votes(&mut self, node: usize, epoch: LeaderEpoch, candidate: usize) {
         let given = *self.votes.entry((node, epoch)).or_insert(candidate);
-        assert_eq!(given, candidate, "vote: node {node} voted twice in epoch {epoch}");
+        assert_eq!(
+            given, candidate,
+            "vote: node {node} voted twice in epoch {epoch}"
+        );
     }
 
     /// The record at `offset` of `log` was appended. Offset and epoch must identify one record and one
@@ -90,8 +123,15 @@ impl Invariants {
     pub(super) fn appended(&mut self, offset: usize, log: &[Entry]) {
         let entry = log[offset];
         let parent = offset.checked_sub(1).map(|before| log[before].epoch);
-        assert!(parent.is_none_or(|parent| parent <= entry.epoch), "L1: epochs fell at {offset}");
-        let named = *self.named.entry((offset, entry.epoch)).or_insert((entry.tag, parent));
+        assert!(
+            parent.is_none_or(|parent| parent <= entry.epoch),
+            "L1: epochs fell at {offset}"
+        );
+
+        let named = *self
+            .named
+            .entry((offset, entry.epoch))
+            .or_insert((entry.tag, parent));
         assert_eq!(
             named,
             (entry.tag, parent),
@@ -109,11 +149,22 @@ impl Invariants {
         log: &[Entry],
         durable: &[&[Entry]],
     ) {
-        assert!(to <= log.len(), "C3: node {node} commits records that it does not have");
+        assert!(
+            to <= log.len(),
+            "C3: node {node} commits records that it does not have"
+        );
+
         let own = to > 0 && log[to - 1].epoch == epoch;
-        assert!(own, "C3: the leader of epoch {epoch} commits to {to} without a record of its own there");
+        assert!(
+            own,
+            "C3: the leader of epoch {epoch} commits to {to} without a record of its own there"
+        );
+
         let before = *self.reported.entry(epoch).or_insert(to);
-        assert!(before <= to, "C2: the leader of epoch {epoch} reported {before}, and now {to}");
+        assert!(
+            before <= to,
+            "C2: the leader of epoch {epoch} reported {before}, and now {to}"
+        );
         self.reported.insert(epoch, to);
         self.is_held_by_majority(to, log, durable);
     }
@@ -123,7 +174,10 @@ impl Invariants {
     fn is_held_by_majority(&self, to: usize, log: &[Entry], durable: &[&[Entry]]) {
         let has = |disk: &&[Entry]| disk.len() >= to && disk[to - 1] == log[to - 1];
         let count = |voters: u8| {
-            let holders = durable.iter().enumerate().filter(|(i, disk)| voters & (1 << i) != 0 && has(disk));
+            let holders = durable
+                .iter()
+                .enumerate()
+                .filter(|(i, disk)| voters & (1 << i) != 0 && has(disk));
             (holders.count(), voters.count_ones() as usize)
         };
         let (holders, of) = count(self.voters_in(log));
@@ -132,25 +186,45 @@ impl Invariants {
             _ => (0, 0),
         };
         let is_held = holders > of / 2 || (of_before > 0 && before > of_before / 2);
-        assert!(is_held, "C3: committed to {to} with {holders} of {of} disks");
+        assert!(
+            is_held,
+            "C3: committed to {to} with {holders} of {of} disks"
+        );
     }
 
     fn voters_in(&self, log: &[Entry]) -> u8 {
-        log.iter().rev().map(|entry| entry.voters).find(|voters| *voters != 0).unwrap_or(self.voters)
+        log.iter()
+            .rev()
+            .map(|entry| entry.voters)
+            .find(|voters| *voters != 0)
+            .unwrap_or(self.voters)
     }
 
     /// A leader appended the last record of `log`. If it is a voter set, it differs from the previous one by
     /// one voter, and the previous one is committed.
     pub(super) fn changes_voters(&mut self, node: usize, log: &[Entry], durable: &[&[Entry]]) {
-        let Some((last, before)) = log.split_last().filter(|(last, _)| last.voters != 0) else { return };
+        let Some((last, before)) = log.split_last().filter(|(last, _)| last.voters != 0) else {
+            return;
+        };
+
         let change = last.voters ^ self.voters_in(before);
-        assert!(change.count_ones() <= 1, "C6: node {node} changes two voters at once");
+        assert!(
+            change.count_ones() <= 1,
+            "C6: node {node} changes two voters at once"
+        );
+
         if let Some(at) = before.iter().rposition(|entry| entry.voters != 0) {
             let has = |disk: &&[Entry]| disk.get(at) == Some(&before[at]);
             let voters = self.voters_in(before);
-            let holders = durable.iter().enumerate().filter(|(i, disk)| voters & (1 << i) != 0 && has(disk));
+            let holders = durable
+                .iter()
+                .enumerate()
+                .filter(|(i, disk)| voters & (1 << i) != 0 && has(disk));
             let is_committed = holders.count() > voters.count_ones() as usize / 2;
-            assert!(is_committed, "C6: node {node} changes voters before the change before is committed");
+            assert!(
+                is_committed,
+                "C6: node {node} changes voters before the change before is committed"
+            );
         }
     }
 
@@ -165,18 +239,31 @@ impl Invariants {
         durable: &[&[Entry]],
     ) {
         let before = self.exposed[node];
-        assert!(to >= before, "C2: the high watermark of node {node} fell from {before} to {to}");
+        assert!(
+            to >= before,
+            "C2: the high watermark of node {node} fell from {before} to {to}"
+        );
         self.exposed[node] = to;
-        assert!(to <= durable[node].len(), "C3: node {node} exposes records that are not durable");
+        assert!(
+            to <= durable[node].len(),
+            "C3: node {node} exposes records that are not durable"
+        );
+
         let known = self.committed.len().min(to);
-        assert!(log[..known] == self.committed[..known], "C4: node {node} differs below the high watermark");
+        assert!(
+            log[..known] == self.committed[..known],
+            "C4: node {node} differs below the high watermark"
+        );
+
         if to > self.committed.len() {
             if self.reported.values().all(|reported| *reported < to) {
                 // no leader has reported this offset yet, so this node is the leader
                 self.is_held_by_majority(to, log, durable);
             }
+
             self.committed_in.resize(to, epoch);
-            self.committed.extend_from_slice(&log[self.committed.len()..to]);
+            self.committed
+                .extend_from_slice(&log[self.committed.len()..to]);
         }
     }
 }
@@ -189,7 +276,13 @@ mod tests {
     const E2: LeaderEpoch = LeaderEpoch(2);
 
     fn log(tags: &[(i32, u64)]) -> Vec<Entry> {
-        tags.iter().map(|(epoch, tag)| Entry { epoch: LeaderEpoch(*epoch), tag: *tag, voters: 0 }).collect()
+        tags.iter()
+            .map(|(epoch, tag)| Entry {
+                epoch: LeaderEpoch(*epoch),
+                tag: *tag,
+                voters: 0,
+            })
+            .collect()
     }
 
     /// Three voters. Nodes 0 and 1 have committed the records of epoch 1.
@@ -197,10 +290,12 @@ mod tests {
         let mut invariants = Invariants::new(3, 0b111);
         let log = log(&[(1, 1), (1, 2)]);
         let durable: [&[Entry]; 3] = [&log, &log, &[]];
+
         for node in 0..3 {
             invariants.votes(node, E1, 0);
             invariants.sends_epoch(node, E1);
         }
+
         invariants.leads(0, 1, E1, &[]);
         invariants.appended(0, &log);
         invariants.appended(1, &log);

@@ -99,7 +99,13 @@ fn millis(millis: u64) -> Duration {
 }
 
 impl Simulation {
-    fn new(seed: u64, voters: usize, observers: usize, knobs: Knobs, defect: Option<Defect>) -> Simulation {
+    fn new(
+        seed: u64,
+        voters: usize,
+        observers: usize,
+        knobs: Knobs,
+        defect: Option<Defect>,
+    ) -> Simulation {
         let mut simulation = Simulation {
             rng: Jitter::new(seed),
             now: Instant::default(),
@@ -117,6 +123,7 @@ impl Simulation {
             arrived: Vec::new(),
             stats: Stats::default(),
         };
+
         for index in 0..voters + observers {
             let key = voter(index as i32 + 1).key;
             simulation.nodes.push(Node {
@@ -130,9 +137,11 @@ impl Simulation {
                 asked: BTreeMap::new(),
             });
         }
+
         for index in 0..simulation.nodes.len() {
             simulation.start(index);
         }
+
         simulation
     }
 
@@ -149,17 +158,28 @@ impl Simulation {
     /// Starts a node from its disk.
     fn start(&mut self, index: usize) {
         let seed = self.rng.below(u64::MAX);
-        let known = if self.dynamic { self.nodes.len() } else { self.voters };
-        let bootstrap = (0..known).map(|index| Simulation::member(index).endpoints[0].clone()).collect();
+        let known = if self.dynamic {
+            self.nodes.len()
+        } else {
+            self.voters
+        };
+        let bootstrap = (0..known)
+            .map(|index| Simulation::member(index).endpoints[0].clone())
+            .collect();
         let (voters, earlier_voters) = self.voters_of(index);
         let node = &mut self.nodes[index];
         node.incarnation += 1;
+
         let setup = Setup {
             endpoints: Simulation::member(index).endpoints,
             bootstrap,
             earlier_voters,
             auto_join: self.joins,
-            saved: if self.defect == Some(Defect::ForgetVotes) { None } else { node.disk.saved },
+            saved: if self.defect == Some(Defect::ForgetVotes) {
+                None
+            } else {
+                node.disk.saved
+            },
             log: node.disk.end(),
             epochs: node.disk.epochs(),
             log_start: Offset(node.disk.start as i64),
@@ -176,15 +196,27 @@ impl Simulation {
 
     /// The voter sets on a node's disk: the one in force, and those before it.
     fn voters_of(&self, index: usize) -> (Voters, Vec<Voters>) {
-        let set = match self.dynamic && index >= self.voters {
+        let set = if self.dynamic && index >= self.voters {
             // formatted to join a running quorum
-            true => VoterSet::unknown(),
-            false => disk::set_of((1 << self.voters) - 1),
+            VoterSet::unknown()
+        } else {
+            disk::set_of((1 << self.voters) - 1)
         };
-        let configured =
-            Voters { set: set.without_disks(), kraft_version: 0, origin: VotersOrigin::Bootstrap };
-        let named = Voters { set, kraft_version: 1, origin: VotersOrigin::Bootstrap };
-        let mut all = vec![if self.dynamic && !self.upgrades { named } else { configured }];
+        let configured = Voters {
+            set: set.without_disks(),
+            kraft_version: 0,
+            origin: VotersOrigin::Bootstrap,
+        };
+        let named = Voters {
+            set,
+            kraft_version: 1,
+            origin: VotersOrigin::Bootstrap,
+        };
+        let mut all = vec![if self.dynamic && !self.upgrades {
+            named
+        } else {
+            configured
+        }];
         all.extend(Disk::voters(&self.nodes[index].disk.log));
         (all.pop().expect("at least one"), all)
     }
@@ -195,6 +227,7 @@ impl Simulation {
         if node.quorum.take().is_none() {
             return;
         }
+
         self.stats.crashes += 1;
         self.stats.lost_bytes += node.disk.crash(&mut self.rng);
         node.timer = None;
@@ -205,15 +238,23 @@ impl Simulation {
 
     fn schedule(&mut self, after: Duration, scheduled: Scheduled) {
         self.sequence += 1;
-        self.agenda.insert((self.now.after(after), self.sequence), scheduled);
+        self.agenda
+            .insert((self.now.after(after), self.sequence), scheduled);
     }
 
     /// Passes an event to a node's core and executes the resulting actions.
     fn event(&mut self, index: usize, event: Event) {
-        let now = Now { monotonic: self.now, wall: Timestamp(0) };
+        let now = Now {
+            monotonic: self.now,
+            wall: Timestamp(0),
+        };
+
         let mut events = std::collections::VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
-            let Some(quorum) = &mut self.nodes[index].quorum else { return };
+            let Some(quorum) = &mut self.nodes[index].quorum else {
+                return;
+            };
+
             let mut actions = Vec::new();
             quorum.on_event(event, now, &mut actions);
             self.stats.events += 1;
@@ -221,19 +262,33 @@ impl Simulation {
                 self.perform(index, action, &mut events);
             }
         }
+
         self.check_node(index);
         self.set_timer(index);
     }
 
     fn set_timer(&mut self, index: usize) {
         let node = &mut self.nodes[index];
-        let Some(deadline) = node.quorum.as_ref().and_then(Quorum::next_deadline) else { return };
-        assert!(deadline > self.now, "the deadline is in the past: the shell would spin");
-        if node.timer.is_some_and(|timer| timer > self.now && timer <= deadline) {
+        let Some(deadline) = node.quorum.as_ref().and_then(Quorum::next_deadline) else {
+            return;
+        };
+
+        assert!(
+            deadline > self.now,
+            "the deadline is in the past: the shell would spin"
+        );
+        if node
+            .timer
+            .is_some_and(|timer| timer > self.now && timer <= deadline)
+        {
             return;
         }
+
         node.timer = Some(deadline);
-        let timer = Scheduled::Timer { node: index, incarnation: node.incarnation };
+        let timer = Scheduled::Timer {
+            node: index,
+            incarnation: node.incarnation,
+        };
         self.schedule(deadline.since(self.now), timer);
     }
 
@@ -246,23 +301,42 @@ impl Simulation {
         if let Some(leader) = leadership.leader {
             self.invariants.sees_leader(index, leadership.epoch, leader);
         }
-        assert_eq!(quorum.log_end(), node.disk.end(), "the core and the disk disagree about the log");
+
+        assert_eq!(
+            quorum.log_end(),
+            node.disk.end(),
+            "the core and the disk disagree about the log"
+        );
+
         let newest = node.disk.log.iter().rposition(|entry| entry.voters != 0);
         if let Some(at) = newest {
             let in_force = (disk::mask_of(&quorum.voters().set), quorum.voters().origin);
-            let expected = (node.disk.log[at].voters, VotersOrigin::Log(Offset(at as i64)));
-            assert_eq!(in_force, expected, "C6: the newest voters in the log are in force");
+            let expected = (
+                node.disk.log[at].voters,
+                VotersOrigin::Log(Offset(at as i64)),
+            );
+            assert_eq!(
+                in_force, expected,
+                "C6: the newest voters in the log are in force"
+            );
         }
     }
 
     /// Runs the next scheduled event, if it is due before `until`.
     fn step(&mut self, until: Instant) -> bool {
-        let Some((&(at, sequence), _)) = self.agenda.first_key_value() else { return false };
+        let Some((&(at, sequence), _)) = self.agenda.first_key_value() else {
+            return false;
+        };
         if at > until {
             return false;
         }
-        let scheduled = self.agenda.remove(&(at, sequence)).expect("the event is scheduled");
+
+        let scheduled = self
+            .agenda
+            .remove(&(at, sequence))
+            .expect("the event is scheduled");
         self.now = self.now.max(at);
+
         match scheduled {
             Scheduled::Fault if self.knobs.fault_every_ms == 0 => {}
             Scheduled::Fault => self.fault(),
@@ -290,9 +364,12 @@ impl Simulation {
                     self.event(node, Event::Persisted(state));
                 }
             }
-            Scheduled::Synced { node, incarnation } if self.is_same(node, incarnation) => self.synced(node),
+            Scheduled::Synced { node, incarnation } if self.is_same(node, incarnation) => {
+                self.synced(node)
+            }
             Scheduled::Timer { .. } | Scheduled::Persisted { .. } | Scheduled::Synced { .. } => {}
         }
+
         true
     }
 
@@ -311,7 +388,10 @@ impl Simulation {
     /// The node that claims to lead in the highest epoch.
     fn leader(&self) -> Option<usize> {
         let leads = |index: &usize| {
-            self.nodes[*index].quorum.as_ref().is_some_and(|quorum| quorum.leadership().is_self)
+            self.nodes[*index]
+                .quorum
+                .as_ref()
+                .is_some_and(|quorum| quorum.leadership().is_self)
         };
         (0..self.nodes.len())
             .filter(leads)

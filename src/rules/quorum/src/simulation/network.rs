@@ -20,9 +20,21 @@ pub(super) struct Flight {
 
 #[derive(Clone, Debug)]
 pub(super) enum Message {
-    Request { incarnation: u32, correlation: u64, request: Request },
-    Response { incarnation: u32, correlation: u64, response: Option<Response>, records: Vec<Entry> },
-    Refused { incarnation: u32, correlation: u64 },
+    Request {
+        incarnation: u32,
+        correlation: u64,
+        request: Request,
+    },
+    Response {
+        incarnation: u32,
+        correlation: u64,
+        response: Option<Response>,
+        records: Vec<Entry>,
+    },
+    Refused {
+        incarnation: u32,
+        correlation: u64,
+    },
 }
 
 /// The sender of a request, and the vote that it asks for.
@@ -43,7 +55,9 @@ pub(super) struct Network {
 
 impl Network {
     pub(super) fn new(nodes: usize) -> Network {
-        Network { cut: vec![vec![false; nodes]; nodes] }
+        Network {
+            cut: vec![vec![false; nodes]; nodes],
+        }
     }
 
     pub(super) fn cut(&mut self, from: usize, to: usize) {
@@ -64,102 +78,184 @@ impl Network {
 impl Simulation {
     /// Sends a message, or loses it.
     pub(super) fn post(&mut self, flight: Flight) {
-        let lost = self.network.is_cut(flight.from, flight.to) || self.rng.below(1000) < self.knobs.loss;
+        let lost =
+            self.network.is_cut(flight.from, flight.to) || self.rng.below(1000) < self.knobs.loss;
         if lost {
             self.stats.lost_messages += 1;
-            if let (Message::Request { incarnation, correlation, .. }, 0) = (&flight.what, self.rng.below(3))
+            if let (
+                Message::Request {
+                    incarnation,
+                    correlation,
+                    ..
+                },
+                0,
+            ) = (&flight.what, self.rng.below(3))
             {
                 // the sender notices the broken or refused connection
-                let (incarnation, correlation) = (*incarnation, *correlation);
+                let incarnation = *incarnation;
+                let correlation = *correlation;
                 let what = match self.rng.below(2) {
-                    0 => Message::Refused { incarnation, correlation },
-                    _ => Message::Response { incarnation, correlation, response: None, records: Vec::new() },
+                    0 => Message::Refused {
+                        incarnation,
+                        correlation,
+                    },
+                    _ => Message::Response {
+                        incarnation,
+                        correlation,
+                        response: None,
+                        records: Vec::new(),
+                    },
                 };
-                let back = Flight { from: flight.to, to: flight.from, what };
+
+                let back = Flight {
+                    from: flight.to,
+                    to: flight.from,
+                    what,
+                };
                 self.schedule(millis(1), Scheduled::Deliver(back));
             }
+
             return;
         }
+
         if self.rng.below(1000) < self.knobs.doubled {
             let delay = self.delay();
             self.schedule(delay, Scheduled::Deliver(flight.clone()));
         }
+
         let delay = self.delay();
         self.schedule(delay, Scheduled::Deliver(flight));
     }
 
     fn delay(&mut self) -> std::time::Duration {
-        match self.rng.below(1000) < self.knobs.late {
-            true => millis(50 + self.rng.below(2000)),
-            false => millis(1 + self.rng.below(self.knobs.delay_ms)),
+        if self.rng.below(1000) < self.knobs.late {
+            millis(50 + self.rng.below(2000))
+        } else {
+            millis(1 + self.rng.below(self.knobs.delay_ms))
         }
     }
 
-    pub(super) fn send(&mut self, from: usize, to: Peer, port: u16, correlation: u64, request: Request) {
+    pub(super) fn send(
+        &mut self,
+        from: usize,
+        to: Peer,
+        port: u16,
+        correlation: u64,
+        request: Request,
+    ) {
         let to = match to {
             Peer::Node(id) => Simulation::index_of(id),
             Peer::Bootstrap(_) => usize::from(port - 9093),
         };
+
         if let Request::Vote(vote) = &request
             && !vote.pre_vote
         {
             // a candidate has voted for itself
             self.invariants.votes(from, vote.epoch, from);
         }
+
         if !matches!(request, Request::ChangeVoters(_)) {
             self.invariants.sends_epoch(from, epoch_of(&request));
         }
+
         let incarnation = self.nodes[from].incarnation;
         let request = self.apply_defect(request);
-        self.post(Flight { from, to, what: Message::Request { incarnation, correlation, request } });
+        self.post(Flight {
+            from,
+            to,
+            what: Message::Request {
+                incarnation,
+                correlation,
+                request,
+            },
+        });
     }
 
     pub(super) fn answer(&mut self, from: usize, token: u64, mut response: Response) {
         let Some(asked) = self.nodes[from].asked.remove(&token) else {
             panic!("a request was answered twice");
         };
+
         self.invariants.sends_epoch(from, response.epoch);
         if asked.is_admin {
             self.stats.changes += u64::from(!response.error.is_error());
             return;
         }
-        if let (Body::Vote { granted: true }, Some((epoch, candidate))) = (&response.body, asked.vote) {
+
+        if let (Body::Vote { granted: true }, Some((epoch, candidate))) =
+            (&response.body, asked.vote)
+        {
             self.invariants.votes(from, epoch, candidate);
         }
+
         let mut records = Vec::new();
-        if let Body::Fetch { outcome, high_watermark } = &mut response.body {
+        if let Body::Fetch {
+            outcome,
+            high_watermark,
+        } = &mut response.body
+        {
             if let Some(reported) = high_watermark {
                 let log = &self.nodes[from].disk.log;
-                let durable: Vec<&[Entry]> =
-                    self.nodes.iter().map(|node| &node.disk.log[..node.disk.synced]).collect();
-                self.invariants.tells(from, response.epoch, reported.offset().get() as usize, log, &durable);
+                let durable: Vec<&[Entry]> = self
+                    .nodes
+                    .iter()
+                    .map(|node| &node.disk.log[..node.disk.synced])
+                    .collect();
+
+                self.invariants.tells(
+                    from,
+                    response.epoch,
+                    reported.offset().get() as usize,
+                    log,
+                    &durable,
+                );
             }
+
             if let FetchOutcome::Records { base, end } = outcome {
-                let (from_offset, to) = (base.get() as usize, end.get() as usize);
+                let from_offset = base.get() as usize;
+                let to = end.get() as usize;
                 let count = (1 + self.rng.below(8) as usize).min(to - from_offset);
                 records = self.nodes[from].disk.log[from_offset..from_offset + count].to_vec();
                 *end = base.plus(count as i64);
             }
         }
+
         self.fill_in_snapshot(from, &mut response);
         if self.defect == Some(Defect::GrantAllPreVotes)
             && let (Body::Vote { granted }, None) = (&mut response.body, asked.vote)
         {
             *granted = true;
         }
+
         let what = Message::Response {
             incarnation: asked.incarnation,
             correlation: asked.correlation,
             response: Some(response),
             records,
         };
-        self.post(Flight { from, to: asked.from, what });
+        self.post(Flight {
+            from,
+            to: asked.from,
+            what,
+        });
     }
 
     /// The node stopped, so its connections break and their pending requests fail.
     pub(super) fn fail_requests(&mut self, from: usize, asked: impl Iterator<Item = Asked>) {
-        for Asked { from: to, incarnation, correlation, .. } in asked.filter(|asked| !asked.is_admin) {
-            let what = Message::Response { incarnation, correlation, response: None, records: Vec::new() };
+        for Asked {
+            from: to,
+            incarnation,
+            correlation,
+            ..
+        } in asked.filter(|asked| !asked.is_admin)
+        {
+            let what = Message::Response {
+                incarnation,
+                correlation,
+                response: None,
+                records: Vec::new(),
+            };
             self.post(Flight { from, to, what });
         }
     }
@@ -168,7 +264,13 @@ impl Simulation {
     pub(super) fn admin_token(&mut self, to: usize) -> u64 {
         self.sequence += 1;
         let incarnation = self.nodes[to].incarnation;
-        let asked = Asked { from: to, incarnation, correlation: 0, vote: None, is_admin: true };
+        let asked = Asked {
+            from: to,
+            incarnation,
+            correlation: 0,
+            vote: None,
+            is_admin: true,
+        };
         self.nodes[to].asked.insert(self.sequence, asked);
         self.sequence
     }
@@ -178,27 +280,53 @@ impl Simulation {
         if self.nodes[to].quorum.is_none() {
             return;
         }
+
         let token = self.admin_token(to);
         let ack_when_committed = self.rng.below(2) == 0;
-        let request = ChangeVotersRequest { change, epoch: None, ack_when_committed };
-        self.event(to, Event::Request { token, request: Request::ChangeVoters(request) });
+        let request = ChangeVotersRequest {
+            change,
+            epoch: None,
+            ack_when_committed,
+        };
+
+        self.event(
+            to,
+            Event::Request {
+                token,
+                request: Request::ChangeVoters(request),
+            },
+        );
     }
 
     /// Fills in what the shell knows about a snapshot: whether it exists, and its bytes. Every snapshot has
     /// three bytes here.
     fn fill_in_snapshot(&mut self, from: usize, response: &mut Response) {
-        let Body::FetchSnapshot { id, size, position, bytes } = &mut response.body else { return };
+        let Body::FetchSnapshot {
+            id,
+            size,
+            position,
+            bytes,
+        } = &mut response.body
+        else {
+            return;
+        };
+
         if response.error.is_error() {
             return;
         }
-        let has =
-            self.nodes[from].disk.snapshots.is_some_and(|(oldest, newest)| oldest == *id || newest == *id);
+
+        let has = self.nodes[from]
+            .disk
+            .snapshots
+            .is_some_and(|(oldest, newest)| oldest == *id || newest == *id);
+
         if !has {
             response.error = milena_types::ErrorCode::SnapshotNotFound;
         } else if *position >= 3 {
             response.error = milena_types::ErrorCode::PositionOutOfRange;
         } else {
-            (*size, *bytes) = (3, 1 + self.rng.below(3 - *position));
+            *size = 3;
+            *bytes = 1 + self.rng.below(3 - *position);
         }
     }
 
@@ -206,13 +334,31 @@ impl Simulation {
         let Flight { from, to, what } = flight;
         if self.nodes[to].quorum.is_none() {
             // the host refuses the connection, because the process is not running
-            if let Message::Request { incarnation, correlation, .. } = what {
-                self.post(Flight { from: to, to: from, what: Message::Refused { incarnation, correlation } });
+            if let Message::Request {
+                incarnation,
+                correlation,
+                ..
+            } = what
+            {
+                self.post(Flight {
+                    from: to,
+                    to: from,
+                    what: Message::Refused {
+                        incarnation,
+                        correlation,
+                    },
+                });
             }
+
             return;
         }
+
         match what {
-            Message::Request { incarnation, correlation, request } => {
+            Message::Request {
+                incarnation,
+                correlation,
+                request,
+            } => {
                 self.sequence += 1;
                 let token = self.sequence;
                 let vote = match &request {
@@ -221,20 +367,43 @@ impl Simulation {
                     }
                     _ => None,
                 };
-                self.nodes[to]
-                    .asked
-                    .insert(token, Asked { from, incarnation, correlation, vote, is_admin: false });
+
+                self.nodes[to].asked.insert(
+                    token,
+                    Asked {
+                        from,
+                        incarnation,
+                        correlation,
+                        vote,
+                        is_admin: false,
+                    },
+                );
+
                 self.event(to, Event::Request { token, request });
             }
-            Message::Refused { incarnation, correlation } => {
+            Message::Refused {
+                incarnation,
+                correlation,
+            } => {
                 if incarnation == self.nodes[to].incarnation {
                     self.event(to, Event::Refused { correlation });
                 }
             }
-            Message::Response { incarnation, correlation, response, records } => {
+            Message::Response {
+                incarnation,
+                correlation,
+                response,
+                records,
+            } => {
                 if incarnation == self.nodes[to].incarnation {
                     self.arrived = records;
-                    self.event(to, Event::Response { correlation, response });
+                    self.event(
+                        to,
+                        Event::Response {
+                            correlation,
+                            response,
+                        },
+                    );
                 }
             }
         }

@@ -30,7 +30,8 @@ fn run_one_with(
     };
     catch_unwind(AssertUnwindSafe(run)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
-        text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()
+        text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()))
+            .unwrap_or_default()
     })
 }
 
@@ -49,9 +50,15 @@ fn campaign_with(
     let mut all = Stats::default();
     for seed in seeds {
         let (changes, upgrades) = options(seed);
-        let knobs = Knobs { changes, upgrades, joins: changes && seed % 2 == 0, ..Knobs::drawn(seed) };
-        let stats = run_one_with(seed, voters, observers, knobs, None)
-            .unwrap_or_else(|broken| panic!("seed {seed}, {voters} voters, {observers} observers: {broken}"));
+        let knobs = Knobs {
+            changes,
+            upgrades,
+            joins: changes && seed % 2 == 0,
+            ..Knobs::drawn(seed)
+        };
+        let stats = run_one_with(seed, voters, observers, knobs, None).unwrap_or_else(|broken| {
+            panic!("seed {seed}, {voters} voters, {observers} observers: {broken}")
+        });
         all.events += stats.events;
         all.elections += stats.elections;
         all.crashes += stats.crashes;
@@ -64,33 +71,46 @@ fn campaign_with(
         all.committed += stats.committed;
         all.lost_messages += stats.lost_messages;
     }
+
     all
 }
 
 #[test]
 fn one_voter_with_faults() {
     let stats = campaign(0..300, 1, 1);
-    assert!(stats.elections > 300 && stats.crashes > 300 && stats.committed > 300, "{stats:?}");
+    assert!(
+        stats.elections > 300 && stats.crashes > 300 && stats.committed > 300,
+        "{stats:?}"
+    );
 }
 
 #[test]
 fn two_voters_with_faults() {
     let stats = campaign(1000..1500, 2, 0);
     // with two voters a majority is both, so no leader ever lacks or exceeds the other's committed log
-    assert!(stats.elections > 1000 && stats.committed > 2500, "{stats:?}");
+    assert!(
+        stats.elections > 1000 && stats.committed > 2500,
+        "{stats:?}"
+    );
 }
 
 #[test]
 fn three_voters_with_faults() {
     let stats = campaign(2000..3000, 3, 0);
-    assert!(stats.elections > 3000 && stats.truncations > 100 && stats.lost_bytes > 100, "{stats:?}");
+    assert!(
+        stats.elections > 3000 && stats.truncations > 100 && stats.lost_bytes > 100,
+        "{stats:?}"
+    );
     assert!(stats.snapshots > 100 && stats.installed > 20, "{stats:?}");
 }
 
 #[test]
 fn three_voters_and_an_observer_with_faults() {
     let stats = campaign(4000..4500, 3, 1);
-    assert!(stats.elections > 1000 && stats.truncations > 50, "{stats:?}");
+    assert!(
+        stats.elections > 1000 && stats.truncations > 50,
+        "{stats:?}"
+    );
 }
 
 #[test]
@@ -108,7 +128,10 @@ fn five_voters_with_faults() {
 #[test]
 fn voters_are_added_and_removed_with_faults() {
     let stats = campaign_with(7000..7600, 3, 2, |_| (true, false));
-    assert!(stats.elections > 1000 && stats.changes > 300 && stats.installed > 50, "{stats:?}");
+    assert!(
+        stats.elections > 1000 && stats.changes > 300 && stats.installed > 50,
+        "{stats:?}"
+    );
 }
 
 #[test]
@@ -120,7 +143,10 @@ fn a_sole_voter_adds_others_with_faults() {
 #[test]
 fn configured_voters_are_upgraded_with_faults() {
     let stats = campaign_with(9000..9500, 3, 2, |seed| (seed % 4 > 0, true));
-    assert!(stats.upgrades > 400 && stats.changes > 200 && stats.truncations > 50, "{stats:?}");
+    assert!(
+        stats.upgrades > 400 && stats.changes > 200 && stats.truncations > 50,
+        "{stats:?}"
+    );
 }
 
 #[test]
@@ -134,7 +160,8 @@ fn a_sole_configured_voter_is_upgraded_and_adds_others_with_faults() {
 fn seeds_that_once_failed() {
     // a voter removed by an uncommitted set did not become a candidate; a snapshot without voters; a leader
     // known by its id only
-    for (seed, voters, observers) in [(7137, 3, 2), (8062, 1, 3), (309_344, 3, 2), (400_822, 1, 4)] {
+    for (seed, voters, observers) in [(7137, 3, 2), (8062, 1, 3), (309_344, 3, 2), (400_822, 1, 4)]
+    {
         campaign_with(seed..seed + 1, voters, observers, |_| (true, false));
     }
     // a leader that learns late of its election

@@ -33,7 +33,11 @@ pub(crate) struct Connections {
 
 impl Connections {
     pub(crate) fn new(timeouts: Timeouts) -> Connections {
-        Connections { busy: BTreeMap::new(), next: 0, timeouts }
+        Connections {
+            busy: BTreeMap::new(),
+            next: 0,
+            timeouts,
+        }
     }
 
     /// Whether a request may be sent to `peer`.
@@ -56,27 +60,38 @@ impl Connections {
 
     /// Whether any request is in flight.
     pub(crate) fn any_in_flight(&self, now: Instant) -> bool {
-        self.busy
-            .values()
-            .any(|connection| matches!(connection, Connection::InFlight { until, .. } if *until > now))
+        self.busy.values().any(
+            |connection| matches!(connection, Connection::InFlight { until, .. } if *until > now),
+        )
     }
 
     /// Records a request to `peer` and returns its correlation number.
     pub(crate) fn send(&mut self, peer: Peer, now: Instant) -> u64 {
-        always!(self.is_ready(peer, now), "one request at a time goes to {peer:?}");
+        always!(
+            self.is_ready(peer, now),
+            "one request at a time goes to {peer:?}"
+        );
+
         let correlation = self.next;
         self.next += 1;
         let until = now.after(self.timeouts.request);
-        self.busy.insert(peer, Connection::InFlight { correlation, until });
+        self.busy
+            .insert(peer, Connection::InFlight { correlation, until });
         correlation
     }
 
     /// A request was answered or failed. Returns its peer, unless the answer is late or duplicated.
     pub(crate) fn answered(&mut self, correlation: u64) -> Option<Peer> {
-        let peer = self.busy.iter().find_map(|(peer, connection)| match connection {
-            Connection::InFlight { correlation: waited, .. } if *waited == correlation => Some(*peer),
-            _ => None,
-        })?;
+        let peer = self
+            .busy
+            .iter()
+            .find_map(|(peer, connection)| match connection {
+                Connection::InFlight {
+                    correlation: waited,
+                    ..
+                } if *waited == correlation => Some(*peer),
+                _ => None,
+            })?;
         self.busy.remove(&peer);
         Some(peer)
     }
@@ -84,7 +99,9 @@ impl Connections {
     /// `peer` gave no useful answer: no request is sent to it during the retry backoff.
     pub(crate) fn back_off(&mut self, peer: Peer, now: Instant) {
         let until = now.after(self.timeouts.retry_backoff);
-        self.busy.entry(peer).or_insert(Connection::BackingOff { until });
+        self.busy
+            .entry(peer)
+            .or_insert(Connection::BackingOff { until });
     }
 
     /// Forgets the request or backoff of `peer`.
@@ -128,12 +145,15 @@ mod tests {
         let first = connections.send(PEER, at(0));
         assert!(!connections.is_ready(PEER, at(1999)) && connections.any_in_flight(at(1999)));
         assert!(connections.has_timed_out(PEER, at(2000)));
+
         let second = connections.send(PEER, at(2000));
         assert_eq!(connections.answered(first), None, "a late answer");
         assert_eq!(connections.answered(second), Some(PEER));
         assert_eq!(connections.answered(second), None, "a duplicated answer");
         connections.back_off(PEER, at(2001));
-        assert!(!connections.is_ready(PEER, at(2020)) && connections.is_backing_off(PEER, at(2020)));
+        assert!(
+            !connections.is_ready(PEER, at(2020)) && connections.is_backing_off(PEER, at(2020))
+        );
         assert_eq!(connections.next_deadline(), Some(at(2021)));
         assert!(connections.is_ready(PEER, at(2021)));
         connections.expire(at(2021));

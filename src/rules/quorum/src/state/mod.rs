@@ -15,8 +15,8 @@ use crate::role::{Follower, Resigned, Role, Unattached};
 use crate::state::connections::Connections;
 use crate::state::waiting::{Held, Parked, Removal, VoterChange};
 use crate::{
-    Action, ElectionState, Endpoint, EpochStarts, Leadership, LogEnd, NotLeader, Peer, ReplicaKey, Setup,
-    SnapshotId, Timeouts, Voters, VotersOrigin,
+    Action, ElectionState, Endpoint, EpochStarts, Leadership, LogEnd, NotLeader, Peer, ReplicaKey,
+    Setup, SnapshotId, Timeouts, Voters, VotersOrigin,
 };
 
 /// One replica of the metadata log.
@@ -80,7 +80,16 @@ pub(crate) enum Pending {
 impl Quorum {
     /// Creates a replica from the state on its disk. It does nothing before [`crate::Event::Started`].
     pub fn new(setup: Setup) -> Quorum {
-        let Setup { local, endpoints, voters, bootstrap, saved, log, .. } = setup;
+        let Setup {
+            local,
+            endpoints,
+            voters,
+            bootstrap,
+            saved,
+            log,
+            ..
+        } = setup;
+
         let saved = saved.unwrap_or(ElectionState::FIRST);
         let role = first_role(local, saved, log.epoch, &voters);
         let quorum = Quorum {
@@ -144,7 +153,9 @@ impl Quorum {
 
     /// The leader's endpoints, if known.
     pub fn leader_endpoints(&self) -> &[Endpoint] {
-        self.leadership().leader.map_or(&[], |leader| self.endpoints_of(leader))
+        self.leadership()
+            .leader
+            .map_or(&[], |leader| self.endpoints_of(leader))
     }
 
     /// The end of the local log.
@@ -170,7 +181,8 @@ impl Quorum {
     /// While this replica leads: the leader that it followed before, and since when that one has not
     /// answered.
     pub fn predecessor(&self) -> Option<(NodeId, Instant)> {
-        self.last_leader.filter(|_| matches!(self.role, Role::Leader(_)))
+        self.last_leader
+            .filter(|_| matches!(self.role, Role::Leader(_)))
     }
 
     /// Records that `peer` is alive when it answered or refused a connection (`answered`), or when its
@@ -192,7 +204,10 @@ impl Quorum {
         if leadership.is_self && leadership.epoch == epoch {
             Ok(())
         } else {
-            Err(NotLeader { asked: epoch, leadership })
+            Err(NotLeader {
+                asked: epoch,
+                leadership,
+            })
         }
     }
 
@@ -216,7 +231,10 @@ impl Quorum {
             VotersOrigin::Bootstrap => true,
             VotersOrigin::Log(at) => self.high_watermark.is_some_and(|hw| at < hw.offset()),
         };
-        let voted_before = self.earlier.last().is_some_and(|before| before.set.contains(self.local));
+        let voted_before = self
+            .earlier
+            .last()
+            .is_some_and(|before| before.set.contains(self.local));
         self.is_voter() || (!is_committed && voted_before)
     }
 
@@ -249,7 +267,12 @@ impl Quorum {
     /// split the votes.
     pub(crate) fn election_delay(&self) -> Duration {
         let leader = self.needed_state().leader;
-        let others = self.voters.set.iter().map(|voter| voter.key.id).filter(|id| Some(*id) != leader);
+        let others = self
+            .voters
+            .set
+            .iter()
+            .map(|voter| voter.key.id)
+            .filter(|id| Some(*id) != leader);
         let place = others.take_while(|id| *id != self.local.id).count();
         self.timeouts.election_delay() * u32::try_from(place).unwrap_or(u32::MAX)
     }
@@ -270,6 +293,7 @@ impl Quorum {
     pub(crate) fn start_timers(&mut self, now: Now) {
         let deadline = self.election_deadline(now.monotonic);
         let resigned = self.resigned_deadline(now.monotonic);
+
         match &mut self.role {
             Role::Unattached(role) => role.deadline = deadline,
             Role::Resigned(role) => role.deadline = resigned,
@@ -289,23 +313,40 @@ impl Quorum {
         if self.announced == Some(leadership) {
             return;
         }
+
         self.announced = Some(leadership);
         let epoch_start = match &self.role {
             Role::Leader(leader) => leader.epoch_start,
             _ => None,
         };
-        always!(leadership.is_self == epoch_start.is_some(), "a leader knows the start offset of its epoch");
-        actions.push(Action::LeadershipChanged { leadership, epoch_start });
+        always!(
+            leadership.is_self == epoch_start.is_some(),
+            "a leader knows the start offset of its epoch"
+        );
+        actions.push(Action::LeadershipChanged {
+            leadership,
+            epoch_start,
+        });
     }
 
     /// Checks the invariants that hold between events.
     pub(crate) fn check(&self) {
         always!(self.durable_end <= self.log.end);
         always!(self.log_start <= self.log.end);
-        always!(self.log.epoch <= self.epoch(), "the log is ahead of the epoch");
-        always!(self.durable.epoch <= self.epoch(), "the disk is ahead of the epoch");
-        always!(self.high_watermark.is_none_or(|hw| hw.offset() <= self.durable_end));
+        always!(
+            self.log.epoch <= self.epoch(),
+            "the log is ahead of the epoch"
+        );
+        always!(
+            self.durable.epoch <= self.epoch(),
+            "the disk is ahead of the epoch"
+        );
+        always!(
+            self.high_watermark
+                .is_none_or(|hw| hw.offset() <= self.durable_end)
+        );
         always!(self.is_state_durable() || self.durable.may_become(&self.needed_state()));
+
         match &self.role {
             Role::Leader(leader) => {
                 always!(leader.epoch > self.initial_epoch);
@@ -318,13 +359,17 @@ impl Quorum {
                 }
             }
             Role::Follower(follower) => {
-                always!(follower.leader() != self.local.id, "a replica cannot follow itself");
+                always!(
+                    follower.leader() != self.local.id,
+                    "a replica cannot follow itself"
+                );
             }
             Role::Prospective(_) | Role::Candidate(_) => {
                 always!(self.may_be_candidate(), "only voters become candidates");
             }
             Role::Unattached(_) | Role::Resigned(_) => {}
         }
+
         let leads = matches!(self.role, Role::Leader(_));
         always!(
             (self.voter_change.is_none() && self.removal.is_none()) || leads,
@@ -342,16 +387,36 @@ impl Quorum {
 }
 
 /// The initial role, derived from the saved election state and the last epoch of the log.
-fn first_role(local: ReplicaKey, saved: ElectionState, log_epoch: LeaderEpoch, voters: &Voters) -> Role {
-    let unattached = |election| Role::Unattached(Unattached { election, deadline: None });
+fn first_role(
+    local: ReplicaKey,
+    saved: ElectionState,
+    log_epoch: LeaderEpoch,
+    voters: &Voters,
+) -> Role {
+    let unattached = |election| {
+        Role::Unattached(Unattached {
+            election,
+            deadline: None,
+        })
+    };
+
     if saved.epoch < log_epoch {
         // The log survived but the newer election state did not. This replica has not voted in a later epoch.
         reachable!("quorum: the log was ahead of the quorum state");
-        return unattached(ElectionState { epoch: log_epoch, leader: None, voted: None });
+        return unattached(ElectionState {
+            epoch: log_epoch,
+            leader: None,
+            voted: None,
+        });
     }
+
     match saved.leader {
         Some(leader) if leader == local.id => {
-            let others = voters.set.iter().map(|voter| voter.key.id).filter(|id| *id != local.id);
+            let others = voters
+                .set
+                .iter()
+                .map(|voter| voter.key.id)
+                .filter(|id| *id != local.id);
             Role::Resigned(Resigned {
                 epoch: saved.epoch,
                 deadline: None,

@@ -41,8 +41,20 @@ pub(crate) struct VoterChange {
 impl VoterChange {
     /// `next` takes effect when its record is appended. Request `token` is answered with a timeout at
     /// `until`, or before the commit when `answers_at_once` is set.
-    pub(crate) fn new(token: u64, next: Voters, until: Instant, answers_at_once: bool) -> VoterChange {
-        VoterChange { token: Some(token), next, at: None, until, answers_at_once, needs_all_voters: false }
+    pub(crate) fn new(
+        token: u64,
+        next: Voters,
+        until: Instant,
+        answers_at_once: bool,
+    ) -> VoterChange {
+        VoterChange {
+            token: Some(token),
+            next,
+            at: None,
+            until,
+            answers_at_once,
+            needs_all_voters: false,
+        }
     }
 }
 

@@ -51,6 +51,7 @@ impl Controller {
             active: Arc::default(),
             epochs: BTreeMap::new(),
         };
+
         let disks = replicas.iter().map(|replica| (*replica, 0)).collect();
         Controller {
             replicas,
@@ -74,23 +75,42 @@ impl Controller {
     pub(super) fn register(&mut self, node: NodeId, disk: u64, orderly: bool) -> BrokerEpoch {
         let epoch = BrokerEpoch(self.next_epoch);
         self.next_epoch += 1;
-        self.brokers.insert(node, Broker { epoch, active: false, disk });
+
+        self.brokers.insert(
+            node,
+            Broker {
+                epoch,
+                active: false,
+                disk,
+            },
+        );
+
         let first = !self.now().epochs.contains_key(&node);
-        let isr = match first {
-            true => self.now().isr.clone(),
-            false => self.without(node),
+        let isr = if first {
+            self.now().isr.clone()
+        } else {
+            self.without(node)
         };
         self.change(isr, (!orderly && !first).then_some(node));
         epoch
     }
 
     fn without(&self, node: NodeId) -> Vec<NodeId> {
-        self.now().isr.iter().copied().filter(|member| *member != node).collect()
+        self.now()
+            .isr
+            .iter()
+            .copied()
+            .filter(|member| *member != node)
+            .collect()
     }
 
     /// A broker that has read its own registration becomes active.
     pub(super) fn unfence(&mut self, node: NodeId, epoch: BrokerEpoch) {
-        if let Some(broker) = self.brokers.get_mut(&node).filter(|broker| broker.epoch == epoch) {
+        if let Some(broker) = self
+            .brokers
+            .get_mut(&node)
+            .filter(|broker| broker.epoch == epoch)
+        {
             broker.active = true;
             self.change(self.now().isr.clone(), None);
         }
@@ -114,9 +134,15 @@ impl Controller {
             let now = self.now();
             (now.leader, now.leader_epoch, now.partition_epoch)
         };
-        if self.brokers.get(&from).is_none_or(|broker| broker.epoch != epoch) {
+
+        if self
+            .brokers
+            .get(&from)
+            .is_none_or(|broker| broker.epoch != epoch)
+        {
             return Err(ErrorCode::StaleBrokerEpoch);
         }
+
         if asked.leader_epoch > leader_epoch || asked.partition_epoch > partition_epoch {
             return Err(ErrorCode::NotController);
         }
@@ -129,6 +155,7 @@ impl Controller {
         if asked.partition_epoch < partition_epoch {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
+
         let eligible = |(node, seen): &(NodeId, BrokerEpoch)| {
             let broker = self.brokers.get(node).filter(|broker| broker.active);
             broker.is_some_and(|broker| seen.get() < 0 || broker.epoch == *seen)
@@ -136,12 +163,18 @@ impl Controller {
         if !asked.isr.iter().all(eligible) {
             return Err(ErrorCode::IneligibleReplica);
         }
+
         for (node, _) in &asked.isr {
             self.disks.insert(*node, self.brokers[node].disk);
         }
+
         self.change(asked.isr.iter().map(|(node, _)| *node).collect(), None);
         let now = self.now();
-        assert_eq!(now.leader, Some(from), "an ISR change does not change the leader");
+        assert_eq!(
+            now.leader,
+            Some(from),
+            "an ISR change does not change the leader"
+        );
         Ok(Altered {
             leader_epoch: now.leader_epoch,
             partition_epoch: now.partition_epoch,
@@ -157,17 +190,34 @@ impl Controller {
             broker.is_some_and(|broker| broker.disk == self.disks[node])
         };
         isr.retain(|node| Some(*node) != unclean);
+
         let mut elr = Vec::new();
         if isr.len() < MIN_ISR {
-            let candidates =
-                self.replicas.iter().filter(|node| next.elr.contains(node) || next.isr.contains(node));
-            elr.extend(candidates.filter(|node| !isr.contains(node) && Some(**node) != unclean).copied());
+            let candidates = self
+                .replicas
+                .iter()
+                .filter(|node| next.elr.contains(node) || next.isr.contains(node));
+            elr.extend(
+                candidates
+                    .filter(|node| !isr.contains(node) && Some(**node) != unclean)
+                    .copied(),
+            );
         }
-        let may_lead =
-            |node: &&NodeId| (isr.contains(node) || isr.is_empty() && elr.contains(node)) && acceptable(node);
-        let clean = before.leader.iter().chain(&self.replicas).find(may_lead).copied();
-        let last = self.last_known.filter(|node| isr.is_empty() && elr.is_empty() && acceptable(node));
+
+        let may_lead = |node: &&NodeId| {
+            (isr.contains(node) || isr.is_empty() && elr.contains(node)) && acceptable(node)
+        };
+        let clean = before
+            .leader
+            .iter()
+            .chain(&self.replicas)
+            .find(may_lead)
+            .copied();
+        let last = self
+            .last_known
+            .filter(|node| isr.is_empty() && elr.is_empty() && acceptable(node));
         next.leader = clean.or(last);
+
         match next.leader {
             Some(leader) if !isr.contains(&leader) => {
                 elr.retain(|node| *node != leader);
@@ -176,19 +226,32 @@ impl Controller {
             Some(_) => {}
             None => self.last_known = self.last_known.or(before.leader),
         }
+
         if next.leader.is_some() {
             self.last_known = None;
         }
+
         if next.leader != before.leader {
             next.leader_epoch = next.leader_epoch.next();
         }
-        (next.isr, next.elr) = (isr, elr);
+
+        next.isr = isr;
+        next.elr = elr;
         if next.leader != before.leader || next.isr != before.isr || next.elr != before.elr {
             next.partition_epoch = next.partition_epoch.next();
         }
+
         let serving = self.brokers.iter().filter(|(_, broker)| broker.active);
-        next.active = Arc::new(serving.map(|(node, broker)| (*node, broker.epoch)).collect());
-        next.epochs = self.brokers.iter().map(|(node, broker)| (*node, broker.epoch)).collect();
+        next.active = Arc::new(
+            serving
+                .map(|(node, broker)| (*node, broker.epoch))
+                .collect(),
+        );
+        next.epochs = self
+            .brokers
+            .iter()
+            .map(|(node, broker)| (*node, broker.epoch))
+            .collect();
         self.log.push(next);
     }
 }

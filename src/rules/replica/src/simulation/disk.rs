@@ -43,19 +43,29 @@ impl Disk {
         if epoch.get() < 0 {
             return None;
         }
+
         let end = |end| Offset(end);
         if self.starts.last().is_some_and(|(last, _)| *last == epoch) {
-            return Some(EpochEnd { epoch, end: end(self.end()) });
+            return Some(EpochEnd {
+                epoch,
+                end: end(self.end()),
+            });
         }
+
         let newer = self.starts.partition_point(|(other, _)| *other <= epoch);
         let until = self.starts.get(newer)?.1;
         let known = newer.checked_sub(1).map_or(epoch, |at| self.starts[at].0);
-        Some(EpochEnd { epoch: known, end: end(until) })
+        Some(EpochEnd {
+            epoch: known,
+            end: end(until),
+        })
     }
 
     /// The newest known epoch, even if it has no records; -1 if there is none.
     pub(super) fn last_epoch(&self) -> LeaderEpoch {
-        self.starts.last().map_or(LeaderEpoch::UNKNOWN, |(epoch, _)| *epoch)
+        self.starts
+            .last()
+            .map_or(LeaderEpoch::UNKNOWN, |(epoch, _)| *epoch)
     }
 
     /// Also removes epochs that start at or after the new end, including those without records.

@@ -27,9 +27,18 @@ pub(super) struct Invariants {
 
 impl Invariants {
     /// No incarnation leads in an epoch that an earlier one led.
-    pub(super) fn appends_in(&mut self, epoch: LeaderEpoch, node: NodeId, incarnation: BrokerEpoch) {
+    pub(super) fn appends_in(
+        &mut self,
+        epoch: LeaderEpoch,
+        node: NodeId,
+        incarnation: BrokerEpoch,
+    ) {
         let leader = self.leaders.entry(epoch).or_insert((node, incarnation));
-        assert_eq!(*leader, (node, incarnation), "two leaders append in {epoch}");
+        assert_eq!(
+            *leader,
+            (node, incarnation),
+            "two leaders append in {epoch}"
+        );
     }
 
     pub(super) fn committed(&self) -> usize {
@@ -47,9 +56,16 @@ impl Simulation {
             "{}: the high watermark {high_watermark} is not replicated yet",
             node.id
         );
+
         let below = &node.disk.records[..high_watermark as usize];
         let known = below.len().min(self.invariants.committed.len());
-        assert_eq!(below[..known], self.invariants.committed[..known], "L2: {} differs", node.id);
+        assert_eq!(
+            below[..known],
+            self.invariants.committed[..known],
+            "L2: {} differs",
+            node.id
+        );
+
         if below.len() > known {
             assert!(
                 node.replica.is_leader(),
@@ -67,6 +83,7 @@ impl Simulation {
             let node = &self.nodes[self.at(id)];
             &node.disk.records[..self.counted(node) as usize]
         };
+
         let has_all = |id: NodeId| counted(id).starts_with(committed);
         for member in now.isr.iter().chain(&now.elr) {
             assert!(
@@ -74,20 +91,45 @@ impl Simulation {
                 "L4: {member} may lead but lacks committed records: {now:?}"
             );
         }
-        assert!(now.isr.iter().all(|member| !now.elr.contains(member)), "L12: {now:?}");
+
+        assert!(
+            now.isr.iter().all(|member| !now.elr.contains(member)),
+            "L12: {now:?}"
+        );
+
         for node in self.nodes.iter().filter(|node| node.runs()) {
             assert_eq!(node.replica.log_end(), node.disk_end());
             assert_eq!(node.replica.durable_end().offset().get(), node.disk.durable);
-            let Some(leads) = node.replica.leadership() else { continue };
+            let Some(leads) = node.replica.leadership() else {
+                continue;
+            };
+
             if leads.leader_epoch == now.leader_epoch && now.leader == Some(node.id) {
-                assert!(has_all(node.id), "L3: {} leads but lacks committed records", node.id);
-                let counted = now.isr.iter().all(|member| node.replica.may_be_in_sync(*member));
-                assert!(counted, "L5: {} assumes a smaller ISR than {now:?}", node.id);
+                assert!(
+                    has_all(node.id),
+                    "L3: {} leads but lacks committed records",
+                    node.id
+                );
+
+                let counted = now
+                    .isr
+                    .iter()
+                    .all(|member| node.replica.may_be_in_sync(*member));
+                assert!(
+                    counted,
+                    "L5: {} assumes a smaller ISR than {now:?}",
+                    node.id
+                );
             }
         }
+
         let is_committed = |value: &u64| committed.iter().any(|record| record.value == *value);
-        if let Some(lost) =
-            self.invariants.acknowledged.iter().next_back().filter(|value| !is_committed(value))
+        if let Some(lost) = self
+            .invariants
+            .acknowledged
+            .iter()
+            .next_back()
+            .filter(|value| !is_committed(value))
         {
             panic!("L8: {lost} was acknowledged but is not committed");
         }
@@ -95,10 +137,20 @@ impl Simulation {
 
     /// Every replica has every acknowledged record at its committed offset.
     pub(super) fn check_final_state(&self) {
-        let values: BTreeSet<u64> = self.invariants.committed.iter().map(|record| record.value).collect();
+        let values: BTreeSet<u64> = self
+            .invariants
+            .committed
+            .iter()
+            .map(|record| record.value)
+            .collect();
         assert!(self.invariants.acknowledged.is_subset(&values), "L8");
+
         for node in &self.nodes {
-            assert!(node.disk.records.starts_with(&self.invariants.committed), "L8: {}", node.id);
+            assert!(
+                node.disk.records.starts_with(&self.invariants.committed),
+                "L8: {}",
+                node.id
+            );
         }
     }
 }

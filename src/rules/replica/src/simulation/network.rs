@@ -1,14 +1,15 @@
 //! Delivers messages in any order, twice or never. Messages to a process that has ended are dropped.
 
 use milena_types::{
-    BrokerEpoch, ErrorCode, HighWatermark, Instant, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId,
-    Offset, PartitionEpoch,
+    BrokerEpoch, ErrorCode, HighWatermark, Instant, LeaderEpoch, LogEndOffset, LogStartOffset,
+    NodeId, Offset, PartitionEpoch,
 };
 
 use super::disk::Record;
 use super::{LAG_MAX, Simulation};
 use crate::{
-    Alteration, Altered, Event, FetchAnswer, FollowerFetch, NextFetch, Verdict, divergence, truncation_point,
+    Alteration, Altered, Event, FetchAnswer, FollowerFetch, NextFetch, Verdict, divergence,
+    truncation_point,
 };
 
 #[derive(Clone, Debug)]
@@ -54,27 +55,52 @@ impl Simulation {
         if self.messages.is_empty() {
             return;
         }
+
         let at = self.random.below(self.messages.len());
         let message = self.messages.swap_remove(at);
-        let (lost, again) = (self.random.chance(10), self.random.chance(10));
+        let lost = self.random.chance(10);
+        let again = self.random.chance(10);
+
         // When the connection to the controller breaks, the sender notices, but the request may still arrive.
         let asker = match &message {
             Message::Fetch { .. } | Message::Answer { .. } => None,
-            Message::Alter { from, incarnation, asked, number, .. } => {
-                Some((*from, *incarnation, *number, asked.partition_epoch))
-            }
-            Message::Altered { to, incarnation, number, asked_on, .. } => {
-                Some((*to, *incarnation, *number, *asked_on))
-            }
+            Message::Alter {
+                from,
+                incarnation,
+                asked,
+                number,
+                ..
+            } => Some((*from, *incarnation, *number, asked.partition_epoch)),
+            Message::Altered {
+                to,
+                incarnation,
+                number,
+                asked_on,
+                ..
+            } => Some((*to, *incarnation, *number, *asked_on)),
         };
+
         match asker {
             Some((to, incarnation, number, asked_on)) if self.wipes_joining_follower(&message) => {
                 let outcome = Err(ErrorCode::NetworkException);
-                self.messages.push(Message::Altered { to, incarnation, number, asked_on, outcome });
+                self.messages.push(Message::Altered {
+                    to,
+                    incarnation,
+                    number,
+                    asked_on,
+                    outcome,
+                });
             }
             Some((to, incarnation, number, asked_on)) if lost => {
                 let outcome = Err(ErrorCode::NetworkException);
-                self.messages.push(Message::Altered { to, incarnation, number, asked_on, outcome });
+                self.messages.push(Message::Altered {
+                    to,
+                    incarnation,
+                    number,
+                    asked_on,
+                    outcome,
+                });
+
                 if matches!(message, Message::Alter { .. }) && again {
                     self.messages.push(message);
                 }
@@ -91,41 +117,95 @@ impl Simulation {
     /// Whether this AlterPartition request is lost just when the follower that it would add loses its disk.
     /// This happens now and then, at most once per run.
     fn wipes_joining_follower(&mut self, message: &Message) -> bool {
-        let Message::Alter { from, asked, .. } = message else { return false };
+        let Message::Alter { from, asked, .. } = message else {
+            return false;
+        };
+
         let isr = &self.controller.now().isr;
-        let joining = asked.isr.iter().map(|(member, _)| *member).find(|member| !isr.contains(member));
+        let joining = asked
+            .isr
+            .iter()
+            .map(|(member, _)| *member)
+            .find(|member| !isr.contains(member));
         let Some(joining) = joining else { return false };
         if self.wiped || !self.random.chance(8) {
             return false;
         }
+
         self.wipe_joining_follower(self.at(joining), self.at(*from));
         true
     }
 
     pub(super) fn receive(&mut self, message: Message) {
         match message {
-            Message::Fetch { from, incarnation, last_epoch, asked } => {
+            Message::Fetch {
+                from,
+                incarnation,
+                last_epoch,
+                asked,
+            } => {
                 if let Some(answer) = self.serve(from, incarnation, last_epoch, asked) {
-                    self.messages.push(Message::Answer { to: from, incarnation, asked, answer });
+                    self.messages.push(Message::Answer {
+                        to: from,
+                        incarnation,
+                        asked,
+                        answer,
+                    });
                 }
             }
-            Message::Answer { to, incarnation, asked, answer } => {
+            Message::Answer {
+                to,
+                incarnation,
+                asked,
+                answer,
+            } => {
                 let at = self.at(to);
                 if self.nodes[at].is_up(incarnation) {
                     self.take(at, asked, answer);
                 }
             }
             // no request arrives later than the maximum lag time
-            Message::Alter { from, incarnation, asked, number, sent } if self.now > sent.after(LAG_MAX) => {
-                let (asked_on, outcome) = (asked.partition_epoch, Err(ErrorCode::NetworkException));
-                self.messages.push(Message::Altered { to: from, incarnation, number, asked_on, outcome });
+            Message::Alter {
+                from,
+                incarnation,
+                asked,
+                number,
+                sent,
+            } if self.now > sent.after(LAG_MAX) => {
+                let asked_on = asked.partition_epoch;
+                let outcome = Err(ErrorCode::NetworkException);
+                self.messages.push(Message::Altered {
+                    to: from,
+                    incarnation,
+                    number,
+                    asked_on,
+                    outcome,
+                });
             }
-            Message::Alter { from, incarnation, asked, number, .. } => {
+            Message::Alter {
+                from,
+                incarnation,
+                asked,
+                number,
+                ..
+            } => {
                 let outcome = self.controller.alter_partition(from, incarnation, &asked);
                 let asked_on = asked.partition_epoch;
-                self.messages.push(Message::Altered { to: from, incarnation, number, asked_on, outcome });
+                self.messages.push(Message::Altered {
+                    to: from,
+                    incarnation,
+                    number,
+                    asked_on,
+                    outcome,
+                });
             }
-            Message::Altered { to, incarnation, number, asked_on, outcome } => {
+            Message::Altered {
+                to,
+                incarnation,
+                number,
+                asked_on,
+                outcome,
+            } => {
                 let at = self.at(to);
                 // A broker has one request in progress and ignores answers to older ones.
                 if self.nodes[at].is_up(incarnation) && self.nodes[at].asked == number {
@@ -147,28 +227,44 @@ impl Simulation {
         if !self.nodes[at].serves() {
             return None;
         }
+
         let node = &self.nodes[at];
         let refused = |error| Answer {
-            said: FetchAnswer { error, diverging: None },
+            said: FetchAnswer {
+                error,
+                diverging: None,
+            },
             records: Vec::new(),
             high_watermark: HighWatermark(Offset(-1)),
         };
-        let allowed = node.replica.check_follower(asked.leader_epoch, from, incarnation);
+
+        let allowed = node
+            .replica
+            .check_follower(asked.leader_epoch, from, incarnation);
         if let Err(error) = allowed {
             return Some(refused(error));
         }
+
         let known = node.disk.end_for(last_epoch);
         let diverging = match divergence(last_epoch, asked.from, known) {
             Ok(diverging) => diverging,
             Err(error) => return Some(refused(error)),
         };
+
         if asked.from.get() > node.disk.end() {
-            assert!(diverging.is_some(), "{asked:?} is past the end of {:?}", node.disk);
+            assert!(
+                diverging.is_some(),
+                "{asked:?} is past the end of {:?}",
+                node.disk
+            );
         }
+
         let mut answer = refused(ErrorCode::None);
         answer.said.diverging = diverging;
+
         if diverging.is_none() {
-            let (log_end, log_start) = (LogEndOffset(asked.from), LogStartOffset(Offset::ZERO));
+            let log_end = LogEndOffset(asked.from);
+            let log_start = LogStartOffset(Offset::ZERO);
             self.send(
                 at,
                 Event::Fetched(FollowerFetch {
@@ -178,12 +274,20 @@ impl Simulation {
                     log_start,
                 }),
             );
+
             let most = self.random.between(0, 4) as usize;
             let node = &self.nodes[at];
+
             // followers also get records that are not durable yet
-            let records = node.disk.records.iter().skip(asked.from.get() as usize).take(most);
+            let records = node
+                .disk
+                .records
+                .iter()
+                .skip(asked.from.get() as usize)
+                .take(most);
             answer.records = records.copied().collect();
         }
+
         // also sent when the logs diverge; the follower must ignore it then
         answer.high_watermark = self.nodes[at].replica.high_watermark();
         Some(answer)
@@ -211,10 +315,19 @@ impl Simulation {
                 for record in answer.records {
                     node.disk.append(record);
                 }
-                let (leader_epoch, high_watermark) = (asked.leader_epoch, answer.high_watermark);
+
+                let leader_epoch = asked.leader_epoch;
+                let high_watermark = answer.high_watermark;
                 let log_end = node.disk_end();
                 self.send(at, Event::Appended { log_end });
-                self.send(at, Event::LeaderHighWatermark { leader_epoch, high_watermark });
+
+                self.send(
+                    at,
+                    Event::LeaderHighWatermark {
+                        leader_epoch,
+                        high_watermark,
+                    },
+                );
             }
         }
     }

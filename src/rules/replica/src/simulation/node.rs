@@ -6,7 +6,9 @@ use milena_types::{BrokerEpoch, HighWatermark, LogEndOffset, NodeId, Offset};
 use super::disk::{Disk, Record};
 use super::network::Message;
 use super::{LAG_MAX, MIN_ISR, Simulation};
-use crate::{AckWait, Acknowledgement, Acks, Action, Event, Leadership, OpenedLog, Replica, ReplicaConfig};
+use crate::{
+    AckWait, Acknowledgement, Acks, Action, Event, Leadership, OpenedLog, Replica, ReplicaConfig,
+};
 
 pub(super) struct Node {
     pub id: NodeId,
@@ -68,8 +70,20 @@ impl Node {
 
 fn opened(id: NodeId, end: i64, durable_acks: bool) -> Replica {
     let log_end = LogEndOffset(Offset(end));
-    let config = ReplicaConfig { min_insync_replicas: MIN_ISR as u32, durable_acks, lag_time_max: LAG_MAX };
-    Replica::new(id, config, OpenedLog { log_end, high_watermark: HighWatermark(Offset::ZERO) })
+    let config = ReplicaConfig {
+        min_insync_replicas: MIN_ISR as u32,
+        durable_acks,
+        lag_time_max: LAG_MAX,
+    };
+
+    Replica::new(
+        id,
+        config,
+        OpenedLog {
+            log_end,
+            high_watermark: HighWatermark(Offset::ZERO),
+        },
+    )
 }
 
 impl Simulation {
@@ -80,36 +94,53 @@ impl Simulation {
         let incarnation = node.incarnation.expect("the node is running");
         let mut actions = Vec::new();
         node.replica.on_event(event, time, &mut actions);
+
         for action in actions {
             match action {
-                Action::AssignEpochStart { leader_epoch, start } => {
+                Action::AssignEpochStart {
+                    leader_epoch,
+                    start,
+                } => {
                     assert_eq!(start, node.disk_end());
                     node.disk.assign(leader_epoch, start.offset().get());
                 }
                 Action::AlterPartition(asked) => {
                     node.asked += 1;
-                    let (from, number, sent) = (node.id, node.asked, self.now);
-                    self.messages.push(Message::Alter { from, incarnation, asked, number, sent });
+                    let from = node.id;
+                    let number = node.asked;
+                    let sent = self.now;
+                    self.messages.push(Message::Alter {
+                        from,
+                        incarnation,
+                        asked,
+                        number,
+                        sent,
+                    });
                 }
-                Action::AdvanceHighWatermark { .. } | Action::ReviewWaiters | Action::ReviewFetch => {}
+                Action::AdvanceHighWatermark { .. }
+                | Action::ReviewWaiters
+                | Action::ReviewFetch => {}
             }
         }
+
         self.note_committed(at);
         self.acknowledge(at);
     }
 
     fn acknowledge(&mut self, at: usize) {
         let node = &mut self.nodes[at];
-        let (replica, invariants) = (&node.replica, &mut self.invariants);
-        node.parked.retain(|(wait, values)| match replica.acknowledgement(*wait) {
-            Acknowledgement::Wait => true,
-            Acknowledgement::Done(code) => {
-                if !code.is_error() {
-                    invariants.acknowledged.extend(values);
+        let replica = &node.replica;
+        let invariants = &mut self.invariants;
+        node.parked
+            .retain(|(wait, values)| match replica.acknowledgement(*wait) {
+                Acknowledgement::Wait => true,
+                Acknowledgement::Done(code) => {
+                    if !code.is_error() {
+                        invariants.acknowledged.extend(values);
+                    }
+                    false
                 }
-                false
-            }
-        });
+            });
     }
 
     pub(super) fn produce(&mut self, at: usize) {
@@ -117,24 +148,40 @@ impl Simulation {
         if !node.serves() {
             return;
         }
-        let Ok(epoch) = node.replica.check_append(Acks::All) else { return };
+        let Ok(epoch) = node.replica.check_append(Acks::All) else {
+            return;
+        };
+
         let incarnation = node.incarnation.expect("the node is running");
         self.invariants.appends_in(epoch, node.id, incarnation);
+
         let mut values = Vec::new();
         for _ in 0..self.random.between(1, 3) {
             self.values += 1;
             values.push(self.values);
-            self.nodes[at].disk.append(Record { epoch, value: self.values });
+            self.nodes[at].disk.append(Record {
+                epoch,
+                value: self.values,
+            });
         }
+
         let log_end = self.nodes[at].disk_end();
-        let wait = AckWait { acks: Acks::All, leader_epoch: epoch, required: log_end };
+        let wait = AckWait {
+            acks: Acks::All,
+            leader_epoch: epoch,
+            required: log_end,
+        };
         self.send(at, Event::Appended { log_end });
         self.nodes[at].parked.push((wait, values));
     }
 
     /// The offset up to which a node's log counts as replicated.
     pub(super) fn counted(&self, node: &Node) -> i64 {
-        if self.durable_acks { node.disk.durable } else { node.disk.end() }
+        if self.durable_acks {
+            node.disk.durable
+        } else {
+            node.disk.end()
+        }
     }
 
     /// Some more of the appended records become durable.
@@ -143,21 +190,35 @@ impl Simulation {
         if node.runs() && node.disk.durable < node.disk.end() {
             let up_to = self.random.between(node.disk.durable + 1, node.disk.end());
             node.disk.durable = up_to;
-            self.send(at, Event::Durable { log_end: LogEndOffset(Offset(up_to)) });
+            self.send(
+                at,
+                Event::Durable {
+                    log_end: LogEndOffset(Offset(up_to)),
+                },
+            );
         }
     }
 
     pub(super) fn fetch(&mut self, at: usize) {
         let node = &self.nodes[at];
-        let Some(incarnation) = node.incarnation else { return };
+        let Some(incarnation) = node.incarnation else {
+            return;
+        };
+
         if let Some(asked) = node.replica.next_fetch() {
             assert_eq!(
                 asked.from.get(),
                 self.counted(node),
                 "the fetch offset is the end of what counts as replicated"
             );
+
             let last_epoch = node.disk.last_epoch();
-            self.messages.push(Message::Fetch { from: node.id, incarnation, last_epoch, asked });
+            self.messages.push(Message::Fetch {
+                from: node.id,
+                incarnation,
+                last_epoch,
+                asked,
+            });
         }
     }
 
@@ -176,6 +237,7 @@ impl Simulation {
         let entry = self.controller.log[offset].clone();
         let id = self.nodes[at].id;
         self.send(at, Event::BrokersChanged(entry.active.clone()));
+
         let leader_epoch = entry.leader_epoch;
         let event = match entry.leader {
             Some(leader) if leader == id => Event::BecomeLeader(Leadership {
@@ -184,11 +246,16 @@ impl Simulation {
                 replicas: self.controller.replicas().to_vec(),
                 isr: entry.isr,
             }),
-            leader => Event::Follow { leader_epoch, leader },
+            leader => Event::Follow {
+                leader_epoch,
+                leader,
+            },
         };
         self.send(at, event);
+
         let node = &mut self.nodes[at];
-        node.serves |= node.incarnation.is_some() && entry.active.get(&id).copied() == node.incarnation;
+        node.serves |=
+            node.incarnation.is_some() && entry.active.get(&id).copied() == node.incarnation;
     }
 
     pub(super) fn catch_up(&mut self, at: usize) {
@@ -207,8 +274,14 @@ impl Simulation {
     /// A running node that has read its own registration becomes active.
     pub(super) fn heartbeat(&mut self, at: usize) {
         let node = &self.nodes[at];
-        let Some(incarnation) = node.incarnation else { return };
-        let read = node.applied.checked_sub(1).map(|last| &self.controller.log[last]);
+        let Some(incarnation) = node.incarnation else {
+            return;
+        };
+
+        let read = node
+            .applied
+            .checked_sub(1)
+            .map(|last| &self.controller.log[last]);
         if read.is_some_and(|read| read.epochs.get(&node.id) == Some(&incarnation)) {
             self.controller.unfence(node.id, incarnation);
         }
@@ -220,9 +293,14 @@ impl Simulation {
         if !node.runs() {
             return;
         }
+
         let unsynced = node.disk.end() - node.disk.durable;
         self.invariants.lost += if self.durable_acks { unsynced } else { 0 };
-        let kept = if self.durable_acks { self.random.between(0, unsynced) } else { unsynced };
+        let kept = if self.durable_acks {
+            self.random.between(0, unsynced)
+        } else {
+            unsynced
+        };
         node.disk.crash(kept);
         node.end();
         node.clean_shutdown = false;
@@ -233,6 +311,7 @@ impl Simulation {
         if !self.nodes[at].runs() {
             return;
         }
+
         self.controller.fence(self.nodes[at].id);
         let node = &mut self.nodes[at];
         node.disk.durable = node.disk.end();
@@ -246,6 +325,7 @@ impl Simulation {
         if self.nodes[at].runs() {
             return;
         }
+
         let (id, end, disk, clean) = {
             let node = &self.nodes[at];
             (node.id, node.disk.end(), node.disk_id, node.clean_shutdown)
@@ -253,6 +333,7 @@ impl Simulation {
         let known = self.controller.log.len() - 1;
         let incarnation = self.controller.register(id, disk, clean);
         self.invariants.unknown_wipe = self.invariants.unknown_wipe.filter(|wiped| *wiped != id);
+
         let node = &mut self.nodes[at];
         node.replica = opened(id, end, self.durable_acks);
         node.incarnation = Some(incarnation);
@@ -274,7 +355,8 @@ impl Simulation {
         node.disk = Disk::default();
         node.disk_id += 1;
         node.clean_shutdown = false;
-        (self.invariants.wiped, self.invariants.unknown_wipe) = (Some(node.id), Some(node.id));
+        self.invariants.wiped = Some(node.id);
+        self.invariants.unknown_wipe = Some(node.id);
     }
 
     /// A follower loses its disk while the leader's request to add it to the ISR is lost. It registers again
@@ -289,6 +371,7 @@ impl Simulation {
         self.catch_up(leader);
         let waiting = self.messages.len();
         self.fetch(at);
+
         if self.messages.len() > waiting {
             let fetch = self.messages.pop().expect("the fetch was just sent");
             self.receive(fetch);

@@ -14,7 +14,10 @@ const ROUNDS: usize = 120;
 impl Simulation {
     fn is_recovered(&self) -> bool {
         let now = self.controller.now();
-        let Some(leader) = now.leader else { return false };
+        let Some(leader) = now.leader else {
+            return false;
+        };
+
         let leader = &self.nodes[self.at(leader)];
         let same = |node: &Node| {
             node.disk.records == leader.disk.records
@@ -34,16 +37,19 @@ impl Simulation {
                 self.sync(at);
                 self.fetch(at);
             }
+
             for message in std::mem::take(&mut self.messages) {
                 self.receive(message);
                 self.check_invariants();
             }
+
             self.now = self.now.after(Duration::from_millis(100));
             (0..self.nodes.len()).for_each(|at| self.check_follower_lag(at));
             if self.is_recovered() {
                 return true;
             }
         }
+
         false
     }
 }
@@ -66,7 +72,9 @@ fn run_one(seed: u64, durable_acks: bool, seen: &mut Seen) {
     for _ in 0..STEPS {
         simulation.step();
     }
+
     let recovered = simulation.heal();
+
     // After a lost disk, perhaps no remaining replica is known to have every record. Then the partition stays
     // without a leader instead of losing records.
     assert!(
@@ -77,6 +85,7 @@ fn run_one(seed: u64, durable_acks: bool, seen: &mut Seen) {
     if recovered {
         simulation.check_final_state();
     }
+
     seen.committed += simulation.invariants.committed();
     seen.acknowledged += simulation.invariants.acknowledged.len();
     seen.epochs += simulation.controller.now().leader_epoch.get();
@@ -93,8 +102,15 @@ fn committed_records_survive_and_replicas_recover() {
     for seed in 0..1500 {
         run_one(seed, true, &mut seen);
     }
-    assert!(seen.committed > 10_000 && seen.acknowledged > 5_000, "{seen:?}");
-    assert!(seen.epochs > 5_000 && seen.truncations > 300 && seen.lost > 1_000, "{seen:?}");
+
+    assert!(
+        seen.committed > 10_000 && seen.acknowledged > 5_000,
+        "{seen:?}"
+    );
+    assert!(
+        seen.epochs > 5_000 && seen.truncations > 300 && seen.lost > 1_000,
+        "{seen:?}"
+    );
     assert!(seen.wiped > 200 && seen.stuck * 4 < seen.wiped, "{seen:?}");
     assert!(seen.wiped_while_joining > 100, "{seen:?}");
 }
@@ -107,8 +123,15 @@ fn without_durable_acks_process_crashes_lose_nothing() {
     for seed in 0..1500 {
         run_one(seed, false, &mut seen);
     }
-    assert!(seen.committed > 10_000 && seen.acknowledged > 5_000, "{seen:?}");
-    assert!(seen.epochs > 5_000 && seen.truncations > 300 && seen.lost == 0, "{seen:?}");
+
+    assert!(
+        seen.committed > 10_000 && seen.acknowledged > 5_000,
+        "{seen:?}"
+    );
+    assert!(
+        seen.epochs > 5_000 && seen.truncations > 300 && seen.lost == 0,
+        "{seen:?}"
+    );
     assert!(seen.wiped > 200 && seen.stuck * 4 < seen.wiped, "{seen:?}");
     assert!(seen.wiped_while_joining > 100, "{seen:?}");
 }

@@ -27,15 +27,26 @@ impl Access {
 
     /// The permissions of `caller` under `acls`. `now` serves only the limit on logged denials.
     pub fn new(authorizer: &Authorizer, acls: &Acls, caller: Caller, now: Instant) -> Access {
-        Access(Some(Arc::new(Checked { authorizer: authorizer.clone(), acls: acls.clone(), caller, now })))
+        Access(Some(Arc::new(Checked {
+            authorizer: authorizer.clone(),
+            acls: acls.clone(),
+            caller,
+            now,
+        })))
     }
 
     /// The permissions of the same request under newer ACLs.
     #[inline]
     pub fn under(&self, acls: &Acls) -> Access {
-        self.0.as_deref().map_or(Access::OPEN, |Checked { authorizer, caller, now, .. }| {
-            Access::new(authorizer, acls, caller.clone(), *now)
-        })
+        self.0.as_deref().map_or(
+            Access::OPEN,
+            |Checked {
+                 authorizer,
+                 caller,
+                 now,
+                 ..
+             }| { Access::new(authorizer, acls, caller.clone(), *now) },
+        )
     }
 
     /// The sender; `None` without an authorizer.
@@ -53,7 +64,9 @@ impl Access {
     /// Whether `operation` on the resource is allowed. Logs nothing.
     #[inline]
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        self.0.as_ref().is_none_or(|checked| checked.allows(operation, resource_type, name))
+        self.0
+            .as_ref()
+            .is_none_or(|checked| checked.allows(operation, resource_type, name))
     }
 
     /// As [`Access::allows`], for the cluster.
@@ -64,9 +77,21 @@ impl Access {
 
     /// As [`Authorizer::allows_any`]. Logs nothing.
     pub fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
-        self.0.as_deref().is_none_or(|Checked { authorizer, acls, caller, .. }| {
-            authorizer.allows_any(acls, (&caller.principal, caller.address), operation, resource_type)
-        })
+        self.0.as_deref().is_none_or(
+            |Checked {
+                 authorizer,
+                 acls,
+                 caller,
+                 ..
+             }| {
+                authorizer.allows_any(
+                    acls,
+                    (&caller.principal, caller.address),
+                    operation,
+                    resource_type,
+                )
+            },
+        )
     }
 
     /// `Ok` if `operation` on the resource is allowed, otherwise the error for its type. Writes to the audit log if it
@@ -78,7 +103,9 @@ impl Access {
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ErrorCode> {
-        self.0.as_ref().map_or(Ok(()), |checked| checked.check(operation, resource_type, name))
+        self.0.as_ref().map_or(Ok(()), |checked| {
+            checked.check(operation, resource_type, name)
+        })
     }
 
     /// As [`Access::check`], for the cluster.
@@ -89,7 +116,10 @@ impl Access {
 
     /// The allowed operations on a resource, each as the bit with the number of its code (KIP-430). Logs nothing.
     pub fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
-        let allowed = resource_type.operations().iter().filter(|it| self.allows(**it, resource_type, name));
+        let allowed = resource_type
+            .operations()
+            .iter()
+            .filter(|it| self.allows(**it, resource_type, name));
         allowed.fold(0, |bits, operation| bits | 1 << operation.code())
     }
 
@@ -104,19 +134,33 @@ impl Access {
 impl Checked {
     fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let sender = (&self.caller.principal, self.caller.address);
-        self.authorizer.allows(&self.acls, sender, operation, resource_type, name)
+        self.authorizer
+            .allows(&self.acls, sender, operation, resource_type, name)
     }
 
-    fn check(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Result<(), ErrorCode> {
-        let log =
-            |outcome| audit(&self.caller, outcome, format_args!("{operation} {resource_type} {name:?}"));
+    fn check(
+        &self,
+        operation: Operation,
+        resource_type: ResourceType,
+        name: &str,
+    ) -> Result<(), ErrorCode> {
+        let log = |outcome| {
+            audit(
+                &self.caller,
+                outcome,
+                format_args!("{operation} {resource_type} {name:?}"),
+            )
+        };
+
         if !self.allows(operation, resource_type, name) {
             log(Outcome::Denied(self.authorizer.denials(), self.now));
             return Err(resource_type.denied());
         }
+
         if operation.is_administrative() {
             log(Outcome::Allowed);
         }
+
         Ok(())
     }
 }

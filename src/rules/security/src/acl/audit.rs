@@ -44,7 +44,13 @@ pub enum Outcome<'a> {
 /// Writes one line to the audit log. `action` may contain users' text, but no secret: control characters are escaped,
 /// and it is cut at 1024 characters. Quote names in it with `{:?}`.
 pub fn audit(caller: &Caller, outcome: Outcome<'_>, action: fmt::Arguments<'_>) {
-    audit_as(caller.api.name(), &caller.principal, caller.address, outcome, action);
+    audit_as(
+        caller.api.name(),
+        &caller.principal,
+        caller.address,
+        outcome,
+        action,
+    );
 }
 
 /// As [`audit`], for an `api` outside Kafka's protocol.
@@ -75,9 +81,17 @@ pub(super) fn line(
 ) -> String {
     let host = super::host_text(address);
     let principal = printable(format_args!("{:?}", principal.as_str()));
-    let counted = if suppressed == 0 { String::new() } else { format!(" suppressed={suppressed}") };
+    let counted = if suppressed == 0 {
+        String::new()
+    } else {
+        format!(" suppressed={suppressed}")
+    };
+
     // The action comes last: nothing in it can pass for another field.
-    format!("{verdict} api={api} host={host}{counted} principal={principal}: {}", printable(action))
+    format!(
+        "{verdict} api={api} host={host}{counted} principal={principal}: {}",
+        printable(action)
+    )
 }
 
 fn printable(text: fmt::Arguments<'_>) -> String {
@@ -91,13 +105,16 @@ fn printable(text: fmt::Arguments<'_>) -> String {
                     other => self.0.extend(other.escape_debug()),
                 }
             }
+
             Ok(())
         }
     }
+
     let mut limited = Limited(String::new(), TEXT_CHARS_MAX);
     if limited.write_fmt(text).is_err() {
         limited.0.push_str("...");
     }
+
     limited.0
 }
 
@@ -113,13 +130,18 @@ pub struct DenialLimit {
 impl DenialLimit {
     /// `None` if the denial is left out; otherwise the number left out since the last one that was logged.
     pub(super) fn admit(&self, principal: &Principal, now: Instant) -> Option<u64> {
-        let hash =
-            principal.as_str().bytes().fold(0usize, |hash, byte| hash.wrapping_mul(31) ^ usize::from(byte));
+        let hash = principal.as_str().bytes().fold(0usize, |hash, byte| {
+            hash.wrapping_mul(31) ^ usize::from(byte)
+        });
         let earlier = now.since(Instant(0)).as_secs() * DENIALS_PER_SECOND;
         let take = |used: u64| (used < earlier + DENIALS_PER_SECOND).then(|| used.max(earlier) + 1);
-        if self.used[hash % BUCKETS].fetch_update(Relaxed, Relaxed, take).is_ok() {
+        if self.used[hash % BUCKETS]
+            .fetch_update(Relaxed, Relaxed, take)
+            .is_ok()
+        {
             return Some(self.suppressed.swap(0, Relaxed));
         }
+
         self.suppressed.fetch_add(1, Relaxed);
         None
     }

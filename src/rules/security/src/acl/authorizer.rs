@@ -34,15 +34,25 @@ struct Settings {
 
 impl Authorizer {
     /// An authorizer with `super.users`, each written `type:name`, and `allow.everyone.if.no.acl.found`.
-    pub fn new(super_users: impl IntoIterator<Item = String>, allows_without_acls: bool) -> Authorizer {
+    pub fn new(
+        super_users: impl IntoIterator<Item = String>,
+        allows_without_acls: bool,
+    ) -> Authorizer {
         let super_users = super_users.into_iter().collect();
-        Authorizer(Arc::new(Settings { super_users, allows_without_acls, denials: DenialLimit::default() }))
+        Authorizer(Arc::new(Settings {
+            super_users,
+            allows_without_acls,
+            denials: DenialLimit::default(),
+        }))
     }
 
     /// The authorizer of a node; `None` if `authorizer.class.name` is not set.
     pub fn from_config(config: &SecurityConfig) -> Option<Authorizer> {
         let settings = config.authorizer.as_ref()?;
-        Some(Authorizer::new(settings.super_users.iter().cloned(), settings.allow_everyone_if_no_acl_found))
+        Some(Authorizer::new(
+            settings.super_users.iter().cloned(),
+            settings.allow_everyone_if_no_acl_found,
+        ))
     }
 
     /// Whether `principal` may do everything, whatever the ACLs say.
@@ -62,20 +72,29 @@ impl Authorizer {
         if self.is_super_user(principal) {
             return true;
         }
-        let (mut has_acls, mut is_allowed, mut is_denied) = (false, false, false);
+
+        let mut has_acls = false;
+        let mut is_allowed = false;
+        let mut is_denied = false;
         acls.each_pattern(resource_type, name, |pattern| {
             has_acls = true;
             for principal in [principal.as_str(), WILDCARD_PRINCIPAL] {
                 acls.each_on(pattern, principal, |acl| {
                     let allows = acl.permission == Permission::Allow;
-                    let is_about = names(acl, operation) || (allows && acl.operation.implies(operation));
+                    let is_about =
+                        names(acl, operation) || (allows && acl.operation.implies(operation));
                     if is_about && host::includes(&acl.host, address) {
                         // As in Kafka, an unknown permission denies.
-                        *(if allows { &mut is_allowed } else { &mut is_denied }) = true;
+                        *(if allows {
+                            &mut is_allowed
+                        } else {
+                            &mut is_denied
+                        }) = true;
                     }
                 });
             }
         });
+
         !is_denied && (is_allowed || (!has_acls && self.0.allows_without_acls))
     }
 
@@ -88,37 +107,63 @@ impl Authorizer {
         operation: Operation,
         resource_type: ResourceType,
     ) -> bool {
-        if self.allows(acls, (principal, address), operation, resource_type, PROBE_NAME) {
+        if self.allows(
+            acls,
+            (principal, address),
+            operation,
+            resource_type,
+            PROBE_NAME,
+        ) {
             return true;
         }
-        let (mut allowed, mut denied_names, mut denied_prefixes) = (Vec::new(), BTreeSet::new(), Vec::new());
+
+        let mut allowed = Vec::new();
+        let mut denied_names = BTreeSet::new();
+        let mut denied_prefixes = Vec::new();
         for principal in [principal.as_str(), WILDCARD_PRINCIPAL] {
             acls.each_of(resource_type, principal, |acl| {
                 if !names(acl, operation) || !host::includes(&acl.host, address) {
                     return;
                 }
+
                 match (acl.permission, acl.pattern_type) {
-                    (Permission::Allow, PatternType::Literal | PatternType::Prefixed) => allowed.push(acl),
-                    (Permission::Deny, PatternType::Literal) => drop(denied_names.insert(acl.name.as_str())),
-                    (Permission::Deny, PatternType::Prefixed) => denied_prefixes.push(acl.name.as_str()),
+                    (Permission::Allow, PatternType::Literal | PatternType::Prefixed) => {
+                        allowed.push(acl)
+                    }
+                    (Permission::Deny, PatternType::Literal) => {
+                        drop(denied_names.insert(acl.name.as_str()))
+                    }
+                    (Permission::Deny, PatternType::Prefixed) => {
+                        denied_prefixes.push(acl.name.as_str())
+                    }
                     _ => {}
                 }
             });
         }
+
         // Without prefixes of each other, only the greatest one up to a name can be its prefix.
         denied_prefixes.sort_unstable();
         denied_prefixes.dedup_by(|longer, shorter| longer.starts_with(*shorter));
+
         let denied_prefixes: BTreeSet<&str> = denied_prefixes.into_iter().collect();
         let has_denied_prefix = |name: &str| {
-            let mut up_to = denied_prefixes.range::<str, _>((Bound::Unbounded, Bound::Included(name)));
-            up_to.next_back().is_some_and(|prefix| name.starts_with(*prefix))
+            let mut up_to =
+                denied_prefixes.range::<str, _>((Bound::Unbounded, Bound::Included(name)));
+            up_to
+                .next_back()
+                .is_some_and(|prefix| name.starts_with(*prefix))
         };
+
         !denied_names.contains(WILDCARD)
-            && allowed.iter().any(|acl| match (acl.pattern_type, acl.name.as_str()) {
-                (PatternType::Literal, WILDCARD) => true,
-                (PatternType::Literal, name) => !denied_names.contains(name) && !has_denied_prefix(name),
-                (_, prefix) => !has_denied_prefix(prefix),
-            })
+            && allowed
+                .iter()
+                .any(|acl| match (acl.pattern_type, acl.name.as_str()) {
+                    (PatternType::Literal, WILDCARD) => true,
+                    (PatternType::Literal, name) => {
+                        !denied_names.contains(name) && !has_denied_prefix(name)
+                    }
+                    (_, prefix) => !has_denied_prefix(prefix),
+                })
     }
 
     /// The limit on denials in the audit log.

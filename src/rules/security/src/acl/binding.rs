@@ -92,7 +92,16 @@ impl AclBinding {
 /// One line, with the texts quoted and escaped.
 impl fmt::Display for AclBinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let AclBinding { resource_type, name, pattern_type, principal, host, operation, permission } = self;
+        let AclBinding {
+            resource_type,
+            name,
+            pattern_type,
+            principal,
+            host,
+            operation,
+            permission,
+        } = self;
+
         write!(
             f,
             "{permission} {principal:?} from {host:?} to {operation} {pattern_type} {resource_type} {name:?}"
@@ -159,7 +168,9 @@ impl AclFilter {
 
     /// Whether the filter selects `acl`.
     pub fn matches(&self, acl: &AclBinding) -> bool {
-        let is = |wanted: &Option<String>, text: &str| wanted.as_ref().is_none_or(|wanted| wanted == text);
+        let is = |wanted: &Option<String>, text: &str| {
+            wanted.as_ref().is_none_or(|wanted| wanted == text)
+        };
         let has_pattern = match self.pattern_type {
             PatternType::Match => self.name.as_ref().is_none_or(|name| acl.applies_to(name)),
             PatternType::Any => is(&self.name, &acl.name),

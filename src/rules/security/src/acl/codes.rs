@@ -148,14 +148,28 @@ impl ResourceType {
     /// The operations that exist for this type.
     pub const fn operations(self) -> &'static [Operation] {
         use Operation::*;
+
         match self {
-            ResourceType::Topic => {
-                &[Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs]
-            }
+            ResourceType::Topic => &[
+                Read,
+                Write,
+                Create,
+                Delete,
+                Alter,
+                Describe,
+                DescribeConfigs,
+                AlterConfigs,
+            ],
             ResourceType::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-            ResourceType::Cluster => {
-                &[Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite]
-            }
+            ResourceType::Cluster => &[
+                Create,
+                Alter,
+                Describe,
+                ClusterAction,
+                DescribeConfigs,
+                AlterConfigs,
+                IdempotentWrite,
+            ],
             ResourceType::TransactionalId => &[Write, Describe, TwoPhaseCommit],
             ResourceType::DelegationToken => &[Describe],
             ResourceType::User => &[CreateTokens, DescribeTokens],
@@ -183,7 +197,10 @@ impl Operation {
     /// Whether an ACL that *allows* this operation also allows `wanted`. An ACL that denies implies nothing.
     pub(super) fn implies(self, wanted: Operation) -> bool {
         use Operation::*;
-        matches!((self, wanted), (Read | Write | Delete | Alter, Describe) | (AlterConfigs, DescribeConfigs))
+        matches!(
+            (self, wanted),
+            (Read | Write | Delete | Alter, Describe) | (AlterConfigs, DescribeConfigs)
+        )
     }
 
     /// Whether the audit log records this operation also when it is allowed.

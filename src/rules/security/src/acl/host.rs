@@ -10,7 +10,10 @@ use super::WILDCARD;
 pub fn host_text(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => address.to_string(),
-        IpAddr::V6(address) => address.segments().map(|group| format!("{group:x}")).join(":"),
+        IpAddr::V6(address) => address
+            .segments()
+            .map(|group| format!("{group:x}"))
+            .join(":"),
     }
 }
 
@@ -19,7 +22,8 @@ pub(super) fn includes(host: &str, address: IpAddr) -> bool {
     if host == WILDCARD {
         true
     } else if host.contains('/') {
-        host.parse::<Cidr>().is_ok_and(|range| range.contains(address))
+        host.parse::<Cidr>()
+            .is_ok_and(|range| range.contains(address))
     } else {
         // Parsing first saves the allocation for the hosts that differ.
         host.parse() == Ok(address.to_canonical()) && host == host_text(address)
@@ -62,7 +66,10 @@ impl FromStr for Cidr {
             let (network, bits) = text.split_once('/')?;
             let network: IpAddr = network.parse().ok()?;
             let prefix_bits: u32 = bits.parse().ok().filter(|_| !bits.starts_with('+'))?;
-            (prefix_bits <= if network.is_ipv4() { 32 } else { 128 }).then_some(Cidr { network, prefix_bits })
+            (prefix_bits <= if network.is_ipv4() { 32 } else { 128 }).then_some(Cidr {
+                network,
+                prefix_bits,
+            })
         };
         parse().ok_or_else(|| InvalidCidr(text.to_owned()))
     }

@@ -60,7 +60,10 @@ impl Acls {
 
     /// Removes an ACL. Returns whether it existed.
     pub fn remove(&mut self, id: Uuid) -> bool {
-        let Some(entry) = self.by_id.get(&id).cloned() else { return false };
+        let Some(entry) = self.by_id.get(&id).cloned() else {
+            return false;
+        };
+
         self.by_id.remove(&id);
         self.fingerprint = self.fingerprint.wrapping_sub(u128::from_le_bytes(id.0));
         self.by_pattern.remove(&ByPattern(entry.clone()));
@@ -76,7 +79,10 @@ impl Acls {
     /// Whether an equal ACL exists.
     pub fn contains(&self, acl: &AclBinding) -> bool {
         let start = pattern_key(acl, Uuid([0; 16]));
-        self.by_pattern.range_from(&start as &dyn Keyed).next().is_some_and(|(found, _)| found.0.acl == *acl)
+        self.by_pattern
+            .range_from(&start as &dyn Keyed)
+            .next()
+            .is_some_and(|(found, _)| found.0.acl == *acl)
     }
 
     /// All ACLs by id.
@@ -96,6 +102,7 @@ impl Acls {
                 found.push(entry);
             }
         };
+
         match (&filter.name, filter.pattern_type, &filter.principal) {
             (Some(name), PatternType::Match, _) if has_type => {
                 self.each_pattern(resource_type, name, |pattern| {
@@ -103,13 +110,23 @@ impl Acls {
                 })
             }
             (Some(name), pattern_type, _) if has_type && pattern_type != PatternType::Any => {
-                let pattern = Pattern { resource_type, pattern_type, name };
+                let pattern = Pattern {
+                    resource_type,
+                    pattern_type,
+                    name,
+                };
                 self.each_entry(pattern, filter.principal.as_deref(), keep);
             }
-            (_, _, Some(principal)) if has_type => self.each_entry_of(resource_type, principal, keep),
+            (_, _, Some(principal)) if has_type => {
+                self.each_entry_of(resource_type, principal, keep)
+            }
             _ => self.by_pattern.iter().for_each(|(entry, _)| keep(&entry.0)),
         }
-        found.into_iter().map(|entry| (entry.id, &entry.acl)).collect()
+
+        found
+            .into_iter()
+            .map(|entry| (entry.id, &entry.acl))
+            .collect()
     }
 
     /// Visits each pattern that has ACLs and includes the resource `name`, once.
@@ -119,20 +136,35 @@ impl Acls {
         name: &str,
         mut visit: impl FnMut(Pattern<'a>),
     ) {
-        for literal in [Some(name), (name != WILDCARD).then_some(WILDCARD)].into_iter().flatten() {
+        for literal in [Some(name), (name != WILDCARD).then_some(WILDCARD)]
+            .into_iter()
+            .flatten()
+        {
             let found = self.last_pattern(resource_type, PatternType::Literal, literal.as_bytes());
-            found.filter(|pattern| pattern.name == literal).into_iter().for_each(&mut visit);
+            found
+                .filter(|pattern| pattern.name == literal)
+                .into_iter()
+                .for_each(&mut visit);
         }
+
         // The greatest prefix pattern up to `rest` is a prefix of the name, or tells how long the next one can be.
         let mut rest = name.as_bytes();
         while let Some(pattern) = self.last_pattern(resource_type, PatternType::Prefixed, rest) {
-            let mut common =
-                pattern.name.bytes().zip(rest).take_while(|(left, right)| left == *right).count();
+            let mut common = pattern
+                .name
+                .bytes()
+                .zip(rest)
+                .take_while(|(left, right)| left == *right)
+                .count();
+
             if common == pattern.name.len() {
                 visit(pattern);
-                let Some(shorter) = common.checked_sub(1) else { return };
+                let Some(shorter) = common.checked_sub(1) else {
+                    return;
+                };
                 common = shorter;
             }
+
             rest = &rest[..common];
         }
     }
@@ -165,10 +197,17 @@ impl Acls {
         name: &[u8],
     ) -> Option<Pattern<'_>> {
         let section = (resource_type.code(), pattern_type.code());
-        let end = Key { is_end: true, ..Key::start(section, name, "") };
+        let end = Key {
+            is_end: true,
+            ..Key::start(section, name, "")
+        };
         let acl = &self.by_pattern.floor(&end as &dyn Keyed)?.0.0.acl;
         let is_in_section = acl.resource_type == resource_type && acl.pattern_type == pattern_type;
-        is_in_section.then_some(Pattern { resource_type, pattern_type, name: &acl.name })
+        is_in_section.then_some(Pattern {
+            resource_type,
+            pattern_type,
+            name: &acl.name,
+        })
     }
 
     fn each_entry<'a>(
@@ -238,19 +277,40 @@ struct Key<'a> {
 
 impl<'a> Key<'a> {
     fn start(section: (i8, i8), first: &'a [u8], second: &'a str) -> Key<'a> {
-        Key { section, first, is_end: false, second, rest: ("", i8::MIN, i8::MIN, [0; 16]) }
+        Key {
+            section,
+            first,
+            is_end: false,
+            second,
+            rest: ("", i8::MIN, i8::MIN, [0; 16]),
+        }
     }
 }
 
 fn pattern_key(acl: &AclBinding, id: Uuid) -> Key<'_> {
     let section = (acl.resource_type.code(), acl.pattern_type.code());
-    let rest = (acl.host.as_str(), acl.operation.code(), acl.permission.code(), id.0);
-    Key { rest, ..Key::start(section, acl.name.as_bytes(), &acl.principal) }
+    let rest = (
+        acl.host.as_str(),
+        acl.operation.code(),
+        acl.permission.code(),
+        id.0,
+    );
+    Key {
+        rest,
+        ..Key::start(section, acl.name.as_bytes(), &acl.principal)
+    }
 }
 
 fn principal_key(acl: &AclBinding, id: Uuid) -> Key<'_> {
     let rest = ("", acl.pattern_type.code(), 0, id.0);
-    Key { rest, ..Key::start((acl.resource_type.code(), 0), acl.principal.as_bytes(), &acl.name) }
+    Key {
+        rest,
+        ..Key::start(
+            (acl.resource_type.code(), 0),
+            acl.principal.as_bytes(),
+            &acl.name,
+        )
+    }
 }
 
 /// What a map compares: stored entries and borrowed keys alike.

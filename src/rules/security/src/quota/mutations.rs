@@ -33,7 +33,10 @@ struct Bucket {
 impl MutationUsage {
     /// Full buckets. The windows are `controller.quota.window.num` and `controller.quota.window.size.seconds`.
     pub fn new(windows: Windows) -> MutationUsage {
-        MutationUsage { windows, buckets: Recent::default() }
+        MutationUsage {
+            windows,
+            buckets: Recent::default(),
+        }
     }
 
     /// Counts the `partitions` of one topic. Returns the throttle time of the response: as `Ok` if the mutation
@@ -47,13 +50,17 @@ impl MutationUsage {
         now: Instant,
     ) -> Result<Duration, Duration> {
         let capacity = limit.rate * self.windows.all().as_secs_f64();
-        let bucket = self.buckets.entry(limit.shared_by.clone(), name_bytes(&limit.shared_by), now);
+        let bucket = self
+            .buckets
+            .entry(limit.shared_by.clone(), name_bytes(&limit.shared_by), now);
         bucket.taken = (bucket.taken - limit.rate * now.since(bucket.at).as_secs_f64()).max(0.0);
         bucket.at = now;
+
         let debt = |taken: f64| throttle_time((taken - capacity) / limit.rate);
         if overdraft == Overdraft::Reject && !debt(bucket.taken).is_zero() {
             return Err(debt(bucket.taken));
         }
+
         bucket.taken += f64::from(partitions);
         Ok(match overdraft {
             Overdraft::Reject => Duration::ZERO,

@@ -20,13 +20,19 @@ pub struct Windows {
 
 impl Default for Windows {
     fn default() -> Windows {
-        Windows { count: 11, size: Duration::from_secs(1) }
+        Windows {
+            count: 11,
+            size: Duration::from_secs(1),
+        }
     }
 }
 
 impl From<QuotaWindow> for Windows {
     fn from(configured: QuotaWindow) -> Windows {
-        Windows { count: configured.samples, size: configured.size }
+        Windows {
+            count: configured.samples,
+            size: configured.size,
+        }
     }
 }
 
@@ -39,7 +45,8 @@ impl Windows {
     /// The shortest period over which a rate is measured. After a pause, a client may use its quota for this
     /// period at once. With a single sample Kafka takes 1 ms, in which no fetch fits.
     pub(super) fn shortest(self) -> Duration {
-        self.size.saturating_mul(self.count.saturating_sub(1).max(1))
+        self.size
+            .saturating_mul(self.count.saturating_sub(1).max(1))
     }
 }
 
@@ -60,9 +67,17 @@ struct Sample {
 impl Rate {
     pub(super) fn record(&mut self, windows: Windows, amount: f64, now: Instant) {
         self.expire(windows, now);
-        match self.samples.back_mut().filter(|sample| now.since(sample.start) < windows.size) {
+        match self
+            .samples
+            .back_mut()
+            .filter(|sample| now.since(sample.start) < windows.size)
+        {
             Some(sample) => (sample.last, sample.amount) = (now, sample.amount + amount),
-            None => self.samples.push_back(Sample { start: now, last: now, amount }),
+            None => self.samples.push_back(Sample {
+                start: now,
+                last: now,
+                amount,
+            }),
         }
     }
 
@@ -72,27 +87,43 @@ impl Rate {
 
     /// How long it still takes to pay the debt at `limit` per second.
     pub(super) fn owed(&mut self, limit: f64, now: Instant) -> Duration {
-        let seconds =
-            self.debt.map_or(0.0, |(amount, since)| amount / limit - now.since(since).as_secs_f64());
+        let seconds = self.debt.map_or(0.0, |(amount, since)| {
+            amount / limit - now.since(since).as_secs_f64()
+        });
         self.debt.take_if(|_| seconds <= 0.0);
         throttle_time(seconds)
     }
 
     /// How long the client must pause so that its rate, with `more` added, falls to `limit` per second.
-    pub(super) fn excess(&mut self, windows: Windows, limit: f64, more: f64, now: Instant) -> Duration {
+    pub(super) fn excess(
+        &mut self,
+        windows: Windows,
+        limit: f64,
+        more: f64,
+        now: Instant,
+    ) -> Duration {
         self.expire(windows, now);
         let amount = more + self.samples.iter().map(|sample| sample.amount).sum::<f64>();
-        let mut period = self.samples.front().map_or(Duration::ZERO, |oldest| now.since(oldest.start));
+        let mut period = self
+            .samples
+            .front()
+            .map_or(Duration::ZERO, |oldest| now.since(oldest.start));
+
         if period < windows.shortest() {
             // whole samples are added, so the period still grows with the current one
             let started = period.as_secs_f64() % windows.size.as_secs_f64();
             period = windows.shortest().saturating_add(throttle_time(started));
         }
+
         throttle_time(amount / limit - period.as_secs_f64())
     }
 
     fn expire(&mut self, windows: Windows, now: Instant) {
-        while self.samples.front().is_some_and(|oldest| now.since(oldest.last) >= windows.all()) {
+        while self
+            .samples
+            .front()
+            .is_some_and(|oldest| now.since(oldest.last) >= windows.all())
+        {
             self.samples.pop_front();
         }
     }

@@ -24,7 +24,12 @@ pub(super) struct Recent<K, V> {
 
 impl<K, V> Default for Recent<K, V> {
     fn default() -> Recent<K, V> {
-        Recent { young: BTreeMap::new(), old: BTreeMap::new(), young_bytes: 0, young_since: Instant(0) }
+        Recent {
+            young: BTreeMap::new(),
+            old: BTreeMap::new(),
+            young_bytes: 0,
+            young_since: Instant(0),
+        }
     }
 }
 
@@ -34,11 +39,14 @@ impl<K: Ord, V: Default> Recent<K, V> {
         if self.young.contains_key(&key) {
             return self.young.entry(key).or_default();
         }
+
         let value = self.old.remove(&key).unwrap_or_default();
         if self.young_bytes >= GENERATION_BYTES || now.since(self.young_since) >= GENERATION_TIME {
             self.old = std::mem::take(&mut self.young);
-            (self.young_bytes, self.young_since) = (0, now);
+            self.young_bytes = 0;
+            self.young_since = now;
         }
+
         self.young_bytes += ENTRY_BYTES + name_bytes;
         self.young.entry(key).or_insert(value)
     }

@@ -23,7 +23,13 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 5] = [Kind::Produce, Kind::Fetch, Kind::Request, Kind::Mutation, Kind::Connection];
+    pub const ALL: [Kind; 5] = [
+        Kind::Produce,
+        Kind::Fetch,
+        Kind::Request,
+        Kind::Mutation,
+        Kind::Connection,
+    ];
 
     /// Kafka's name of the quota.
     pub fn key(self) -> &'static str {
@@ -67,10 +73,13 @@ impl Entity {
     pub const IP: &'static str = "ip";
 
     /// The entity with these types and names, in any order. `None` if Kafka has no such combination.
-    pub fn from_parts<'a>(parts: impl IntoIterator<Item = (&'a str, Option<&'a str>)>) -> Option<Entity> {
+    pub fn from_parts<'a>(
+        parts: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
+    ) -> Option<Entity> {
         let mut parts: Vec<_> = parts.into_iter().take(3).collect();
         parts.sort_unstable();
         let name = |name: Option<&str>| name.map(Arc::from);
+
         match parts[..] {
             [(Entity::USER, user)] => Some(Entity::User(name(user))),
             [(Entity::CLIENT_ID, id)] => Some(Entity::ClientId(name(id))),
@@ -88,7 +97,10 @@ impl Entity {
             Entity::User(user) => vec![(Entity::USER, user.as_deref())],
             Entity::ClientId(id) => vec![(Entity::CLIENT_ID, id.as_deref())],
             Entity::UserAndClientId(user, id) => {
-                vec![(Entity::CLIENT_ID, id.as_deref()), (Entity::USER, user.as_deref())]
+                vec![
+                    (Entity::CLIENT_ID, id.as_deref()),
+                    (Entity::USER, user.as_deref()),
+                ]
             }
             Entity::Ip(address) => vec![(Entity::IP, address.as_deref())],
         }
@@ -105,12 +117,16 @@ pub struct Client {
 impl Client {
     /// `user` is the name of the principal, without its type. A request without a client id has the empty one.
     pub fn new(user: &str, client_id: &str) -> Client {
-        Client { user: user.into(), id: client_id.into() }
+        Client {
+            user: user.into(),
+            id: client_id.into(),
+        }
     }
 
     /// The entities that match, in Kafka's order of precedence.
     fn entities(&self) -> [Entity; 8] {
-        let (user, id) = (|| Some(self.user.clone()), || Some(self.id.clone()));
+        let user = || Some(self.user.clone());
+        let id = || Some(self.id.clone());
         [
             Entity::UserAndClientId(user(), id()),
             Entity::UserAndClientId(user(), None),
@@ -170,38 +186,51 @@ impl ClientQuotas {
             Some(value) => values.insert(key.to_owned(), value),
             None => values.remove(key),
         };
+
         if let Entity::Ip(Some(name)) = entity {
             self.index_address(name, !values.is_empty());
         }
-        match values.is_empty() {
-            true => self.values.remove(entity),
-            false => self.values.insert(entity.clone(), values),
+
+        if values.is_empty() {
+            self.values.remove(entity)
+        } else {
+            self.values.insert(entity.clone(), values)
         };
     }
 
     fn index_address(&mut self, name: &Arc<str>, exists: bool) {
-        let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() else { return };
+        let Ok(address) = name.trim_matches(['[', ']']).parse::<IpAddr>() else {
+            return;
+        };
+
         let address = address.to_canonical();
         let mut names = self.addresses.get(&address).cloned().unwrap_or_default();
         names.retain(|other| other != name);
+
         if exists {
             names.push(name.clone());
             names.sort_unstable();
         }
-        match names.is_empty() {
-            true => self.addresses.remove(&address),
-            false => self.addresses.insert(address, names),
+
+        if names.is_empty() {
+            self.addresses.remove(&address)
+        } else {
+            self.addresses.insert(address, names)
         };
     }
 
     /// Whether a quota of any kind applies to `client`.
     pub fn has_limit(&self, client: &Client) -> bool {
-        client.entities().iter().any(|entity| self.values.contains_key(entity))
+        client
+            .entities()
+            .iter()
+            .any(|entity| self.values.contains_key(entity))
     }
 
     /// The most specific quota of this kind for `client`.
     pub fn limit(&self, kind: Kind, client: &Client) -> Option<Limit> {
-        let (user, id) = (|| Some(client.user.clone()), || Some(client.id.clone()));
+        let user = || Some(client.user.clone());
+        let id = || Some(client.id.clone());
         client.entities().iter().find_map(|entity| {
             let rate = self.rate(entity, kind)?;
             let shared_by = match entity {
@@ -215,9 +244,15 @@ impl ClientQuotas {
 
     /// The new connections per second that `address` may open. Of several spellings the lowest value counts.
     pub fn connection_rate(&self, address: IpAddr) -> Option<f64> {
-        let names = self.addresses.get(&address.to_canonical()).into_iter().flatten();
-        let own = names.filter_map(|name| self.rate(&Entity::Ip(Some(name.clone())), Kind::Connection));
-        own.reduce(f64::min).or_else(|| self.rate(&Entity::Ip(None), Kind::Connection))
+        let names = self
+            .addresses
+            .get(&address.to_canonical())
+            .into_iter()
+            .flatten();
+        let own =
+            names.filter_map(|name| self.rate(&Entity::Ip(Some(name.clone())), Kind::Connection));
+        own.reduce(f64::min)
+            .or_else(|| self.rate(&Entity::Ip(None), Kind::Connection))
     }
 
     /// A value that is not above zero cannot be set, but the log may come from elsewhere.

@@ -27,7 +27,10 @@ pub enum FetchVerdict {
 impl Usage {
     /// No usage yet.
     pub fn new(windows: Windows) -> Usage {
-        Usage { windows, rates: Recent::default() }
+        Usage {
+            windows,
+            rates: Recent::default(),
+        }
     }
 
     /// Counts a produce request. Returns the throttle time.
@@ -37,7 +40,8 @@ impl Usage {
 
     /// Counts the time spent on a request. Returns the throttle time, which is at most one sample long.
     pub fn request(&mut self, limit: &Limit, spent: Duration, now: Instant) -> Duration {
-        self.record(Kind::Request, limit, spent.as_secs_f64() * 100.0, now).min(self.windows.size)
+        self.record(Kind::Request, limit, spent.as_secs_f64() * 100.0, now)
+            .min(self.windows.size)
     }
 
     /// The most bytes that a fetch can get without being throttled, if nothing else was fetched.
@@ -50,17 +54,26 @@ impl Usage {
     /// A response above [`Usage::fetch_bytes_max`] never fits, but a single batch can be that large. Kafka
     /// withholds it for ever. Here it is sent once the client is within its quota, and paid for afterwards.
     pub fn fetch(&mut self, limit: &Limit, bytes: usize, now: Instant) -> FetchVerdict {
-        let (windows, never_fits) = (self.windows, bytes > self.fetch_bytes_max(limit));
-        let (rate, bytes) = (self.rate(Kind::Fetch, limit, now), bytes as f64);
-        let excess = rate.excess(windows, limit.rate, if never_fits { 0.0 } else { bytes }, now);
+        let windows = self.windows;
+        let never_fits = bytes > self.fetch_bytes_max(limit);
+        let rate = self.rate(Kind::Fetch, limit, now);
+        let bytes = bytes as f64;
+        let excess = rate.excess(
+            windows,
+            limit.rate,
+            if never_fits { 0.0 } else { bytes },
+            now,
+        );
         let excess = excess.max(rate.owed(limit.rate, now));
         if !excess.is_zero() {
             return FetchVerdict::Withhold(excess);
         }
+
         rate.record(windows, bytes, now);
         if never_fits {
             rate.owe(bytes, now);
         }
+
         FetchVerdict::Send(rate.owed(limit.rate, now))
     }
 
@@ -72,7 +85,11 @@ impl Usage {
     }
 
     fn rate(&mut self, kind: Kind, limit: &Limit, now: Instant) -> &mut Rate {
-        self.rates.entry((kind, limit.shared_by.clone()), name_bytes(&limit.shared_by), now)
+        self.rates.entry(
+            (kind, limit.shared_by.clone()),
+            name_bytes(&limit.shared_by),
+            now,
+        )
     }
 }
 
@@ -85,7 +102,10 @@ pub struct ConnectionUsage {
 impl ConnectionUsage {
     /// No connections yet.
     pub fn new(windows: Windows) -> ConnectionUsage {
-        ConnectionUsage { windows, rates: Recent::default() }
+        ConnectionUsage {
+            windows,
+            rates: Recent::default(),
+        }
     }
 
     /// Counts a connection from an address that may open `limit` per second. One above the limit is not counted:
@@ -96,6 +116,7 @@ impl ConnectionUsage {
         if !excess.is_zero() {
             return Err(excess.min(self.windows.size));
         }
+
         rate.record(self.windows, 1.0, now);
         Ok(())
     }

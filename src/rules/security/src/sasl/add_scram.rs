@@ -35,6 +35,7 @@ impl AddScram {
         if !(1..=MAX_BYTES).contains(&name.len()) || password.is_empty() {
             return Err("a user needs a name of at most 1024 bytes, and a password".to_owned());
         }
+
         Ok(AddScram {
             mechanism,
             name: name.to_owned(),
@@ -46,7 +47,11 @@ impl AddScram {
 
     /// The bootstrap record. Calls `random` if the argument has no salt.
     pub fn to_record(&self, random: impl FnMut() -> u64) -> UserScramCredentialRecord {
-        let salt = self.salt.clone().map_or_else(|| new_salt(random), Into::into);
+        let salt = self
+            .salt
+            .clone()
+            .map_or_else(|| new_salt(random), Into::into);
+
         let credential = match &self.password {
             Password::Clear(password) => {
                 ScramCredential::from_password(self.mechanism, password, salt, self.iterations)
@@ -63,25 +68,37 @@ impl FromStr for AddScram {
     type Err = String;
 
     fn from_str(text: &str) -> Result<AddScram, String> {
-        let form = "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
+        let form =
+            "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
         let (mechanism, list) = text.trim().split_once("=[").ok_or(form)?;
         let mechanism = ScramMechanism::from_name(mechanism).ok_or(form)?;
         let parts = parts(list.strip_suffix(']').ok_or(form)?)?;
         let binary = |key: &str| {
             let decoded = parts.get(key).map(|value| BASE64_STANDARD.decode(value));
-            decoded.transpose().map_err(|_| format!("{key} is not base64"))
+            decoded
+                .transpose()
+                .map_err(|_| format!("{key} is not base64"))
         };
-        let name = parts.get("name").filter(|name| (1..=MAX_BYTES).contains(&name.len()));
+        let name = parts
+            .get("name")
+            .filter(|name| (1..=MAX_BYTES).contains(&name.len()));
         let name = name.ok_or("name is missing, empty or longer than 1024 bytes")?;
-        let (min, max) = (ScramMechanism::MIN_ITERATIONS, ScramMechanism::MAX_ITERATIONS);
-        let iterations = parts.get("iterations").map_or(Some(min), |count| count.parse().ok());
+        let min = ScramMechanism::MIN_ITERATIONS;
+        let max = ScramMechanism::MAX_ITERATIONS;
+        let iterations = parts
+            .get("iterations")
+            .map_or(Some(min), |count| count.parse().ok());
         let iterations = iterations.filter(|count| (min..=max).contains(count));
         let iterations =
             iterations.ok_or_else(|| format!("iterations must be a number from {min} to {max}"))?;
         let salt = binary("salt")?;
-        if salt.as_ref().is_some_and(|salt| !(1..=MAX_BYTES).contains(&salt.len())) {
+        if salt
+            .as_ref()
+            .is_some_and(|salt| !(1..=MAX_BYTES).contains(&salt.len()))
+        {
             return Err("salt is empty or longer than 1024 bytes".to_owned());
         }
+
         let password = match (parts.get("password"), binary("saltedpassword")?) {
             (Some(&""), _) => return Err("password is empty".to_owned()),
             (Some(password), _) => Password::Clear((*password).to_owned()),
@@ -89,11 +106,21 @@ impl FromStr for AddScram {
             (None, Some(_)) if salt.is_none() => return Err("saltedpassword needs salt".to_owned()),
             // an empty one would let anyone log in
             (None, Some(salted)) if salted.len() != mechanism.hash_len() => {
-                return Err(format!("saltedpassword must have {} bytes", mechanism.hash_len()));
+                return Err(format!(
+                    "saltedpassword must have {} bytes",
+                    mechanism.hash_len()
+                ));
             }
             (None, Some(salted)) => Password::Salted(salted),
         };
-        Ok(AddScram { mechanism, name: (*name).to_owned(), salt, iterations, password })
+
+        Ok(AddScram {
+            mechanism,
+            name: (*name).to_owned(),
+            salt,
+            iterations,
+            password,
+        })
     }
 }
 
@@ -102,28 +129,38 @@ fn parts(mut list: &str) -> Result<BTreeMap<&str, &str>, String> {
     let keys = ["name", "password", "salt", "saltedpassword", "iterations"];
     let mut parts = BTreeMap::new();
     while !list.is_empty() {
-        let known =
-            list.split_once('=').map(|(key, rest)| (key.trim(), rest)).filter(|(key, _)| keys.contains(key));
+        let known = list
+            .split_once('=')
+            .map(|(key, rest)| (key.trim(), rest))
+            .filter(|(key, _)| keys.contains(key));
         let (key, rest) = known.ok_or_else(|| {
             format!(
                 "each part must be KEY=VALUE with one of {}; put a value with a comma in double quotes",
                 keys.join(", ")
             )
         })?;
-        let quoted = rest
-            .strip_prefix('"')
-            .and_then(|rest| rest.split_once("\",").or_else(|| Some((rest.strip_suffix('"')?, ""))));
-        let (value, rest) = quoted.or_else(|| rest.split_once(',')).unwrap_or((rest, ""));
+        let quoted = rest.strip_prefix('"').and_then(|rest| {
+            rest.split_once("\",")
+                .or_else(|| Some((rest.strip_suffix('"')?, "")))
+        });
+        let (value, rest) = quoted
+            .or_else(|| rest.split_once(','))
+            .unwrap_or((rest, ""));
         if parts.insert(key, value).is_some() {
             return Err(format!("{key} is given twice"));
         }
+
         list = rest;
     }
+
     Ok(parts)
 }
 
 impl fmt::Debug for AddScram {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("AddScram").field(&self.mechanism).field(&self.name).finish()
+        f.debug_tuple("AddScram")
+            .field(&self.mechanism)
+            .field(&self.name)
+            .finish()
     }
 }

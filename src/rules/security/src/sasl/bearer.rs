@@ -25,15 +25,21 @@ impl Extensions {
     /// From the JAAS options that start with `prefix`.
     pub fn new(settings: &Settings<'_>, prefix: &str) -> Result<Extensions, SettingsError> {
         let pair = |(name, value): (&str, &str)| {
-            match is_pair(name, value) && name != "auth" {
-            true => Ok(format!("{name}={value}{SEPARATOR}")),
-            false => Err(settings.error(&format!(
+            if is_pair(name, value) && name != "auth" {
+                Ok(format!("{name}={value}{SEPARATOR}"))
+            } else {
+                Err(settings.error(&format!(
                 "the JAAS option {prefix}{name} is not valid: an extension has a name of letters other than `auth`, and \
                  a value in printable ASCII"
-            ))),
-        }
+            )))
+            }
         };
-        settings.options_after(prefix).map(pair).collect::<Result<_, _>>().map(Extensions)
+
+        settings
+            .options_after(prefix)
+            .map(pair)
+            .collect::<Result<_, _>>()
+            .map(Extensions)
     }
 }
 
@@ -43,19 +49,32 @@ pub(super) fn first_message(token: &str, extensions: &Extensions) -> Result<Vec<
             "the token is empty or has characters that a bearer token cannot have".to_owned(),
         ));
     }
-    Ok(format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{}{SEPARATOR}", extensions.0).into_bytes())
+
+    Ok(format!(
+        "n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{}{SEPARATOR}",
+        extensions.0
+    )
+    .into_bytes())
 }
 
 /// The authorization id and the token. Extensions are checked for their form and ignored.
 pub(super) fn parse_first_message(message: &[u8]) -> Option<(Option<String>, &str)> {
     let (authorization_id, rest) = split_gs2_header(str::from_utf8(message).ok()?)?;
-    let pairs = rest.strip_prefix(SEPARATOR)?.strip_suffix(SEPARATOR)?.strip_suffix(SEPARATOR)?;
+    let pairs = rest
+        .strip_prefix(SEPARATOR)?
+        .strip_suffix(SEPARATOR)?
+        .strip_suffix(SEPARATOR)?;
+
     let mut auth = None;
     for pair in pairs.split(SEPARATOR) {
-        if let ("auth", value) = pair.split_once('=').filter(|(name, value)| is_pair(name, value))? {
+        if let ("auth", value) = pair
+            .split_once('=')
+            .filter(|(name, value)| is_pair(name, value))?
+        {
             auth = Some(value);
         }
     }
+
     let (scheme, token) = auth?.split_once(' ')?;
     let token = token.trim_start_matches(' ');
     (scheme.eq_ignore_ascii_case("bearer") && is_token(token)).then_some((authorization_id, token))
@@ -69,7 +88,10 @@ fn is_pair(name: &str, value: &str) -> bool {
 /// RFC 6750's `b64token`.
 fn is_token(token: &str) -> bool {
     let token = token.trim_end_matches('=');
-    !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/".contains(&byte))
+    !token.is_empty()
+        && token
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/".contains(&byte))
 }
 
 /// How a listener checks tokens.
@@ -90,23 +112,32 @@ impl Validator {
                     "{UNSECURED_VALIDATOR_HANDLER} would ignore {KEY_SET_URL}: remove one of them"
                 )));
             }
-            let keys =
-                keys.ok_or_else(|| settings.error(&format!("the keys at {KEY_SET_URL} were not loaded")))?;
+
+            let keys = keys.ok_or_else(|| {
+                settings.error(&format!("the keys at {KEY_SET_URL} were not loaded"))
+            })?;
             return SignedTokens::new(settings, keys, warn).map(Validator::Signed);
         }
+
         let expects_signatures = settings.is_class(SERVER_HANDLER, VALIDATOR_HANDLER)
             || settings.is_class(JWT_VALIDATOR, "BrokerJwtValidator")
             || settings.value("sasl.oauthbearer.expected.issuer").is_some()
-            || settings.value("sasl.oauthbearer.expected.audience").is_some();
+            || settings
+                .value("sasl.oauthbearer.expected.audience")
+                .is_some();
         if expects_signatures && !settings.is_class(SERVER_HANDLER, UNSECURED_VALIDATOR_HANDLER) {
-            return Err(settings.error(&format!("signatures cannot be checked without {KEY_SET_URL}")));
+            return Err(settings.error(&format!(
+                "signatures cannot be checked without {KEY_SET_URL}"
+            )));
         }
+
         // Kafka does not start without a login module either, so a forgotten setting opens nothing
         if !settings.has_module() {
             return Err(settings.error(&format!(
                 "set {KEY_SET_URL}, or name OAuthBearerLoginModule in the JAAS configuration to accept unsecured tokens"
             )));
         }
+
         warn(&format!(
             "{KEY_SET_URL} is not set, so unsecured tokens are accepted: any client can log in under any name"
         ));
@@ -121,9 +152,12 @@ impl Validator {
             Validator::Unsecured(tokens) => match tokens.check(token, now).map_err(invalid)? {
                 (accepted, true) => Ok(accepted),
                 (accepted, false) => {
-                    let scope = serde_json::Value::from(format!("[{}]", tokens.required_scopes.join(", ")));
+                    let scope =
+                        serde_json::Value::from(format!("[{}]", tokens.required_scopes.join(", ")));
                     let told = format!(r#"{{"status":"insufficient_scope", "scope":{scope}}}"#);
-                    Err(Failure::new("the token lacks a required scope").telling(told).of(&accepted.subject))
+                    Err(Failure::new("the token lacks a required scope")
+                        .telling(told)
+                        .of(&accepted.subject))
                 }
             },
         }
@@ -138,7 +172,10 @@ pub(super) struct BearerServer {
 
 impl BearerServer {
     pub fn new(validator: Arc<Validator>) -> BearerServer {
-        BearerServer { validator, refused: None }
+        BearerServer {
+            validator,
+            refused: None,
+        }
     }
 
     pub async fn prepare(&self, message: &[u8]) {
@@ -153,15 +190,22 @@ impl BearerServer {
         if let Some(failure) = self.refused.take() {
             return Err(failure);
         }
+
         let (authorization_id, token) = parse_first_message(message)
             .ok_or_else(|| Failure::new("the OAUTHBEARER message is malformed"))?;
         let Accepted { subject, expires } = match self.validator.check(token, now) {
             Ok(accepted) => accepted,
             Err(failure) => {
-                let error = self.refused.insert(failure).message.clone().unwrap_or_default();
+                let error = self
+                    .refused
+                    .insert(failure)
+                    .message
+                    .clone()
+                    .unwrap_or_default();
                 return Ok(ServerStep::Challenge(error.into_bytes()));
             }
         };
+
         if let Some(id) = authorization_id.filter(|id| *id != subject) {
             let told = format!(
                 "Authentication failed: Client requested an authorization id ({}) that is different from the token's \
@@ -171,6 +215,7 @@ impl BearerServer {
             );
             return Err(Failure::other_authorization_id(&subject).telling(told));
         }
+
         Ok(ServerStep::Done {
             reply: Vec::new(),
             identity: Identity::of(Principal::user(&subject)),

@@ -45,21 +45,33 @@ impl SaslClient {
 
     /// The client with which a node connects to the listener named `listener` of other nodes, from the
     /// settings of its own listener of that name.
-    pub fn of_listener(settings: &SaslSettings, listener: &str) -> Result<SaslClient, SettingsError> {
+    pub fn of_listener(
+        settings: &SaslSettings,
+        listener: &str,
+    ) -> Result<SaslClient, SettingsError> {
         SaslClient::read(&Settings::new(settings, Side::Listener(listener))?)
     }
 
     /// A client that logs in with a password; with OAUTHBEARER, `password` is the token and `user` is unused.
     pub fn with_password(mechanism: Mechanism, user: &str, password: &str) -> SaslClient {
-        let (user, password) = (user.to_owned(), password.to_owned());
+        let user = user.to_owned();
+        let password = password.to_owned();
         let login = match mechanism {
             Mechanism::Plain => Login::Plain { user, password },
-            Mechanism::Scram(mechanism) => {
-                Login::Scram(Arc::new(ScramLogin { mechanism, user, password, is_token: false }))
-            }
+            Mechanism::Scram(mechanism) => Login::Scram(Arc::new(ScramLogin {
+                mechanism,
+                user,
+                password,
+                is_token: false,
+            })),
             Mechanism::OAuthBearer => Login::Token(password),
         };
-        SaslClient { mechanism, login: Arc::new(login), tokens: None }
+
+        SaslClient {
+            mechanism,
+            login: Arc::new(login),
+            tokens: None,
+        }
     }
 
     /// A client that logs in with OAUTHBEARER and always this token.
@@ -75,20 +87,34 @@ impl SaslClient {
             }
             Mechanism::Scram(mechanism) => {
                 let (user, password) = settings.user_and_password()?;
-                let is_token =
-                    settings.option("tokenauth").is_some_and(|value| value.eq_ignore_ascii_case("true"));
-                let (user, password) = (user.to_owned(), password.to_owned());
-                Login::Scram(Arc::new(ScramLogin { mechanism, user, password, is_token }))
+                let is_token = settings
+                    .option("tokenauth")
+                    .is_some_and(|value| value.eq_ignore_ascii_case("true"));
+                let user = user.to_owned();
+                let password = password.to_owned();
+                Login::Scram(Arc::new(ScramLogin {
+                    mechanism,
+                    user,
+                    password,
+                    is_token,
+                }))
             }
             Mechanism::OAuthBearer => match TokenSettings::read(settings)? {
-                Some(tokens) => Login::Bearer(Box::new(tokens), Extensions::new(settings, "extension_")?),
+                Some(tokens) => {
+                    Login::Bearer(Box::new(tokens), Extensions::new(settings, "extension_")?)
+                }
                 None => Login::Unsecured(
                     UnsecuredLogin::new(settings)?,
                     Extensions::new(settings, "unsecuredLoginExtension_")?,
                 ),
             },
         };
-        Ok(SaslClient { mechanism: settings.mechanism, login: Arc::new(login), tokens: None })
+
+        Ok(SaslClient {
+            mechanism: settings.mechanism,
+            login: Arc::new(login),
+            tokens: None,
+        })
     }
 
     /// The mechanism.
@@ -115,7 +141,10 @@ impl SaslClient {
 
     /// The same client with a source for the tokens that [`token_settings`](Self::token_settings) describes.
     pub fn with_token_source(self, tokens: Arc<dyn TokenSource>) -> SaslClient {
-        SaslClient { tokens: Some(tokens), ..self }
+        SaslClient {
+            tokens: Some(tokens),
+            ..self
+        }
     }
 
     /// Starts a login and returns its first message. It waits only for a token, and may be cancelled.
@@ -126,20 +155,32 @@ impl SaslClient {
         random: [u64; 4],
     ) -> Result<(ClientExchange, Vec<u8>), ClientError> {
         let (state, message) = match &*self.login {
-            Login::Plain { user, password } => (State::Plain, format!("\0{user}\0{password}").into_bytes()),
+            Login::Plain { user, password } => {
+                (State::Plain, format!("\0{user}\0{password}").into_bytes())
+            }
             Login::Scram(login) => {
                 let (client, message) = ScramClient::start(login.clone(), base36(random));
                 (State::Scram(client), message)
             }
-            Login::Unsecured(login, extensions) => {
-                (State::Bearer, bearer::first_message(&login.token(now), extensions)?)
-            }
-            Login::Token(token) => (State::Bearer, bearer::first_message(token, &Extensions::default())?),
+            Login::Unsecured(login, extensions) => (
+                State::Bearer,
+                bearer::first_message(&login.token(now), extensions)?,
+            ),
+            Login::Token(token) => (
+                State::Bearer,
+                bearer::first_message(token, &Extensions::default())?,
+            ),
             Login::Bearer(_, extensions) => {
                 let missing = "sasl.oauthbearer.token.endpoint.url is set, but this client has no source of tokens: \
                                pass it through milena_oauth::attach";
-                let tokens = self.tokens.as_ref().ok_or_else(|| ClientError::Refused(missing.to_owned()))?;
-                (State::Bearer, bearer::first_message(&tokens.token().await?, extensions)?)
+                let tokens = self
+                    .tokens
+                    .as_ref()
+                    .ok_or_else(|| ClientError::Refused(missing.to_owned()))?;
+                (
+                    State::Bearer,
+                    bearer::first_message(&tokens.token().await?, extensions)?,
+                )
             }
         };
         Ok((ClientExchange(state), message))

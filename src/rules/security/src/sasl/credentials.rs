@@ -51,9 +51,16 @@ impl ScramCredential {
         salt: Bytes,
         iterations: i32,
     ) -> ScramCredential {
-        let stored_key = mechanism.hash(&client_key(mechanism, salted_password)).into();
+        let stored_key = mechanism
+            .hash(&client_key(mechanism, salted_password))
+            .into();
         let server_key = mechanism.hmac(salted_password, b"Server Key").into();
-        ScramCredential { salt, stored_key, server_key, iterations }
+        ScramCredential {
+            salt,
+            stored_key,
+            server_key,
+            iterations,
+        }
     }
 
     /// From a password. Takes milliseconds; see [`ScramMechanism::salted_password`].
@@ -93,7 +100,9 @@ impl ScramCredential {
 
 impl fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ScramCredential").field("iterations", &self.iterations).finish_non_exhaustive()
+        f.debug_struct("ScramCredential")
+            .field("iterations", &self.iterations)
+            .finish_non_exhaustive()
     }
 }
 
@@ -114,8 +123,10 @@ pub(super) fn base36<const WORDS: usize>(mut number: [u64; WORDS]) -> String {
         let mut rest = 0;
         for word in &mut number {
             let value = rest << 64 | u128::from(*word);
-            (*word, rest) = ((value / 36) as u64, value % 36);
+            *word = (value / 36) as u64;
+            rest = value % 36;
         }
+
         digits.extend(char::from_digit(rest as u32, 36));
         if number == [0; WORDS] {
             return digits.into_iter().rev().collect();

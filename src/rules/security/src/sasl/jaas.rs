@@ -37,7 +37,10 @@ impl Side<'_> {
         match self {
             Side::Client => vec!["KafkaClient".to_owned()],
             Side::Listener(name) => {
-                vec![format!("{}.KafkaServer", name.to_lowercase()), "KafkaServer".to_owned()]
+                vec![
+                    format!("{}.KafkaServer", name.to_lowercase()),
+                    "KafkaServer".to_owned(),
+                ]
             }
         }
     }
@@ -55,12 +58,17 @@ pub struct JaasError {
 impl Jaas {
     /// Parses at most 1 MiB.
     pub fn parse(text: &str) -> Result<Jaas, JaasError> {
-        let mut parser = Parser { whole: text, rest: text };
+        let mut parser = Parser {
+            whole: text,
+            rest: text,
+        };
         if text.len() > MAX_BYTES {
             return Err(parser.error("more than 1 MiB of text starts"));
         }
+
         parser.rest = unwrapped(text);
-        let (mut modules, mut section) = (Vec::new(), None);
+        let mut modules = Vec::new();
+        let mut section = None;
         loop {
             parser.skip_blanks()?;
             if parser.rest.is_empty() {
@@ -69,6 +77,7 @@ impl Jaas {
                     Some(_) => Err(parser.error("expected `}`")),
                 };
             }
+
             if parser.take(";") {
                 continue;
             }
@@ -76,6 +85,7 @@ impl Jaas {
                 section = None;
                 continue;
             }
+
             let start = parser;
             let name = parser.word()?;
             parser.skip_blanks()?;
@@ -84,25 +94,47 @@ impl Jaas {
                 continue;
             }
             if !parser.take_flag() && !name.ends_with("LoginModule") {
-                return Err(start.error("expected a login module and `required`, or NAME=\"VALUE\","));
+                return Err(
+                    start.error("expected a login module and `required`, or NAME=\"VALUE\",")
+                );
             }
-            modules.push(Module { section: section.clone(), class: name, options: parser.options()? });
+
+            modules.push(Module {
+                section: section.clone(),
+                class: name,
+                options: parser.options()?,
+            });
         }
     }
 
     /// Whether a value refers to a Java system property, which Java would substitute in a file. Only the section of
     /// `listener` counts, or that of clients for `None`.
     pub fn has_placeholder(&self, listener: Option<&str>) -> bool {
-        let modules = self.clone().into_modules(&listener.map_or(Side::Client, Side::Listener).sections());
+        let modules = self
+            .clone()
+            .into_modules(&listener.map_or(Side::Client, Side::Listener).sections());
         let mut values = modules.iter().flat_map(|module| module.options.values());
-        values.any(|value| value.split_once("${").is_some_and(|(_, rest)| rest.contains('}')))
+        values.any(|value| {
+            value
+                .split_once("${")
+                .is_some_and(|(_, rest)| rest.contains('}'))
+        })
     }
 
     /// The modules outside of sections if there are any, or else those of the first of `sections` that exists.
     pub(super) fn into_modules(self, sections: &[String]) -> Vec<Module> {
-        let mut wanted = [None].into_iter().chain(sections.iter().map(|name| Some(name.as_str())));
-        let found = wanted.find(|name| self.modules.iter().any(|module| module.section.as_deref() == *name));
-        self.modules.into_iter().filter(|module| Some(module.section.as_deref()) == found).collect()
+        let mut wanted = [None]
+            .into_iter()
+            .chain(sections.iter().map(|name| Some(name.as_str())));
+        let found = wanted.find(|name| {
+            self.modules
+                .iter()
+                .any(|module| module.section.as_deref() == *name)
+        });
+        self.modules
+            .into_iter()
+            .filter(|module| Some(module.section.as_deref()) == found)
+            .collect()
     }
 }
 
@@ -115,7 +147,11 @@ impl fmt::Debug for Jaas {
 /// The text without a byte order mark, and without quotes around all of it, which a properties file keeps.
 fn unwrapped(text: &str) -> &str {
     let text = text.trim_start_matches('\u{feff}').trim();
-    let inner = |quote: char| text.strip_prefix(quote)?.trim_end_matches(';').strip_suffix(quote);
+    let inner = |quote: char| {
+        text.strip_prefix(quote)?
+            .trim_end_matches(';')
+            .strip_suffix(quote)
+    };
     inner('\'').or_else(|| inner('"')).unwrap_or(text)
 }
 
@@ -141,15 +177,24 @@ impl Parser<'_> {
     fn error(&self, problem: &'static str) -> JaasError {
         let before = &self.whole[..self.rest.as_ptr().addr() - self.whole.as_ptr().addr()];
         let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
-        JaasError { problem, line: before.matches('\n').count() + 1, column }
+        JaasError {
+            problem,
+            line: before.matches('\n').count() + 1,
+            column,
+        }
     }
 
     fn take(&mut self, prefix: &str) -> bool {
-        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+        self.rest
+            .strip_prefix(prefix)
+            .map(|rest| self.rest = rest)
+            .is_some()
     }
 
     fn take_until(&mut self, is_end: impl Fn(char) -> bool) -> String {
-        let (taken, rest) = self.rest.split_at(self.rest.find(is_end).unwrap_or(self.rest.len()));
+        let (taken, rest) = self
+            .rest
+            .split_at(self.rest.find(is_end).unwrap_or(self.rest.len()));
         self.rest = rest;
         taken.to_owned()
     }
@@ -168,8 +213,10 @@ impl Parser<'_> {
             if self.take("//") || self.take("#") {
                 self.take_until(|c| c == '\n');
             } else if let Some(comment) = self.rest.strip_prefix("/*") {
-                self.rest =
-                    comment.split_once("*/").ok_or_else(|| self.error("a comment without an end starts"))?.1;
+                self.rest = comment
+                    .split_once("*/")
+                    .ok_or_else(|| self.error("a comment without an end starts"))?
+                    .1;
             } else if self.rest.starts_with("\\\"") || !self.take("\\") {
                 return Ok(());
             }
@@ -198,17 +245,21 @@ impl Parser<'_> {
             if name.is_empty() || !ahead.take("=") {
                 return Ok(options);
             }
+
             *self = ahead;
             self.rest = self.rest.trim_start_matches(char::is_whitespace);
             if self.rest.starts_with('\\') || self.rest.starts_with("/*") {
                 self.skip_blanks()?;
             }
+
             let start = *self;
             let value = match self.quoted()? {
                 Some(value) => value,
-                None => Some(self.take_until(|c| c.is_whitespace() || matches!(c, ';' | '}' | '"' | '\\')))
-                    .filter(|value| !value.is_empty())
-                    .ok_or_else(|| start.error("expected a value"))?,
+                None => Some(
+                    self.take_until(|c| c.is_whitespace() || matches!(c, ';' | '}' | '"' | '\\')),
+                )
+                .filter(|value| !value.is_empty())
+                .ok_or_else(|| start.error("expected a value"))?,
             };
             options.insert(name, value);
         }
@@ -216,21 +267,29 @@ impl Parser<'_> {
 
     /// The name of a section, class or option; empty if none starts here.
     fn word(&mut self) -> Result<String, JaasError> {
-        let is_end = |c: char| c.is_whitespace() || matches!(c, '=' | ';' | '{' | '}' | '"' | '\\' | '/');
+        let is_end =
+            |c: char| c.is_whitespace() || matches!(c, '=' | ';' | '{' | '}' | '"' | '\\' | '/');
         Ok(self.quoted()?.unwrap_or_else(|| self.take_until(is_end)))
     }
 
     fn quoted(&mut self) -> Result<Option<String>, JaasError> {
         let start = *self;
         let unclosed = || start.error("a quotation that does not end on its line starts");
+
         // quotes that were escaped for a shell or for JSON, and arrived like that
         if let Some(rest) = self.rest.strip_prefix("\\\"") {
-            let (value, rest) =
-                rest.split_once("\\\"").filter(|(value, _)| !value.contains('\n')).ok_or_else(unclosed)?;
+            let (value, rest) = rest
+                .split_once("\\\"")
+                .filter(|(value, _)| !value.contains('\n'))
+                .ok_or_else(unclosed)?;
             self.rest = rest;
             return Ok(Some(value.to_owned()));
         }
-        let Some(closing) = self.rest.chars().next().and_then(closing_quotes) else { return Ok(None) };
+
+        let Some(closing) = self.rest.chars().next().and_then(closing_quotes) else {
+            return Ok(None);
+        };
+
         self.next();
         let mut value = String::new();
         loop {
@@ -255,10 +314,13 @@ impl Parser<'_> {
             first @ '0'..='7' => {
                 let mut code = first.to_digit(8)?;
                 for _ in 0..if first <= '3' { 2 } else { 1 } {
-                    let Some(digit) = self.rest.chars().next().and_then(|c| c.to_digit(8)) else { break };
+                    let Some(digit) = self.rest.chars().next().and_then(|c| c.to_digit(8)) else {
+                        break;
+                    };
                     code = code * 8 + digit;
                     self.next();
                 }
+
                 char::from_u32(code)?
             }
             other => other,

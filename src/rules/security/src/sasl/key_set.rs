@@ -65,11 +65,19 @@ impl Algorithm {
             ("PS256", Check::Rsa(&signature::RSA_PSS_2048_8192_SHA256)),
             ("PS384", Check::Rsa(&signature::RSA_PSS_2048_8192_SHA384)),
             ("PS512", Check::Rsa(&signature::RSA_PSS_2048_8192_SHA512)),
-            ("ES256", Check::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED)),
-            ("ES384", Check::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED)),
+            (
+                "ES256",
+                Check::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED),
+            ),
+            (
+                "ES384",
+                Check::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED),
+            ),
             ("EdDSA", Check::Curve("Ed25519", &signature::ED25519)),
         ];
-        all.into_iter().find(|(known, _)| *known == name).map(|(name, check)| Algorithm { name, check })
+        all.into_iter()
+            .find(|(known, _)| *known == name)
+            .map(|(name, check)| Algorithm { name, check })
     }
 }
 
@@ -77,9 +85,14 @@ impl KeySet {
     /// Parses a key set. Keys of other types and for other uses are skipped, as RFC 7517 asks. The error
     /// continues a sentence about the set.
     pub fn parse(json: &[u8]) -> Result<KeySet, String> {
-        let set: Value = serde_json::from_slice(json).map_err(|error| format!("is not JSON: {error}"))?;
-        let keys = set["keys"].as_array().ok_or("is not a JSON Web Key Set: it has no array `keys`")?;
-        Ok(KeySet { keys: keys.iter().filter_map(Key::parse).collect() })
+        let set: Value =
+            serde_json::from_slice(json).map_err(|error| format!("is not JSON: {error}"))?;
+        let keys = set["keys"]
+            .as_array()
+            .ok_or("is not a JSON Web Key Set: it has no array `keys`")?;
+        Ok(KeySet {
+            keys: keys.iter().filter_map(Key::parse).collect(),
+        })
     }
 
     /// Whether no token can be verified with it.
@@ -102,53 +115,83 @@ impl KeySet {
             .keys
             .iter()
             .filter(|key| id.is_none_or(|id| key.id.as_deref() == Some(id)) && key.fits(algorithm));
-        fitting.take(MAX_TRIED_KEYS).any(|key| match (&key.material, algorithm.check) {
-            (Material::Rsa { modulus, exponent }, Check::Rsa(parameters)) => {
-                RsaPublicKeyComponents { n: modulus, e: exponent }
+
+        fitting
+            .take(MAX_TRIED_KEYS)
+            .any(|key| match (&key.material, algorithm.check) {
+                (Material::Rsa { modulus, exponent }, Check::Rsa(parameters)) => {
+                    RsaPublicKeyComponents {
+                        n: modulus,
+                        e: exponent,
+                    }
                     .verify(parameters, signed, signature)
                     .is_ok()
-            }
-            (Material::Curve { point, .. }, Check::Curve(_, check)) => {
-                UnparsedPublicKey::new(check, point).verify(signed, signature).is_ok()
-            }
-            _ => false,
-        })
+                }
+                (Material::Curve { point, .. }, Check::Curve(_, check)) => {
+                    UnparsedPublicKey::new(check, point)
+                        .verify(signed, signature)
+                        .is_ok()
+                }
+                _ => false,
+            })
     }
 }
 
 impl Key {
     fn parse(key: &Value) -> Option<Key> {
-        let may_verify = |operations: &Vec<Value>| operations.iter().any(|operation| operation == "verify");
+        let may_verify =
+            |operations: &Vec<Value>| operations.iter().any(|operation| operation == "verify");
         if key["use"].as_str().is_some_and(|purpose| purpose != "sig")
             || !key["key_ops"].as_array().is_none_or(may_verify)
         {
             return None;
         }
+
         let bytes = |name: &str| decode(key[name].as_str()?);
+
         // Java's BigInteger adds or drops leading zeros, and some providers publish them like that
-        let number =
-            |name: &str| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
+        let number = |name: &str| {
+            Some(
+                bytes(name)?
+                    .into_iter()
+                    .skip_while(|byte| *byte == 0)
+                    .collect::<Vec<u8>>(),
+            )
+        };
+
         let coordinate = |name: &str, len: usize| {
             let number = number(name)?;
             Some([vec![0; len.checked_sub(number.len())?], number].concat())
         };
-        let uncompressed = |len| Some([vec![4], coordinate("x", len)?, coordinate("y", len)?].concat());
+
+        let uncompressed =
+            |len| Some([vec![4], coordinate("x", len)?, coordinate("y", len)?].concat());
         let material = match (key["kty"].as_str()?, key["crv"].as_str()) {
             ("RSA", _) => Material::Rsa {
                 modulus: number("n").filter(|n| (256..=1024).contains(&n.len()))?,
                 exponent: number("e")?,
             },
-            ("EC", Some(name @ "P-256")) => {
-                Material::Curve { name: name.to_owned(), point: uncompressed(32)? }
-            }
-            ("EC", Some(name @ "P-384")) => {
-                Material::Curve { name: name.to_owned(), point: uncompressed(48)? }
-            }
-            ("OKP", Some(name @ "Ed25519")) => Material::Curve { name: name.to_owned(), point: bytes("x")? },
+            ("EC", Some(name @ "P-256")) => Material::Curve {
+                name: name.to_owned(),
+                point: uncompressed(32)?,
+            },
+            ("EC", Some(name @ "P-384")) => Material::Curve {
+                name: name.to_owned(),
+                point: uncompressed(48)?,
+            },
+            ("OKP", Some(name @ "Ed25519")) => Material::Curve {
+                name: name.to_owned(),
+                point: bytes("x")?,
+            },
             _ => return None,
         };
+
         let text = |name: &str| key[name].as_str().map(str::to_owned);
-        Some(Key { id: text("kid"), algorithm: text("alg"), material })
+        Some(Key {
+            id: text("kid"),
+            algorithm: text("alg"),
+            material,
+        })
     }
 
     fn fits(&self, algorithm: Algorithm) -> bool {
@@ -157,11 +200,17 @@ impl Key {
             (Material::Curve { name, .. }, Check::Curve(curve, _)) => name == curve,
             _ => false,
         };
-        is_same_type && self.algorithm.as_deref().is_none_or(|only| only == algorithm.name)
+        is_same_type
+            && self
+                .algorithm
+                .as_deref()
+                .is_none_or(|only| only == algorithm.name)
     }
 }
 
 /// Base64 for URLs. Padding is not allowed there, but some providers send it.
 pub(super) fn decode(text: &str) -> Option<Vec<u8>> {
-    BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
+    BASE64_URL_SAFE_NO_PAD
+        .decode(text.trim_end_matches('='))
+        .ok()
 }

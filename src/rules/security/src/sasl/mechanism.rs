@@ -36,7 +36,9 @@ impl Mechanism {
 
     /// The mechanism with exactly this name.
     pub fn from_name(name: &str) -> Option<Mechanism> {
-        Mechanism::ALL.into_iter().find(|mechanism| mechanism.name() == name)
+        Mechanism::ALL
+            .into_iter()
+            .find(|mechanism| mechanism.name() == name)
     }
 
     /// The simple name of Kafka's login module for it.
@@ -82,7 +84,9 @@ impl ScramMechanism {
 
     /// The mechanism with exactly this name.
     pub fn from_name(name: &str) -> Option<ScramMechanism> {
-        ScramMechanism::ALL.into_iter().find(|mechanism| mechanism.name() == name)
+        ScramMechanism::ALL
+            .into_iter()
+            .find(|mechanism| mechanism.name() == name)
     }
 
     /// The number in requests and metadata records.
@@ -95,7 +99,9 @@ impl ScramMechanism {
 
     /// The mechanism with this number.
     pub fn from_code(code: i8) -> Option<ScramMechanism> {
-        ScramMechanism::ALL.into_iter().find(|mechanism| mechanism.code() == code)
+        ScramMechanism::ALL
+            .into_iter()
+            .find(|mechanism| mechanism.code() == code)
     }
 
     /// RFC 5802's `SaltedPassword`. Like Kafka, it does not normalise the password. The time grows with
@@ -105,9 +111,20 @@ impl ScramMechanism {
             ScramMechanism::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
             ScramMechanism::Sha512 => pbkdf2::PBKDF2_HMAC_SHA512,
         };
-        let iterations = u32::try_from(iterations).ok().and_then(NonZeroU32::new).unwrap_or(NonZeroU32::MIN);
+        let iterations = u32::try_from(iterations)
+            .ok()
+            .and_then(NonZeroU32::new)
+            .unwrap_or(NonZeroU32::MIN);
+
         let mut salted = vec![0; self.hash_len()];
-        pbkdf2::derive(algorithm, iterations, salt, password.as_bytes(), &mut salted);
+        pbkdf2::derive(
+            algorithm,
+            iterations,
+            salt,
+            password.as_bytes(),
+            &mut salted,
+        );
+
         salted
     }
 
@@ -117,11 +134,15 @@ impl ScramMechanism {
     }
 
     pub(super) fn hash(self, data: &[u8]) -> Vec<u8> {
-        digest::digest(self.algorithm().digest_algorithm(), data).as_ref().to_vec()
+        digest::digest(self.algorithm().digest_algorithm(), data)
+            .as_ref()
+            .to_vec()
     }
 
     pub(super) fn hmac(self, key: &[u8], data: &[u8]) -> Vec<u8> {
-        hmac::sign(&hmac::Key::new(self.algorithm(), key), data).as_ref().to_vec()
+        hmac::sign(&hmac::Key::new(self.algorithm(), key), data)
+            .as_ref()
+            .to_vec()
     }
 
     fn algorithm(self) -> hmac::Algorithm {

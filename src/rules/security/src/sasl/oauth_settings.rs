@@ -32,9 +32,19 @@ pub struct Endpoint {
 
 impl Endpoint {
     fn read(settings: &Settings<'_>, key: &'static str) -> Result<Option<Endpoint>, SettingsError> {
-        let Some(url) = settings.value(key) else { return Ok(None) };
+        let Some(url) = settings.value(key) else {
+            return Ok(None);
+        };
+
         // To Java, 0 means no limit. Here every wait has one.
-        let span = |millis: u64| Duration::from_millis(if millis == 0 { DEFAULT_TIMEOUT_MS } else { millis });
+        let span = |millis: u64| {
+            Duration::from_millis(if millis == 0 {
+                DEFAULT_TIMEOUT_MS
+            } else {
+                millis
+            })
+        };
+
         let connect = span(settings.number("sasl.login.connect.timeout.ms", 0)?);
         let read = span(settings.number("sasl.login.read.timeout.ms", 0)?);
         Ok(Some(Endpoint {
@@ -77,12 +87,19 @@ impl KeySetSettings {
         for settings in mechanisms {
             let settings = Settings::new(settings, Side::Listener(listener))?;
             if settings.mechanism == Mechanism::OAuthBearer {
-                let Some(endpoint) = Endpoint::read(&settings, KEY_SET_URL)? else { break };
+                let Some(endpoint) = Endpoint::read(&settings, KEY_SET_URL)? else {
+                    break;
+                };
+
                 let span = |name: &str, default| {
                     settings
-                        .number(&format!("sasl.oauthbearer.jwks.endpoint.{name}.ms"), default)
+                        .number(
+                            &format!("sasl.oauthbearer.jwks.endpoint.{name}.ms"),
+                            default,
+                        )
                         .map(Duration::from_millis)
                 };
+
                 return Ok(Some(KeySetSettings {
                     endpoint,
                     refresh: span("refresh", 3_600_000)?.max(MIN_REFRESH),
@@ -91,6 +108,7 @@ impl KeySetSettings {
                 }));
             }
         }
+
         Ok(None)
     }
 }
@@ -121,7 +139,9 @@ pub struct ClientCredentials {
 
 impl fmt::Debug for ClientCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClientCredentials").field("id", &self.id).finish_non_exhaustive()
+        f.debug_struct("ClientCredentials")
+            .field("id", &self.id)
+            .finish_non_exhaustive()
     }
 }
 
@@ -129,42 +149,68 @@ impl TokenSettings {
     /// `None` if the client makes unsecured tokens itself.
     pub(super) fn read(settings: &Settings<'_>) -> Result<Option<TokenSettings>, SettingsError> {
         let Some(endpoint) = Endpoint::read(settings, TOKEN_URL)? else {
-            return match settings.is_class(LOGIN_HANDLER, TOKEN_LOGIN_HANDLER) {
-                true => Err(settings.error(&format!("{TOKEN_LOGIN_HANDLER} needs {TOKEN_URL}"))),
-                false => Ok(None),
+            return if settings.is_class(LOGIN_HANDLER, TOKEN_LOGIN_HANDLER) {
+                Err(settings.error(&format!("{TOKEN_LOGIN_HANDLER} needs {TOKEN_URL}")))
+            } else {
+                Ok(None)
             };
         };
-        for key in ["sasl.oauthbearer.assertion.file", "sasl.oauthbearer.assertion.private.key.file"] {
+
+        for key in [
+            "sasl.oauthbearer.assertion.file",
+            "sasl.oauthbearer.assertion.private.key.file",
+        ] {
             if settings.value(key).is_some() {
-                return Err(
-                    settings.error(&format!("{key} is not supported: use a client secret or a token file"))
-                );
+                return Err(settings.error(&format!(
+                    "{key} is not supported: use a client secret or a token file"
+                )));
             }
         }
+
         let refresh_factor = settings.number("sasl.login.refresh.window.factor", 0.8)?;
         if !(0.5..=1.0).contains(&refresh_factor) {
-            return Err(settings.error("sasl.login.refresh.window.factor must be between 0.5 and 1"));
+            return Err(
+                settings.error("sasl.login.refresh.window.factor must be between 0.5 and 1")
+            );
         }
-        let client =
-            if endpoint.url.starts_with("file:") { None } else { Some(ClientCredentials::read(settings)?) };
-        Ok(Some(TokenSettings { endpoint, client, refresh_factor }))
+
+        let client = if endpoint.url.starts_with("file:") {
+            None
+        } else {
+            Some(ClientCredentials::read(settings)?)
+        };
+        Ok(Some(TokenSettings {
+            endpoint,
+            client,
+            refresh_factor,
+        }))
     }
 }
 
 impl ClientCredentials {
     fn read(settings: &Settings<'_>) -> Result<ClientCredentials, SettingsError> {
         let find = |key: &str, option: &str| {
-            let value = settings.value(key).or_else(|| settings.option(option)).map(str::trim);
+            let value = settings
+                .value(key)
+                .or_else(|| settings.option(option))
+                .map(str::trim);
             value.filter(|value| !value.is_empty()).map(str::to_owned)
         };
+
         let need = |key: &str, option: &str| {
             find(key, option).ok_or_else(|| {
-                settings.error(&format!("{TOKEN_URL} needs {key}, or the JAAS option {option}"))
+                settings.error(&format!(
+                    "{TOKEN_URL} needs {key}, or the JAAS option {option}"
+                ))
             })
         };
+
         Ok(ClientCredentials {
             id: need("sasl.oauthbearer.client.credentials.client.id", "clientId")?,
-            secret: need("sasl.oauthbearer.client.credentials.client.secret", "clientSecret")?,
+            secret: need(
+                "sasl.oauthbearer.client.credentials.client.secret",
+                "clientSecret",
+            )?,
             scope: find("sasl.oauthbearer.scope", "scope"),
             is_encoded: settings.flag("sasl.oauthbearer.header.urlencode")?,
         })

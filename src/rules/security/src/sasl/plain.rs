@@ -17,47 +17,78 @@ pub(super) struct PlainUsers {
 }
 
 impl PlainUsers {
-    pub fn new(settings: &Settings<'_>, warn: &mut dyn FnMut(&str)) -> Result<PlainUsers, SettingsError> {
+    pub fn new(
+        settings: &Settings<'_>,
+        warn: &mut dyn FnMut(&str),
+    ) -> Result<PlainUsers, SettingsError> {
         if !settings.has_module() {
             return Err(settings.missing_jaas("user_NAME=\"PASSWORD\""));
         }
+
         let key = hmac::Key::new(hmac::HMAC_SHA256, &[]);
         let hash = |password: &str| hmac::sign(&key, password.as_bytes());
         let hashes: BTreeMap<_, _> = settings
             .options_after("user_")
             .map(|(user, password)| (user.to_owned(), hash(password)))
             .collect();
+
         if hashes.is_empty() {
-            warn("the JAAS configuration has no option user_NAME=\"PASSWORD\", so every login fails");
+            warn(
+                "the JAAS configuration has no option user_NAME=\"PASSWORD\", so every login fails",
+            );
         }
-        Ok(PlainUsers { no_password: hash(""), key, hashes })
+
+        Ok(PlainUsers {
+            no_password: hash(""),
+            key,
+            hashes,
+        })
     }
 
     pub fn log_in(&self, message: &[u8]) -> Result<ServerStep, Failure> {
         let parts: Vec<&[u8]> = message.splitn(4, |byte| *byte == 0).collect();
         let [authorization_id, user, password] = parts[..] else {
-            let told = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {}", parts.len());
+            let told = format!(
+                "Invalid SASL/PLAIN response: expected 3 tokens, got {}",
+                parts.len()
+            );
             return Err(Failure::new("the PLAIN message is malformed").telling(told));
         };
+
         if user.is_empty() {
-            return Err(Failure::new("no user name").telling("Authentication failed: username not specified"));
+            return Err(Failure::new("no user name")
+                .telling("Authentication failed: username not specified"));
         }
+
         let name = String::from_utf8_lossy(user);
         if password.is_empty() {
             return Err(Failure::new("no password")
                 .telling("Authentication failed: password not specified")
                 .of(&name));
         }
+
         let hash = self.hashes.get(&*name);
-        if hmac::verify(&self.key, password, hash.unwrap_or(&self.no_password).as_ref()).is_err() {
-            let reason = if hash.is_some() { "wrong password" } else { "unknown user" };
+        if hmac::verify(
+            &self.key,
+            password,
+            hash.unwrap_or(&self.no_password).as_ref(),
+        )
+        .is_err()
+        {
+            let reason = if hash.is_some() {
+                "wrong password"
+            } else {
+                "unknown user"
+            };
             return Err(Failure::new(reason)
                 .telling("Authentication failed: Invalid username or password")
                 .of(&name));
         }
+
         if !authorization_id.is_empty() && authorization_id != user {
             return Err(Failure::other_authorization_id(&name));
         }
+
         Ok(ServerStep::Done {
             reply: Vec::new(),
             identity: Identity::of(Principal::user(&name)),

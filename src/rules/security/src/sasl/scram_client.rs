@@ -29,46 +29,78 @@ pub(super) struct ScramClient {
 
 impl ScramClient {
     pub fn start(login: Arc<ScramLogin>, nonce: String) -> (ScramClient, Vec<u8>) {
-        let extension = if login.is_token { ",tokenauth=true" } else { "" };
+        let extension = if login.is_token {
+            ",tokenauth=true"
+        } else {
+            ""
+        };
+
         let first = format!("n={},r={nonce}{extension}", escape(&login.user));
         let message = format!("n,,{first}").into_bytes();
-        (ScramClient { login, nonce, first, server_signature: None }, message)
+        (
+            ScramClient {
+                login,
+                nonce,
+                first,
+                server_signature: None,
+            },
+            message,
+        )
     }
 
     pub fn step(&mut self, answer: &[u8]) -> Result<ClientStep, String> {
-        let Some(expected) = &self.server_signature else { return self.prove(answer) };
+        let Some(expected) = &self.server_signature else {
+            return self.prove(answer);
+        };
+
         match ServerFinal::parse(answer).ok_or("the server's final SCRAM message is malformed")? {
-            ServerFinal::Signature(signature) if is_same_secret(&signature, expected) => Ok(ClientStep::Done),
+            ServerFinal::Signature(signature) if is_same_secret(&signature, expected) => {
+                Ok(ClientStep::Done)
+            }
             ServerFinal::Signature(_) => {
                 Err("the server could not prove that it knows the SCRAM credential".to_owned())
             }
-            ServerFinal::Error(error) => {
-                Err(format!("the server refused the SCRAM login: {}", printable(error)))
-            }
+            ServerFinal::Error(error) => Err(format!(
+                "the server refused the SCRAM login: {}",
+                printable(error)
+            )),
         }
     }
 
     fn prove(&mut self, answer: &[u8]) -> Result<ClientStep, String> {
-        let ServerFirst { nonce, salt, iterations, whole } =
-            ServerFirst::parse(answer).ok_or("the server's first SCRAM message is malformed")?;
+        let ServerFirst {
+            nonce,
+            salt,
+            iterations,
+            whole,
+        } = ServerFirst::parse(answer).ok_or("the server's first SCRAM message is malformed")?;
         if nonce.strip_prefix(&self.nonce).is_none_or(str::is_empty) {
             return Err("the server's SCRAM nonce does not extend the client's".to_owned());
         }
-        let (min, max) = (ScramMechanism::MIN_ITERATIONS, ScramMechanism::MAX_ITERATIONS);
+
+        let min = ScramMechanism::MIN_ITERATIONS;
+        let max = ScramMechanism::MAX_ITERATIONS;
         if !(min..=max).contains(&iterations) {
             return Err(format!(
                 "the server asks for {iterations} SCRAM iterations, but only {min} to {max} are allowed"
             ));
         }
+
         let mechanism = self.login.mechanism;
         let salted = mechanism.salted_password(&self.login.password, &salt, iterations);
-        let credential = ScramCredential::from_salted_password(mechanism, &salted, salt.into(), iterations);
+        let credential =
+            ScramCredential::from_salted_password(mechanism, &salted, salt.into(), iterations);
+
         // `biws` is the header `n,,` in base64
         let without_proof = format!("c=biws,r={nonce}");
         let signed = format!("{},{whole},{without_proof}", self.first);
-        let proof =
-            xor(&client_key(mechanism, &salted), &mechanism.hmac(&credential.stored_key, signed.as_bytes()));
+        let proof = xor(
+            &client_key(mechanism, &salted),
+            &mechanism.hmac(&credential.stored_key, signed.as_bytes()),
+        );
         self.server_signature = Some(mechanism.hmac(&credential.server_key, signed.as_bytes()));
-        Ok(ClientStep::Send(format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes()))
+        Ok(ClientStep::Send(
+            format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes(),
+        ))
     }
 }

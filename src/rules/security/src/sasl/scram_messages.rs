@@ -23,13 +23,21 @@ impl ClientFirst<'_> {
         let mut parts = bare.split(',');
         let user = unescape(parts.next()?.strip_prefix("n=")?)?;
         let nonce = nonce(parts.next()?)?;
+
         let mut is_token = false;
         for part in parts {
             if let ("tokenauth", value) = extension(part)? {
                 is_token = value.eq_ignore_ascii_case("true");
             }
         }
-        Some(ClientFirst { authorization_id, user, nonce, is_token, bare })
+
+        Some(ClientFirst {
+            authorization_id,
+            user,
+            nonce,
+            is_token,
+            bare,
+        })
     }
 }
 
@@ -47,7 +55,14 @@ impl ServerFirst<'_> {
         let nonce = nonce(parts.next()?)?;
         let salt = binary(parts.next()?, "s=")?;
         let iterations = parts.next()?.strip_prefix("i=")?.parse().ok()?;
-        parts.all(|part| extension(part).is_some()).then_some(ServerFirst { nonce, salt, iterations, whole })
+        parts
+            .all(|part| extension(part).is_some())
+            .then_some(ServerFirst {
+                nonce,
+                salt,
+                iterations,
+                whole,
+            })
     }
 }
 
@@ -62,10 +77,17 @@ impl ClientFinal<'_> {
         let (without_proof, proof) = text(message)?.rsplit_once(',')?;
         let proof = binary(proof, "p=")?;
         let mut parts = without_proof.split(',');
+
         // no mechanism with channel binding is offered, so there is nothing that this value could protect
         binary(parts.next()?, "c=")?;
         let nonce = nonce(parts.next()?)?;
-        parts.all(|part| extension(part).is_some()).then_some(ClientFinal { nonce, proof, without_proof })
+        parts
+            .all(|part| extension(part).is_some())
+            .then_some(ClientFinal {
+                nonce,
+                proof,
+                without_proof,
+            })
     }
 }
 
@@ -86,7 +108,9 @@ impl ServerFinal<'_> {
 
 /// The authorization id and the rest of a first message; also for OAUTHBEARER. Refuses channel binding.
 pub(super) fn split_gs2_header(message: &str) -> Option<(Option<String>, &str)> {
-    let rest = message.strip_prefix("n,").or_else(|| message.strip_prefix("y,"))?;
+    let rest = message
+        .strip_prefix("n,")
+        .or_else(|| message.strip_prefix("y,"))?;
     match rest.split_once(',')? {
         ("", rest) => Some((None, rest)),
         (id, rest) => Some((Some(unescape(id.strip_prefix("a=")?)?), rest)),
@@ -109,6 +133,7 @@ fn unescape(name: &str) -> Option<String> {
         });
         user.push_str(rest);
     }
+
     (!user.is_empty()).then_some(user)
 }
 
@@ -129,7 +154,8 @@ fn binary(part: &str, prefix: &str) -> Option<Vec<u8>> {
 }
 
 fn extension(part: &str) -> Option<(&str, &str)> {
-    part.split_once('=').filter(|(name, value)| is_extension_name(name) && !value.is_empty())
+    part.split_once('=')
+        .filter(|(name, value)| is_extension_name(name) && !value.is_empty())
 }
 
 pub(super) fn is_extension_name(name: &str) -> bool {
@@ -137,5 +163,8 @@ pub(super) fn is_extension_name(name: &str) -> bool {
 }
 
 pub(super) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
-    one.iter().zip(other).map(|(one, other)| one ^ other).collect()
+    one.iter()
+        .zip(other)
+        .map(|(one, other)| one ^ other)
+        .collect()
 }

@@ -10,7 +10,9 @@ use ring::hmac;
 
 use super::mechanism::is_same_secret;
 use super::scram_messages::{ClientFinal, ClientFirst, xor};
-use super::{Credentials, Failure, ScramCredential, ScramMechanism, ServerStep, TokenKey, new_salt};
+use super::{
+    Credentials, Failure, ScramCredential, ScramMechanism, ServerStep, TokenKey, new_salt,
+};
 use crate::{Identity, Principal};
 
 /// The secrets that all logins of a listener share.
@@ -21,14 +23,24 @@ pub(super) struct ScramKeys {
 
 impl ScramKeys {
     pub fn new(salt_seed: &str, tokens: Option<TokenKey>) -> ScramKeys {
-        ScramKeys { salts: hmac::Key::new(hmac::HMAC_SHA256, salt_seed.as_bytes()), tokens }
+        ScramKeys {
+            salts: hmac::Key::new(hmac::HMAC_SHA256, salt_seed.as_bytes()),
+            tokens,
+        }
     }
 
     /// A credential with a salt that is always the same for this name, and that no password fits.
     fn made_up(&self, mechanism: ScramMechanism, first: &ClientFirst<'_>) -> ScramCredential {
-        let tag =
-            hmac::sign(&self.salts, format!("{mechanism},{},{}", first.is_token, first.user).as_bytes());
-        let mut words = tag.as_ref().as_chunks().0.iter().map(|word| u64::from_be_bytes(*word));
+        let tag = hmac::sign(
+            &self.salts,
+            format!("{mechanism},{},{}", first.is_token, first.user).as_bytes(),
+        );
+        let mut words = tag
+            .as_ref()
+            .as_chunks()
+            .0
+            .iter()
+            .map(|word| u64::from_be_bytes(*word));
         let zeros = bytes::Bytes::from(vec![0; mechanism.hash_len()]);
         ScramCredential {
             salt: new_salt(|| words.next().unwrap_or_default()),
@@ -60,7 +72,12 @@ type Outcome = Result<(Identity, Option<Timestamp>), &'static str>;
 
 impl ScramServer {
     pub fn new(mechanism: ScramMechanism, keys: Arc<ScramKeys>, own_nonce: String) -> ScramServer {
-        ScramServer { mechanism, keys, own_nonce, challenged: None }
+        ScramServer {
+            mechanism,
+            keys,
+            own_nonce,
+            challenged: None,
+        }
     }
 
     pub fn step(
@@ -71,9 +88,9 @@ impl ScramServer {
     ) -> Result<ServerStep, Failure> {
         match self.challenged.take() {
             None => self.challenge(message, credentials, now),
-            Some(challenged) => {
-                self.verify(message, &challenged).map_err(|why| Failure::new(why).of(&challenged.user))
-            }
+            Some(challenged) => self
+                .verify(message, &challenged)
+                .map_err(|why| Failure::new(why).of(&challenged.user)),
         }
     }
 
@@ -85,19 +102,36 @@ impl ScramServer {
     ) -> Result<ServerStep, Failure> {
         let first = ClientFirst::parse(message)
             .ok_or_else(|| Failure::new("the first SCRAM message is malformed"))?;
-        if first.authorization_id.as_ref().is_some_and(|id| *id != first.user) {
+        if first
+            .authorization_id
+            .as_ref()
+            .is_some_and(|id| *id != first.user)
+        {
             return Err(Failure::other_authorization_id(&first.user));
         }
+
         let mut credential = self.keys.made_up(self.mechanism, &first);
-        let outcome = match first.is_token {
-            true => self.find_token(&first.user, credentials, now, &mut credential),
-            false => self.find_user(&first.user, credentials, &mut credential),
+        let outcome = if first.is_token {
+            self.find_token(&first.user, credentials, now, &mut credential)
+        } else {
+            self.find_user(&first.user, credentials, &mut credential)
         };
         let nonce = format!("{}{}", first.nonce, self.own_nonce);
-        let challenge =
-            format!("r={nonce},s={},i={}", BASE64_STANDARD.encode(&credential.salt), credential.iterations);
+        let challenge = format!(
+            "r={nonce},s={},i={}",
+            BASE64_STANDARD.encode(&credential.salt),
+            credential.iterations
+        );
+
         let transcript = format!("{},{challenge}", first.bare);
-        self.challenged = Some(Challenged { user: first.user, nonce, transcript, credential, outcome });
+        self.challenged = Some(Challenged {
+            user: first.user,
+            nonce,
+            transcript,
+            credential,
+            outcome,
+        });
+
         Ok(ServerStep::Challenge(challenge.into_bytes()))
     }
 
@@ -109,11 +143,13 @@ impl ScramServer {
         credential: &mut ScramCredential,
     ) -> Outcome {
         let identity = Identity::of(Principal::user(user));
-        let stored =
-            credentials.scram(user, self.mechanism).ok_or("the user has no credential for this mechanism")?;
+        let stored = credentials
+            .scram(user, self.mechanism)
+            .ok_or("the user has no credential for this mechanism")?;
         if stored.iterations < ScramMechanism::MIN_ITERATIONS {
             return Err("the stored credential has too few iterations");
         }
+
         *credential = stored;
         Ok((identity, None))
     }
@@ -127,37 +163,69 @@ impl ScramServer {
         now: Timestamp,
         credential: &mut ScramCredential,
     ) -> Outcome {
-        let key = self.keys.tokens.as_ref().ok_or("delegation.token.secret.key is not set")?;
+        let key = self
+            .keys
+            .tokens
+            .as_ref()
+            .ok_or("delegation.token.secret.key is not set")?;
         let token = credentials.token(id).ok_or("unknown delegation token")?;
         if token.is_expired(now) {
             return Err("the delegation token has expired");
         }
-        let (salt, iterations) = (credential.salt.clone(), credential.iterations);
-        *credential = ScramCredential::from_password(self.mechanism, &key.password(id), salt, iterations);
-        let identity = Identity { principal: token.owner, is_token: true };
+
+        let salt = credential.salt.clone();
+        let iterations = credential.iterations;
+        *credential =
+            ScramCredential::from_password(self.mechanism, &key.password(id), salt, iterations);
+
+        let identity = Identity {
+            principal: token.owner,
+            is_token: true,
+        };
         Ok((identity, Some(token.expires.min(token.max))))
     }
 
     fn verify(&self, message: &[u8], challenged: &Challenged) -> Result<ServerStep, &'static str> {
-        let Challenged { nonce, transcript, credential, outcome, .. } = challenged;
+        let Challenged {
+            nonce,
+            transcript,
+            credential,
+            outcome,
+            ..
+        } = challenged;
+
         let last = ClientFinal::parse(message).ok_or("the final SCRAM message is malformed")?;
+
         // librdkafka before 2.6.1 repeats its own nonce in front; Kafka accepts that too
         if !last.nonce.ends_with(nonce) {
             return Err("the final SCRAM message has another nonce");
         }
+
         let signed = format!("{transcript},{}", last.without_proof);
-        let signature = self.mechanism.hmac(&credential.stored_key, signed.as_bytes());
+        let signature = self
+            .mechanism
+            .hmac(&credential.stored_key, signed.as_bytes());
         let stored_key = self.mechanism.hash(&xor(&last.proof, &signature));
-        let is_right =
-            is_same_secret(&stored_key, &credential.stored_key) && last.proof.len() == signature.len();
+        let is_right = is_same_secret(&stored_key, &credential.stored_key)
+            && last.proof.len() == signature.len();
+
         let reply = format!(
             "v={}",
-            BASE64_STANDARD.encode(self.mechanism.hmac(&credential.server_key, signed.as_bytes()))
+            BASE64_STANDARD.encode(
+                self.mechanism
+                    .hmac(&credential.server_key, signed.as_bytes())
+            )
         );
+
         let (identity, expires) = outcome.clone()?;
         if !is_right {
             return Err("wrong password");
         }
-        Ok(ServerStep::Done { reply: reply.into_bytes(), identity, expires })
+
+        Ok(ServerStep::Done {
+            reply: reply.into_bytes(),
+            identity,
+            expires,
+        })
     }
 }

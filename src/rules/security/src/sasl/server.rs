@@ -57,22 +57,34 @@ impl SaslServer {
         parts: ServerParts,
     ) -> Result<SaslServer, SettingsError> {
         if mechanisms.is_empty() {
-            return Err(SettingsError(format!("listener {listener}: sasl.enabled.mechanisms is empty")));
+            return Err(SettingsError(format!(
+                "listener {listener}: sasl.enabled.mechanisms is empty"
+            )));
         }
+
         let scram_keys = Arc::new(ScramKeys::new(&parts.salt_seed, parts.token_key));
-        let (mut enabled, mut warnings) = (Vec::new(), Vec::new());
+        let mut enabled = Vec::new();
+        let mut warnings = Vec::new();
         for settings in mechanisms {
             let settings = Settings::new(settings, Side::Listener(listener))?;
             let mut warn = |text: &str| warnings.push(settings.sentence(text));
             enabled.push(match settings.mechanism {
-                Mechanism::Plain => Enabled::Plain(Arc::new(PlainUsers::new(&settings, &mut warn)?)),
-                Mechanism::Scram(scram) => Enabled::Scram(scram, scram_keys.clone()),
-                Mechanism::OAuthBearer => {
-                    Enabled::Bearer(Arc::new(Validator::new(&settings, parts.keys.clone(), &mut warn)?))
+                Mechanism::Plain => {
+                    Enabled::Plain(Arc::new(PlainUsers::new(&settings, &mut warn)?))
                 }
+                Mechanism::Scram(scram) => Enabled::Scram(scram, scram_keys.clone()),
+                Mechanism::OAuthBearer => Enabled::Bearer(Arc::new(Validator::new(
+                    &settings,
+                    parts.keys.clone(),
+                    &mut warn,
+                )?)),
             });
         }
-        Ok(SaslServer { enabled: enabled.into(), warnings: warnings.into() })
+
+        Ok(SaslServer {
+            enabled: enabled.into(),
+            warnings: warnings.into(),
+        })
     }
 
     /// Sentences about settings that are valid but unsafe or useless, to be logged at start.
@@ -88,7 +100,11 @@ impl SaslServer {
     /// Starts a login, or returns `None` if no mechanism of this name is enabled. `random` must be
     /// unpredictable.
     pub fn start(&self, mechanism: &str, random: [u64; 4]) -> Option<ServerExchange> {
-        let enabled = self.enabled.iter().find(|enabled| enabled.mechanism().name() == mechanism)?;
+        let enabled = self
+            .enabled
+            .iter()
+            .find(|enabled| enabled.mechanism().name() == mechanism)?;
+
         let state = match enabled {
             Enabled::Plain(users) => State::Plain(users.clone()),
             Enabled::Scram(scram, keys) => State::Scram(Box::new(ScramServer::new(
@@ -98,13 +114,19 @@ impl SaslServer {
             ))),
             Enabled::Bearer(validator) => State::Bearer(BearerServer::new(validator.clone())),
         };
-        Some(ServerExchange { mechanism: enabled.mechanism(), state })
+
+        Some(ServerExchange {
+            mechanism: enabled.mechanism(),
+            state,
+        })
     }
 }
 
 impl fmt::Debug for SaslServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("SaslServer").field(&self.mechanisms()).finish()
+        f.debug_tuple("SaslServer")
+            .field(&self.mechanisms())
+            .finish()
     }
 }
 
@@ -136,7 +158,12 @@ impl ServerExchange {
     }
 
     /// Takes the client's next message. The first message with a delegation token takes milliseconds of CPU.
-    pub fn step(&mut self, message: &[u8], credentials: &dyn Credentials, now: Timestamp) -> ServerStep {
+    pub fn step(
+        &mut self,
+        message: &[u8],
+        credentials: &dyn Credentials,
+        now: Timestamp,
+    ) -> ServerStep {
         let step = match &mut self.state {
             State::Plain(users) => users.log_in(message),
             State::Scram(server) => server.step(message, credentials, now),
@@ -152,6 +179,8 @@ impl ServerExchange {
 
 impl fmt::Debug for ServerExchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("ServerExchange").field(&self.mechanism).finish()
+        f.debug_tuple("ServerExchange")
+            .field(&self.mechanism)
+            .finish()
     }
 }

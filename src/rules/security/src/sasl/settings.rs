@@ -19,17 +19,40 @@ const CLASSES: [(&str, &[&str]); 6] = [
             "ScramServerCallbackHandler",
         ],
     ),
-    (LOGIN_HANDLER, &[TOKEN_LOGIN_HANDLER, "OAuthBearerUnsecuredLoginCallbackHandler"]),
+    (
+        LOGIN_HANDLER,
+        &[
+            TOKEN_LOGIN_HANDLER,
+            "OAuthBearerUnsecuredLoginCallbackHandler",
+        ],
+    ),
     (
         "sasl.client.callback.handler.class",
-        &["SaslClientCallbackHandler", "OAuthBearerSaslClientCallbackHandler"],
+        &[
+            "SaslClientCallbackHandler",
+            "OAuthBearerSaslClientCallbackHandler",
+        ],
     ),
-    ("sasl.login.class", &["DefaultLogin", "OAuthBearerRefreshingLogin"]),
+    (
+        "sasl.login.class",
+        &["DefaultLogin", "OAuthBearerRefreshingLogin"],
+    ),
     (
         "sasl.oauthbearer.jwt.retriever.class",
-        &["DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever"],
+        &[
+            "DefaultJwtRetriever",
+            "ClientCredentialsJwtRetriever",
+            "FileJwtRetriever",
+        ],
     ),
-    (JWT_VALIDATOR, &["DefaultJwtValidator", "BrokerJwtValidator", "ClientJwtValidator"]),
+    (
+        JWT_VALIDATOR,
+        &[
+            "DefaultJwtValidator",
+            "BrokerJwtValidator",
+            "ClientJwtValidator",
+        ],
+    ),
 ];
 pub(super) const SERVER_HANDLER: &str = "sasl.server.callback.handler.class";
 pub(super) const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
@@ -59,31 +82,50 @@ impl<'a> Settings<'a> {
                 Side::Client => "sasl.mechanism".to_owned(),
                 Side::Listener(listener) => format!("listener {listener}"),
             };
-            let what = if name == "GSSAPI" { "GSSAPI (Kerberos, Kafka's default)" } else { &name };
+            let what = if name == "GSSAPI" {
+                "GSSAPI (Kerberos, Kafka's default)"
+            } else {
+                &name
+            };
             return Err(SettingsError(format!(
                 "{place}: the SASL mechanism {what} is not supported: choose PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
             )));
         };
-        let mut read = Settings { mechanism, side, values: &settings.values, options: None };
+
+        let mut read = Settings {
+            mechanism,
+            side,
+            values: &settings.values,
+            options: None,
+        };
+
         for (key, known) in CLASSES {
-            if let Some(class) = read.value(key).filter(|class| !known.contains(&kafka_class(class))) {
+            if let Some(class) = read
+                .value(key)
+                .filter(|class| !known.contains(&kafka_class(class)))
+            {
                 return Err(read.error(&format!(
                     "{key} is {class}, but Java classes other than Kafka's {} are not supported",
                     known.join(", ")
                 )));
             }
         }
+
         read.options = read.read_options()?;
         Ok(read)
     }
 
     fn read_options(&self) -> Result<Option<BTreeMap<String, String>>, SettingsError> {
-        let Some(text) = self.value("sasl.jaas.config") else { return Ok(None) };
+        let Some(text) = self.value("sasl.jaas.config") else {
+            return Ok(None);
+        };
+
         let jaas = Jaas::parse(text)
             .map_err(|error| self.error(&format!("sasl.jaas.config is not valid: {error}")))?;
         let modules = jaas.into_modules(&self.side.sections());
         let wanted = self.mechanism.login_module();
         let is = |module: &Module, name: &str| kafka_class(&module.class) == name;
+
         // in Kafka, the modules for PLAIN and SCRAM both only hand over `username` and `password`
         let has_password =
             |module: &&Module| is(module, "PlainLoginModule") || is(module, "ScramLoginModule");
@@ -92,27 +134,42 @@ impl<'a> Settings<'a> {
         if is_stand_in && self.mechanism != Mechanism::OAuthBearer {
             chosen.extend(modules.iter().find(has_password));
         }
+
         if chosen.is_empty() {
             return match modules.first() {
                 Some(other) if other.section.is_none() || !modules.iter().any(is_kafkas) => {
-                    let class =
-                        if other.class.ends_with("LoginModule") { &other.class } else { "another class" };
-                    Err(self
-                        .error(&format!("the JAAS configuration needs Kafka's {wanted}, but has {class}")))
+                    let class = if other.class.ends_with("LoginModule") {
+                        &other.class
+                    } else {
+                        "another class"
+                    };
+                    Err(self.error(&format!(
+                        "the JAAS configuration needs Kafka's {wanted}, but has {class}"
+                    )))
                 }
                 _ => Ok(None),
             };
         }
+
         // the first module that has an option wins
-        let options = chosen.iter().rev().flat_map(|module| module.options.clone());
-        Ok(Some(options.filter(|(name, _)| !(is_stand_in && name.starts_with("user_"))).collect()))
+        let options = chosen
+            .iter()
+            .rev()
+            .flat_map(|module| module.options.clone());
+        Ok(Some(
+            options
+                .filter(|(name, _)| !(is_stand_in && name.starts_with("user_")))
+                .collect(),
+        ))
     }
 
     /// `text` with the place that it is about.
     pub fn sentence(&self, text: &str) -> String {
         match self.side {
             Side::Client => format!("SASL {}: {text}", self.mechanism),
-            Side::Listener(listener) => format!("listener {listener}, SASL {}: {text}", self.mechanism),
+            Side::Listener(listener) => {
+                format!("listener {listener}, SASL {}: {text}", self.mechanism)
+            }
         }
     }
 
@@ -129,6 +186,7 @@ impl<'a> Settings<'a> {
                 "KafkaServer",
             ),
         };
+
         let module = self.mechanism.login_module();
         self.error(&format!(
             "{key}, or the section {section} of the JAAS file, must have `{module} required {options};`"
@@ -137,22 +195,29 @@ impl<'a> Settings<'a> {
 
     /// A setting without surrounding space; `None` if it is blank.
     pub fn value(&self, key: &str) -> Option<&'a str> {
-        self.values.get(key).map(|value| value.trim()).filter(|value| !value.is_empty())
+        self.values
+            .get(key)
+            .map(|value| value.trim())
+            .filter(|value| !value.is_empty())
     }
 
     pub fn number<T: FromStr>(&self, key: &str, default: T) -> Result<T, SettingsError> {
         let wrong = |_| self.error(&format!("{key} must be a number that is not negative"));
-        self.value(key).map_or(Ok(default), |value| value.parse().map_err(wrong))
+        self.value(key)
+            .map_or(Ok(default), |value| value.parse().map_err(wrong))
     }
 
     pub fn flag(&self, key: &str) -> Result<bool, SettingsError> {
         let wrong = |_| self.error(&format!("{key} must be true or false"));
-        self.value(key).map_or(Ok(false), |value| value.to_ascii_lowercase().parse().map_err(wrong))
+        self.value(key).map_or(Ok(false), |value| {
+            value.to_ascii_lowercase().parse().map_err(wrong)
+        })
     }
 
     /// Whether the setting `key` names this class of Kafka.
     pub fn is_class(&self, key: &str, simple_name: &str) -> bool {
-        self.value(key).is_some_and(|class| kafka_class(class) == simple_name)
+        self.value(key)
+            .is_some_and(|class| kafka_class(class) == simple_name)
     }
 
     pub fn has_module(&self) -> bool {
@@ -172,20 +237,28 @@ impl<'a> Settings<'a> {
 
     /// From the login module, or else from librdkafka's settings.
     pub fn user_and_password(&self) -> Result<(&str, &str), SettingsError> {
-        let find =
-            |option, key| self.option(option).or_else(|| self.value(key)).filter(|value| !value.is_empty());
+        let find = |option, key| {
+            self.option(option)
+                .or_else(|| self.value(key))
+                .filter(|value| !value.is_empty())
+        };
         let both = find("username", "sasl.username").zip(find("password", "sasl.password"));
         let (user, password) =
             both.ok_or_else(|| self.missing_jaas("username=\"NAME\" password=\"PASSWORD\""))?;
         if user.contains('\0') || password.contains('\0') {
-            return Err(self.error("the user name and the password must not contain the character NUL"));
+            return Err(
+                self.error("the user name and the password must not contain the character NUL")
+            );
         }
+
         Ok((user, password))
     }
 }
 
 fn is_kafkas(module: &Module) -> bool {
-    Mechanism::ALL.iter().any(|mechanism| mechanism.login_module() == kafka_class(&module.class))
+    Mechanism::ALL
+        .iter()
+        .any(|mechanism| mechanism.login_module() == kafka_class(&module.class))
 }
 
 /// The simple name of a class of Kafka, also if it was moved by shading; any other name stays as it is.

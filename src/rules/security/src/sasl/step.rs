@@ -38,15 +38,25 @@ pub struct Failure {
 
 impl Failure {
     pub(super) fn new(reason: impl Into<String>) -> Failure {
-        Failure { message: None, reason: reason.into(), user: None }
+        Failure {
+            message: None,
+            reason: reason.into(),
+            user: None,
+        }
     }
 
     pub(super) fn telling(self, message: impl Into<String>) -> Failure {
-        Failure { message: Some(message.into()), ..self }
+        Failure {
+            message: Some(message.into()),
+            ..self
+        }
     }
 
     pub(super) fn of(self, user: &str) -> Failure {
-        Failure { user: Some(printable(user)), ..self }
+        Failure {
+            user: Some(printable(user)),
+            ..self
+        }
     }
 
     /// The client asked to act as another user.
@@ -88,5 +98,8 @@ impl ClientError {
 
 /// Text from a peer, made fit for one line of a log.
 pub(super) fn printable(text: &str) -> String {
-    text.chars().take(MAX_LOGGED_NAME).map(|c| if c.is_control() { '?' } else { c }).collect()
+    text.chars()
+        .take(MAX_LOGGED_NAME)
+        .map(|c| if c.is_control() { '?' } else { c })
+        .collect()
 }

@@ -33,12 +33,18 @@ pub struct DelegationToken {
 
 impl DelegationToken {
     /// From a metadata record.
-    pub fn from_record(record: &DelegationTokenRecord) -> Result<DelegationToken, InvalidPrincipal> {
+    pub fn from_record(
+        record: &DelegationTokenRecord,
+    ) -> Result<DelegationToken, InvalidPrincipal> {
         Ok(DelegationToken {
             id: record.token_id.as_str().to_owned(),
             owner: record.owner.parse()?,
             requester: record.requester.parse()?,
-            renewers: record.renewers.iter().map(|renewer| renewer.parse()).collect::<Result<_, _>>()?,
+            renewers: record
+                .renewers
+                .iter()
+                .map(|renewer| renewer.parse())
+                .collect::<Result<_, _>>()?,
             issued: Timestamp(record.issue_timestamp),
             max: Timestamp(record.max_timestamp),
             expires: Timestamp(record.expiration_timestamp),
@@ -62,7 +68,9 @@ impl DelegationToken {
 
     /// Whether `principal` is its owner, its requester or one of its renewers.
     pub fn is_owner_or_renewer(&self, principal: &Principal) -> bool {
-        self.owner == *principal || self.requester == *principal || self.renewers.contains(principal)
+        self.owner == *principal
+            || self.requester == *principal
+            || self.renewers.contains(principal)
     }
 
     /// Whether it can no longer be used or renewed.

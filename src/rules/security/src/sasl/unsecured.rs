@@ -24,7 +24,9 @@ impl UnsecuredTokens {
             subject_claim: option(settings, "unsecuredValidatorPrincipalClaimName")
                 .unwrap_or("sub")
                 .to_owned(),
-            scope_claim: option(settings, "unsecuredValidatorScopeClaimName").unwrap_or("scope").to_owned(),
+            scope_claim: option(settings, "unsecuredValidatorScopeClaimName")
+                .unwrap_or("scope")
+                .to_owned(),
             required_scopes: required.split_whitespace().map(str::to_owned).collect(),
             skew_ms: number(settings, "unsecuredValidatorAllowableClockSkewMs", 0)?,
         })
@@ -34,13 +36,21 @@ impl UnsecuredTokens {
     pub fn check(&self, token: &str, now: Timestamp) -> Result<(Accepted, bool), String> {
         let jwt = Jwt::parse(token)?;
         if jwt.algorithm() != "none" || !jwt.signature.is_empty() {
-            return Err("the token is signed, but sasl.oauthbearer.jwks.endpoint.url is not set".to_owned());
+            return Err(
+                "the token is signed, but sasl.oauthbearer.jwks.endpoint.url is not set".to_owned(),
+            );
         }
+
         let claims: Claims = jwt.claims()?;
         let scopes = claims.strings(&self.scope_claim);
-        let has_scopes =
-            self.required_scopes.iter().all(|required| scopes.iter().any(|scope| scope.trim() == required));
-        Ok((claims.accept(&self.subject_claim, now, self.skew_ms)?, has_scopes))
+        let has_scopes = self
+            .required_scopes
+            .iter()
+            .all(|required| scopes.iter().any(|scope| scope.trim() == required));
+        Ok((
+            claims.accept(&self.subject_claim, now, self.skew_ms)?,
+            has_scopes,
+        ))
     }
 }
 
@@ -56,21 +66,32 @@ impl UnsecuredLogin {
         for (name, text) in settings.options_after("unsecuredLoginStringClaim_") {
             claims.insert(name.to_owned(), text.into());
         }
+
         for (name, text) in settings.options_after("unsecuredLoginNumberClaim_") {
             let wrong = |_| {
-                settings.error(&format!("the JAAS option unsecuredLoginNumberClaim_{name} is not a number"))
+                settings.error(&format!(
+                    "the JAAS option unsecuredLoginNumberClaim_{name} is not a number"
+                ))
             };
-            claims.insert(name.to_owned(), text.trim().parse::<Number>().map_err(wrong)?.into());
+            claims.insert(
+                name.to_owned(),
+                text.trim().parse::<Number>().map_err(wrong)?.into(),
+            );
         }
+
         for (name, text) in settings.options_after("unsecuredLoginListClaim_") {
             // the first character is the separator
-            let items =
-                text.chars().next().map(|separator| text.split(separator).skip(1).collect::<Vec<_>>());
+            let items = text
+                .chars()
+                .next()
+                .map(|separator| text.split(separator).skip(1).collect::<Vec<_>>());
             claims.insert(name.to_owned(), items.unwrap_or_default().into());
         }
+
         if claims.contains_key("iat") || claims.contains_key("exp") {
             return Err(settings.error("the JAAS options must not set the claims `iat` and `exp`"));
         }
+
         let subject_claim = option(settings, "unsecuredLoginPrincipalClaimName").unwrap_or("sub");
         if !claims.get(subject_claim).is_some_and(Value::is_string) {
             return Err(settings.error(&format!(
@@ -78,6 +99,7 @@ impl UnsecuredLogin {
                  unsecuredLoginStringClaim_{subject_claim}"
             )));
         }
+
         Ok(UnsecuredLogin {
             claims,
             lifetime_seconds: number(settings, "unsecuredLoginLifetimeSeconds", 3600)?,
@@ -85,19 +107,35 @@ impl UnsecuredLogin {
     }
 
     pub fn token(&self, now: Timestamp) -> String {
-        let (mut claims, seconds) = (self.claims.clone(), now.get() / 1000);
+        let mut claims = self.claims.clone();
+        let seconds = now.get() / 1000;
         claims.insert("iat".to_owned(), seconds.into());
         claims.insert("exp".to_owned(), (seconds + self.lifetime_seconds).into());
+
         let encode = |json: &str| BASE64_URL_SAFE_NO_PAD.encode(json);
-        format!("{}.{}.", encode(r#"{"alg":"none"}"#), encode(&Value::Object(claims).to_string()))
+        format!(
+            "{}.{}.",
+            encode(r#"{"alg":"none"}"#),
+            encode(&Value::Object(claims).to_string())
+        )
     }
 }
 
 fn option<'a>(settings: &'a Settings<'_>, name: &str) -> Option<&'a str> {
-    settings.option(name).map(str::trim).filter(|value| !value.is_empty())
+    settings
+        .option(name)
+        .map(str::trim)
+        .filter(|value| !value.is_empty())
 }
 
 fn number(settings: &Settings<'_>, name: &str, default: u32) -> Result<i64, SettingsError> {
-    let wrong = |_| settings.error(&format!("the JAAS option {name} must be a number that is not negative"));
-    option(settings, name).map_or(Ok(default), str::parse).map(i64::from).map_err(wrong)
+    let wrong = |_| {
+        settings.error(&format!(
+            "the JAAS option {name} must be a number that is not negative"
+        ))
+    };
+    option(settings, name)
+        .map_or(Ok(default), str::parse)
+        .map(i64::from)
+        .map_err(wrong)
 }

@@ -11,7 +11,12 @@ pub(crate) fn abort(state: &Transaction, context: &mut Context) -> Result<Transa
     if context.transaction_version < CLIENT_WITH_EPOCH_BUMP {
         return Ok(state.fenced(context.now));
     }
+
     // else the producer would go on with an epoch that cannot be fenced (KAFKA-20090)
-    let next_id = if state.is_exhausted() { context.producer_ids.take()? } else { ProducerId::NONE };
+    let next_id = if state.is_exhausted() {
+        context.producer_ids.take()?
+    } else {
+        ProducerId::NONE
+    };
     Ok(state.ended(false, CLIENT_WITH_EPOCH_BUMP, next_id, context.now))
 }

@@ -23,10 +23,12 @@ pub(crate) fn add_partitions(
     if existing.is_some_and(|state| state.status.prepared().is_some()) {
         return Decision::or_refuse(Err(ErrorCode::ConcurrentTransactions));
     }
+
     let add = |state: &Transaction| {
         if state.status == Status::Ongoing && state.partitions.contains_all(added) {
             return Ok(Decision::keep(()));
         }
+
         let next = state.with_partitions(added, client_version, now);
         if next.partitions.bytes() > PARTITIONS_BYTES_MAX {
             return Err(ErrorCode::UnknownServerError);
@@ -45,8 +47,12 @@ pub(crate) fn verify_partitions(
     if state.status.prepared().is_some() {
         return Err(ErrorCode::ConcurrentTransactions);
     }
-    Ok(move |topic: &str, partition: i32| match state.partitions.contains(topic, PartitionIndex(partition)) {
-        true => ErrorCode::None,
-        false => ErrorCode::TransactionAbortable,
+
+    Ok(move |topic: &str, partition: i32| {
+        if state.partitions.contains(topic, PartitionIndex(partition)) {
+            ErrorCode::None
+        } else {
+            ErrorCode::TransactionAbortable
+        }
     })
 }

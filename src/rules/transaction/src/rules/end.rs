@@ -34,9 +34,10 @@ fn end_keeping_epoch(
 ) -> Ended {
     let state = state_of(existing, producer)?;
     match (state.status, is_committed) {
-        (Status::Ongoing, _) => {
-            Ok(Decision::change(state.ended(is_committed, 0, ProducerId::NONE, context.now), None))
-        }
+        (Status::Ongoing, _) => Ok(Decision::change(
+            state.ended(is_committed, 0, ProducerId::NONE, context.now),
+            None,
+        )),
         (Status::PrepareCommit | Status::PrepareAbort, _) => Err(ErrorCode::ConcurrentTransactions),
         (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => Ok(Decision::keep(None)),
         (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, _) => {
@@ -54,27 +55,35 @@ fn end_raising_epoch(
 ) -> Ended {
     if state.status.prepared().is_some() {
         let is_current = [state.producer_id, state.next_producer_id].contains(&producer.0);
-        return Err(match is_current {
-            true => ErrorCode::ConcurrentTransactions,
-            false => ErrorCode::InvalidProducerIdMapping,
+        return Err(if is_current {
+            ErrorCode::ConcurrentTransactions
+        } else {
+            ErrorCode::InvalidProducerIdMapping
         });
     }
+
     if is_retry(state, producer) {
         return match (state.status, is_committed) {
-            (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => {
-                Ok(Decision::keep(Some((state.producer_id, state.producer_epoch))))
-            }
+            (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => Ok(Decision::keep(
+                Some((state.producer_id, state.producer_epoch)),
+            )),
             // the coordinator aborted the transaction before the commit arrived (KAFKA-20785)
             (_, true) => Err(ErrorCode::ProducerFenced),
             (_, false) => Err(ErrorCode::InvalidTxnState),
         };
     }
+
     state_of(Some(state), producer)?;
     if state.status != Status::Ongoing && is_committed {
         return Err(ErrorCode::InvalidTxnState);
     }
+
     // a transaction without partitions can be aborted, which gives the producer a new epoch
-    let next_id = if state.is_exhausted() { context.producer_ids.take()? } else { ProducerId::NONE };
+    let next_id = if state.is_exhausted() {
+        context.producer_ids.take()?
+    } else {
+        ProducerId::NONE
+    };
     let ended = state.ended(is_committed, CLIENT_WITH_EPOCH_BUMP, next_id, context.now);
     let producer = ended.producer_after_completion();
     Ok(Decision::change(ended, Some(producer)))
@@ -83,7 +92,8 @@ fn end_raising_epoch(
 /// Whether the request has the epoch of the last transaction, which has ended: the producer did not get the
 /// reply.
 fn is_retry(state: &Transaction, (id, epoch): Producer) -> bool {
-    let is_last_epoch = id == state.producer_id && epoch.0.checked_add(1) == Some(state.producer_epoch.0);
+    let is_last_epoch =
+        id == state.producer_id && epoch.0.checked_add(1) == Some(state.producer_epoch.0);
     let is_last_id = id == state.previous_producer_id
         && epoch.0 == i16::MAX - 1
         && state.producer_epoch == ProducerEpoch(0);

@@ -41,7 +41,11 @@ fn check_id(state: &Transaction, expected: Option<Producer>) -> Result<(), Error
     let is_current = |(id, epoch): Producer| {
         id == state.producer_id || (id == state.previous_producer_id && is_exhausted(epoch))
     };
-    if expected.is_none_or(is_current) { Ok(()) } else { Err(ErrorCode::ProducerFenced) }
+    if expected.is_none_or(is_current) {
+        Ok(())
+    } else {
+        Err(ErrorCode::ProducerFenced)
+    }
 }
 
 /// Aborts the open transaction.
@@ -55,9 +59,13 @@ fn take_over(
         sometimes!("a fenced producer could not take over a transaction");
         return Err(ErrorCode::ProducerFenced);
     }
+
     let aborted = abort(state, context)?;
     sometimes!("a new producer aborted the transaction of the last one");
-    Ok(Decision { next: Some(aborted), answer: Err(ErrorCode::ConcurrentTransactions) })
+    Ok(Decision {
+        next: Some(aborted),
+        answer: Err(ErrorCode::ConcurrentTransactions),
+    })
 }
 
 /// Gives out the next epoch, or a new id with epoch 0 if the epochs are exhausted.
@@ -78,11 +86,16 @@ fn next_epoch(
         }
         Some(_) => return Err(ErrorCode::ProducerFenced),
     };
-    let producer = match state.is_exhausted() {
-        true => (context.producer_ids.take()?, ProducerEpoch(0)),
-        false => (state.producer_id, epoch_after(state.producer_epoch)),
+
+    let producer = if state.is_exhausted() {
+        (context.producer_ids.take()?, ProducerEpoch(0))
+    } else {
+        (state.producer_id, epoch_after(state.producer_epoch))
     };
-    Ok(Decision::change(state.initialized(producer, last_epoch, timeout_ms, context.now), producer))
+    Ok(Decision::change(
+        state.initialized(producer, last_epoch, timeout_ms, context.now),
+        producer,
+    ))
 }
 
 fn keep_epoch(state: &Transaction, timeout_ms: i32, context: &Context) -> Decision<Producer> {
@@ -90,6 +103,14 @@ fn keep_epoch(state: &Transaction, timeout_ms: i32, context: &Context) -> Decisi
     if state.timeout_ms == timeout_ms {
         return Decision::keep(producer);
     }
+
     // the status stays, so that EndTxn can still be sent again
-    Decision::change(Transaction { timeout_ms, updated: context.now, ..state.clone() }, producer)
+    Decision::change(
+        Transaction {
+            timeout_ms,
+            updated: context.now,
+            ..state.clone()
+        },
+        producer,
+    )
 }

@@ -28,17 +28,26 @@ pub(crate) struct Decision<T> {
 impl<T> Decision<T> {
     /// Changes the state.
     fn change(next: Transaction, answer: T) -> Self {
-        Decision { next: Some(next), answer: Ok(answer) }
+        Decision {
+            next: Some(next),
+            answer: Ok(answer),
+        }
     }
 
     /// Changes nothing.
     fn keep(answer: T) -> Self {
-        Decision { next: None, answer: Ok(answer) }
+        Decision {
+            next: None,
+            answer: Ok(answer),
+        }
     }
 
     /// Answers `Err` with an error.
     fn or_refuse(decision: Result<Self, ErrorCode>) -> Self {
-        decision.unwrap_or_else(|error| Decision { next: None, answer: Err(error) })
+        decision.unwrap_or_else(|error| Decision {
+            next: None,
+            answer: Err(error),
+        })
     }
 }
 

@@ -24,7 +24,9 @@ const RECORDED: [&str; 7] = [
 ];
 
 fn recorded(hex: &str) -> Record {
-    let bytes = (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap());
+    let bytes = (0..hex.len())
+        .step_by(2)
+        .map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap());
     Record::decode(&Bytes::from_static(b"\0\0\0\x01x"), Some(&bytes.collect())).unwrap()
 }
 
@@ -35,6 +37,7 @@ fn records_of_apache_kafka_are_written_again_byte_for_byte() {
         let TransactionRecord::TransactionLog(key, Some(value)) = &record.record else {
             panic!("{record:?}")
         };
+
         let state = Transaction::from_record(value).unwrap();
         let again = TransactionRecord::TransactionLog(key.clone(), Some(state.to_record(1)));
         assert_eq!(again.encode(1), record.encode(), "{state:?}");
@@ -52,7 +55,13 @@ fn transactions_of_apache_kafka_go_on() {
 
     w.log = vec![recorded(RECORDED[5]).encode().unwrap()];
     w.fail_over();
-    assert_eq!((w.markers[0].marker.producer_id, w.markers[0].marker.producer_epoch), (7, i16::MAX));
+    assert_eq!(
+        (
+            w.markers[0].marker.producer_id,
+            w.markers[0].marker.producer_epoch
+        ),
+        (7, i16::MAX)
+    );
     w.write_markers();
     assert_eq!(w.describe("x"), "CompleteCommit 8/0");
     assert_eq!(w.end(5, "x", (7, i16::MAX - 1), true), "8/0");
@@ -63,11 +72,16 @@ fn old_brokers_can_read_the_records_before_the_upgrade() {
     let mut w = World::new(0);
     w.init("a", NEW);
     w.add(3, "a", (100, 0), &[0]);
+
     // a client that does not know yet that the cluster has no version 2
     assert_eq!(w.end(5, "a", (100, 0), true), "ok");
     w.write_markers();
     assert_eq!(w.describe("a"), "CompleteCommit 100/0");
-    assert!(w.log.iter().all(|entry| entry.value.as_ref().unwrap()[..2] == [0, 0]));
+    assert!(
+        w.log
+            .iter()
+            .all(|entry| entry.value.as_ref().unwrap()[..2] == [0, 0])
+    );
     assert_eq!(w.ask(Request::TransactionVersion(2)), "done");
     w.add(5, "a", (100, 0), &[0]);
     assert_eq!(w.end(5, "a", (100, 0), true), "100/1");
@@ -79,7 +93,10 @@ fn unknown_states_are_skipped() {
     let mut w = World::new(2);
     w.init("x", NEW);
     let mut record = recorded(RECORDED[1]);
-    let TransactionRecord::TransactionLog(_, Some(value)) = &mut record.record else { panic!("{record:?}") };
+    let TransactionRecord::TransactionLog(_, Some(value)) = &mut record.record else {
+        panic!("{record:?}")
+    };
+
     value.transaction_status = 77;
     w.core.apply(&record, Offset(1));
     assert_eq!(w.describe("x"), "Empty 100/0");

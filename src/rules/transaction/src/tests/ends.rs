@@ -39,9 +39,21 @@ fn version_2_raises_the_epoch_at_each_end() {
     w.write_markers();
     assert_eq!(w.end(5, "a", (100, 0), true), "100/1", "sent again");
     w.fail_over();
-    assert_eq!(w.end(5, "a", (100, 0), true), "100/1", "sent again to the next coordinator");
-    assert_eq!(w.end(5, "a", (100, 0), false), "INVALID_TXN_STATE", "it is committed");
-    assert_eq!(w.end(5, "a", (100, 1), true), "INVALID_TXN_STATE", "there is no transaction");
+    assert_eq!(
+        w.end(5, "a", (100, 0), true),
+        "100/1",
+        "sent again to the next coordinator"
+    );
+    assert_eq!(
+        w.end(5, "a", (100, 0), false),
+        "INVALID_TXN_STATE",
+        "it is committed"
+    );
+    assert_eq!(
+        w.end(5, "a", (100, 1), true),
+        "INVALID_TXN_STATE",
+        "there is no transaction"
+    );
     assert_eq!(w.end(5, "a", (100, 2), true), "PRODUCER_FENCED");
     assert_eq!(w.end(5, "a", (999, 0), true), "INVALID_PRODUCER_ID_MAPPING");
 }
@@ -66,7 +78,11 @@ fn version_2_may_abort_without_partitions() {
     w.init("a", NEW);
     assert_eq!(w.end(5, "a", (100, 0), true), "INVALID_TXN_STATE");
     assert_eq!(w.end(5, "a", (100, 0), false), "100/1");
-    assert_eq!(w.describe("a"), "CompleteAbort 100/1", "there is nothing to mark");
+    assert_eq!(
+        w.describe("a"),
+        "CompleteAbort 100/1",
+        "there is nothing to mark"
+    );
     assert_eq!(w.end(5, "a", (100, 0), false), "100/1", "sent again");
     assert_eq!(w.end(5, "a", (100, 1), false), "100/2");
     assert!(w.markers.is_empty());
@@ -79,6 +95,7 @@ fn a_commit_after_the_timeout_fences_the_producer() {
     w.add(5, "a", (100, 0), &[0]);
     w.pass(std::time::Duration::from_secs(60));
     w.write_markers();
+
     // INVALID_TXN_STATE in 4.4.0, which ends Kafka Streams; 4.3.2 and 4.5 answer this (KAFKA-20785)
     assert_eq!(w.end(5, "a", (100, 0), true), "PRODUCER_FENCED");
     assert_eq!(w.end(5, "a", (100, 0), false), "100/1");
@@ -92,6 +109,7 @@ fn a_fenced_producer_never_gets_the_epoch_of_a_client_of_version_1() {
     w.add(3, "a", (100, 1), &[0]);
     w.end(4, "a", (100, 1), false);
     w.write_markers();
+
     // 4.4.0 takes this for a retry and answers 100/1, so that two producers have the same epoch
     assert_eq!(w.end(5, "a", (100, 0), false), "PRODUCER_FENCED");
 }
@@ -100,24 +118,48 @@ fn a_fenced_producer_never_gets_the_epoch_of_a_client_of_version_1() {
 fn the_last_epoch_leads_to_a_new_producer_id() {
     let mut w = World::new(2);
     w.init("a", NEW);
+
     let last = i16::MAX - 1;
     for epoch in 0..last {
-        assert_eq!(w.end(5, "a", (100, epoch), false), format!("100/{}", epoch + 1));
+        assert_eq!(
+            w.end(5, "a", (100, epoch), false),
+            format!("100/{}", epoch + 1)
+        );
     }
+
     w.fail_over();
     w.add(5, "a", (100, last), &[0]);
-    assert_eq!(w.end(5, "a", (100, last), true), "COORDINATOR_LOAD_IN_PROGRESS", "there is no producer id");
+    assert_eq!(
+        w.end(5, "a", (100, last), true),
+        "COORDINATOR_LOAD_IN_PROGRESS",
+        "there is no producer id"
+    );
     assert_eq!(w.id_requests, 1);
+
     let id = w.next_id();
     w.ask(crate::Request::ProducerIds(vec![id]));
     assert_eq!(w.end(5, "a", (100, last), true), format!("{id}/0"));
-    assert_eq!(w.describe("a"), format!("PrepareCommit 100/{} t[0]", i16::MAX));
+    assert_eq!(
+        w.describe("a"),
+        format!("PrepareCommit 100/{} t[0]", i16::MAX)
+    );
     assert_eq!(w.end(5, "a", (id.0, 0), false), "waits");
-    assert_eq!(w.add(5, "a", (id.0, 0), &[1]), "waits", "the producer has its new id already");
+    assert_eq!(
+        w.add(5, "a", (id.0, 0), &[1]),
+        "waits",
+        "the producer has its new id already"
+    );
     w.fail_over();
     w.write_markers();
     assert_eq!(w.describe("a"), format!("CompleteCommit {id}/0"));
-    assert_eq!(w.end(5, "a", (100, last), true), format!("{id}/0"), "sent again");
+    assert_eq!(
+        w.end(5, "a", (100, last), true),
+        format!("{id}/0"),
+        "sent again"
+    );
     assert_eq!(w.add(5, "a", (id.0, 0), &[1]), "ok");
-    assert_eq!(w.end(5, "a", (100, last), true), "INVALID_PRODUCER_ID_MAPPING");
+    assert_eq!(
+        w.end(5, "a", (100, last), true),
+        "INVALID_PRODUCER_ID_MAPPING"
+    );
 }

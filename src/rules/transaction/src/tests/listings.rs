@@ -13,7 +13,10 @@ fn list(w: &mut World, request: ListTransactionsRequest) -> String {
 }
 
 fn with_pattern(pattern: &str) -> ListTransactionsRequest {
-    ListTransactionsRequest { transactional_id_pattern: Some(Str::copy_from(pattern)), ..Default::default() }
+    ListTransactionsRequest {
+        transactional_id_pattern: Some(Str::copy_from(pattern)),
+        ..Default::default()
+    }
 }
 
 #[test]
@@ -22,20 +25,46 @@ fn filters_select_transactional_ids() {
     for id in ["pay-1", "pay-2", "ship-1"] {
         w.init(id, NEW);
     }
+
     w.add(5, "pay-1", (100, 0), &[0]);
     w.pass(Duration::from_secs(10));
     w.add(5, "ship-1", (102, 0), &[0]);
     let names = |names: &[&'static str]| names.iter().map(|name| Str::from_static(name)).collect();
     let all = ListTransactionsRequest::default();
     assert_eq!(list(&mut w, all.clone()), "pay-1, pay-2, ship-1");
+
     let state_filters = names(&["Ongoing", "Dead", "nonsense"]);
-    let ongoing = ListTransactionsRequest { state_filters, ..all.clone() };
-    assert_eq!(list(&mut w, ongoing.clone()), "pay-1, ship-1, unknown nonsense");
-    let old =
-        ListTransactionsRequest { duration_filter: 9_999, state_filters: names(&["Ongoing"]), ..all.clone() };
+    let ongoing = ListTransactionsRequest {
+        state_filters,
+        ..all.clone()
+    };
+    assert_eq!(
+        list(&mut w, ongoing.clone()),
+        "pay-1, ship-1, unknown nonsense"
+    );
+
+    let old = ListTransactionsRequest {
+        duration_filter: 9_999,
+        state_filters: names(&["Ongoing"]),
+        ..all.clone()
+    };
     assert_eq!(list(&mut w, old.clone()), "pay-1");
-    assert_eq!(list(&mut w, ListTransactionsRequest { duration_filter: 10_000, ..old }), "");
-    let one = ListTransactionsRequest { producer_id_filters: vec![101, 7], ..all };
+
+    assert_eq!(
+        list(
+            &mut w,
+            ListTransactionsRequest {
+                duration_filter: 10_000,
+                ..old
+            }
+        ),
+        ""
+    );
+
+    let one = ListTransactionsRequest {
+        producer_id_filters: vec![101, 7],
+        ..all
+    };
     assert_eq!(list(&mut w, one), "pay-2");
 }
 
@@ -44,6 +73,7 @@ fn a_pattern_must_match_the_whole_id() {
     let mut w = World::new(2);
     w.init("pay-1", NEW);
     w.init("é1", NEW);
+
     for (pattern, expected) in [
         ("", "pay-1, é1"),
         ("pay", ""),

@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use milena_machine::{Decide, Now, Outcome};
 use milena_types::{
-    ErrorCode, Instant, LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, TopicName, TopicPartition,
+    ErrorCode, Instant, LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, TopicName,
+    TopicPartition,
 };
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::add_partitions_to_txn_request::{
@@ -54,13 +55,21 @@ impl Markers {
     pub(super) fn partitions(&self) -> Vec<TopicPartition> {
         let topics = self.marker.topics.iter();
         topics
-            .flat_map(|topic| topic.partition_indexes.iter().map(|index| partition(&topic.name, *index)))
+            .flat_map(|topic| {
+                topic
+                    .partition_indexes
+                    .iter()
+                    .map(|index| partition(&topic.name, *index))
+            })
             .collect()
     }
 }
 
 pub(super) fn partition(topic: &str, index: i32) -> TopicPartition {
-    TopicPartition { topic: TopicName::new(topic).unwrap(), partition: PartitionIndex(index) }
+    TopicPartition {
+        topic: TopicName::new(topic).unwrap(),
+        partition: PartitionIndex(index),
+    }
 }
 
 pub(super) struct World {
@@ -85,11 +94,18 @@ pub(super) struct World {
 impl World {
     /// An empty partition in a cluster with this level of `transaction.version`.
     pub(super) fn new(transaction_version: i16) -> World {
-        World::with(Settings { transaction_version, ..SETTINGS })
+        World::with(Settings {
+            transaction_version,
+            ..SETTINGS
+        })
     }
 
     pub(super) fn with(settings: Settings) -> World {
-        let now = Now { monotonic: Instant(0), wall: Timestamp(1_800_000_000_000) };
+        let now = Now {
+            monotonic: Instant(0),
+            wall: Timestamp(1_800_000_000_000),
+        };
+
         let mut world = World {
             core: Transactions::new(settings, LeaderEpoch(1)),
             settings,
@@ -123,7 +139,10 @@ impl World {
     pub(super) fn replayed(&self) -> Transactions {
         let mut core = Transactions::new(self.settings, self.epoch);
         for (offset, entry) in (0..).zip(&self.log) {
-            core.apply(&Record::decode(&entry.key, entry.value.as_ref()).unwrap(), Offset(offset));
+            core.apply(
+                &Record::decode(&entry.key, entry.value.as_ref()).unwrap(),
+                Offset(offset),
+            );
         }
         core
     }
@@ -138,11 +157,20 @@ impl World {
             self.core.apply(record, Offset(self.log.len() as i64));
             self.log.push(record.encode().unwrap());
         }
+
         self.replies.extend(outcome.replies);
         for job in outcome.jobs {
             match job {
-                Job::WriteMarkers { transactional_id: id, decision, marker } => {
-                    self.markers.push(Markers { id, decision, marker });
+                Job::WriteMarkers {
+                    transactional_id: id,
+                    decision,
+                    marker,
+                } => {
+                    self.markers.push(Markers {
+                        id,
+                        decision,
+                        marker,
+                    });
                 }
                 Job::AllocateProducerIds => self.id_requests += 1,
                 Job::Log(note) => self.notes.push(note.line),
@@ -161,7 +189,9 @@ impl World {
 
     /// The reply to a request as text.
     pub(super) fn reply(&self, token: u64) -> String {
-        self.replies.get(&token).map_or_else(|| "waits".to_owned(), text)
+        self.replies
+            .get(&token)
+            .map_or_else(|| "waits".to_owned(), text)
     }
 
     /// Sends a request and returns the reply as text.
@@ -179,10 +209,17 @@ impl World {
 
     /// Does what is due, as the shell does.
     pub(super) fn expire(&mut self) {
-        while let Some(deadline) = self.core.next_deadline().filter(|due| *due <= self.now.monotonic) {
+        while let Some(deadline) = self
+            .core
+            .next_deadline()
+            .filter(|due| *due <= self.now.monotonic)
+        {
             let outcome = self.core.expire(self.now);
             let has_records = !outcome.records.is_empty();
-            assert!(has_records || self.core.next_deadline() != Some(deadline), "nothing was due");
+            assert!(
+                has_records || self.core.next_deadline() != Some(deadline),
+                "nothing was due"
+            );
             self.take(outcome);
         }
     }
@@ -196,8 +233,13 @@ impl World {
 
     /// Reports that these partitions have the marker.
     pub(super) fn report(&mut self, markers: &Markers, partitions: Vec<TopicPartition>) {
-        let (transactional_id, decision) = (markers.id.clone(), markers.decision);
-        let reply = self.ask(Request::MarkersWritten { transactional_id, decision, partitions });
+        let transactional_id = markers.id.clone();
+        let decision = markers.decision;
+        let reply = self.ask(Request::MarkersWritten {
+            transactional_id,
+            decision,
+            partitions,
+        });
         assert_eq!(reply, "done");
     }
 
@@ -205,18 +247,31 @@ impl World {
     pub(super) fn init(&mut self, id: &str, expected: Producer) -> String {
         self.init_with(
             5,
-            InitProducerIdRequest { transaction_timeout_ms: 60_000, ..init_request(id, expected) },
+            InitProducerIdRequest {
+                transaction_timeout_ms: 60_000,
+                ..init_request(id, expected)
+            },
         )
     }
 
     pub(super) fn init_with(&mut self, version: i16, request: InitProducerIdRequest) -> String {
         let new_producer_id = self.next_id();
-        self.ask(Request::InitProducerId { version, request, new_producer_id })
+        self.ask(Request::InitProducerId {
+            version,
+            request,
+            new_producer_id,
+        })
     }
 
     /// AddPartitionsToTxn with partitions of topic `t`: version 3 for clients of version 1, version 5 for the
     /// others.
-    pub(super) fn add(&mut self, version: i16, id: &str, producer: Producer, partitions: &[i32]) -> String {
+    pub(super) fn add(
+        &mut self,
+        version: i16,
+        id: &str,
+        producer: Producer,
+        partitions: &[i32],
+    ) -> String {
         self.ask(Request::AddPartitions {
             version,
             transaction: transaction(id, producer, &[("t", partitions)]),
@@ -226,8 +281,14 @@ impl World {
     /// Asks which partitions of topic `t` are in the transaction.
     pub(super) fn verify(&mut self, id: &str, producer: Producer, partitions: &[i32]) -> String {
         let transaction = transaction(id, producer, &[("t", partitions)]);
-        let transaction = AddPartitionsToTxnTransaction { verify_only: true, ..transaction };
-        self.ask(Request::AddPartitions { version: 5, transaction })
+        let transaction = AddPartitionsToTxnTransaction {
+            verify_only: true,
+            ..transaction
+        };
+        self.ask(Request::AddPartitions {
+            version: 5,
+            transaction,
+        })
     }
 
     pub(super) fn add_offsets(&mut self, version: i16, id: &str, producer: Producer) -> String {
@@ -237,11 +298,21 @@ impl World {
             producer_epoch: producer.1,
             ..Default::default()
         };
-        self.ask(Request::AddOffsets { version, request, partition: PartitionIndex(7) })
+        self.ask(Request::AddOffsets {
+            version,
+            request,
+            partition: PartitionIndex(7),
+        })
     }
 
     /// EndTxn: version 4 for clients of version 1, version 5 for the others.
-    pub(super) fn end(&mut self, version: i16, id: &str, producer: Producer, committed: bool) -> String {
+    pub(super) fn end(
+        &mut self,
+        version: i16,
+        id: &str,
+        producer: Producer,
+        committed: bool,
+    ) -> String {
         let request = EndTxnRequest {
             transactional_id: Str::copy_from(id),
             producer_id: producer.0,
@@ -277,6 +348,7 @@ pub(super) fn transaction(
         partitions: partitions.to_vec(),
         ..Default::default()
     };
+
     AddPartitionsToTxnTransaction {
         transactional_id: Str::copy_from(id),
         producer_id: producer.0,
@@ -303,20 +375,32 @@ fn text(reply: &Reply) -> String {
             code(error)
         }
     };
+
     match reply {
         Reply::InitProducerId(reply) => {
             with_producer(reply.error_code, reply.producer_id, reply.producer_epoch)
         }
-        Reply::EndTxn(reply) => with_producer(reply.error_code, reply.producer_id, reply.producer_epoch),
+        Reply::EndTxn(reply) => {
+            with_producer(reply.error_code, reply.producer_id, reply.producer_epoch)
+        }
         Reply::AddOffsets(reply) => code(reply.error_code),
         Reply::AddPartitions(reply) => {
             let results = reply.topic_results.iter().flat_map(|topic| {
                 let results = topic.results_by_partition.iter();
-                results.map(|result| (&topic.name, result.partition_index, code(result.partition_error_code)))
+                results.map(|result| {
+                    (
+                        &topic.name,
+                        result.partition_index,
+                        code(result.partition_error_code),
+                    )
+                })
             });
+
             let results: Vec<_> = results.collect();
             match &results[..] {
-                [(_, _, first), rest @ ..] if rest.iter().all(|(_, _, code)| code == first) => first.clone(),
+                [(_, _, first), rest @ ..] if rest.iter().all(|(_, _, code)| code == first) => {
+                    first.clone()
+                }
                 _ => results
                     .iter()
                     .map(|(name, index, code)| format!("{}-{index} {code}", **name))
@@ -326,14 +410,28 @@ fn text(reply: &Reply) -> String {
         }
         Reply::DescribeTransaction(reply) if reply.error_code != 0 => code(reply.error_code),
         Reply::DescribeTransaction(reply) => {
-            let (id, epoch) = (reply.producer_id, reply.producer_epoch);
-            let topics = reply.topics.iter().map(|topic| format!(" {}{:?}", &*topic.topic, topic.partitions));
-            format!("{} {id}/{epoch}{}", &*reply.transaction_state, topics.collect::<String>())
+            let id = reply.producer_id;
+            let epoch = reply.producer_epoch;
+            let topics = reply
+                .topics
+                .iter()
+                .map(|topic| format!(" {}{:?}", &*topic.topic, topic.partitions));
+            format!(
+                "{} {id}/{epoch}{}",
+                &*reply.transaction_state,
+                topics.collect::<String>()
+            )
         }
         Reply::ListTransactions(reply) if reply.error_code != 0 => code(reply.error_code),
         Reply::ListTransactions(reply) => {
-            let ids = reply.transaction_states.iter().map(|state| state.transactional_id.to_string());
-            let unknown = reply.unknown_state_filters.iter().map(|name| format!("unknown {}", &**name));
+            let ids = reply
+                .transaction_states
+                .iter()
+                .map(|state| state.transactional_id.to_string());
+            let unknown = reply
+                .unknown_state_filters
+                .iter()
+                .map(|name| format!("unknown {}", &**name));
             ids.chain(unknown).collect::<Vec<_>>().join(", ")
         }
         Reply::Done => "done".to_owned(),

@@ -20,7 +20,10 @@ fn partitions_join_the_transaction_of_the_current_producer() {
     let records = w.log.len();
     assert_eq!(w.add(3, "a", (100, 1), &[0]), "ok");
     assert_eq!(w.log.len(), records, "nothing changed");
-    assert_eq!(w.describe("a"), "Ongoing 100/1 __consumer_offsets[7] t[0, 2]");
+    assert_eq!(
+        w.describe("a"),
+        "Ongoing 100/1 __consumer_offsets[7] t[0, 2]"
+    );
 
     assert_eq!(w.add(3, "a", (100, 0), &[1]), "PRODUCER_FENCED");
     assert_eq!(w.add(1, "a", (100, 0), &[1]), "INVALID_PRODUCER_EPOCH");
@@ -37,11 +40,18 @@ fn brokers_verify_partitions() {
     w.init("a", NEW);
     assert_eq!(w.verify("a", (100, 0), &[0]), "TRANSACTION_ABORTABLE");
     w.add(3, "a", (100, 0), &[0]);
-    assert_eq!(w.verify("a", (100, 0), &[0, 1]), "t-0 ok, t-1 TRANSACTION_ABORTABLE");
+    assert_eq!(
+        w.verify("a", (100, 0), &[0, 1]),
+        "t-0 ok, t-1 TRANSACTION_ABORTABLE"
+    );
     assert_eq!(w.verify("a", (100, 1), &[0]), "PRODUCER_FENCED");
     assert_eq!(w.verify("b", (100, 0), &[0]), "INVALID_PRODUCER_ID_MAPPING");
     w.end(4, "a", (100, 0), true);
-    assert_eq!(w.verify("a", (100, 0), &[0]), "CONCURRENT_TRANSACTIONS", "this never waits");
+    assert_eq!(
+        w.verify("a", (100, 0), &[0]),
+        "CONCURRENT_TRANSACTIONS",
+        "this never waits"
+    );
     w.write_markers();
     assert_eq!(w.verify("a", (100, 0), &[0]), "TRANSACTION_ABORTABLE");
 }
@@ -74,7 +84,10 @@ fn an_unknown_partition_refuses_the_whole_transaction() {
     let mut w = World::new(2);
     w.init("a", NEW);
     let invalid = transaction("a", (100, 0), &[("a/b", &[0]), ("t", &[-1])]);
-    let reply = w.ask(Request::AddPartitions { version: 3, transaction: invalid });
+    let reply = w.ask(Request::AddPartitions {
+        version: 3,
+        transaction: invalid,
+    });
     assert_eq!(reply, "UNKNOWN_TOPIC_OR_PARTITION");
     assert_eq!(w.describe("a"), "Empty 100/0");
 }
@@ -89,13 +102,21 @@ fn old_requests_have_one_transaction_and_new_ones_several() {
         ..Default::default()
     };
     assert_eq!(transactions_of(old, 3), std::slice::from_ref(&one));
-    let two = AddPartitionsToTxnTransaction { transactional_id: Str::from("b"), ..one.clone() };
-    let new =
-        AddPartitionsToTxnRequest { transactions: vec![one.clone(), two.clone()], ..Default::default() };
+    let two = AddPartitionsToTxnTransaction {
+        transactional_id: Str::from("b"),
+        ..one.clone()
+    };
+    let new = AddPartitionsToTxnRequest {
+        transactions: vec![one.clone(), two.clone()],
+        ..Default::default()
+    };
     assert_eq!(transactions_of(new, 4), [one.clone(), two]);
 
     let result = refuse_partitions(&one, |_, _| ErrorCode::TopicAuthorizationFailed).unwrap();
     let response = response_with(vec![result.clone()], 3);
     assert_eq!(response.results_by_topic_v3_and_below, result.topic_results);
-    assert_eq!(response_with(vec![result.clone()], 4).results_by_transaction, [result]);
+    assert_eq!(
+        response_with(vec![result.clone()], 4).results_by_transaction,
+        [result]
+    );
 }

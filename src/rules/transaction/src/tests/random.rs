@@ -112,10 +112,23 @@ impl History {
     fn new(transaction_version: i16, first_epoch: i16) -> History {
         let mut w = World::new(transaction_version);
         w.init(IDS[0], NEW);
-        let state = Transaction { producer_epoch: ProducerEpoch(first_epoch), ..state_at(&w, 0).1.unwrap() };
-        let TransactionRecord::TransactionLog(key, _) = Record::decode(&w.log[0].key, None).unwrap().record;
+        let state = Transaction {
+            producer_epoch: ProducerEpoch(first_epoch),
+            ..state_at(&w, 0).1.unwrap()
+        };
+
+        let TransactionRecord::TransactionLog(key, _) =
+            Record::decode(&w.log[0].key, None).unwrap().record;
         let record = TransactionRecord::TransactionLog(key, Some(state.to_record(0)));
-        w.log.push(Record { record, value_version: 0 }.encode().unwrap());
+        w.log.push(
+            Record {
+                record,
+                value_version: 0,
+            }
+            .encode()
+            .unwrap(),
+        );
+
         w.fail_over();
         History {
             w,
@@ -133,17 +146,38 @@ impl History {
     fn run(&mut self, step: &Step) {
         match step {
             Step::Init { client, goes_on } => {
-                let expected = if *goes_on { self.producers[*client] } else { NEW };
+                let expected = if *goes_on {
+                    self.producers[*client]
+                } else {
+                    NEW
+                };
                 let request = init_request(id_of(*client), expected);
-                let request = InitProducerIdRequest { transaction_timeout_ms: 60_000, ..request };
+                let request = InitProducerIdRequest {
+                    transaction_timeout_ms: 60_000,
+                    ..request
+                };
+
                 let new_producer_id = self.w.next_id();
-                self.send(*client, Request::InitProducerId { version: 5, request, new_producer_id });
+                self.send(
+                    *client,
+                    Request::InitProducerId {
+                        version: 5,
+                        request,
+                        new_producer_id,
+                    },
+                );
             }
             Step::Add { client, partition } => {
                 let version = if is_new(*client) { 5 } else { 3 };
                 let topics: &[(&str, &[i32])] = &[("t", &[*partition])];
                 let transaction = transaction(id_of(*client), self.producers[*client], topics);
-                self.send(*client, Request::AddPartitions { version, transaction });
+                self.send(
+                    *client,
+                    Request::AddPartitions {
+                        version,
+                        transaction,
+                    },
+                );
             }
             Step::End { client, committed } => {
                 let (producer_id, producer_epoch) = self.producers[*client];
@@ -154,26 +188,49 @@ impl History {
                     committed: *committed,
                     ..Default::default()
                 };
+
                 let version = if is_new(*client) { 5 } else { 4 };
                 self.send(*client, Request::EndTxn { version, request });
             }
-            Step::Transaction { client, partition, committed } => {
-                self.run(&Step::Add { client: *client, partition: *partition });
-                self.run(&Step::End { client: *client, committed: *committed });
+            Step::Transaction {
+                client,
+                partition,
+                committed,
+            } => {
+                self.run(&Step::Add {
+                    client: *client,
+                    partition: *partition,
+                });
+                self.run(&Step::End {
+                    client: *client,
+                    committed: *committed,
+                });
             }
             Step::Repeat(which) if !self.requests.is_empty() => {
                 let mut request = which.get(&self.requests).clone();
-                if let Request::InitProducerId { new_producer_id, .. } = &mut request {
+                if let Request::InitProducerId {
+                    new_producer_id, ..
+                } = &mut request
+                {
                     *new_producer_id = self.w.next_id();
                 }
+
                 // the client does not read this reply
                 self.w.send(request);
             }
             Step::Markers { which, partitions } if !self.markers.is_empty() => {
                 let (decision, markers) = which.get(&self.markers).clone();
                 let is_chosen = |(bit, _): &(usize, TopicPartition)| partitions & (1 << bit) != 0;
-                let chosen = markers.partitions().into_iter().enumerate().filter(is_chosen);
-                self.write(decision, &markers, chosen.map(|(_, partition)| partition).collect());
+                let chosen = markers
+                    .partitions()
+                    .into_iter()
+                    .enumerate()
+                    .filter(is_chosen);
+                self.write(
+                    decision,
+                    &markers,
+                    chosen.map(|(_, partition)| partition).collect(),
+                );
             }
             Step::LastMarkers => {
                 if let Some((decision, markers)) = self.markers.last().cloned() {
@@ -184,26 +241,32 @@ impl History {
             Step::FailOver => self.fail_over(),
             Step::Repeat(_) | Step::Markers { .. } => {}
         }
+
         self.settle();
     }
 
     fn send(&mut self, client: usize, request: Request) {
         self.requests.push(request.clone());
-        let (producer, records) = (self.producers[client], self.w.log.len());
+        let producer = self.producers[client];
+        let records = self.w.log.len();
         let is_current = self
             .state(id_of(client))
             .is_none_or(|state| (state.producer_id.0, state.producer_epoch.0) == producer);
-        let is_takeover =
-            matches!(&request, Request::InitProducerId { request, .. } if request.producer_id == -1);
+        let is_takeover = matches!(&request, Request::InitProducerId { request, .. } if request.producer_id == -1);
         let token = self.w.send(request);
         if !is_current && !is_takeover {
             assert_eq!(self.w.log.len(), records, "an old epoch changed something");
         }
+
         self.waiting.insert(token, client);
     }
 
     fn write(&mut self, decision: usize, markers: &Markers, partitions: Vec<TopicPartition>) {
-        self.written.extend(partitions.iter().map(|partition| (decision, partition.clone())));
+        self.written.extend(
+            partitions
+                .iter()
+                .map(|partition| (decision, partition.clone())),
+        );
         self.w.report(markers, partitions);
         self.check_log();
     }
@@ -223,17 +286,30 @@ impl History {
             let state = state_at(&self.w, decision).1.unwrap();
             let marker = (markers.marker.producer_id, markers.marker.producer_epoch);
             assert_eq!(marker, (state.producer_id.0, state.producer_epoch.0));
-            assert_eq!(state.status.prepared(), Some(markers.marker.transaction_result));
+            assert_eq!(
+                state.status.prepared(),
+                Some(markers.marker.transaction_result)
+            );
             self.markers.push((decision, markers));
         }
+
         let replies = &mut self.w.replies;
-        let answered: Vec<_> = self.waiting.extract_if(.., |token, _| replies.contains_key(token)).collect();
+        let answered: Vec<_> = self
+            .waiting
+            .extract_if(.., |token, _| replies.contains_key(token))
+            .collect();
+
         for (token, client) in answered {
             let (error, producer) = match &self.w.replies[&token] {
-                Reply::InitProducerId(reply) => (reply.error_code, (reply.producer_id, reply.producer_epoch)),
-                Reply::EndTxn(reply) => (reply.error_code, (reply.producer_id, reply.producer_epoch)),
+                Reply::InitProducerId(reply) => {
+                    (reply.error_code, (reply.producer_id, reply.producer_epoch))
+                }
+                Reply::EndTxn(reply) => {
+                    (reply.error_code, (reply.producer_id, reply.producer_epoch))
+                }
                 _ => continue,
             };
+
             if error == 0 && producer != NEW {
                 let owner = *self.owners.entry(producer).or_insert(client);
                 assert_eq!(owner, client, "two clients have the epoch {producer:?}");
@@ -243,13 +319,20 @@ impl History {
     }
 
     fn state(&self, id: &str) -> Option<&Transaction> {
-        self.w.core.entries.get(&Str::copy_from(id)).map(|entry| &entry.state)
+        self.w
+            .core
+            .entries
+            .get(&Str::copy_from(id))
+            .map(|entry| &entry.state)
     }
 
     fn check_replay(&self) {
         let replayed = self.w.replayed();
         let states = |core: &crate::Transactions| -> Vec<(Str, Transaction)> {
-            core.entries.iter().map(|(id, entry)| (id.clone(), entry.state.clone())).collect()
+            core.entries
+                .iter()
+                .map(|(id, entry)| (id.clone(), entry.state.clone()))
+                .collect()
         };
         assert_eq!(states(&replayed), states(&self.w.core));
     }
@@ -262,7 +345,9 @@ impl History {
             if let Some((offset, before)) = &before {
                 self.check_successor(*offset, before, state.as_ref());
             }
-            self.last.extend(state.map(|state| (id, (self.checked, state))));
+
+            self.last
+                .extend(state.map(|state| (id, (self.checked, state))));
             self.checked += 1;
         }
     }
@@ -273,8 +358,13 @@ impl History {
             Status::PrepareCommit => assert_eq!(status, Some(Status::CompleteCommit)),
             Status::PrepareAbort => assert_eq!(status, Some(Status::CompleteAbort)),
             Status::Ongoing => assert!(status.is_some(), "an open transaction expired"),
-            _ => assert_ne!(status, Some(Status::CompleteCommit), "there was nothing to commit"),
+            _ => assert_ne!(
+                status,
+                Some(Status::CompleteCommit),
+                "there was nothing to commit"
+            ),
         }
+
         if before.status.prepared().is_some() {
             for (topic, partitions) in before.partitions.topics() {
                 for index in partitions {
@@ -286,22 +376,32 @@ impl History {
                 }
             }
         }
-        assert!(after.is_none_or(|after| is_successor(before, after)), "{before:?} then {after:?}");
+
+        assert!(
+            after.is_none_or(|after| is_successor(before, after)),
+            "{before:?} then {after:?}"
+        );
     }
 
     /// Everything ends once markers can be written.
     fn check_liveness(&mut self) {
         for _ in 0..3 {
             self.w.pass(Duration::from_secs(61));
-            self.w.ask(Request::ProducerIds((0..4).map(|n| ProducerId(1_000_000 + n)).collect()));
+            self.w.ask(Request::ProducerIds(
+                (0..4).map(|n| ProducerId(1_000_000 + n)).collect(),
+            ));
             self.settle();
             for (decision, markers) in self.markers.clone() {
                 self.write(decision, &markers, markers.partitions());
             }
         }
+
         for (id, entry) in self.w.core.entries.iter() {
             let status = entry.state.status;
-            assert!(status != Status::Ongoing && status.prepared().is_none(), "{id:?} is still {status:?}");
+            assert!(
+                status != Status::Ongoing && status.prepared().is_none(),
+                "{id:?} is still {status:?}"
+            );
         }
     }
 }
@@ -310,15 +410,21 @@ impl History {
 fn state_at(w: &World, offset: usize) -> (Str, Option<Transaction>) {
     let entry = &w.log[offset];
     let TransactionRecord::TransactionLog(key, value) =
-        Record::decode(&entry.key, entry.value.as_ref()).unwrap().record;
-    (key.transactional_id, value.map(|value| Transaction::from_record(&value).unwrap()))
+        Record::decode(&entry.key, entry.value.as_ref())
+            .unwrap()
+            .record;
+    (
+        key.transactional_id,
+        value.map(|value| Transaction::from_record(&value).unwrap()),
+    )
 }
 
 /// Epochs of a producer id never fall, and a new id starts with epoch 0.
 fn is_successor(before: &Transaction, after: &Transaction) -> bool {
-    match before.producer_id == after.producer_id {
-        true => before.producer_epoch <= after.producer_epoch,
-        false => after.producer_epoch == ProducerEpoch(0),
+    if before.producer_id == after.producer_id {
+        before.producer_epoch <= after.producer_epoch
+    } else {
+        after.producer_epoch == ProducerEpoch(0)
     }
 }
 
@@ -350,23 +456,40 @@ impl Hook for Events {
 fn transactions_are_atomic_and_end() {
     let events = Rc::new(Events::default());
     milena_probe::install(Some(events.clone()));
-    let config = ProptestConfig { cases: 500, ..ProptestConfig::with_source_file(file!()) };
+    let config = ProptestConfig {
+        cases: 500,
+        ..ProptestConfig::with_source_file(file!())
+    };
     let first_epoch = prop_oneof![Just(0), i16::MAX - 6..i16::MAX];
-    let histories = (1..=2_i16, first_epoch, prop::collection::vec(step(), 1..150));
+    let histories = (
+        1..=2_i16,
+        first_epoch,
+        prop::collection::vec(step(), 1..150),
+    );
+
     let result = TestRunner::new(config).run(&histories, |(version, first_epoch, steps)| {
         let mut history = History::new(version, first_epoch);
         for step in &steps {
             history.run(step);
         }
+
         history.check_liveness();
         history.check_replay();
         Ok(())
     });
+
     milena_probe::install(None);
     if let Err(error) = result {
         panic!("{error}");
     }
+
     let seen = events.0.borrow();
-    let missing: Vec<_> = EVENTS.iter().filter(|event| !seen.contains(*event)).collect();
-    assert!(missing.is_empty(), "the histories never contained {missing:?}");
+    let missing: Vec<_> = EVENTS
+        .iter()
+        .filter(|event| !seen.contains(*event))
+        .collect();
+    assert!(
+        missing.is_empty(),
+        "the histories never contained {missing:?}"
+    );
 }

@@ -14,6 +14,7 @@ fn all_transactions_that_are_due_are_aborted_at_once() {
         for id in ["a", "b", "c"] {
             w.init(id, NEW);
         }
+
         w.add(3, "a", (100, 0), &[0]);
         w.add(3, "b", (101, 0), &[0]);
         w.pass(MINUTE / 2);
@@ -23,9 +24,14 @@ fn all_transactions_that_are_due_are_aborted_at_once() {
         assert!(w.markers.is_empty());
         w.pass(Duration::from_millis(1));
         assert_eq!(w.describe("a"), "PrepareAbort 100/1 t[0]");
-        assert_eq!(w.describe("b"), "PrepareAbort 101/1 t[0, 1]", "another partition gives no more time");
+        assert_eq!(
+            w.describe("b"),
+            "PrepareAbort 101/1 t[0, 1]",
+            "another partition gives no more time"
+        );
         assert_eq!(w.describe("c"), "Ongoing 102/0 t[0]");
         assert_eq!(w.notes.len(), 2);
+
         // the partition of `a` is stuck
         let stuck = w.markers.remove(0);
         w.write_markers();
@@ -96,10 +102,15 @@ fn a_timeout_waits_for_a_producer_id_if_the_epochs_are_exhausted() {
     for epoch in 0..last {
         w.end(5, "a", (100, epoch), false);
     }
+
     w.fail_over();
     w.add(5, "a", (100, last), &[0]);
     w.pass(MINUTE);
-    assert_eq!((w.id_requests, w.describe("a")), (1, format!("Ongoing 100/{last} t[0]")));
+    assert_eq!(
+        (w.id_requests, w.describe("a")),
+        (1, format!("Ongoing 100/{last} t[0]"))
+    );
+
     let id = w.next_id();
     w.ask(Request::ProducerIds(vec![id]));
     w.pass(Duration::from_secs(1));

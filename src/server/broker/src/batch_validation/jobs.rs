@@ -35,12 +35,19 @@ impl Tasks for Jobs {
         let mut polls = 0;
         Box::pin(std::future::poll_fn(move |_| {
             if core.is_none() {
-                core = Some(cores.clone().try_acquire_owned().expect("no more at once than there are cores"));
+                core = Some(
+                    cores
+                        .clone()
+                        .try_acquire_owned()
+                        .expect("no more at once than there are cores"),
+                );
             }
+
             polls += 1;
             if polls < 5 {
                 return Poll::Pending;
             }
+
             job.take().expect("polled after its end")();
             core = None;
             Poll::Ready(())
@@ -59,7 +66,10 @@ pub(crate) fn runtime() -> (Runtime, Arc<Jobs>) {
         begun: Semaphore::new(0),
         world: SteppedWorld::new(),
     });
-    let runtime = Runtime { tasks: jobs.clone(), ..jobs.world.runtime() };
+    let runtime = Runtime {
+        tasks: jobs.clone(),
+        ..jobs.world.runtime()
+    };
     (runtime, jobs)
 }
 

@@ -18,11 +18,15 @@ fn a_hundred_batches_use_no_more_jobs_than_there_are_cores() {
     let validators = Validators::new(&runtime, &OffLane::new(&runtime));
     let mut builder = BatchBuilder::new(Compression::Zstd);
     builder.append(NOW, None, Some(&[0; 100_000]), &[]);
+
     let batch = builder.build(Offset::ZERO);
     let one = async || {
         let mut budget = WorkBudget::new();
-        validators.validate(batch.clone(), ProduceRules::defaults(NOW), &mut budget).await
+        validators
+            .validate(batch.clone(), ProduceRules::defaults(NOW), &mut budget)
+            .await
     };
+
     let mut waiting: Vec<_> = (0..100).map(|_| Box::pin(one())).collect();
     let mut cx = Context::from_waker(Waker::noop());
     let mut rounds = 0;
@@ -30,8 +34,10 @@ fn a_hundred_batches_use_no_more_jobs_than_there_are_cores() {
         if rounds == 1 {
             assert_eq!(jobs.cores.available_permits(), 0, "all cores are used");
         }
+
         rounds += 1;
         assert!(rounds < 1000, "{} never end", waiting.len());
+
         waiting.retain_mut(|one| match pin!(one).poll(&mut cx) {
             Poll::Ready(verdict) => {
                 assert_eq!(verdict.map(|batches| batches.len()), Ok(1));
@@ -40,5 +46,6 @@ fn a_hundred_batches_use_no_more_jobs_than_there_are_cores() {
             Poll::Pending => true,
         });
     }
+
     assert_eq!(jobs.cores.available_permits(), CORES);
 }

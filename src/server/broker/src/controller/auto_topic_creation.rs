@@ -73,12 +73,17 @@ impl AutoTopicCreation {
         server: &ServerConfig,
     ) -> AutoTopicCreation {
         let is_set = |key| server.settings.get(key).is_some();
-        let partitions =
-            if is_set("num.partitions") { server.num_partitions } else { CONTROLLERS_DEFAULT.into() };
-        let replication_factor = match is_set("default.replication.factor") {
-            true => server.default_replication_factor,
-            false => CONTROLLERS_DEFAULT,
+        let partitions = if is_set("num.partitions") {
+            server.num_partitions
+        } else {
+            CONTROLLERS_DEFAULT.into()
         };
+        let replication_factor = if is_set("default.replication.factor") {
+            server.default_replication_factor
+        } else {
+            CONTROLLERS_DEFAULT
+        };
+
         AutoTopicCreation {
             topics: runtime.shared(Topics::default()),
             ended: Arc::new(Signal::new()),
@@ -93,7 +98,8 @@ impl AutoTopicCreation {
 
     /// Begins to create `names` for a client, or for this broker itself, and does not wait for the result.
     pub(crate) async fn begin(&self, requester: Option<Requester>, names: &BTreeSet<TopicName>) {
-        self.begin_with(requester, names, |name| self.topic(name)).await;
+        self.begin_with(requester, names, |name| self.topic(name))
+            .await;
     }
 
     /// Begins to create `topics` with their own settings. Returns why the controller refused one of them a short time
@@ -103,16 +109,27 @@ impl AutoTopicCreation {
         requester: Requester,
         topics: &[CreatableTopic],
     ) -> Option<String> {
-        let given: BTreeMap<TopicName, &CreatableTopic> =
-            topics.iter().filter_map(|topic| Some((TopicName::new(&topic.name).ok()?, topic))).collect();
+        let given: BTreeMap<TopicName, &CreatableTopic> = topics
+            .iter()
+            .filter_map(|topic| Some((TopicName::new(&topic.name).ok()?, topic)))
+            .collect();
         let names: BTreeSet<TopicName> = given.keys().cloned().collect();
+
         let topic = |name: &TopicName| match given[name].clone() {
             topic if topic.replication_factor != CONTROLLERS_DEFAULT => topic,
-            topic => CreatableTopic { replication_factor: self.replication_factor, ..topic },
+            topic => CreatableTopic {
+                replication_factor: self.replication_factor,
+                ..topic
+            },
         };
         self.begin_with(Some(requester), &names, topic).await;
+
         self.topics
-            .with(|topics| names.iter().find_map(|name| Some(topics.refused.get(name)?.reason.clone())))
+            .with(|topics| {
+                names
+                    .iter()
+                    .find_map(|name| Some(topics.refused.get(name)?.reason.clone()))
+            })
             .await
     }
 
@@ -127,7 +144,9 @@ impl AutoTopicCreation {
         if names.is_empty() {
             return;
         }
-        let (creation, topics) = (self.clone(), names.iter().map(topic).collect());
+
+        let creation = self.clone();
+        let topics = names.iter().map(topic).collect();
         self.runtime.spawn(Lane::Data, "create-topics", async move {
             creation.create(requester, &names, topics).await;
             creation.remove(&names).await;
@@ -138,8 +157,13 @@ impl AutoTopicCreation {
     /// asks again while no controller answers does not wait again.
     pub(crate) async fn until_ended(&self, names: &BTreeSet<TopicName>) {
         let last = || {
-            self.topics
-                .with_now(|topics| names.iter().filter_map(|name| topics.pending.get(name)).max().copied())
+            self.topics.with_now(|topics| {
+                names
+                    .iter()
+                    .filter_map(|name| topics.pending.get(name))
+                    .max()
+                    .copied()
+            })
         };
         let Some(deadline) = last() else { return };
         select! {
@@ -152,7 +176,9 @@ impl AutoTopicCreation {
     async fn add(&self, names: &BTreeSet<TopicName>, until: Instant) -> BTreeSet<TopicName> {
         let now = self.runtime.clock.now();
         let add = |topics: &mut Topics| {
-            topics.refused.retain(|_, refusal| refusal.logged_at.after(LOG_INTERVAL) > now);
+            topics
+                .refused
+                .retain(|_, refusal| refusal.logged_at.after(LOG_INTERVAL) > now);
             let Topics { pending, refused } = topics;
             let room = PENDING_MAX.saturating_sub(pending.len()).min(TOPICS_MAX);
             let is_paused = |refusal: &Refusal| refusal.asked_at.after(REFUSAL_PAUSE) > now;
@@ -168,13 +194,22 @@ impl AutoTopicCreation {
     }
 
     async fn remove(&self, names: &BTreeSet<TopicName>) {
-        self.topics.with(|topics| topics.pending.retain(|name, _| !names.contains(name))).await;
+        self.topics
+            .with(|topics| topics.pending.retain(|name, _| !names.contains(name)))
+            .await;
         self.ended.raise();
     }
 
     /// Why the controller refused to create `name` a short time ago.
     pub(crate) async fn refusal(&self, name: &TopicName) -> Option<String> {
-        self.topics.with(|topics| topics.refused.get(name).map(|refusal| refusal.reason.clone())).await
+        self.topics
+            .with(|topics| {
+                topics
+                    .refused
+                    .get(name)
+                    .map(|refusal| refusal.reason.clone())
+            })
+            .await
     }
 
     fn topic(&self, name: &TopicName) -> CreatableTopic {
@@ -184,6 +219,7 @@ impl AutoTopicCreation {
             replication_factor: self.replication_factor,
             ..Default::default()
         };
+
         match name.as_str() {
             CONSUMER_OFFSETS => CreatableTopic {
                 num_partitions: self.groups.topic_partitions,
@@ -198,7 +234,10 @@ impl AutoTopicCreation {
                     "uncompressed",
                     self.transactions.topic_segment_bytes,
                     &[
-                        ("min.insync.replicas", &self.transactions.topic_min_isr.to_string()),
+                        (
+                            "min.insync.replicas",
+                            &self.transactions.topic_min_isr.to_string(),
+                        ),
                         ("unclean.leader.election.enable", "false"),
                     ],
                 ),
@@ -215,12 +254,25 @@ impl AutoTopicCreation {
         names: &BTreeSet<TopicName>,
         topics: Vec<CreatableTopic>,
     ) {
-        let request =
-            CreateTopicsRequest { topics, timeout_ms: WAIT_MAX.as_millis() as i32, ..Default::default() };
+        let request = CreateTopicsRequest {
+            topics,
+            timeout_ms: WAIT_MAX.as_millis() as i32,
+            ..Default::default()
+        };
+
         // the client's version is that of another API
-        let requester = requester.map(|requester| Requester { version: i16::MAX, ..requester });
-        let Ok(Changed { reply: Reply::CreateTopics(response), .. }) =
-            self.controller.change(requester, Request::CreateTopics(request), WAIT_MAX).await
+        let requester = requester.map(|requester| Requester {
+            version: i16::MAX,
+            ..requester
+        });
+
+        let Ok(Changed {
+            reply: Reply::CreateTopics(response),
+            ..
+        }) = self
+            .controller
+            .change(requester, Request::CreateTopics(request), WAIT_MAX)
+            .await
         else {
             let names: Vec<&str> = names.iter().map(TopicName::as_str).collect();
             tracing::warn!(
@@ -229,12 +281,14 @@ impl AutoTopicCreation {
             );
             return;
         };
+
         for topic in response.topics {
             match ErrorCode::from_wire(topic.error_code).unwrap_or(ErrorCode::UnknownServerError) {
                 ErrorCode::None | ErrorCode::TopicAlreadyExists => {}
                 code => {
                     let reason = topic.error_message.as_deref().unwrap_or_default();
-                    self.refused(names, &topic.name, format!("{}: {reason}", code.name())).await;
+                    self.refused(names, &topic.name, format!("{}: {reason}", code.name()))
+                        .await;
                 }
             }
         }
@@ -242,18 +296,30 @@ impl AutoTopicCreation {
 
     /// Notes why the controller refused to create `name`, one of `names`.
     async fn refused(&self, names: &BTreeSet<TopicName>, name: &str, reason: String) {
-        let Some(name) = names.iter().find(|one| one.as_str() == name) else { return };
+        let Some(name) = names.iter().find(|one| one.as_str() == name) else {
+            return;
+        };
+
         let reason = format!("topic {name} was not created automatically: {reason}");
         let now = self.runtime.clock.now();
         let note = |topics: &mut Topics| {
             // older entries were removed
-            let logged_at = topics.refused.get(name).filter(|known| known.reason == reason);
+            let logged_at = topics
+                .refused
+                .get(name)
+                .filter(|known| known.reason == reason);
             let logged_at = logged_at.map(|known| known.logged_at);
+
             if topics.refused.len() < PENDING_MAX || topics.refused.contains_key(name) {
                 let reason = reason.clone();
-                let refusal = Refusal { reason, asked_at: now, logged_at: logged_at.unwrap_or(now) };
+                let refusal = Refusal {
+                    reason,
+                    asked_at: now,
+                    logged_at: logged_at.unwrap_or(now),
+                };
                 topics.refused.insert(name.clone(), refusal);
             }
+
             logged_at.is_none()
         };
         if self.topics.with(note).await {
@@ -263,14 +329,25 @@ impl AutoTopicCreation {
 }
 
 /// The settings of a coordinator's topic, as in Kafka.
-fn compacted(compression: &str, segment_bytes: i32, others: &[(&str, &str)]) -> Vec<CreatableTopicConfig> {
+fn compacted(
+    compression: &str,
+    segment_bytes: i32,
+    others: &[(&str, &str)],
+) -> Vec<CreatableTopicConfig> {
     let segment_bytes = segment_bytes.to_string();
-    let configs =
-        [("cleanup.policy", "compact"), ("compression.type", compression), ("segment.bytes", &segment_bytes)];
-    let configs = configs.iter().chain(others).map(|(name, value)| CreatableTopicConfig {
-        name: Str::copy_from(name),
-        value: Some(Str::copy_from(value)),
-        ..Default::default()
-    });
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("compression.type", compression),
+        ("segment.bytes", &segment_bytes),
+    ];
+
+    let configs = configs
+        .iter()
+        .chain(others)
+        .map(|(name, value)| CreatableTopicConfig {
+            name: Str::copy_from(name),
+            value: Some(Str::copy_from(value)),
+            ..Default::default()
+        });
     configs.collect()
 }

@@ -37,7 +37,11 @@ impl ControllerClient {
         port: Arc<dyn ControllerPort>,
         metadata: &MetadataView,
     ) -> ControllerClient {
-        ControllerClient { port, metadata: metadata.clone(), runtime: runtime.clone() }
+        ControllerClient {
+            port,
+            metadata: metadata.clone(),
+            runtime: runtime.clone(),
+        }
     }
 
     /// Sends what the client of `from` has asked for, and waits up to `timeout` until this broker shows the change. The
@@ -63,13 +67,22 @@ impl ControllerClient {
             None => self.port.send(request),
         };
         let CommittedReply { reply, visible_at } = sent.await?;
-        let shown = self.metadata.until(|snapshot| snapshot.image.next_offset() >= visible_at);
-        let is_shown = self.runtime.timeout(timeout.min(TIMEOUT_MAX), shown).await.is_ok();
+        let shown = self
+            .metadata
+            .until(|snapshot| snapshot.image.next_offset() >= visible_at);
+        let is_shown = self
+            .runtime
+            .timeout(timeout.min(TIMEOUT_MAX), shown)
+            .await
+            .is_ok();
         Ok(Changed { reply, is_shown })
     }
 
     /// As [`ControllerPort::send`].
-    pub(crate) fn send(&self, request: Request) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
+    pub(crate) fn send(
+        &self,
+        request: Request,
+    ) -> BoxFuture<'static, Result<CommittedReply, NoController>> {
         self.port.send(request)
     }
 

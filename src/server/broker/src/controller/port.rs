@@ -22,7 +22,10 @@ pub trait ControllerPort: Send + Sync + 'static {
     ) -> BoxFuture<'static, Result<CommittedReply, NoController>>;
 
     /// Forwards a client's request unchanged; the reply is the controller's own.
-    fn pass_on(&self, request: milena_rpc::Request) -> BoxFuture<'static, Result<Reply, NoController>>;
+    fn pass_on(
+        &self,
+        request: milena_rpc::Request,
+    ) -> BoxFuture<'static, Result<Reply, NoController>>;
 
     /// Completes when the controller may have lost track of this broker: the connection for heartbeats broke, or
     /// another controller became active after this call. Never completes where neither can happen.

@@ -34,10 +34,12 @@ impl ProducerIds {
     /// controller allocates none.
     pub(crate) async fn next(&self) -> Result<ProducerId, ErrorCode> {
         let mut left = self.left.lock().await;
+
         // the rest of a block is lost with every restart: no id of it may come again
         if left.is_empty() || buggify!("producer ids: the rest of a block is given up") {
             *left = self.fetch_block().await?;
         }
+
         let id = left.next().expect("a fetched block is not empty");
         always!(id >= 0, "producer id {id} is negative");
         Ok(ProducerId(id))
@@ -49,14 +51,26 @@ impl ProducerIds {
             broker_epoch: self.registration.epoch().get(),
             ..Default::default()
         };
-        let reply = self.controller.send(Request::AllocateProducerIds(request)).await;
-        let Ok(CommittedReply { reply: Reply::AllocateProducerIds(block), .. }) = reply else {
+        let reply = self
+            .controller
+            .send(Request::AllocateProducerIds(request))
+            .await;
+
+        let Ok(CommittedReply {
+            reply: Reply::AllocateProducerIds(block),
+            ..
+        }) = reply
+        else {
             return Err(ErrorCode::CoordinatorLoadInProgress);
         };
+
         match ErrorCode::from_wire(block.error_code) {
             Some(ErrorCode::None) if block.producer_id_len > 0 && block.producer_id_start >= 0 => {
-                let end = block.producer_id_start.checked_add(i64::from(block.producer_id_len));
-                end.map(|end| block.producer_id_start..end).ok_or(ErrorCode::UnknownServerError)
+                let end = block
+                    .producer_id_start
+                    .checked_add(i64::from(block.producer_id_len));
+                end.map(|end| block.producer_id_start..end)
+                    .ok_or(ErrorCode::UnknownServerError)
             }
             Some(ErrorCode::None) | None => Err(ErrorCode::UnknownServerError),
             // errors between broker and controller are temporary, and the producer can only retry

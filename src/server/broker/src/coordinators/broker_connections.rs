@@ -57,10 +57,19 @@ impl BrokerConnections {
 
     /// Sends `request` to `node`. Stops waiting when that broker is fenced or restarts: a machine that has lost its power
     /// never answers, and its partitions have new leaders long before the request times out.
-    pub(crate) async fn call<R: Request>(&self, node: NodeId, request: &R) -> Result<R::Response, NoAnswer> {
+    pub(crate) async fn call<R: Request>(
+        &self,
+        node: NodeId,
+        request: &R,
+    ) -> Result<R::Response, NoAnswer> {
         let registration = |snapshot: &Snapshot| {
-            snapshot.image.broker(node).filter(|broker| !broker.fenced).map(|broker| broker.epoch)
+            snapshot
+                .image
+                .broker(node)
+                .filter(|broker| !broker.fenced)
+                .map(|broker| broker.epoch)
         };
+
         let epoch = registration(&self.metadata.snapshot_now()).ok_or(NoAnswer::Gone)?;
         let answer = async { Ok::<_, NoAnswer>(self.to(node).await?.call(request).await?) };
         select! {
@@ -77,16 +86,30 @@ impl BrokerConnections {
         // one slow broker must not delay requests to others
         let slot = self.slots.lock().await.entry(node).or_default().clone();
         let mut slot = slot.lock().await;
-        let epoch = self.metadata.snapshot_now().image.broker(node).ok_or(NoAnswer::Gone)?.epoch;
-        if let Some((_, client)) =
-            slot.as_ref().filter(|(known, client)| *known == epoch && client.broken().is_none())
+
+        let epoch = self
+            .metadata
+            .snapshot_now()
+            .image
+            .broker(node)
+            .ok_or(NoAnswer::Gone)?
+            .epoch;
+
+        if let Some((_, client)) = slot
+            .as_ref()
+            .filter(|(known, client)| *known == epoch && client.broken().is_none())
         {
             return Ok(client.clone());
         }
+
         let server = &self.config.server;
         let listener = server.inter_broker_listener_name.as_str();
         let snapshot = self.metadata.snapshot().await;
-        let endpoint = snapshot.image.broker(node).and_then(|broker| broker.endpoint(listener)).cloned();
+        let endpoint = snapshot
+            .image
+            .broker(node)
+            .and_then(|broker| broker.endpoint(listener))
+            .cloned();
         let endpoint = endpoint.ok_or_else(|| NoAnswer::NoAddress(listener.to_owned()))?;
         let config = RpcConfig {
             connect_timeout: server.replication.socket_timeout,
@@ -94,7 +117,8 @@ impl BrokerConnections {
             security: self.config.inter_broker.clone(),
             ..RpcConfig::new(&format!("broker-{}-{}", server.node_id, self.purpose))
         };
-        let client = RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;
+        let client =
+            RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;
         *slot = Some((epoch, client.clone()));
         Ok(client)
     }

@@ -4,7 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use milena_config::GroupConfig;
-use milena_group::{Client, Cluster, Groups, GroupsOutcome, Record, Reply, Request, Token, TopicInfo};
+use milena_group::{
+    Client, Cluster, Groups, GroupsOutcome, Record, Reply, Request, Token, TopicInfo,
+};
 use milena_machine::{Decide, Note, Now};
 use milena_metadata::{ConfigResource, Topic};
 use milena_security::acl::{Authorizer, Operation, ResourceType};
@@ -25,9 +27,17 @@ pub(crate) struct ClusterSource {
 
 impl ClusterSource {
     pub(crate) fn new(config: &Arc<BrokerConfig>, metadata: &MetadataView) -> ClusterSource {
-        let defaults = Arc::new(GroupConfig::new(&config.server.settings, &Default::default()));
+        let defaults = Arc::new(GroupConfig::new(
+            &config.server.settings,
+            &Default::default(),
+        ));
         let authorizer = Authorizer::from_config(&config.server.security);
-        ClusterSource { metadata: metadata.clone(), config: config.clone(), defaults, authorizer }
+        ClusterSource {
+            metadata: metadata.clone(),
+            config: config.clone(),
+            defaults,
+            authorizer,
+        }
     }
 }
 
@@ -43,9 +53,12 @@ impl GroupCore {
         &mut self,
         decide: impl FnOnce(&mut Groups) -> GroupsOutcome,
     ) -> GroupsOutcome {
-        let cluster =
-            Published { snapshot: self.source.metadata.snapshot_now(), source: self.source.clone() };
+        let cluster = Published {
+            snapshot: self.source.metadata.snapshot_now(),
+            source: self.source.clone(),
+        };
         self.groups.set_cluster(Some(Arc::new(cluster)));
+
         let outcome = decide(&mut self.groups);
         self.groups.set_cluster(None);
         outcome
@@ -107,27 +120,41 @@ impl Cluster for Published {
 
     fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str> {
         let image = &self.snapshot.image;
-        let replicas =
-            image.partition(topic, PartitionIndex(partition)).into_iter().flat_map(|of| of.replicas.iter());
-        let mut racks: Vec<&str> = replicas.filter_map(|id| image.broker(*id)?.rack.as_deref()).collect();
+        let replicas = image
+            .partition(topic, PartitionIndex(partition))
+            .into_iter()
+            .flat_map(|of| of.replicas.iter());
+        let mut racks: Vec<&str> = replicas
+            .filter_map(|id| image.broker(*id)?.rack.as_deref())
+            .collect();
         racks.sort_unstable();
         racks.dedup();
         racks
     }
 
     fn group_config(&self, group_id: &str) -> Arc<GroupConfig> {
-        match self.snapshot.image.overrides(&ConfigResource::group(group_id)) {
+        match self
+            .snapshot
+            .image
+            .overrides(&ConfigResource::group(group_id))
+        {
             own if own.is_empty() => self.source.defaults.clone(),
             own => Arc::new(GroupConfig::new(&self.source.config.server.settings, own)),
         }
     }
 
     fn acl_fingerprint(&self) -> Option<u128> {
-        self.source.authorizer.as_ref().map(|_| self.snapshot.image.acls().fingerprint())
+        self.source
+            .authorizer
+            .as_ref()
+            .map(|_| self.snapshot.image.acls().fingerprint())
     }
 
     fn may_describe(&self, client: &Client, topic: &str) -> bool {
-        let Some(authorizer) = &self.source.authorizer else { return true };
+        let Some(authorizer) = &self.source.authorizer else {
+            return true;
+        };
+
         client.principal.parse().is_ok_and(|principal| {
             let sender = (&principal, client.address);
             authorizer.allows(
@@ -143,5 +170,9 @@ impl Cluster for Published {
 
 fn info(topic: &Topic) -> TopicInfo<'_> {
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-    TopicInfo { name: topic.name.as_str(), id: topic.id, partitions }
+    TopicInfo {
+        name: topic.name.as_str(),
+        id: topic.id,
+        partitions,
+    }
 }

@@ -29,7 +29,11 @@ impl GroupRules {
             offsets_retention: config.offsets_retention,
             offsets_retention_check_interval: config.offsets_retention_check_interval,
         };
-        GroupRules { settings, source: Arc::new(source) }
+
+        GroupRules {
+            settings,
+            source: Arc::new(source),
+        }
     }
 }
 
@@ -37,7 +41,10 @@ impl Rules for GroupRules {
     type Core = GroupCore;
 
     fn new_core(&self) -> GroupCore {
-        GroupCore { groups: Groups::new(self.settings), source: self.source.clone() }
+        GroupCore {
+            groups: Groups::new(self.settings),
+            source: self.source.clone(),
+        }
     }
 
     fn activate(&self, core: &mut GroupCore, now: Now) -> Outcome<GroupRules> {
@@ -49,39 +56,68 @@ impl Rules for GroupRules {
     }
 
     fn encode(&self, record: &Record) -> Result<Entry, String> {
-        let encoded = |of: &GroupRecord| of.encode(record.value_version()).map_err(|error| error.to_string());
+        let encoded = |of: &GroupRecord| {
+            of.encode(record.value_version())
+                .map_err(|error| error.to_string())
+        };
+
         match record {
             Record::Plain(of) => Ok(Entry::Plain(encoded(of)?)),
             Record::Transactional(transaction, of) => {
-                let producer = Producer { id: transaction.producer_id, epoch: transaction.producer_epoch };
+                let producer = Producer {
+                    id: transaction.producer_id,
+                    epoch: transaction.producer_epoch,
+                };
                 Ok(Entry::Transactional(producer, encoded(of)?))
             }
-            Record::End { transaction, is_committed, coordinator_epoch } => {
-                let producer = Producer { id: transaction.producer_id, epoch: transaction.producer_epoch };
-                let marker = EndMarker { committed: *is_committed, coordinator_epoch: *coordinator_epoch };
+            Record::End {
+                transaction,
+                is_committed,
+                coordinator_epoch,
+            } => {
+                let producer = Producer {
+                    id: transaction.producer_id,
+                    epoch: transaction.producer_epoch,
+                };
+                let marker = EndMarker {
+                    committed: *is_committed,
+                    coordinator_epoch: *coordinator_epoch,
+                };
                 Ok(Entry::End(producer, marker))
             }
         }
     }
 
     fn decode(&self, entry: Entry) -> Result<Option<Record>, String> {
-        let transaction = |of: Producer| Transaction { producer_id: of.id, producer_epoch: of.epoch };
+        let transaction = |of: Producer| Transaction {
+            producer_id: of.id,
+            producer_epoch: of.epoch,
+        };
+
         Ok(match entry {
             Entry::Plain(record) => decoded(&record)?.map(Record::Plain),
             Entry::Transactional(producer, record) => {
                 decoded(&record)?.map(|record| Record::Transactional(transaction(producer), record))
             }
             Entry::End(producer, marker) => {
-                let EndMarker { committed: is_committed, coordinator_epoch } = marker;
-                Some(Record::End { transaction: transaction(producer), is_committed, coordinator_epoch })
+                let EndMarker {
+                    committed: is_committed,
+                    coordinator_epoch,
+                } = marker;
+                Some(Record::End {
+                    transaction: transaction(producer),
+                    is_committed,
+                    coordinator_epoch,
+                })
             }
         })
     }
 
     fn start(&self, Note { line, is_warning }: Note, _: &Coordinator<GroupRules>) {
-        match is_warning {
-            true => tracing::warn!("{line}"),
-            false => tracing::info!("{line}"),
+        if is_warning {
+            tracing::warn!("{line}")
+        } else {
+            tracing::info!("{line}")
         }
     }
 }
@@ -90,7 +126,9 @@ impl Rules for GroupRules {
 fn decoded(KeyValue { key, value }: &KeyValue) -> Result<Option<GroupRecord>, String> {
     match GroupRecord::decode(key, value.as_ref()) {
         Ok(record) => Ok(Some(record)),
-        Err(error) if matches!(error.problem(), DecodeProblem::UnknownCoordinatorRecord(_)) => Ok(None),
+        Err(error) if matches!(error.problem(), DecodeProblem::UnknownCoordinatorRecord(_)) => {
+            Ok(None)
+        }
         Err(error) => Err(error.to_string()),
     }
 }

@@ -96,9 +96,25 @@ impl MarkerQueue {
     ) {
         let job = self.next_job;
         self.next_job += 1;
-        self.due.extend(partitions.iter().map(|partition| (now, job, partition.clone())));
-        let left = partitions.into_iter().map(|partition| (partition, 0)).collect();
-        self.jobs.insert(job, Job { owner, marker, left });
+        self.due.extend(
+            partitions
+                .iter()
+                .map(|partition| (now, job, partition.clone())),
+        );
+
+        let left = partitions
+            .into_iter()
+            .map(|partition| (partition, 0))
+            .collect();
+
+        self.jobs.insert(
+            job,
+            Job {
+                owner,
+                marker,
+                left,
+            },
+        );
     }
 
     /// Takes what can be sent now.
@@ -107,15 +123,26 @@ impl MarkerQueue {
         now: Instant,
         leader_of: impl Fn(&TopicPartition) -> Leader,
     ) -> (Vec<Work>, Reports) {
-        let (mut work, mut answered) = (Vec::new(), Vec::new());
+        let mut work = Vec::new();
+        let mut answered = Vec::new();
         while self.next_due().is_some_and(|due| due <= now) {
-            let Some((_, job, partition)) = self.due.pop_first() else { break };
-            let Some(of) = self.jobs.get(&job) else { continue };
+            let Some((_, job, partition)) = self.due.pop_first() else {
+                break;
+            };
+            let Some(of) = self.jobs.get(&job) else {
+                continue;
+            };
             if of.owner.is_stopped() {
                 self.jobs.remove(&job);
                 continue;
             }
-            let item = Item { partition, marker: of.marker, job };
+
+            let item = Item {
+                partition,
+                marker: of.marker,
+                job,
+            };
+
             match leader_of(&item.partition) {
                 Leader::Here => work.push(Work::Here(item)),
                 Leader::There(node) => {
@@ -126,24 +153,31 @@ impl MarkerQueue {
                 Leader::Deleted => answered.push((item, true)),
             }
         }
+
         for (lane, items) in &mut self.outgoing {
             if self.busy.contains(lane) {
                 continue;
             }
+
             // a request has one marker for each producer, and that of an earlier coordinator may have another result
             items.retain(|item| {
-                let is_wanted = self.jobs.get(&item.job).is_some_and(|job| !job.owner.is_stopped());
+                let is_wanted = self
+                    .jobs
+                    .get(&item.job)
+                    .is_some_and(|job| !job.owner.is_stopped());
                 if !is_wanted {
                     self.jobs.remove(&item.job);
                 }
                 is_wanted
             });
+
             if !items.is_empty() {
                 self.busy.insert(*lane);
                 let rest = items.split_off(items.len().min(PARTITIONS_MAX));
                 work.push(Work::There(*lane, std::mem::replace(items, rest)));
             }
         }
+
         self.outgoing.retain(|_, items| !items.is_empty());
         (work, self.answered(answered, now))
     }
@@ -152,7 +186,10 @@ impl MarkerQueue {
     pub(crate) fn answered(&mut self, answers: Vec<(Item, bool)>, now: Instant) -> Reports {
         let mut written: BTreeMap<u64, Vec<TopicPartition>> = BTreeMap::new();
         for (Item { partition, job, .. }, is_written) in answers {
-            let Some(of) = self.jobs.get_mut(&job) else { continue };
+            let Some(of) = self.jobs.get_mut(&job) else {
+                continue;
+            };
+
             if of.owner.is_stopped() {
                 self.jobs.remove(&job);
             } else if is_written {
@@ -166,6 +203,7 @@ impl MarkerQueue {
                 self.due.insert((due, job, partition));
             }
         }
+
         let report = |(job, partitions)| {
             let of = self.jobs.get(&job)?;
             let owner = of.owner.clone();
@@ -178,6 +216,7 @@ impl MarkerQueue {
         if self.jobs.is_empty() {
             self.failing.clear();
         }
+
         reports
     }
 
@@ -214,7 +253,10 @@ mod tests {
     const START: Instant = Instant(0);
 
     fn partition(index: i32) -> TopicPartition {
-        TopicPartition { topic: TopicName::new("t").unwrap(), partition: PartitionIndex(index) }
+        TopicPartition {
+            topic: TopicName::new("t").unwrap(),
+            partition: PartitionIndex(index),
+        }
     }
 
     fn queue(jobs: &[&[i32]], is_stopped: bool) -> MarkerQueue {
@@ -223,12 +265,22 @@ mod tests {
             let marker = NewMarker {
                 producer_id: ProducerId(id),
                 epoch: ProducerEpoch(0),
-                marker: EndMarker { committed: true, coordinator_epoch: 0 },
+                marker: EndMarker {
+                    committed: true,
+                    coordinator_epoch: 0,
+                },
                 raises_epoch: true,
             };
+
             let partitions = partitions.iter().map(|index| partition(*index)).collect();
-            queue.add(Arc::new(Coordinator { is_stopped }), marker, partitions, START);
+            queue.add(
+                Arc::new(Coordinator { is_stopped }),
+                marker,
+                partitions,
+                START,
+            );
         }
+
         queue
     }
 
@@ -236,9 +288,13 @@ mod tests {
     fn sent(work: &[Work]) -> Vec<(Option<Lane>, Vec<i32>)> {
         let of = |work: &Work| match work {
             Work::Here(item) => (None, vec![item.partition.partition.0]),
-            Work::There(lane, items) => {
-                (Some(*lane), items.iter().map(|item| item.partition.partition.0).collect())
-            }
+            Work::There(lane, items) => (
+                Some(*lane),
+                items
+                    .iter()
+                    .map(|item| item.partition.partition.0)
+                    .collect(),
+            ),
         };
         work.iter().map(of).collect()
     }
@@ -261,9 +317,13 @@ mod tests {
             });
             let answers = answers.collect();
             let reports = queue.answered(answers, at);
-            reported += reports.iter().map(|(_, partitions)| partitions.len()).sum::<usize>();
+            reported += reports
+                .iter()
+                .map(|(_, partitions)| partitions.len())
+                .sum::<usize>();
             lane.into_iter().for_each(|lane| queue.release(lane));
         }
+
         reported
     }
 
@@ -275,15 +335,27 @@ mod tests {
         assert_eq!(sent(&work), [(Some((NodeId(2), false)), vec![0, 1, 1, 2])]);
         assert_eq!(answer(&mut queue, work, START, |index| index != 1), 2);
         assert_eq!(queue.next_due(), Some(START.after(PAUSE_MIN)));
+
         let later = START.after(PAUSE_MIN);
         let (failing, _) = queue.take(later, there);
         assert_eq!(sent(&failing), [(Some((NodeId(2), true)), vec![1, 1])]);
         let extra = self::queue(&[&[3]], false).jobs.remove(&0).unwrap();
-        queue.add(extra.owner, extra.marker, vec![partition(3), partition(1)], later);
+        queue.add(
+            extra.owner,
+            extra.marker,
+            vec![partition(3), partition(1)],
+            later,
+        );
+
         let (work, _) = queue.take(later, there);
-        assert_eq!(sent(&work), [(Some((NodeId(2), false)), vec![3])], "the other lane is busy");
+        assert_eq!(
+            sent(&work),
+            [(Some((NodeId(2), false)), vec![3])],
+            "the other lane is busy"
+        );
         assert_eq!(answer(&mut queue, work, later, |_| true), 1);
         assert_eq!(answer(&mut queue, failing, later, |_| true), 2);
+
         let (work, _) = queue.take(later, there);
         assert_eq!(answer(&mut queue, work, later, |_| true), 1);
         assert!(queue.jobs.is_empty() && queue.due.is_empty() && queue.outgoing.is_empty());
@@ -299,16 +371,22 @@ mod tests {
         };
         let (work, reports) = queue.take(START, leader);
         assert_eq!(sent(&work), [(None, vec![0])]);
+
         assert_eq!(
-            reports.iter().map(|(_, partitions)| partitions.clone()).collect::<Vec<_>>(),
+            reports
+                .iter()
+                .map(|(_, partitions)| partitions.clone())
+                .collect::<Vec<_>>(),
             [[partition(2)]]
         );
+
         assert_eq!(queue.next_due(), Some(START.after(PAUSE_MIN)));
     }
 
     #[test]
     fn markers_that_wait_for_a_lane_end_with_their_coordinator() {
-        let (lane, there) = ((NodeId(2), false), |_: &TopicPartition| Leader::There(NodeId(2)));
+        let lane = (NodeId(2), false);
+        let there = |_: &TopicPartition| Leader::There(NodeId(2));
         let mut queue = queue(&[&[0], &[1]], false);
         queue.busy.insert(lane);
         assert!(queue.take(START, there).0.is_empty());
@@ -321,6 +399,11 @@ mod tests {
     fn nothing_is_written_for_a_coordinator_that_has_ended() {
         let mut queue = queue(&[&[0, 1]], true);
         let (work, reports) = queue.take(START, |_| Leader::Here);
-        assert!(work.is_empty() && reports.is_empty() && queue.jobs.is_empty() && queue.next_due().is_none());
+        assert!(
+            work.is_empty()
+                && reports.is_empty()
+                && queue.jobs.is_empty()
+                && queue.next_due().is_none()
+        );
     }
 }

@@ -60,15 +60,19 @@ impl MarkerSender {
             connections: Arc::new(connections),
         };
         let own = sender.clone();
-        runtime.spawn(TaskLane::Data, "transaction-markers", async move { own.run().await });
+        runtime.spawn(TaskLane::Data, "transaction-markers", async move {
+            own.run().await
+        });
         sender
     }
 
     /// Writes `marker` to all its partitions, and tells `owner`.
     pub(crate) fn add(&self, owner: Arc<dyn Owner>, marker: &WritableTxnMarker) {
         let now = self.runtime.clock.now();
-        let (new, partitions) = (new_marker(marker), partitions_of(marker));
-        self.queue.with_now(|queue| queue.add(owner, new, partitions, now));
+        let new = new_marker(marker);
+        let partitions = partitions_of(marker);
+        self.queue
+            .with_now(|queue| queue.add(owner, new, partitions, now));
         self.changed.notify_one();
     }
 
@@ -76,13 +80,19 @@ impl MarkerSender {
         loop {
             let snapshot = self.metadata.snapshot().await;
             let now = self.runtime.clock.now();
-            let leader_of = |partition: &TopicPartition| leader_of(&snapshot.image, self.node_id, partition);
+            let leader_of =
+                |partition: &TopicPartition| leader_of(&snapshot.image, self.node_id, partition);
             let (work, reports) = self.queue.with(|queue| queue.take(now, leader_of)).await;
             report(reports);
+
             for one in work {
                 let own = self.clone();
-                self.runtime.spawn(TaskLane::Data, "write-markers", async move { own.write(one).await });
+                self.runtime
+                    .spawn(TaskLane::Data, "write-markers", async move {
+                        own.write(one).await
+                    });
             }
+
             match self.queue.with_now(|queue| queue.next_due()) {
                 None => self.changed.notified().await,
                 Some(due) => select! {
@@ -97,11 +107,15 @@ impl MarkerSender {
         let (lane, answers) = match work {
             Work::Here(item) => {
                 let deadline = self.writer.deadline(COMMIT_WAIT);
-                let code = self.writer.write(&item.partition, &item.marker, deadline).await;
+                let code = self
+                    .writer
+                    .write(&item.partition, &item.marker, deadline)
+                    .await;
                 (None, vec![(item, is_written(code))])
             }
             Work::There(lane, items) => (Some(lane), self.send(lane, items).await),
         };
+
         let now = self.runtime.clock.now();
         let reports = self.queue.with_now(|queue| {
             lane.into_iter().for_each(|lane| queue.release(lane));
@@ -114,7 +128,9 @@ impl MarkerSender {
     /// Sends markers to another broker. Returns for each whether the partition has it.
     async fn send(&self, (node, is_failing): Lane, items: Vec<Item>) -> Vec<(Item, bool)> {
         let request = request_with(&items);
-        let response = self.connections[usize::from(is_failing)].call(node, &request).await;
+        let response = self.connections[usize::from(is_failing)]
+            .call(node, &request)
+            .await;
         let codes = match response {
             Ok(response) => codes_of(&response),
             Err(reason) => {
@@ -123,9 +139,13 @@ impl MarkerSender {
                 BTreeMap::new()
             }
         };
+
         let answered = |item: Item| {
-            let key =
-                (item.marker.producer_id.0, Str::from(&item.partition.topic), item.partition.partition.0);
+            let key = (
+                item.marker.producer_id.0,
+                Str::from(&item.partition.topic),
+                item.partition.partition.0,
+            );
             let is_written = codes.get(&key).is_some_and(|code| is_written(*code));
             (item, is_written)
         };
@@ -150,6 +170,7 @@ fn leader_of(image: &Image, node_id: NodeId, partition: &TopicPartition) -> Lead
     let Some(registered) = topic.and_then(|topic| topic.partition(partition.partition)) else {
         return Leader::Deleted;
     };
+
     match registered.leader {
         Some(leader) if leader == node_id => Leader::Here,
         Some(leader) => Leader::There(leader),
@@ -178,9 +199,15 @@ fn partitions_of(marker: &WritableTxnMarker) -> Vec<TopicPartition> {
             topic: name,
             partition: milena_types::PartitionIndex(index),
         };
+
         let indexes = topic.partition_indexes.clone();
         name.into_iter()
-            .flat_map(move |name| indexes.clone().into_iter().map(move |index| (name.clone(), index)))
+            .flat_map(move |name| {
+                indexes
+                    .clone()
+                    .into_iter()
+                    .map(move |index| (name.clone(), index))
+            })
             .map(partition)
             .collect::<Vec<_>>()
     };
@@ -189,17 +216,33 @@ fn partitions_of(marker: &WritableTxnMarker) -> Vec<TopicPartition> {
 
 fn request_with(items: &[Item]) -> WriteTxnMarkersRequest {
     let mut markers: BTreeMap<(i64, i16), WritableTxnMarker> = BTreeMap::new();
-    for Item { partition, marker: new, .. } in items {
-        let marker = markers.entry((new.producer_id.0, new.epoch.0)).or_insert_with(|| WritableTxnMarker {
-            producer_id: new.producer_id.0,
-            producer_epoch: new.epoch.0,
-            transaction_result: new.marker.committed,
-            coordinator_epoch: new.marker.coordinator_epoch,
-            transaction_version: if new.raises_epoch { RAISES_EPOCH_SINCE } else { 0 },
-            ..Default::default()
-        });
+    for Item {
+        partition,
+        marker: new,
+        ..
+    } in items
+    {
+        let marker = markers
+            .entry((new.producer_id.0, new.epoch.0))
+            .or_insert_with(|| WritableTxnMarker {
+                producer_id: new.producer_id.0,
+                producer_epoch: new.epoch.0,
+                transaction_result: new.marker.committed,
+                coordinator_epoch: new.marker.coordinator_epoch,
+                transaction_version: if new.raises_epoch {
+                    RAISES_EPOCH_SINCE
+                } else {
+                    0
+                },
+                ..Default::default()
+            });
+
         let index = partition.partition.0;
-        match marker.topics.iter_mut().find(|topic| *topic.name == *partition.topic.as_str()) {
+        match marker
+            .topics
+            .iter_mut()
+            .find(|topic| *topic.name == *partition.topic.as_str())
+        {
             Some(topic) => topic.partition_indexes.push(index),
             None => marker.topics.push(WritableTxnMarkerTopic {
                 name: Str::from(&partition.topic),
@@ -208,7 +251,11 @@ fn request_with(items: &[Item]) -> WriteTxnMarkersRequest {
             }),
         }
     }
-    WriteTxnMarkersRequest { markers: markers.into_values().collect(), ..Default::default() }
+
+    WriteTxnMarkersRequest {
+        markers: markers.into_values().collect(),
+        ..Default::default()
+    }
 }
 
 /// The error codes by producer, topic and partition.
@@ -217,11 +264,19 @@ fn codes_of(response: &WriteTxnMarkersResponse) -> BTreeMap<(i64, Str, i32), Err
     for marker in &response.markers {
         for topic in &marker.topics {
             for partition in &topic.partitions {
-                let code =
-                    ErrorCode::from_wire(partition.error_code).unwrap_or(ErrorCode::UnknownServerError);
-                codes.insert((marker.producer_id, topic.name.clone(), partition.partition_index), code);
+                let code = ErrorCode::from_wire(partition.error_code)
+                    .unwrap_or(ErrorCode::UnknownServerError);
+                codes.insert(
+                    (
+                        marker.producer_id,
+                        topic.name.clone(),
+                        partition.partition_index,
+                    ),
+                    code,
+                );
             }
         }
     }
+
     codes
 }

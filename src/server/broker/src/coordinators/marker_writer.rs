@@ -49,21 +49,30 @@ impl MarkerWriter {
         marker: &NewMarker,
         deadline: Instant,
     ) -> ErrorCode {
-        let found = self.metadata.snapshot().await.by_name(partition.topic.as_str(), partition.partition.0);
+        let found = self
+            .metadata
+            .snapshot()
+            .await
+            .by_name(partition.topic.as_str(), partition.partition.0);
         let partition = match found {
             Ok((partition, _)) => partition,
             Err(code) => return code,
         };
-        let written = match partition.name.topic.as_str() == CONSUMER_OFFSETS {
-            true => self.end_offsets(&partition, marker, deadline).await,
-            false => partition.append_marker(marker).await.map(Err),
+        let written = if partition.name.topic.as_str() == CONSUMER_OFFSETS {
+            self.end_offsets(&partition, marker, deadline).await
+        } else {
+            partition.append_marker(marker).await.map(Err)
         };
+
         match written {
             Ok(Ok(code)) => code,
-            Ok(Err(wait)) => self.acknowledged(&partition, wait, deadline).await.unwrap_or_else(|Expired| {
-                sometimes!("a marker was not committed in time");
-                ErrorCode::RequestTimedOut
-            }),
+            Ok(Err(wait)) => self
+                .acknowledged(&partition, wait, deadline)
+                .await
+                .unwrap_or_else(|Expired| {
+                    sometimes!("a marker was not committed in time");
+                    ErrorCode::RequestTimedOut
+                }),
             Err(refused) => {
                 tracing::debug!(partition = %partition.name, code = refused.code.name(), "a marker was refused");
                 refused.code
@@ -81,20 +90,30 @@ impl MarkerWriter {
     ) -> Result<Result<ErrorCode, AckWait>, Refused> {
         let coordinator = self.groups.of_partition(partition.name.partition).await;
         let coordinator = coordinator.ok_or(ErrorCode::NotLeaderOrFollower)?;
+
         let request = Request::EndTransaction {
-            transaction: Transaction { producer_id: new.producer_id, producer_epoch: new.epoch },
+            transaction: Transaction {
+                producer_id: new.producer_id,
+                producer_epoch: new.epoch,
+            },
             is_committed: new.marker.committed,
             coordinator_epoch: new.marker.coordinator_epoch,
         };
-        let answer = match partition.end_offsets(new, || coordinator.call(request)).await? {
+
+        let answer = match partition
+            .end_offsets(new, || coordinator.call(request))
+            .await?
+        {
             Ok(answer) => answer,
             Err(wait) => return Ok(Err(wait)),
         };
+
         let late = self.runtime.sleep_until(deadline);
         let answer = select! {
             answer = answer => answer,
             () = late => Err(ErrorCode::RequestTimedOut),
         };
+
         Ok(Ok(match answer {
             Ok(_) => ErrorCode::None,
             // Kafka's transaction coordinators do not expect the codes of a group coordinator that is not ready
@@ -113,7 +132,11 @@ impl MarkerWriter {
         wait: AckWait,
         deadline: Instant,
     ) -> Result<ErrorCode, Expired> {
-        let waiting = self.purgatory.add(Kind::Replication, vec![partition.id], deadline).await;
+        let waiting = self
+            .purgatory
+            .add(Kind::Replication, vec![partition.id], deadline)
+            .await;
+
         loop {
             if let Acknowledgement::Done(code) = partition.acknowledgement(wait).await {
                 return Ok(code);

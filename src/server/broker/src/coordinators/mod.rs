@@ -72,7 +72,13 @@ pub(crate) struct CoordinatorServices<'a> {
 impl Coordinators {
     /// No coordinators yet.
     pub(crate) fn new(services: &CoordinatorServices<'_>) -> Coordinators {
-        let CoordinatorServices { runtime, config, metadata, purgatory, .. } = services;
+        let CoordinatorServices {
+            runtime,
+            config,
+            metadata,
+            purgatory,
+            ..
+        } = services;
         let node_id = config.server.node_id;
         let connections = |purpose| BrokerConnections::new(runtime, metadata, config, purpose);
         let groups = Arc::new(groups(services));
@@ -86,15 +92,24 @@ impl Coordinators {
             coordinators: transactions.clone(),
             connections: connections("transactions"),
         };
-        Coordinators { groups, transactions, marker_writer, transaction_requests, transaction_version }
+
+        Coordinators {
+            groups,
+            transactions,
+            marker_writer,
+            transaction_requests,
+            transaction_version,
+        }
     }
 
     /// Starts and stops coordinators as `next` says, and lets them delete the offsets of the `deleted` topics. Called
     /// before `next` is published, so that a client that finds its coordinator reaches it.
     pub(crate) async fn apply(&self, next: &Snapshot, deleted: &[(TopicName, TopicId)]) {
-        self.set_transaction_version(next.image.feature(TRANSACTION_VERSION)).await;
+        self.set_transaction_version(next.image.feature(TRANSACTION_VERSION))
+            .await;
         self.groups.apply(next).await;
         self.transactions.apply(next).await;
+
         if !deleted.is_empty() {
             for coordinator in self.groups.all().await {
                 coordinator.inform(milena_group::Request::TopicsDeleted(deleted.to_vec()));
@@ -103,7 +118,11 @@ impl Coordinators {
     }
 
     async fn set_transaction_version(&self, level: i16) {
-        let before = self.transaction_version.with(|known| std::mem::replace(known, level)).await;
+        let before = self
+            .transaction_version
+            .with(|known| std::mem::replace(known, level))
+            .await;
+
         if before != level {
             for coordinator in self.transactions.all().await {
                 coordinator.inform(TransactionRequest::TransactionVersion(level));
@@ -119,15 +138,27 @@ impl Coordinators {
 }
 
 fn groups(
-    CoordinatorServices { runtime, config, metadata, .. }: &CoordinatorServices<'_>,
+    CoordinatorServices {
+        runtime,
+        config,
+        metadata,
+        ..
+    }: &CoordinatorServices<'_>,
 ) -> TopicCoordinators<GroupRules> {
     let groups = config.server.groups;
-    let rules = Arc::new(GroupRules::new(&groups, ClusterSource::new(config, metadata)));
+    let rules = Arc::new(GroupRules::new(
+        &groups,
+        ClusterSource::new(config, metadata),
+    ));
+
     TopicCoordinators {
         runtime: (*runtime).clone(),
         node_id: config.server.node_id,
         topic: CONSUMER_OFFSETS,
-        settings: Settings { commit_timeout: groups.commit_timeout, compression: groups.compression },
+        settings: Settings {
+            commit_timeout: groups.commit_timeout,
+            compression: groups.compression,
+        },
         load_buffer_bytes: groups.load_buffer_bytes,
         new_rules: Box::new(move |_| rules.clone()),
         running: runtime.shared(Default::default()),
@@ -135,7 +166,12 @@ fn groups(
 }
 
 fn transactions(
-    CoordinatorServices { runtime, config, producer_ids, .. }: &CoordinatorServices<'_>,
+    CoordinatorServices {
+        runtime,
+        config,
+        producer_ids,
+        ..
+    }: &CoordinatorServices<'_>,
     markers: &MarkerSender,
     level: &Shared<i16>,
 ) -> TopicCoordinators<TransactionRules> {
@@ -147,7 +183,10 @@ fn transactions(
         // the rules know the level when a coordinator starts
         transaction_version: 0,
     };
-    let (own, markers, level) = ((*runtime).clone(), markers.clone(), level.clone());
+
+    let own = (*runtime).clone();
+    let markers = markers.clone();
+    let level = level.clone();
     let producer_ids = (*producer_ids).clone();
     let new_rules = move |leader_epoch: LeaderEpoch| {
         Arc::new(TransactionRules {
@@ -159,11 +198,15 @@ fn transactions(
             producer_ids: producer_ids.clone(),
         })
     };
+
     TopicCoordinators {
         runtime: (*runtime).clone(),
         node_id: config.server.node_id,
         topic: TRANSACTION_STATE,
-        settings: Settings { commit_timeout: COMMIT_TIMEOUT, compression: Compression::None },
+        settings: Settings {
+            commit_timeout: COMMIT_TIMEOUT,
+            compression: Compression::None,
+        },
         load_buffer_bytes: transactions.load_buffer_bytes,
         new_rules: Box::new(new_rules),
         running: runtime.shared(Default::default()),

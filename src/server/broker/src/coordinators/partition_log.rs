@@ -30,8 +30,15 @@ impl PartitionLog {
         read_bytes: usize,
     ) -> PartitionLog {
         let purgatory = &partition.services.purgatory;
-        let changes = purgatory.add(Kind::Replication, vec![partition.id], FOREVER).await;
-        PartitionLog { partition: partition.clone(), leader_epoch, read_bytes, changes }
+        let changes = purgatory
+            .add(Kind::Replication, vec![partition.id], FOREVER)
+            .await;
+        PartitionLog {
+            partition: partition.clone(),
+            leader_epoch,
+            read_bytes,
+            changes,
+        }
     }
 }
 
@@ -39,22 +46,36 @@ impl Log for PartitionLog {
     fn history(&self) -> BoxFuture<'_, Result<Box<dyn History>, LogError>> {
         Box::pin(async {
             self.partition.check_space().map_err(log_error)?;
-            let view =
-                self.partition.readable(self.leader_epoch).await.map_err(|code| log_error(code.into()))?.view;
-            Ok(Box::new(Snapshot { view, read_bytes: self.read_bytes }) as Box<dyn History>)
+            let view = self
+                .partition
+                .readable(self.leader_epoch)
+                .await
+                .map_err(|code| log_error(code.into()))?
+                .view;
+            Ok(Box::new(Snapshot {
+                view,
+                read_bytes: self.read_bytes,
+            }) as Box<dyn History>)
         })
     }
 
     fn append(&self, batches: Vec<Batch>) -> BoxFuture<'_, Result<Offset, LogError>> {
         Box::pin(async {
-            let appended = self.partition.append_in_epoch(batches, self.leader_epoch).await;
-            appended.map(|appended| appended.base_offset).map_err(log_error)
+            let appended = self
+                .partition
+                .append_in_epoch(batches, self.leader_epoch)
+                .await;
+            appended
+                .map(|appended| appended.base_offset)
+                .map_err(log_error)
         })
     }
 
     fn committed(&self) -> Result<Offset, LogError> {
         let committed = self.partition.committed_in_epoch(self.leader_epoch);
-        committed.map(|high_watermark| high_watermark.offset()).map_err(|code| log_error(code.into()))
+        committed
+            .map(|high_watermark| high_watermark.offset())
+            .map_err(|code| log_error(code.into()))
     }
 
     fn changed(&self) -> BoxFuture<'_, ()> {
@@ -68,7 +89,9 @@ fn log_error(refused: Refused) -> LogError {
         // the partition may not have been told of this epoch yet
         ErrorCode::UnknownLeaderEpoch | ErrorCode::NotLeaderOrFollower => LogError::NotLeading,
         code => LogError::Unavailable(
-            refused.message().map_or_else(|| code.name().to_owned(), |message| message.to_string()),
+            refused
+                .message()
+                .map_or_else(|| code.name().to_owned(), |message| message.to_string()),
         ),
     }
 }
@@ -90,7 +113,10 @@ impl History for Snapshot {
 
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>> {
         Box::pin(async move {
-            let slice = self.view.read(from, self.read_bytes, self.end(), true).await;
+            let slice = self
+                .view
+                .read(from, self.read_bytes, self.end(), true)
+                .await;
             let slice = slice.map_err(|error| error.to_string())?;
             slice.bytes().await.map_err(|error| error.to_string())
         })

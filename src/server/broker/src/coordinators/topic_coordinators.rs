@@ -37,7 +37,10 @@ pub(crate) struct Running<R: Rules> {
 
 impl<R: Rules> Default for Running<R> {
     fn default() -> Running<R> {
-        Running { by_partition: BTreeMap::new(), is_stopped: false }
+        Running {
+            by_partition: BTreeMap::new(),
+            is_stopped: false,
+        }
     }
 }
 
@@ -69,13 +72,19 @@ impl<R: Rules> TopicCoordinators<R> {
             }
             stays
         };
-        self.running.with(|running| running.by_partition.retain(keep)).await;
+        self.running
+            .with(|running| running.by_partition.retain(keep))
+            .await;
+
         for (index, led) in led {
             let coordinator = self.start(&led).await;
             self.running
-                .with(|running| match running.is_stopped {
-                    true => coordinator.stop(),
-                    false => drop(running.by_partition.insert(index, (led, coordinator))),
+                .with(|running| {
+                    if running.is_stopped {
+                        coordinator.stop()
+                    } else {
+                        drop(running.by_partition.insert(index, (led, coordinator)))
+                    }
                 })
                 .await;
         }
@@ -83,12 +92,31 @@ impl<R: Rules> TopicCoordinators<R> {
 
     /// The partitions of the topic that this broker leads.
     fn led(&self, snapshot: &Snapshot) -> BTreeMap<PartitionIndex, Led> {
-        let Some(topic) = snapshot.image.topic(self.topic) else { return BTreeMap::new() };
-        let led = topic.partitions.iter().filter(|(_, registered)| registered.leader == Some(self.node_id));
+        let Some(topic) = snapshot.image.topic(self.topic) else {
+            return BTreeMap::new();
+        };
+
+        let led = topic
+            .partitions
+            .iter()
+            .filter(|(_, registered)| registered.leader == Some(self.node_id));
+
         let led = led.filter_map(|(index, registered)| {
-            let id = TopicIdPartition { topic_id: topic.id, partition: *index };
-            let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) else { return None };
-            Some((*index, Led { partition: partition.clone(), leader_epoch: registered.leader_epoch }))
+            let id = TopicIdPartition {
+                topic_id: topic.id,
+                partition: *index,
+            };
+            let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) else {
+                return None;
+            };
+
+            Some((
+                *index,
+                Led {
+                    partition: partition.clone(),
+                    leader_epoch: registered.leader_epoch,
+                },
+            ))
         });
         led.collect()
     }
@@ -103,7 +131,11 @@ impl<R: Rules> TopicCoordinators<R> {
     /// All coordinators on this broker.
     pub(crate) async fn all(&self) -> Vec<Coordinator<R>> {
         let all = |running: &mut Running<R>| {
-            running.by_partition.values().map(|(_, coordinator)| coordinator.clone()).collect()
+            running
+                .by_partition
+                .values()
+                .map(|(_, coordinator)| coordinator.clone())
+                .collect()
         };
         self.running.with(all).await
     }
@@ -111,7 +143,10 @@ impl<R: Rules> TopicCoordinators<R> {
     /// The coordinator on a partition of the topic, if this broker leads it.
     pub(crate) async fn of_partition(&self, index: PartitionIndex) -> Option<Coordinator<R>> {
         let find = |running: &mut Running<R>| {
-            running.by_partition.get(&index).map(|(_, coordinator)| coordinator.clone())
+            running
+                .by_partition
+                .get(&index)
+                .map(|(_, coordinator)| coordinator.clone())
         };
         self.running.with(find).await
     }
@@ -124,7 +159,10 @@ impl<R: Rules> TopicCoordinators<R> {
         key: &str,
         request: Request<R>,
     ) -> impl Future<Output = Answer<R>> + Send + use<R> {
-        let index = snapshot.image.topic(self.topic).map(|topic| partition_of(key, topic));
+        let index = snapshot
+            .image
+            .topic(self.topic)
+            .map(|topic| partition_of(key, topic));
         let coordinator = match index {
             Some(index) => self.of_partition(index).await,
             None => None,
@@ -158,7 +196,9 @@ pub(crate) fn partition_of(key: &str, topic: &Topic) -> PartitionIndex {
 
 /// Java's `String.hashCode`.
 fn java_hash(text: &str) -> i32 {
-    text.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
+    text.encode_utf16().fold(0i32, |hash, unit| {
+        hash.wrapping_mul(31).wrapping_add(i32::from(unit))
+    })
 }
 
 #[cfg(test)]

@@ -35,18 +35,28 @@ impl TransactionRequests {
         transaction: AddPartitionsToTxnTransaction,
     ) -> Result<AddPartitionsToTxnResult, ErrorCode> {
         let id = transaction.transactional_id.clone();
-        let topic = snapshot.image.topic(TRANSACTION_STATE).ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        let topic = snapshot
+            .image
+            .topic(TRANSACTION_STATE)
+            .ok_or(ErrorCode::CoordinatorNotAvailable)?;
+
         let partition = topic.partition(partition_of(&id, topic));
         let leader = partition.and_then(|partition| partition.leader);
         let leader = leader.ok_or(ErrorCode::CoordinatorNotAvailable)?;
         if leader == self.node_id {
-            let request = Request::AddPartitions { version: NEWEST, transaction };
+            let request = Request::AddPartitions {
+                version: NEWEST,
+                transaction,
+            };
             return added(self.coordinators.ask(snapshot, &id, request).await.await);
         }
-        self.ask_broker(leader, transaction).await.map_err(|reason| {
-            tracing::debug!(%leader, reason, "a transaction could not be verified");
-            ErrorCode::NetworkException
-        })?
+
+        self.ask_broker(leader, transaction)
+            .await
+            .map_err(|reason| {
+                tracing::debug!(%leader, reason, "a transaction could not be verified");
+                ErrorCode::NetworkException
+            })?
     }
 
     async fn ask_broker(
@@ -55,9 +65,17 @@ impl TransactionRequests {
         transaction: AddPartitionsToTxnTransaction,
     ) -> Result<Result<AddPartitionsToTxnResult, ErrorCode>, String> {
         // it cannot be encoded for a broker that knows only the versions for clients
-        let request = AddPartitionsToTxnRequest { transactions: vec![transaction], ..Default::default() };
-        let response = self.connections.call(node, &request).await.map_err(|error| error.to_string())?;
-        let code = ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        let request = AddPartitionsToTxnRequest {
+            transactions: vec![transaction],
+            ..Default::default()
+        };
+        let response = self
+            .connections
+            .call(node, &request)
+            .await
+            .map_err(|error| error.to_string())?;
+        let code =
+            ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         if code == ErrorCode::ClusterAuthorizationFailed {
             // the client lacks no permission, so it gets another error, as in Kafka
             tracing::warn!(%node, "a transaction could not be verified: this broker needs ClusterAction on the cluster");
@@ -66,8 +84,11 @@ impl TransactionRequests {
         if code.is_error() {
             return Ok(Err(code));
         }
+
         let result = response.results_by_transaction.into_iter().next();
-        result.map(Ok).ok_or_else(|| "its response is empty".to_owned())
+        result
+            .map(Ok)
+            .ok_or_else(|| "its response is empty".to_owned())
     }
 }
 

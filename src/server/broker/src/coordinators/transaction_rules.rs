@@ -29,7 +29,13 @@ impl Rules for TransactionRules {
 
     fn new_core(&self) -> Transactions {
         let transaction_version = self.level.with_now(|level| *level);
-        Transactions::new(Settings { transaction_version, ..self.settings }, self.leader_epoch)
+        Transactions::new(
+            Settings {
+                transaction_version,
+                ..self.settings
+            },
+            self.leader_epoch,
+        )
     }
 
     fn activate(&self, core: &mut Transactions, now: Now) -> Outcome<TransactionRules> {
@@ -41,27 +47,44 @@ impl Rules for TransactionRules {
     }
 
     fn encode(&self, record: &Record) -> Result<Entry, String> {
-        record.encode().map(Entry::Plain).map_err(|error| error.to_string())
+        record
+            .encode()
+            .map(Entry::Plain)
+            .map_err(|error| error.to_string())
     }
 
     fn decode(&self, entry: Entry) -> Result<Option<Record>, String> {
-        let Entry::Plain(KeyValue { key, value }) = entry else { return Ok(None) };
+        let Entry::Plain(KeyValue { key, value }) = entry else {
+            return Ok(None);
+        };
+
         match Record::decode(&key, value.as_ref()) {
             Ok(record) => Ok(Some(record)),
             // a downgrade leaves records of newer versions behind
-            Err(error) if matches!(error.problem(), DecodeProblem::UnknownCoordinatorRecord(_)) => Ok(None),
+            Err(error) if matches!(error.problem(), DecodeProblem::UnknownCoordinatorRecord(_)) => {
+                Ok(None)
+            }
             Err(error) => Err(error.to_string()),
         }
     }
 
     fn start(&self, job: Job, coordinator: &Coordinator<TransactionRules>) {
         match job {
-            Job::WriteMarkers { transactional_id, decision, marker } => {
-                let transaction = Decided { coordinator: coordinator.clone(), transactional_id, decision };
+            Job::WriteMarkers {
+                transactional_id,
+                decision,
+                marker,
+            } => {
+                let transaction = Decided {
+                    coordinator: coordinator.clone(),
+                    transactional_id,
+                    decision,
+                };
                 self.markers.add(Arc::new(transaction), &marker);
             }
             Job::AllocateProducerIds => {
-                let (ids, coordinator) = (self.producer_ids.clone(), coordinator.clone());
+                let ids = self.producer_ids.clone();
+                let coordinator = coordinator.clone();
                 self.runtime.spawn(Lane::Data, "producer-id", async move {
                     // without an id, the core asks again when it needs one
                     if let Ok(id) = ids.next().await {
@@ -69,8 +92,14 @@ impl Rules for TransactionRules {
                     }
                 });
             }
-            Job::Log(Note { line, is_warning: true }) => tracing::warn!("{line}"),
-            Job::Log(Note { line, is_warning: false }) => tracing::info!("{line}"),
+            Job::Log(Note {
+                line,
+                is_warning: true,
+            }) => tracing::warn!("{line}"),
+            Job::Log(Note {
+                line,
+                is_warning: false,
+            }) => tracing::info!("{line}"),
         }
     }
 }

@@ -69,7 +69,9 @@ impl Purgatory {
             runtime: runtime.clone(),
         };
         let watched = purgatory.clone();
-        runtime.spawn(Lane::Data, "purgatory", async move { watched.watch_deadlines().await });
+        runtime.spawn(Lane::Data, "purgatory", async move {
+            watched.watch_deadlines().await
+        });
         purgatory
     }
 
@@ -81,19 +83,29 @@ impl Purgatory {
         deadline: Instant,
     ) -> WaitingRequest {
         let changed = Arc::new(Notify::new());
-        let (number, is_next_deadline) =
-            self.waiting.with(|waiting| waiting.add(kind, partitions, deadline, &changed)).await;
+        let (number, is_next_deadline) = self
+            .waiting
+            .with(|waiting| waiting.add(kind, partitions, deadline, &changed))
+            .await;
         if is_next_deadline {
             self.earlier_deadline.notify_one();
         }
-        WaitingRequest { purgatory: self.clone(), number, changed }
+
+        WaitingRequest {
+            purgatory: self.clone(),
+            number,
+            changed,
+        }
     }
 
     /// Lets all requests that wait for `partition` check their conditions.
     pub(crate) fn check(&self, partition: TopicIdPartition) {
         self.waiting.with_now(|waiting| {
             for number in waiting.by_partition.get(&partition).into_iter().flatten() {
-                let request = waiting.requests.get(number).expect("a request listed for a partition waits");
+                let request = waiting
+                    .requests
+                    .get(number)
+                    .expect("a request listed for a partition waits");
                 request.changed.notify_one();
             }
         });
@@ -134,24 +146,45 @@ impl Waiting {
     ) -> (u64, bool) {
         let number = self.next;
         self.next += 1;
+
         for partition in &partitions {
-            self.by_partition.entry(*partition).or_default().insert(number);
+            self.by_partition
+                .entry(*partition)
+                .or_default()
+                .insert(number);
         }
+
         self.by_deadline.insert((deadline, number));
         let is_expired = self.rejects_fetches && kind == Kind::Fetch;
+
         // a request checks its condition after every wake-up, so one without a reason does no harm
         if is_expired || buggify!("waiting room: a stir for nothing") {
             changed.notify_one();
         }
-        let request = Request { partitions, deadline, is_expired, kind, changed: changed.clone() };
-        always!(self.requests.insert(number, request).is_none(), "a request's number is used once");
-        (number, self.by_deadline.first() == Some(&(deadline, number)))
+
+        let request = Request {
+            partitions,
+            deadline,
+            is_expired,
+            kind,
+            changed: changed.clone(),
+        };
+
+        always!(
+            self.requests.insert(number, request).is_none(),
+            "a request's number is used once"
+        );
+        (
+            number,
+            self.by_deadline.first() == Some(&(deadline, number)),
+        )
     }
 
     fn remove(&mut self, number: u64) {
         let Some(request) = self.requests.remove(&number) else {
             unreachable!("request {number} leaves twice");
         };
+
         self.by_deadline.remove(&(request.deadline, number));
         for partition in request.partitions {
             // a request can name a partition twice, so this entry may be gone already
@@ -162,19 +195,30 @@ impl Waiting {
                 }
             }
         }
-        always!(self.by_deadline.len() <= self.requests.len(), "a deadline belongs to no request");
+
+        always!(
+            self.by_deadline.len() <= self.requests.len(),
+            "a deadline belongs to no request"
+        );
     }
 
     fn expire_fetches(&mut self) {
         self.rejects_fetches = true;
-        for request in self.requests.values_mut().filter(|request| request.kind == Kind::Fetch) {
+        for request in self
+            .requests
+            .values_mut()
+            .filter(|request| request.kind == Kind::Fetch)
+        {
             request.is_expired = true;
             request.changed.notify_one();
         }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.by_deadline.first().map(|(deadline, _)| *deadline).filter(|deadline| *deadline != FOREVER)
+        self.by_deadline
+            .first()
+            .map(|(deadline, _)| *deadline)
+            .filter(|deadline| *deadline != FOREVER)
     }
 
     fn expire(&mut self, now: Instant) {
@@ -182,7 +226,10 @@ impl Waiting {
             && deadline <= now
         {
             self.by_deadline.pop_first();
-            let request = self.requests.get_mut(&number).expect("a request with a deadline waits");
+            let request = self
+                .requests
+                .get_mut(&number)
+                .expect("a request with a deadline waits");
             request.is_expired = true;
             request.changed.notify_one();
             sometimes!("a request waited until its deadline");
@@ -200,16 +247,25 @@ impl WaitingRequest {
     pub(crate) async fn changed(&self) -> Result<(), Expired> {
         // `notify_one` leaves a permit if nothing waits for it, so an earlier change is not missed
         self.changed.notified().await;
-        let is_expired = self
-            .purgatory
-            .waiting
-            .with(|waiting| waiting.requests.get(&self.number).is_none_or(|request| request.is_expired));
-        if is_expired.await { Err(Expired) } else { Ok(()) }
+        let is_expired = self.purgatory.waiting.with(|waiting| {
+            waiting
+                .requests
+                .get(&self.number)
+                .is_none_or(|request| request.is_expired)
+        });
+
+        if is_expired.await {
+            Err(Expired)
+        } else {
+            Ok(())
+        }
     }
 }
 
 impl Drop for WaitingRequest {
     fn drop(&mut self) {
-        self.purgatory.waiting.with_now(|waiting| waiting.remove(self.number));
+        self.purgatory
+            .waiting
+            .with_now(|waiting| waiting.remove(self.number));
     }
 }

@@ -99,14 +99,23 @@ impl SessionPartitions {
     pub(crate) fn update(&mut self, topics: &[FetchTopic], forgotten: &[ForgottenTopic]) {
         for topic in topics {
             self.has_invalid_names |= topic.topic.len() > NAME_MAX;
+
             // the name is copied, because it is a small part of the request
-            let named = Arc::new(NamedTopic { name: topic.topic.detached(), id: topic.topic_id });
+            let named = Arc::new(NamedTopic {
+                name: topic.topic.detached(),
+                id: topic.topic_id,
+            });
             for asked in &topic.partitions {
                 self.ask((asked.partition, named.clone()), asked.into());
             }
         }
+
         for topic in forgotten {
-            let named = Arc::new(NamedTopic { name: topic.topic.clone(), id: topic.topic_id });
+            let named = Arc::new(NamedTopic {
+                name: topic.topic.clone(),
+                id: topic.topic_id,
+            });
+
             for partition in &topic.partitions {
                 if let Some(position) = self.positions.remove(&(*partition, named.clone())) {
                     self.ordered.remove(&position);
@@ -117,11 +126,23 @@ impl SessionPartitions {
 
     fn ask(&mut self, key: Key, asked: PartitionFetch) {
         if let Some(position) = self.positions.get(&key) {
-            let entry = self.ordered.get_mut(position).expect("every position has a partition");
+            let entry = self
+                .ordered
+                .get_mut(position)
+                .expect("every position has a partition");
             entry.asked = asked;
             return;
         }
-        self.ordered.insert(self.next, Entry { topic: key.1.clone(), asked, last_answer: None });
+
+        self.ordered.insert(
+            self.next,
+            Entry {
+                topic: key.1.clone(),
+                asked,
+                last_answer: None,
+            },
+        );
+
         self.positions.insert(key, self.next);
         self.next += 1;
     }
@@ -130,14 +151,27 @@ impl SessionPartitions {
     /// that always has some does not fill every response.
     pub(crate) fn answered(&mut self, answered: &[FetchableTopicResponse]) {
         for topic in answered {
-            let named = Arc::new(NamedTopic { name: topic.topic.clone(), id: topic.topic_id });
+            let named = Arc::new(NamedTopic {
+                name: topic.topic.clone(),
+                id: topic.topic_id,
+            });
+
             for data in &topic.partitions {
-                let position = self.positions.get_mut(&(data.partition_index, named.clone()));
+                let position = self
+                    .positions
+                    .get_mut(&(data.partition_index, named.clone()));
                 let position = position.expect("only requested partitions are answered");
-                let entry = self.ordered.get_mut(position).expect("every position has a partition");
+                let entry = self
+                    .ordered
+                    .get_mut(position)
+                    .expect("every position has a partition");
                 entry.last_answer = (data.error_code == 0).then_some(LastAnswer::of(data));
+
                 if has_records(data) {
-                    let entry = self.ordered.remove(position).expect("the position is in use");
+                    let entry = self
+                        .ordered
+                        .remove(position)
+                        .expect("the position is in use");
                     self.ordered.insert(self.next, entry);
                     *position = self.next;
                     self.next += 1;
@@ -150,7 +184,8 @@ impl SessionPartitions {
 impl Entry {
     /// Whether `data` must be sent: it differs from the last answer, or the client does not know that answer.
     pub(crate) fn is_news(&self, data: &PartitionData) -> bool {
-        let (knows, starts) = (self.asked.high_watermark, self.asked.log_start);
+        let knows = self.asked.high_watermark;
+        let starts = self.asked.log_start;
         self.last_answer != Some(LastAnswer::of(data))
             || data.error_code != 0
             || has_records(data)
@@ -165,18 +200,25 @@ impl Entry {
     pub(crate) fn starts_later(&self, data: &PartitionData) -> bool {
         self.asked.log_start >= Offset::ZERO
             && self.asked.log_start.get() < data.log_start_offset
-            && self.last_answer.is_some_and(|last| last.log_start < data.log_start_offset)
+            && self
+                .last_answer
+                .is_some_and(|last| last.log_start < data.log_start_offset)
     }
 }
 
 impl LastAnswer {
     fn of(data: &PartitionData) -> LastAnswer {
-        LastAnswer { high_watermark: data.high_watermark, log_start: data.log_start_offset }
+        LastAnswer {
+            high_watermark: data.high_watermark,
+            log_start: data.log_start_offset,
+        }
     }
 }
 
 fn has_records(data: &PartitionData) -> bool {
-    data.records.as_ref().is_some_and(|records| !Records::is_empty(records))
+    data.records
+        .as_ref()
+        .is_some_and(|records| !Records::is_empty(records))
 }
 
 #[cfg(test)]
@@ -192,11 +234,18 @@ mod tests {
             fetch_offset: *from,
             ..Default::default()
         };
-        FetchTopic { topic_id: id, partitions: partitions.iter().map(asked).collect(), ..Default::default() }
+        FetchTopic {
+            topic_id: id,
+            partitions: partitions.iter().map(asked).collect(),
+            ..Default::default()
+        }
     }
 
     fn asked(partitions: &SessionPartitions) -> Vec<(i32, i64)> {
-        partitions.iter().map(|entry| (entry.asked.partition, entry.asked.from.get())).collect()
+        partitions
+            .iter()
+            .map(|entry| (entry.asked.partition, entry.asked.from.get()))
+            .collect()
     }
 
     fn answer(partition: i32, high_watermark: i64, records: &'static str) -> PartitionData {
@@ -210,7 +259,11 @@ mod tests {
     }
 
     fn note_answer(partitions: &mut SessionPartitions, data: PartitionData) {
-        let of = FetchableTopicResponse { topic_id: Uuid::ONE, partitions: vec![data], ..Default::default() };
+        let of = FetchableTopicResponse {
+            topic_id: Uuid::ONE,
+            partitions: vec![data],
+            ..Default::default()
+        };
         partitions.answered(&[of]);
     }
 
@@ -218,29 +271,61 @@ mod tests {
     fn each_partition_is_kept_once_and_those_with_records_come_last() {
         let mut partitions = SessionPartitions::default();
         partitions.update(&[topic(Uuid::ONE, &[(0, 1), (1, 1), (2, 1), (0, 7)])], &[]);
-        assert_eq!(asked(&partitions), [(0, 7), (1, 1), (2, 1)], "the last entry counts, as in Kafka");
+        assert_eq!(
+            asked(&partitions),
+            [(0, 7), (1, 1), (2, 1)],
+            "the last entry counts, as in Kafka"
+        );
         note_answer(&mut partitions, answer(0, 5, "records"));
         note_answer(&mut partitions, answer(1, 5, ""));
         assert_eq!(asked(&partitions), [(1, 1), (2, 1), (0, 7)]);
-        let forgotten = ForgottenTopic { topic_id: Uuid::ONE, partitions: vec![2, 9], ..Default::default() };
+
+        let forgotten = ForgottenTopic {
+            topic_id: Uuid::ONE,
+            partitions: vec![2, 9],
+            ..Default::default()
+        };
         partitions.update(&[topic(Uuid::ONE, &[(0, 8)])], &[forgotten]);
-        assert_eq!((asked(&partitions), partitions.positions.len()), (vec![(1, 1), (0, 8)], 2));
+        assert_eq!(
+            (asked(&partitions), partitions.positions.len()),
+            (vec![(1, 1), (0, 8)], 2)
+        );
     }
 
     #[test]
     fn only_changes_are_sent() {
         let mut partitions = SessionPartitions::default();
         partitions.update(&[topic(Uuid::ONE, &[(0, 1)])], &[]);
+
         let is_news = |partitions: &SessionPartitions, data: &PartitionData| {
-            partitions.iter().next().expect("there is one").is_news(data)
+            partitions
+                .iter()
+                .next()
+                .expect("there is one")
+                .is_news(data)
         };
-        assert!(is_news(&partitions, &answer(0, 5, "")), "there was no answer yet");
+
+        assert!(
+            is_news(&partitions, &answer(0, 5, "")),
+            "there was no answer yet"
+        );
         note_answer(&mut partitions, answer(0, 5, ""));
         assert!(!is_news(&partitions, &answer(0, 5, "")));
-        assert!(is_news(&partitions, &answer(0, 6, "")) && is_news(&partitions, &answer(0, 5, "records")));
-        let raised = PartitionData { log_start_offset: 1, ..answer(0, 5, "") };
+        assert!(
+            is_news(&partitions, &answer(0, 6, ""))
+                && is_news(&partitions, &answer(0, 5, "records"))
+        );
+
+        let raised = PartitionData {
+            log_start_offset: 1,
+            ..answer(0, 5, "")
+        };
         assert!(is_news(&partitions, &raised));
-        let refused = PartitionData { error_code: 6, ..answer(0, 5, "") };
+
+        let refused = PartitionData {
+            error_code: 6,
+            ..answer(0, 5, "")
+        };
         assert!(is_news(&partitions, &refused));
         note_answer(&mut partitions, refused);
         assert!(is_news(&partitions, &answer(0, 5, "")), "the error is gone");
@@ -253,10 +338,19 @@ mod tests {
         of.partitions[0].high_watermark = 4;
         partitions.update(&[of.clone()], &[]);
         note_answer(&mut partitions, answer(0, 5, ""));
-        assert!(partitions.iter().all(|entry| entry.is_news(&answer(0, 5, ""))));
-        (of.partitions[0].high_watermark, of.partitions[0].log_start_offset) = (5, 2);
+        assert!(
+            partitions
+                .iter()
+                .all(|entry| entry.is_news(&answer(0, 5, "")))
+        );
+        of.partitions[0].high_watermark = 5;
+        of.partitions[0].log_start_offset = 2;
         partitions.update(&[of], &[]);
-        let starts_later = PartitionData { log_start_offset: 3, ..answer(0, 5, "") };
+
+        let starts_later = PartitionData {
+            log_start_offset: 3,
+            ..answer(0, 5, "")
+        };
         note_answer(&mut partitions, starts_later.clone());
         assert!(
             partitions.iter().all(|entry| entry.is_news(&starts_later)),

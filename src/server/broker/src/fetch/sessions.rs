@@ -72,9 +72,18 @@ struct Session {
 impl FetchSessions {
     /// No sessions yet, and at most `slots`.
     pub(crate) fn new(runtime: &Runtime, slots: usize) -> FetchSessions {
-        let sessions =
-            Sessions { slots, kept: BTreeMap::new(), of_consumers: 0, begun: 0, ended: Vec::new() };
-        FetchSessions { sessions: runtime.shared(sessions), runtime: runtime.clone() }
+        let sessions = Sessions {
+            slots,
+            kept: BTreeMap::new(),
+            of_consumers: 0,
+            begun: 0,
+            ended: Vec::new(),
+        };
+
+        FetchSessions {
+            sessions: runtime.shared(sessions),
+            runtime: runtime.clone(),
+        }
     }
 
     /// All partitions of `request`, including those in its session. Fails if the session is not valid.
@@ -85,19 +94,22 @@ impl FetchSessions {
         owner: Option<&Principal>,
     ) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
         let now = self.runtime.clock.now();
+
         // a session can be evicted at any time, and its client then sends all partitions again
         let forget = buggify!("fetch sessions: one is forgotten");
         let entered = self.enter(|sessions| {
             if owner.is_some() && sessions.is_foreign(request.session_id, owner) {
                 return without_session(request, version);
             }
+
             if forget {
                 sessions.end(request.session_id);
             }
             sessions.take(request, version, now)
         });
-        let (mut partitions, then) =
-            entered.await.inspect_err(|_| sometimes!("a fetch named an unknown session"))?;
+        let (mut partitions, then) = entered
+            .await
+            .inspect_err(|_| sometimes!("a fetch named an unknown session"))?;
         update(&mut partitions, request, then);
         Ok((partitions, then))
     }
@@ -127,8 +139,10 @@ impl FetchSessions {
 
     /// Locks the sessions. Every fetch does this, so `act` must be short.
     async fn enter<R>(&self, act: impl FnOnce(&mut Sessions) -> R) -> R {
-        let (result, _ended) =
-            self.sessions.with(|sessions| (act(sessions), std::mem::take(&mut sessions.ended))).await;
+        let (result, _ended) = self
+            .sessions
+            .with(|sessions| (act(sessions), std::mem::take(&mut sessions.ended)))
+            .await;
         result
     }
 }
@@ -136,7 +150,14 @@ impl FetchSessions {
 /// Applies the changes in `request` to the partitions of its session.
 fn update(partitions: &mut SessionPartitions, request: &FetchRequest, then: SessionUse) {
     let continues = matches!(then, SessionUse::Continue { .. });
-    partitions.update(&request.topics, if continues { &request.forgotten_topics_data } else { &[] });
+    partitions.update(
+        &request.topics,
+        if continues {
+            &request.forgotten_topics_data
+        } else {
+            &[]
+        },
+    );
 }
 
 /// The start of a request whose session does not exist.
@@ -146,7 +167,9 @@ fn without_session(
 ) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
     let then = match request.session_epoch {
         FINAL => SessionUse::None,
-        INITIAL => SessionUse::Begin { by_id: version >= TOPIC_IDS_SINCE },
+        INITIAL => SessionUse::Begin {
+            by_id: version >= TOPIC_IDS_SINCE,
+        },
         _ => return Err(ErrorCode::FetchSessionIdNotFound),
     };
     Ok((SessionPartitions::default(), then))
@@ -155,7 +178,9 @@ fn without_session(
 impl Sessions {
     /// Whether session `id` belongs to another principal. Its answers would name that principal's topics.
     fn is_foreign(&self, id: i32, owner: Option<&Principal>) -> bool {
-        self.kept.get(&id).is_some_and(|session| session.owner.as_ref() != owner)
+        self.kept
+            .get(&id)
+            .is_some_and(|session| session.owner.as_ref() != owner)
     }
 
     /// The partitions in the session of `request`.
@@ -165,23 +190,40 @@ impl Sessions {
         version: i16,
         now: Instant,
     ) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
-        let (id, epoch, by_id) = (request.session_id, request.session_epoch, version >= TOPIC_IDS_SINCE);
+        let id = request.session_id;
+        let epoch = request.session_epoch;
+        let by_id = version >= TOPIC_IDS_SINCE;
         if epoch == INITIAL || epoch == FINAL {
             // a request that names all partitions ends the previous session
             self.end(id);
             return without_session(request, version);
         }
-        let session = self.kept.get_mut(&id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+
+        let session = self
+            .kept
+            .get_mut(&id)
+            .ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.epoch != epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
         if session.by_id != by_id {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        let partitions = session.partitions.take().ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
+
+        let partitions = session
+            .partitions
+            .take()
+            .ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
         session.epoch = epoch.checked_add(1).unwrap_or(1);
         session.used = now;
-        Ok((partitions, SessionUse::Continue { id, nth: session.nth }))
+
+        Ok((
+            partitions,
+            SessionUse::Continue {
+                id,
+                nth: session.nth,
+            },
+        ))
     }
 
     fn close(
@@ -213,33 +255,51 @@ impl Sessions {
         }
     }
 
-    fn put_back(&mut self, (id, nth): (i32, u64), partitions: SessionPartitions, now: Instant) -> i32 {
+    fn put_back(
+        &mut self,
+        (id, nth): (i32, u64),
+        partitions: SessionPartitions,
+        now: Instant,
+    ) -> i32 {
         let Some(session) = self.kept.get_mut(&id).filter(|session| session.nth == nth) else {
             // it was evicted meanwhile
             return 0;
         };
-        always!(session.partitions.is_none(), "only one request has the partitions of a session");
-        let (before, after) = (session.size, partitions.len());
+
+        always!(
+            session.partitions.is_none(),
+            "only one request has the partitions of a session"
+        );
+
+        let before = session.size;
+        let after = partitions.len();
         let is_kept = partitions.is_worth_keeping();
         session.partitions = Some(partitions);
         session.size = after;
+
         let is_follower = session.is_follower;
         if !is_follower {
             self.of_consumers = self.of_consumers - before + after;
         }
+
         if !is_kept || (!is_follower && after > before && !self.has_memory_for(0, now)) {
             self.end(id);
         }
+
         // it may have been evicted to make room for its own partitions
         if self.kept.contains_key(&id) { id } else { 0 }
     }
 
     fn begin(&mut self, session: Session, now: Instant, random: &dyn Fn() -> u64) -> i32 {
-        let is_kept = session.partitions.as_ref().is_some_and(SessionPartitions::is_worth_keeping);
+        let is_kept = session
+            .partitions
+            .as_ref()
+            .is_some_and(SessionPartitions::is_worth_keeping);
         let is_small = session.is_follower || self.has_memory_for(session.size, now);
         if !is_kept || !is_small || !self.has_slot_for(&session, now) {
             return 0;
         }
+
         let id = loop {
             let id = (random() >> 33) as i32;
             if id != 0 && !self.kept.contains_key(&id) {
@@ -249,12 +309,16 @@ impl Sessions {
         if !session.is_follower {
             self.of_consumers += session.size;
         }
+
         self.kept.insert(id, session);
         id
     }
 
     fn end(&mut self, id: i32) {
-        let Some(ended) = self.kept.remove(&id) else { return };
+        let Some(ended) = self.kept.remove(&id) else {
+            return;
+        };
+
         if !ended.is_follower {
             self.of_consumers -= ended.size;
         }
@@ -267,9 +331,12 @@ impl Sessions {
             let consumers = self.kept.iter().filter(|(_, session)| !session.is_follower);
             let unused = consumers.min_by_key(|(_, session)| session.used);
             let stale = unused.filter(|(_, session)| now.since(session.used) > PROTECTED);
-            let Some(id) = stale.map(|(id, _)| *id) else { return false };
+            let Some(id) = stale.map(|(id, _)| *id) else {
+                return false;
+            };
             self.end(id);
         }
+
         true
     }
 
@@ -280,17 +347,24 @@ impl Sessions {
         if self.kept.len() < self.slots {
             return true;
         }
+
         let value = |session: &Session| (session.is_follower, session.size);
         let unused = self.kept.iter().min_by_key(|(_, session)| session.used);
         let stale = unused.filter(|(_, session)| now.since(session.used) > PROTECTED);
+
         let smaller = || {
             let may_go = |session: &Session| {
                 now.since(session.began) > PROTECTED || (new.is_follower && !session.is_follower)
             };
             let can_go = self.kept.iter().filter(|(_, session)| may_go(session));
-            can_go.min_by_key(|(_, session)| value(session)).filter(|(_, least)| value(least) < value(new))
+            can_go
+                .min_by_key(|(_, session)| value(session))
+                .filter(|(_, least)| value(least) < value(new))
         };
-        let Some(id) = stale.or_else(smaller).map(|(id, _)| *id) else { return false };
+        let Some(id) = stale.or_else(smaller).map(|(id, _)| *id) else {
+            return false;
+        };
+
         sometimes!("a fetch session made room for another");
         self.end(id);
         true
@@ -313,7 +387,13 @@ mod tests {
     const VERSION: i16 = 17;
 
     fn sessions(slots: usize) -> Sessions {
-        Sessions { slots, kept: BTreeMap::new(), of_consumers: 0, begun: 0, ended: Vec::new() }
+        Sessions {
+            slots,
+            kept: BTreeMap::new(),
+            of_consumers: 0,
+            begun: 0,
+            ended: Vec::new(),
+        }
     }
 
     fn at(seconds: u64) -> Instant {
@@ -327,9 +407,17 @@ mod tests {
             ..Default::default()
         };
         let partitions = wanted.iter().map(partition).collect();
-        let topic = FetchTopic { topic_id: Uuid::ONE, partitions, ..Default::default() };
-        let gone =
-            ForgottenTopic { topic_id: Uuid::ONE, partitions: forgotten.to_vec(), ..Default::default() };
+        let topic = FetchTopic {
+            topic_id: Uuid::ONE,
+            partitions,
+            ..Default::default()
+        };
+        let gone = ForgottenTopic {
+            topic_id: Uuid::ONE,
+            partitions: forgotten.to_vec(),
+            ..Default::default()
+        };
+
         FetchRequest {
             session_id: id,
             session_epoch: epoch,
@@ -354,7 +442,8 @@ mod tests {
     /// Starts a session with so many partitions. Returns its id, or 0 if there is no room.
     fn begin(sessions: &mut Sessions, partitions: i32, is_follower: bool, now: Instant) -> i32 {
         let wanted: Vec<(i32, i64)> = (0..partitions).map(|partition| (partition, 0)).collect();
-        let (partitions, then) = open(sessions, &request((0, 0), &wanted, &[]), VERSION, now).unwrap();
+        let (partitions, then) =
+            open(sessions, &request((0, 0), &wanted, &[]), VERSION, now).unwrap();
         let number = sessions.begun;
         sessions.close(then, partitions, is_follower, now, &|| (number + 1) << 33)
     }
@@ -363,14 +452,32 @@ mod tests {
     fn a_session_serves_one_request_at_a_time_and_in_order() {
         let mut sessions = sessions(10);
         let id = begin(&mut sessions, 2, false, at(0));
-        let mut ask =
-            |epoch, version| open(&mut sessions, &request((id, epoch), &[], &[]), version, at(1)).err();
+        let mut ask = |epoch, version| {
+            open(
+                &mut sessions,
+                &request((id, epoch), &[], &[]),
+                version,
+                at(1),
+            )
+            .err()
+        };
         assert_eq!(ask(2, VERSION), Some(ErrorCode::InvalidFetchSessionEpoch));
         assert_eq!(ask(1, 12), Some(ErrorCode::FetchSessionTopicIdError));
         assert_eq!(ask(1, VERSION), None);
         assert_eq!(ask(1, VERSION), Some(ErrorCode::InvalidFetchSessionEpoch));
-        assert_eq!(ask(2, VERSION), Some(ErrorCode::InvalidFetchSessionEpoch), "a request uses it");
-        let unknown = open(&mut sessions, &request((id + 1, 1), &[], &[]), VERSION, at(1)).err();
+        assert_eq!(
+            ask(2, VERSION),
+            Some(ErrorCode::InvalidFetchSessionEpoch),
+            "a request uses it"
+        );
+
+        let unknown = open(
+            &mut sessions,
+            &request((id + 1, 1), &[], &[]),
+            VERSION,
+            at(1),
+        )
+        .err();
         assert_eq!(unknown, Some(ErrorCode::FetchSessionIdNotFound));
     }
 
@@ -378,42 +485,93 @@ mod tests {
     fn a_session_ends_when_it_is_empty_or_replaced() {
         let mut sessions = sessions(10);
         let id = begin(&mut sessions, 1, false, at(0));
-        let (rest, then) = open(&mut sessions, &request((id, 1), &[], &[0]), VERSION, at(1)).unwrap();
+        let (rest, then) =
+            open(&mut sessions, &request((id, 1), &[], &[0]), VERSION, at(1)).unwrap();
         assert_eq!(rest.len(), 0);
         assert_eq!(sessions.close(then, rest, false, at(1), &|| 0), 0);
         assert_eq!(sessions.kept.len(), 0);
+
         let id = begin(&mut sessions, 1, false, at(0));
-        let (all, then) = open(&mut sessions, &request((id, -1), &[(0, 0)], &[]), VERSION, at(1)).unwrap();
-        assert_eq!((all.len(), then, sessions.kept.len()), (1, SessionUse::None, 0));
+        let (all, then) = open(
+            &mut sessions,
+            &request((id, -1), &[(0, 0)], &[]),
+            VERSION,
+            at(1),
+        )
+        .unwrap();
+
+        assert_eq!(
+            (all.len(), then, sessions.kept.len()),
+            (1, SessionUse::None, 0)
+        );
         assert_eq!(sessions.of_consumers, 0);
     }
 
     #[test]
     fn followers_and_larger_sessions_evict_others_as_in_kafka() {
         let mut sessions = sessions(2);
-        let (small, large) = (begin(&mut sessions, 1, false, at(0)), begin(&mut sessions, 5, false, at(0)));
-        assert_eq!(begin(&mut sessions, 9, false, at(100)), 0, "both are protected");
+        let small = begin(&mut sessions, 1, false, at(0));
+        let large = begin(&mut sessions, 5, false, at(0));
+        assert_eq!(
+            begin(&mut sessions, 9, false, at(100)),
+            0,
+            "both are protected"
+        );
         assert_ne!(begin(&mut sessions, 1, true, at(100)), 0);
         assert!(!sessions.kept.contains_key(&small) && sessions.kept.contains_key(&large));
-        let (rest, then) = open(&mut sessions, &request((large, 1), &[], &[]), VERSION, at(110)).unwrap();
+
+        let (rest, then) = open(
+            &mut sessions,
+            &request((large, 1), &[], &[]),
+            VERSION,
+            at(110),
+        )
+        .unwrap();
         sessions.close(then, rest, false, at(110), &|| 0);
-        assert_eq!(begin(&mut sessions, 5, false, at(130)), 0, "it is not larger");
+        assert_eq!(
+            begin(&mut sessions, 5, false, at(130)),
+            0,
+            "it is not larger"
+        );
         assert_ne!(begin(&mut sessions, 6, false, at(130)), 0);
         assert!(!sessions.kept.contains_key(&large));
-        assert_ne!(begin(&mut sessions, 1, false, at(300)), 0, "the others were unused for two minutes");
+        assert_ne!(
+            begin(&mut sessions, 1, false, at(300)),
+            0,
+            "the others were unused for two minutes"
+        );
     }
 
     #[test]
     fn the_sessions_of_consumers_have_a_memory_limit() {
         let mut sessions = sessions(10);
-        assert_ne!(begin(&mut sessions, PARTITIONS_MOST as i32 - 1, false, at(0)), 0);
+        assert_ne!(
+            begin(&mut sessions, PARTITIONS_MOST as i32 - 1, false, at(0)),
+            0
+        );
+
         let id = begin(&mut sessions, 1, false, at(0));
         assert_eq!(begin(&mut sessions, 1, false, at(0)), 0);
-        assert_ne!(begin(&mut sessions, 1, true, at(0)), 0, "the limit does not apply to followers");
-        let (more, then) = open(&mut sessions, &request((id, 1), &[(7, 0)], &[]), VERSION, at(1)).unwrap();
+        assert_ne!(
+            begin(&mut sessions, 1, true, at(0)),
+            0,
+            "the limit does not apply to followers"
+        );
+
+        let (more, then) = open(
+            &mut sessions,
+            &request((id, 1), &[(7, 0)], &[]),
+            VERSION,
+            at(1),
+        )
+        .unwrap();
         assert_eq!(sessions.close(then, more, false, at(1), &|| 0), 0);
         assert_eq!(sessions.of_consumers, PARTITIONS_MOST - 1);
-        assert_ne!(begin(&mut sessions, 5, false, at(200)), 0, "the large one was evicted");
+        assert_ne!(
+            begin(&mut sessions, 5, false, at(200)),
+            0,
+            "the large one was evicted"
+        );
         assert_eq!(sessions.of_consumers, 5);
     }
 
@@ -423,7 +581,10 @@ mod tests {
         let mut long = request((0, 0), &[(0, 0)], &[]);
         long.topics[0].topic = Str::copy_from(&"x".repeat(250));
         let (partitions, then) = open(&mut sessions, &long, 12, at(0)).unwrap();
-        assert_eq!(sessions.close(then, partitions, false, at(0), &|| 1 << 33), 0);
+        assert_eq!(
+            sessions.close(then, partitions, false, at(0), &|| 1 << 33),
+            0
+        );
     }
 
     /// What happens to a request.

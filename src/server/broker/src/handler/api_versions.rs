@@ -18,22 +18,32 @@ pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     if !has_valid_software_names(request.version, &asked) {
-        let rejection =
-            ApiVersionsResponse { error_code: ErrorCode::InvalidRequest.code(), ..Default::default() };
+        let rejection = ApiVersionsResponse {
+            error_code: ErrorCode::InvalidRequest.code(),
+            ..Default::default()
+        };
         return Reply::of(&request, &rejection).ready();
     }
+
     if let Some(code) = misrouted(broker, &asked) {
-        let rejection = ApiVersionsResponse { error_code: code.code(), ..Default::default() };
+        let rejection = ApiVersionsResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
         return Reply::of(&request, &rejection).ready();
     }
+
     Reply::of(&request, &versions(broker, served, request.version).await).ready()
 }
 
 /// A client that names another cluster or node as its destination must return to its bootstrap servers (KIP-1242).
 fn misrouted(broker: &Broker, asked: &ApiVersionsRequest) -> Option<ErrorCode> {
-    let other_cluster =
-        asked.cluster_id.as_deref().is_some_and(|cluster| cluster != broker.config.cluster_id);
+    let other_cluster = asked
+        .cluster_id
+        .as_deref()
+        .is_some_and(|cluster| cluster != broker.config.cluster_id);
     let other_node = asked.node_id >= 0 && asked.node_id != broker.config.server.node_id.get();
     (other_cluster || other_node).then_some(ErrorCode::RebootstrapRequired)
 }
@@ -48,8 +58,17 @@ async fn versions(broker: &Broker, served: &[ApiKey], version: i16) -> ApiVersio
             ..Default::default()
         }
     });
-    let mut response = ApiVersionsResponse { api_keys: api_keys.collect(), ..Default::default() };
+
+    let mut response = ApiVersionsResponse {
+        api_keys: api_keys.collect(),
+        ..Default::default()
+    };
     let snapshot = broker.snapshot().await;
-    add_features(version, &snapshot.image, snapshot.kraft_version, &mut response);
+    add_features(
+        version,
+        &snapshot.image,
+        snapshot.kraft_version,
+        &mut response,
+    );
     response
 }

@@ -8,7 +8,9 @@ use milena_security::acl::Access;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
-use milena_wire::messages::describe_cluster_response::{DescribeClusterBroker, DescribeClusterResponse};
+use milena_wire::messages::describe_cluster_response::{
+    DescribeClusterBroker, DescribeClusterResponse,
+};
 
 use super::metadata::cluster_operations;
 use super::undecodable;
@@ -25,9 +27,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     if asked.endpoint_type != BROKERS {
-        let message =
-            "The request asks for controllers, and this is a broker: name it with --bootstrap-server";
+        let message = "The request asks for controllers, and this is a broker: name it with --bootstrap-server";
         let response = DescribeClusterResponse {
             error_code: ErrorCode::MismatchedEndpointType.code(),
             error_message: Some(Str::from(message)),
@@ -36,21 +38,27 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         };
         return Reply::of(&request, &response).ready();
     }
+
     let snapshot = broker.snapshot().await;
     let with_fenced = request.version >= FENCED_SINCE && asked.include_fenced_brokers;
     let listener = &request.connection.listener;
-    let shown = snapshot.image.brokers().filter(|one| with_fenced || !one.fenced).filter_map(|one| {
-        let endpoint = one.endpoint(listener)?;
-        Some(DescribeClusterBroker {
-            broker_id: one.id.get(),
-            host: Str::copy_from(&endpoint.host),
-            port: i32::from(endpoint.port),
-            rack: one.rack.as_deref().map(Str::copy_from),
-            is_fenced: with_fenced && one.fenced,
-            ..Default::default()
-        })
-    });
+    let shown = snapshot
+        .image
+        .brokers()
+        .filter(|one| with_fenced || !one.fenced)
+        .filter_map(|one| {
+            let endpoint = one.endpoint(listener)?;
+            Some(DescribeClusterBroker {
+                broker_id: one.id.get(),
+                host: Str::copy_from(&endpoint.host),
+                port: i32::from(endpoint.port),
+                rack: one.rack.as_deref().map(Str::copy_from),
+                is_fenced: with_fenced && one.fenced,
+                ..Default::default()
+            })
+        });
     let brokers: Vec<DescribeClusterBroker> = shown.collect();
+
     // KRaft hides the controller, as in Metadata
     let controller = brokers.iter().find(|one| !one.is_fenced);
     let controller_id = controller.map_or(NodeId::NONE.get(), |one| one.broker_id);

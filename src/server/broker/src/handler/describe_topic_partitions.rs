@@ -26,24 +26,40 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let most = broker.config.server.max_partitions_described;
     let snapshot = broker.snapshot().await;
-    let page = page(&snapshot.image, access, &asked, &request.connection.listener, most);
+    let page = page(
+        &snapshot.image,
+        access,
+        &asked,
+        &request.connection.listener,
+        most,
+    );
+
     let mut response = page.unwrap_or_else(|code| reject(&asked, code));
     for topic in &mut response.topics {
         if topic.error_code != ErrorCode::TopicAuthorizationFailed.code() {
             let name = topic.name.as_deref().unwrap_or_default();
-            topic.topic_authorized_operations = access.authorized_operations(ResourceType::Topic, name);
+            topic.topic_authorized_operations =
+                access.authorized_operations(ResourceType::Topic, name);
         }
     }
+
     Reply::of(&request, &response).ready()
 }
 
 /// The response has no error code of its own, so each topic gets it, as in Kafka.
-fn reject(asked: &DescribeTopicPartitionsRequest, code: ErrorCode) -> DescribeTopicPartitionsResponse {
+fn reject(
+    asked: &DescribeTopicPartitionsRequest,
+    code: ErrorCode,
+) -> DescribeTopicPartitionsResponse {
     let names: BTreeSet<&str> = asked.topics.iter().map(|topic| &*topic.name).collect();
     let rejected = names.into_iter().map(|name| error_for(name, code));
-    DescribeTopicPartitionsResponse { topics: rejected.collect(), ..Default::default() }
+    DescribeTopicPartitionsResponse {
+        topics: rejected.collect(),
+        ..Default::default()
+    }
 }
 
 fn error_for(name: &str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
@@ -64,39 +80,61 @@ fn page(
     listener: &str,
     most: usize,
 ) -> Result<DescribeTopicPartitionsResponse, ErrorCode> {
-    let (first, begin) =
-        asked.cursor.as_ref().map_or(("", 0), |cursor| (cursor.topic_name.as_str(), cursor.partition_index));
+    let (first, begin) = asked.cursor.as_ref().map_or(("", 0), |cursor| {
+        (cursor.topic_name.as_str(), cursor.partition_index)
+    });
     let mut names = names(image, asked, first);
-    let is_without_its_first = !asked.topics.is_empty() && asked.cursor.is_some() && !names.contains(first);
+    let is_without_its_first =
+        !asked.topics.is_empty() && asked.cursor.is_some() && !names.contains(first);
     if begin < 0 || is_without_its_first {
         return Err(ErrorCode::InvalidRequest);
     }
-    let mut room = usize::try_from(asked.response_partition_limit).unwrap_or(0).min(most).max(1);
+
+    let mut room = usize::try_from(asked.response_partition_limit)
+        .unwrap_or(0)
+        .min(most)
+        .max(1);
     let mut answer = DescribeTopicPartitionsResponse::default();
+
     // denied topics take no room, so they can never be in a cursor
-    names.retain(|name| match asked.topics.is_empty() {
-        true => access.allows(Operation::Describe, ResourceType::Topic, name),
-        false => {
+    names.retain(|name| {
+        if asked.topics.is_empty() {
+            access.allows(Operation::Describe, ResourceType::Topic, name)
+        } else {
             let allowed = access.check(Operation::Describe, ResourceType::Topic, name);
-            allowed.inspect_err(|code| answer.topics.push(error_for(name, *code))).is_ok()
+            allowed
+                .inspect_err(|code| answer.topics.push(error_for(name, *code)))
+                .is_ok()
         }
     });
+
     for name in names {
         if room == 0 {
             answer.next_cursor = Some(cursor(name, PartitionIndex(0)));
             break;
         }
+
         let Some(topic) = image.topic(name) else {
             let unknown = ErrorCode::UnknownTopicOrPartition;
             let is_name = TopicName::new(name).is_ok();
-            answer
-                .topics
-                .push(error_for(name, if is_name { unknown } else { ErrorCode::InvalidTopicException }));
+            answer.topics.push(error_for(
+                name,
+                if is_name {
+                    unknown
+                } else {
+                    ErrorCode::InvalidTopicException
+                },
+            ));
+
             continue;
         };
+
         let begin = PartitionIndex(if name == first { begin } else { 0 });
         let mut rest = topic.partitions.range(begin..);
-        let shown = rest.by_ref().take(room).map(|(index, one)| describe(image, (*index, one), listener));
+        let shown = rest
+            .by_ref()
+            .take(room)
+            .map(|(index, one)| describe(image, (*index, one), listener));
         let shown: Vec<DescribeTopicPartitionsResponsePartition> = shown.collect();
         room -= shown.len();
         answer.topics.push(of(topic, shown));
@@ -105,18 +143,30 @@ fn page(
             break;
         }
     }
+
     Ok(answer)
 }
 
 /// The requested topics from `first` on; all if the request names none.
-fn names<'a>(image: &'a Image, asked: &'a DescribeTopicPartitionsRequest, first: &str) -> BTreeSet<&'a str> {
+fn names<'a>(
+    image: &'a Image,
+    asked: &'a DescribeTopicPartitionsRequest,
+    first: &str,
+) -> BTreeSet<&'a str> {
     let named = asked.topics.iter().map(|topic| topic.name.as_str());
-    let all = image.topics().map(|topic| topic.name.as_str()).filter(|_| asked.topics.is_empty());
+    let all = image
+        .topics()
+        .map(|topic| topic.name.as_str())
+        .filter(|_| asked.topics.is_empty());
     named.chain(all).filter(|name| *name >= first).collect()
 }
 
 fn cursor(topic: &str, partition: PartitionIndex) -> Cursor {
-    Cursor { topic_name: Str::copy_from(topic), partition_index: partition.get(), ..Default::default() }
+    Cursor {
+        topic_name: Str::copy_from(topic),
+        partition_index: partition.get(),
+        ..Default::default()
+    }
 }
 
 fn of(

@@ -54,26 +54,34 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     if asked.coordinator_keys.len() > KEYS_MAX {
         let named = asked.coordinator_keys.len();
-        let reason =
-            format!("a FindCoordinator request names {named} keys, and {KEYS_MAX} is the most it may");
+        let reason = format!(
+            "a FindCoordinator request names {named} keys, and {KEYS_MAX} is the most it may"
+        );
         return Reply::Close { reason }.ready();
     }
-    let (broker, access) = (broker.clone(), access.clone());
+
+    let broker = broker.clone();
+    let access = access.clone();
     Box::pin(async move {
         let keys = if request.version >= BATCHED_SINCE {
             &asked.coordinator_keys[..]
         } else {
             slice::from_ref(&asked.key)
         };
-        let is_allowed = |key: &Str| access.allows(Operation::Describe, resource_of(asked.key_type), key);
+        let is_allowed =
+            |key: &Str| access.allows(Operation::Describe, resource_of(asked.key_type), key);
+
         // a client without any permission creates nothing
-        let missing =
-            match topic_of(asked.key_type).filter(|_| access.is_open() || keys.iter().any(is_allowed)) {
-                Some(topic) => create_topic(&broker, topic).await,
-                None => String::new(),
-            };
+        let missing = match topic_of(asked.key_type)
+            .filter(|_| access.is_open() || keys.iter().any(is_allowed))
+        {
+            Some(topic) => create_topic(&broker, topic).await,
+            None => String::new(),
+        };
+
         let snapshot = broker.snapshot().await;
         let view = View {
             image: &snapshot.image,
@@ -98,7 +106,11 @@ fn topic_of(key_type: i8) -> Option<&'static str> {
 
 /// The resource that a key of a group or a transaction names.
 fn resource_of(key_type: i8) -> ResourceType {
-    if key_type == GROUP { ResourceType::Group } else { ResourceType::TransactionalId }
+    if key_type == GROUP {
+        ResourceType::Group
+    } else {
+        ResourceType::TransactionalId
+    }
 }
 
 /// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns why it was not created.
@@ -106,6 +118,7 @@ async fn create_topic(broker: &Broker, topic: &str) -> String {
     if broker.snapshot().await.image.topic(topic).is_some() {
         return String::new();
     }
+
     let name = TopicName::new(topic).expect("it is a valid name");
     let names = BTreeSet::from([name.clone()]);
     broker.auto_topic_creation.begin(None, &names).await;
@@ -117,11 +130,34 @@ async fn create_topic(broker: &Broker, topic: &str) -> String {
 impl View<'_> {
     fn answer(&self, asked: &FindCoordinatorRequest) -> FindCoordinatorResponse {
         if self.version >= BATCHED_SINCE {
-            let coordinators = asked.coordinator_keys.iter().map(|key| self.find(key)).collect();
-            return FindCoordinatorResponse { coordinators, ..Default::default() };
+            let coordinators = asked
+                .coordinator_keys
+                .iter()
+                .map(|key| self.find(key))
+                .collect();
+            return FindCoordinatorResponse {
+                coordinators,
+                ..Default::default()
+            };
         }
-        let Coordinator { node_id, host, port, error_code, error_message, .. } = self.find(&asked.key);
-        FindCoordinatorResponse { error_code, error_message, node_id, host, port, ..Default::default() }
+
+        let Coordinator {
+            node_id,
+            host,
+            port,
+            error_code,
+            error_message,
+            ..
+        } = self.find(&asked.key);
+
+        FindCoordinatorResponse {
+            error_code,
+            error_message,
+            node_id,
+            host,
+            port,
+            ..Default::default()
+        }
     }
 
     fn find(&self, key: &Str) -> Coordinator {
@@ -131,6 +167,7 @@ impl View<'_> {
             Ok(node) => node.clone(),
             Err(_) => (NodeId::NONE, Str::new(), -1),
         };
+
         Coordinator {
             key: key.detached(),
             node_id: node_id.get(),
@@ -144,20 +181,31 @@ impl View<'_> {
 
     fn node(&self, key: &str) -> Result<(NodeId, Str, i32), (ErrorCode, &str)> {
         let allowed = match self.key_type {
-            GROUP | TRANSACTION => self.access.check(Operation::Describe, resource_of(self.key_type), key),
-            SHARE if self.version >= SHARE_SINCE => self.access.check_cluster(Operation::ClusterAction),
+            GROUP | TRANSACTION => {
+                self.access
+                    .check(Operation::Describe, resource_of(self.key_type), key)
+            }
+            SHARE if self.version >= SHARE_SINCE => {
+                self.access.check_cluster(Operation::ClusterAction)
+            }
             _ => Ok(()),
         };
         allowed.map_err(|code| (code, denial_message(code, self.version)))?;
         if !is_valid(self.key_type, key, self.version) {
             return Err((ErrorCode::InvalidRequest, INVALID));
         }
+
         let unavailable = |reason| (ErrorCode::CoordinatorNotAvailable, reason);
         let topic = topic_of(self.key_type).ok_or(unavailable(NOT_SERVED))?;
         let topic = self.image.topic(topic).ok_or(unavailable(self.missing))?;
-        let partition = topic.partition(partition_of(key, topic)).ok_or(unavailable(NO_LEADER))?;
+        let partition = topic
+            .partition(partition_of(key, topic))
+            .ok_or(unavailable(NO_LEADER))?;
         let leader = leader(self.image, partition, self.listener);
-        let endpoint = self.image.broker(leader).and_then(|broker| broker.endpoint(self.listener));
+        let endpoint = self
+            .image
+            .broker(leader)
+            .and_then(|broker| broker.endpoint(self.listener));
         let endpoint = endpoint.ok_or(unavailable(NO_LEADER))?;
         Ok((leader, Str::copy_from(&endpoint.host), endpoint.port.into()))
     }
@@ -184,8 +232,12 @@ fn is_valid(key_type: i8, key: &str, version: i16) -> bool {
 /// Whether `key` is `group:topic id:partition`. The name of the group can contain colons.
 fn is_share_partition(key: &str) -> bool {
     let mut parts = key.rsplitn(3, ':');
-    let is_partition = parts.next().is_some_and(|partition| partition.parse::<i32>().is_ok());
-    let is_topic = parts.next().is_some_and(|topic| topic.parse::<Uuid>().is_ok());
+    let is_partition = parts
+        .next()
+        .is_some_and(|partition| partition.parse::<i32>().is_ok());
+    let is_topic = parts
+        .next()
+        .is_some_and(|topic| topic.parse::<Uuid>().is_ok());
     is_partition && is_topic && parts.next().is_some_and(|group| !group.trim().is_empty())
 }
 
@@ -197,11 +249,16 @@ mod tests {
         let key = Str::from(key);
         let is_batched = version >= BATCHED_SINCE;
         let asked = FindCoordinatorRequest {
-            key: if is_batched { Str::default() } else { key.clone() },
+            key: if is_batched {
+                Str::default()
+            } else {
+                key.clone()
+            },
             coordinator_keys: if is_batched { vec![key] } else { Vec::new() },
             key_type,
             ..Default::default()
         };
+
         let image = Image::new();
         let view = View {
             image: &image,
@@ -212,20 +269,36 @@ mod tests {
             version,
         };
         let answer = view.answer(&asked);
-        answer.coordinators.first().map_or(answer.error_code, |one| one.error_code)
+        answer
+            .coordinators
+            .first()
+            .map_or(answer.error_code, |one| one.error_code)
     }
 
     #[test]
     fn without_topics_valid_keys_have_no_coordinator_and_invalid_ones_are_rejected() {
-        let (none, invalid) = (ErrorCode::CoordinatorNotAvailable.code(), ErrorCode::InvalidRequest.code());
+        let none = ErrorCode::CoordinatorNotAvailable.code();
+        let invalid = ErrorCode::InvalidRequest.code();
+
         for version in 0..=6 {
             assert_eq!(code(GROUP, "g", version), none, "version {version}");
             assert_eq!(code(TRANSACTION, "t", version), none, "version {version}");
             assert_eq!(code(3, "x", version), invalid, "version {version}");
             let share = code(SHARE, "a:b:AAAAAAAAAAAAAAAAAAAABQ:0", version);
-            assert_eq!(share, if version < SHARE_SINCE { invalid } else { none }, "version {version}");
+            assert_eq!(
+                share,
+                if version < SHARE_SINCE { invalid } else { none },
+                "version {version}"
+            );
         }
-        for key in ["g", "g:0", ":AAAAAAAAAAAAAAAAAAAABQ:0", "g:x:0", "g:AAAAAAAAAAAAAAAAAAAABQ:x"] {
+
+        for key in [
+            "g",
+            "g:0",
+            ":AAAAAAAAAAAAAAAAAAAABQ:0",
+            "g:x:0",
+            "g:AAAAAAAAAAAAAAAAAAAABQ:x",
+        ] {
             assert_eq!(code(SHARE, key, 6), invalid, "{key}");
         }
     }

@@ -18,7 +18,10 @@ type Hint = (NodeId, LeaderEpoch);
 
 /// Whether any partition has such an error.
 pub(super) fn are_needed(response: &produce_response::ProduceResponse) -> bool {
-    let answers = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+    let answers = response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partition_responses);
     answers.map(|answer| answer.error_code).any(is_elsewhere)
 }
 
@@ -32,17 +35,26 @@ pub(super) fn of_produce(
     if version < PRODUCE_SINCE {
         return;
     }
+
     let mut leaders = BTreeSet::new();
     for topic in &mut response.responses {
-        let asked = topic.partition_responses.iter_mut().filter(|answer| is_elsewhere(answer.error_code));
+        let asked = topic
+            .partition_responses
+            .iter_mut()
+            .filter(|answer| is_elsewhere(answer.error_code));
+
         for answer in asked {
             let of = topic_of(snapshot, version, &topic.name, topic.topic_id);
-            let Some((leader, epoch)) = hint(of, answer.index) else { continue };
+            let Some((leader, epoch)) = hint(of, answer.index) else {
+                continue;
+            };
+
             answer.current_leader.leader_id = leader.get();
             answer.current_leader.leader_epoch = epoch.get();
             leaders.insert(leader);
         }
     }
+
     response.node_endpoints = leaders
         .into_iter()
         .filter_map(|leader| {
@@ -68,17 +80,26 @@ pub(super) fn of_fetch(
     if version < FETCH_SINCE {
         return;
     }
+
     let mut leaders = BTreeSet::new();
     for topic in &mut response.responses {
-        let asked = topic.partitions.iter_mut().filter(|answer| is_elsewhere(answer.error_code));
+        let asked = topic
+            .partitions
+            .iter_mut()
+            .filter(|answer| is_elsewhere(answer.error_code));
+
         for answer in asked {
             let of = topic_of(snapshot, version, &topic.topic, topic.topic_id);
-            let Some((leader, epoch)) = hint(of, answer.partition_index) else { continue };
+            let Some((leader, epoch)) = hint(of, answer.partition_index) else {
+                continue;
+            };
+
             answer.current_leader.leader_id = leader.get();
             answer.current_leader.leader_epoch = epoch.get();
             leaders.insert(leader);
         }
     }
+
     response.node_endpoints = leaders
         .into_iter()
         .filter_map(|leader| {
@@ -95,13 +116,22 @@ pub(super) fn of_fetch(
 }
 
 fn is_elsewhere(code: i16) -> bool {
-    matches!(ErrorCode::from_wire(code), Some(ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch))
+    matches!(
+        ErrorCode::from_wire(code),
+        Some(ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch)
+    )
 }
 
-fn topic_of<'a>(snapshot: &'a Snapshot, version: i16, name: &str, id: TopicId) -> Option<&'a Topic> {
-    match version >= TOPIC_IDS_SINCE {
-        true => snapshot.topic_of_id(id).ok(),
-        false => snapshot.topic_named(name).ok(),
+fn topic_of<'a>(
+    snapshot: &'a Snapshot,
+    version: i16,
+    name: &str,
+    id: TopicId,
+) -> Option<&'a Topic> {
+    if version >= TOPIC_IDS_SINCE {
+        snapshot.topic_of_id(id).ok()
+    } else {
+        snapshot.topic_named(name).ok()
     }
 }
 

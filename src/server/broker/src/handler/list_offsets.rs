@@ -35,8 +35,11 @@ struct Found {
     leader_epoch: LeaderEpoch,
 }
 
-const NOTHING: Found =
-    Found { timestamp: Timestamp::NONE, offset: Offset(-1), leader_epoch: LeaderEpoch::UNKNOWN };
+const NOTHING: Found = Found {
+    timestamp: Timestamp::NONE,
+    offset: Offset(-1),
+    leader_epoch: LeaderEpoch::UNKNOWN,
+};
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
@@ -49,16 +52,22 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let mut response = ListOffsetsResponse::default();
     let ranks = ranks(&asked.topics);
     let twice = named_twice(&asked.topics, &ranks);
+
     let mut rejected = BTreeSet::new();
     for (topic, rank) in asked.topics.iter().zip(ranks) {
-        let mut answers = ListOffsetsTopicResponse { name: topic.name.clone(), ..Default::default() };
+        let mut answers = ListOffsetsTopicResponse {
+            name: topic.name.clone(),
+            ..Default::default()
+        };
         let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.name);
+
         for partition in &topic.partitions {
             let index = partition.partition_index;
             let is_twice = twice.contains(&(rank, index));
             if is_twice && !rejected.insert((rank, index)) {
                 continue;
             }
+
             let found = match of.and_then(|of| snapshot.partition_of(of, index)) {
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
@@ -68,12 +77,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 Ok((at, _)) => find(broker, &at, partition, isolation, request.version).await,
                 Err(code) => Err(code),
             };
-            answers.partitions.push(respond(index, found, request.version));
+            answers
+                .partitions
+                .push(respond(index, found, request.version));
         }
+
         if !answers.partitions.is_empty() {
             response.topics.push(answers);
         }
     }
+
     Reply::of(&request, &response).ready()
 }
 
@@ -82,12 +95,15 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 fn ranks(topics: &[ListOffsetsTopic]) -> Vec<usize> {
     let mut first = BTreeMap::new();
     let named = topics.iter().enumerate();
-    named.map(|(at, topic)| *first.entry(topic.name.as_bytes()).or_insert(at)).collect()
+    named
+        .map(|(at, topic)| *first.entry(topic.name.as_bytes()).or_insert(at))
+        .collect()
 }
 
 /// The partitions that a request names more than once. Kafka rejects them.
 fn named_twice(topics: &[ListOffsetsTopic], ranks: &[usize]) -> BTreeSet<(usize, i32)> {
-    let (mut once, mut twice) = (BTreeSet::new(), BTreeSet::new());
+    let mut once = BTreeSet::new();
+    let mut twice = BTreeSet::new();
     for (topic, rank) in topics.iter().zip(ranks) {
         for partition in &topic.partitions {
             let place = (*rank, partition.partition_index);
@@ -96,6 +112,7 @@ fn named_twice(topics: &[ListOffsetsTopic], ranks: &[usize]) -> BTreeSet<(usize,
             }
         }
     }
+
     twice
 }
 
@@ -107,16 +124,23 @@ fn respond(
     let (code, found) = match found {
         Ok(found) => (ErrorCode::None, found),
         // this error code is new in version 5 (KIP-207)
-        Err(ErrorCode::OffsetNotAvailable) if version < 5 => (ErrorCode::LeaderNotAvailable, NOTHING),
+        Err(ErrorCode::OffsetNotAvailable) if version < 5 => {
+            (ErrorCode::LeaderNotAvailable, NOTHING)
+        }
         Err(code) => (code, NOTHING),
     };
+
     ListOffsetsPartitionResponse {
         partition_index,
         error_code: code.code(),
         timestamp: found.timestamp.get(),
         offset: found.offset.get(),
         // this field is new in version 4 (KIP-320)
-        leader_epoch: if version >= 4 { found.leader_epoch.get() } else { LeaderEpoch::UNKNOWN.get() },
+        leader_epoch: if version >= 4 {
+            found.leader_epoch.get()
+        } else {
+            LeaderEpoch::UNKNOWN.get()
+        },
         ..Default::default()
     }
 }
@@ -136,8 +160,13 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
 /// The answer for a follower: the end of the log, including records that are not committed.
 async fn log_end(partition: &Partition, current: LeaderEpoch) -> Result<Found, ErrorCode> {
     let readable = partition.readable(current).await?;
-    let (offset, leader_epoch) = (readable.view.log_end_offset.offset(), readable.leader_epoch);
-    Ok(Found { timestamp: Timestamp::NONE, offset, leader_epoch })
+    let offset = readable.view.log_end_offset.offset();
+    let leader_epoch = readable.leader_epoch;
+    Ok(Found {
+        timestamp: Timestamp::NONE,
+        offset,
+        leader_epoch,
+    })
 }
 
 async fn find(
@@ -150,7 +179,10 @@ async fn find(
     if !is_supported(asked.timestamp, version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
-    let readable = partition.readable(LeaderEpoch(asked.current_leader_epoch)).await?;
+
+    let readable = partition
+        .readable(LeaderEpoch(asked.current_leader_epoch))
+        .await?;
     let below = readable.limit(isolation);
     let record = match asked.timestamp {
         LATEST => {
@@ -159,13 +191,24 @@ async fn find(
                 Isolation::ReadUncommitted => latest,
                 Isolation::ReadCommitted => below,
             };
-            let found = Found { timestamp: Timestamp::NONE, offset, leader_epoch: readable.leader_epoch };
+            let found = Found {
+                timestamp: Timestamp::NONE,
+                offset,
+                leader_epoch: readable.leader_epoch,
+            };
             return Ok(found);
         }
         EARLIEST | EARLIEST_LOCAL => {
             let offset = readable.view.log_start_offset.offset();
-            let leader_epoch = readable.view.epoch_at(offset).unwrap_or(readable.leader_epoch);
-            return Ok(Found { timestamp: Timestamp::NONE, offset, leader_epoch });
+            let leader_epoch = readable
+                .view
+                .epoch_at(offset)
+                .unwrap_or(readable.leader_epoch);
+            return Ok(Found {
+                timestamp: Timestamp::NONE,
+                offset,
+                leader_epoch,
+            });
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(NOTHING),
         MAX_TIMESTAMP => {
@@ -173,14 +216,27 @@ async fn find(
             partition.latest().await?;
             readable.view.max_timestamp(&broker.off_lane, below).await
         }
-        time => readable.view.offset_for_timestamp(&broker.off_lane, Timestamp(time), below).await,
+        time => {
+            readable
+                .view
+                .offset_for_timestamp(&broker.off_lane, Timestamp(time), below)
+                .await
+        }
     };
+
     let record = record.map_err(|error| error.code())?;
     if record.is_none() {
         // an earlier leader may have shown such a record above the current high watermark
         partition.latest().await?;
     }
-    Ok(record.map_or(NOTHING, |(timestamp, offset, leader_epoch)| Found { timestamp, offset, leader_epoch }))
+
+    Ok(
+        record.map_or(NOTHING, |(timestamp, offset, leader_epoch)| Found {
+            timestamp,
+            offset,
+            leader_epoch,
+        }),
+    )
 }
 
 #[cfg(test)]
@@ -195,13 +251,25 @@ mod tests {
             name: Str::copy_from(name),
             partitions: partitions
                 .iter()
-                .map(|index| ListOffsetsPartition { partition_index: *index, ..Default::default() })
+                .map(|index| ListOffsetsPartition {
+                    partition_index: *index,
+                    ..Default::default()
+                })
                 .collect(),
             ..Default::default()
         };
-        let topics = [topic("a", &[0, 1, 1]), topic("b", &[0]), topic("a", &[0, 2]), topic("b", &[])];
+
+        let topics = [
+            topic("a", &[0, 1, 1]),
+            topic("b", &[0]),
+            topic("a", &[0, 2]),
+            topic("b", &[]),
+        ];
         let ranks = ranks(&topics);
         assert_eq!(ranks, [0, 1, 0, 1]);
-        assert_eq!(named_twice(&topics, &ranks), BTreeSet::from([(0, 0), (0, 1)]));
+        assert_eq!(
+            named_twice(&topics, &ranks),
+            BTreeSet::from([(0, 0), (0, 1)])
+        );
     }
 }

@@ -47,6 +47,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     if uses_unsupported_ids(&asked, request.version) {
         return Reply::of(&request, &reject_all(&asked)).ready();
     }
+
     let creates = asked.allow_auto_topic_creation && broker.config.server.auto_create_topics;
     if creates {
         let missing = missing_topics(&broker.snapshot().await.image, access, &asked);
@@ -56,19 +57,42 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             broker.auto_topic_creation.until_ended(&missing).await;
         }
     }
+
     let snapshot = broker.snapshot().await;
     let listener = &request.connection.listener;
     let operations = cluster_operations(access, asked.include_cluster_authorized_operations);
     let mut response = cluster(broker, &snapshot.image, listener, operations);
+
     let with_operations = asked.include_topic_authorized_operations;
-    let view =
-        View { image: &snapshot.image, listener, access, with_operations, creates, version: request.version };
-    let is_visible =
-        |topic: &&Topic| access.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str());
-    response.topics = match names_all(&asked, request.version) {
-        true => view.image.topics().filter(is_visible).map(|topic| view.describe(topic)).collect(),
-        false => once_each(asked.topics.iter().flatten()).map(|topic| view.answer(topic)).collect(),
+    let view = View {
+        image: &snapshot.image,
+        listener,
+        access,
+        with_operations,
+        creates,
+        version: request.version,
     };
+
+    let is_visible = |topic: &&Topic| {
+        access.allows(
+            Operation::Describe,
+            ResourceType::Topic,
+            topic.name.as_str(),
+        )
+    };
+
+    response.topics = if names_all(&asked, request.version) {
+        view.image
+            .topics()
+            .filter(is_visible)
+            .map(|topic| view.describe(topic))
+            .collect()
+    } else {
+        once_each(asked.topics.iter().flatten())
+            .map(|topic| view.answer(topic))
+            .collect()
+    };
+
     Reply::of(&request, &response).ready()
 }
 
@@ -77,7 +101,8 @@ fn once_each<'a>(
     topics: impl Iterator<Item = &'a MetadataRequestTopic>,
 ) -> impl Iterator<Item = &'a MetadataRequestTopic> {
     let mut seen = BTreeSet::new();
-    topics.filter(move |topic| seen.insert((topic.topic_id, topic.name.as_ref().map(Str::as_bytes))))
+    topics
+        .filter(move |topic| seen.insert((topic.topic_id, topic.name.as_ref().map(Str::as_bytes))))
 }
 
 /// Versions 10 and 11 have the field for topic ids, but brokers do not support it (KIP-516).
@@ -90,11 +115,17 @@ fn uses_unsupported_ids(asked: &MetadataRequest, version: i16) -> bool {
 fn reject_all(asked: &MetadataRequest) -> MetadataResponse {
     let rejected = once_each(asked.topics.iter().flatten()).map(|topic| MetadataResponseTopic {
         error_code: ErrorCode::InvalidRequest.code(),
-        name: Some(topic.name.as_deref().map_or_else(Str::default, Str::copy_from)),
+        name: Some(
+            topic
+                .name
+                .as_deref()
+                .map_or_else(Str::default, Str::copy_from),
+        ),
         topic_id: topic.topic_id,
         topic_authorized_operations: NOT_REQUESTED,
         ..Default::default()
     });
+
     MetadataResponse {
         topics: rejected.collect(),
         cluster_authorized_operations: NOT_REQUESTED,
@@ -112,8 +143,14 @@ fn names_all(asked: &MetadataRequest, version: i16) -> bool {
 
 /// The requested topics that do not exist, and that the client may see and create.
 fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BTreeSet<TopicName> {
-    let allows = |operation, name: &TopicName| access.allows(operation, ResourceType::Topic, name.as_str());
-    let names = asked.topics.iter().flatten().filter(|topic| topic.topic_id.is_zero());
+    let allows =
+        |operation, name: &TopicName| access.allows(operation, ResourceType::Topic, name.as_str());
+    let names = asked
+        .topics
+        .iter()
+        .flatten()
+        .filter(|topic| topic.topic_id.is_zero());
+
     names
         .filter_map(|topic| TopicName::new(topic.name.as_deref()?).ok())
         // coordinators create the internal topics, with special settings
@@ -126,7 +163,11 @@ fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BT
 /// Whether all requested topics are `missing`.
 fn names_only(asked: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
     let is_missing = |topic: &MetadataRequestTopic| {
-        topic.topic_id.is_zero() && topic.name.as_deref().is_some_and(|name| missing.contains(name))
+        topic.topic_id.is_zero()
+            && topic
+                .name
+                .as_deref()
+                .is_some_and(|name| missing.contains(name))
     };
     !missing.is_empty() && asked.topics.iter().flatten().all(is_missing)
 }
@@ -136,8 +177,11 @@ pub(super) fn cluster_operations(access: &Access, is_requested: bool) -> i32 {
     if !is_requested {
         return NOT_REQUESTED;
     }
+
     let operations = |()| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME);
-    access.check_cluster(Operation::Describe).map_or(0, operations)
+    access
+        .check_cluster(Operation::Describe)
+        .map_or(0, operations)
 }
 
 fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> MetadataResponse {
@@ -151,10 +195,13 @@ fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> M
             ..Default::default()
         })
     });
+
     let brokers: Vec<MetadataResponseBroker> = brokers.collect();
     MetadataResponse {
         // with KRaft, clients send requests for the controller to any broker (KIP-590)
-        controller_id: brokers.first().map_or(NodeId::NONE.get(), |one| one.node_id),
+        controller_id: brokers
+            .first()
+            .map_or(NodeId::NONE.get(), |one| one.node_id),
         brokers,
         cluster_id: Some(Str::from(broker.config.cluster_id.clone())),
         cluster_authorized_operations: operations,
@@ -172,20 +219,35 @@ impl View<'_> {
             topic_authorized_operations: NOT_REQUESTED,
             ..Default::default()
         };
-        let check = |name| self.access.check(Operation::Describe, ResourceType::Topic, name);
+
+        let check = |name| {
+            self.access
+                .check(Operation::Describe, ResourceType::Topic, name)
+        };
+
         if !asked.topic_id.is_zero() {
             let Some(topic) = self.image.topic_by_id(asked.topic_id) else {
                 return unknown(ErrorCode::UnknownTopicId);
             };
+
             return match check(topic.name.as_str()) {
                 Ok(()) => self.describe(topic),
-                Err(code) => MetadataResponseTopic { name: None, is_internal: false, ..unknown(code) },
+                Err(code) => MetadataResponseTopic {
+                    name: None,
+                    is_internal: false,
+                    ..unknown(code)
+                },
             };
         }
+
         let name = asked.name.as_deref().unwrap_or_default();
         if let Err(code) = check(name) {
-            return MetadataResponseTopic { is_internal: false, ..unknown(code) };
+            return MetadataResponseTopic {
+                is_internal: false,
+                ..unknown(code)
+            };
         }
+
         if let Some(topic) = self.image.topic(name) {
             return self.describe(topic);
         }
@@ -194,17 +256,23 @@ impl View<'_> {
         {
             return unknown(code);
         }
+
         let code = match TopicName::new(name) {
             Ok(_) => ErrorCode::UnknownTopicOrPartition,
             Err(_) => ErrorCode::InvalidTopicException,
         };
-        MetadataResponseTopic { topic_authorized_operations: self.operations(name), ..unknown(code) }
+        MetadataResponseTopic {
+            topic_authorized_operations: self.operations(name),
+            ..unknown(code)
+        }
     }
 
     fn operations(&self, topic: &str) -> i32 {
-        match self.with_operations {
-            true => self.access.authorized_operations(ResourceType::Topic, topic),
-            false => NOT_REQUESTED,
+        if self.with_operations {
+            self.access
+                .authorized_operations(ResourceType::Topic, topic)
+        } else {
+            NOT_REQUESTED
         }
     }
 
@@ -214,7 +282,9 @@ impl View<'_> {
             name: Some(Str::copy_from(topic.name.as_str())),
             topic_id: topic.id,
             is_internal: is_internal(topic.name.as_str()),
-            partitions: partitions.map(|(index, partition)| self.partition(index.get(), partition)).collect(),
+            partitions: partitions
+                .map(|(index, partition)| self.partition(index.get(), partition))
+                .collect(),
             topic_authorized_operations: self.operations(topic.name.as_str()),
             ..Default::default()
         }
@@ -228,6 +298,7 @@ impl View<'_> {
             NodeId::NONE => ErrorCode::LeaderNotAvailable,
             _ => ErrorCode::None,
         };
+
         MetadataResponsePartition {
             error_code: code.code(),
             partition_index,
@@ -243,18 +314,29 @@ impl View<'_> {
 
 /// The leader if it has the listener of the client, otherwise [`NodeId::NONE`].
 pub(super) fn leader(image: &Image, partition: &Partition, listener: &str) -> NodeId {
-    partition.leader.filter(|leader| is_reachable(image, *leader, listener)).unwrap_or(NodeId::NONE)
+    partition
+        .leader
+        .filter(|leader| is_reachable(image, *leader, listener))
+        .unwrap_or(NodeId::NONE)
 }
 
 /// The replicas whose broker is not reachable, or whose log directory failed (KIP-858).
 pub(super) fn offline_replicas(image: &Image, partition: &Partition, listener: &str) -> Vec<i32> {
-    let is_there =
-        |id: &NodeId| is_reachable(image, *id, listener) && image.has_online_directory(partition, *id);
-    partition.replicas.iter().filter(|id| !is_there(id)).map(|id| id.get()).collect()
+    let is_there = |id: &NodeId| {
+        is_reachable(image, *id, listener) && image.has_online_directory(partition, *id)
+    };
+    partition
+        .replicas
+        .iter()
+        .filter(|id| !is_there(id))
+        .map(|id| id.get())
+        .collect()
 }
 
 fn is_reachable(image: &Image, id: NodeId, listener: &str) -> bool {
-    image.broker(id).is_some_and(|one| !one.fenced && one.endpoint(listener).is_some())
+    image
+        .broker(id)
+        .is_some_and(|one| !one.fenced && one.endpoint(listener).is_some())
 }
 
 pub(super) fn ids(of: &[NodeId]) -> Vec<i32> {
@@ -269,10 +351,23 @@ mod tests {
 
     #[test]
     fn each_topic_is_answered_once() {
-        let named =
-            |name: &str| MetadataRequestTopic { name: Some(Str::copy_from(name)), ..Default::default() };
-        let of_id = MetadataRequestTopic { topic_id: Uuid::ONE, ..Default::default() };
-        let asked = [named("a"), named("b"), named("a"), of_id.clone(), of_id.clone(), named("a")];
+        let named = |name: &str| MetadataRequestTopic {
+            name: Some(Str::copy_from(name)),
+            ..Default::default()
+        };
+        let of_id = MetadataRequestTopic {
+            topic_id: Uuid::ONE,
+            ..Default::default()
+        };
+
+        let asked = [
+            named("a"),
+            named("b"),
+            named("a"),
+            of_id.clone(),
+            of_id.clone(),
+            named("a"),
+        ];
         let once: Vec<_> = once_each(asked.iter()).cloned().collect();
         assert_eq!(once, [named("a"), named("b"), of_id]);
     }

@@ -33,5 +33,8 @@ fn check_creation(access: &Access, topic: &str) -> Result<(), ErrorCode> {
 
 /// Closes the connection after a request that cannot be decoded, as in Kafka.
 fn undecodable(error: &DecodeError) -> ReplyFuture {
-    Reply::Close { reason: error.to_string() }.ready()
+    Reply::Close {
+        reason: error.to_string(),
+    }
+    .ready()
 }

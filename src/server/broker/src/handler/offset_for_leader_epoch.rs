@@ -26,25 +26,38 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let snapshot = broker.snapshot().await;
     let mut response = OffsetForLeaderEpochResponse::default();
+
     // brokers need no permission for each topic
-    let access = if access.allows_cluster(Operation::ClusterAction) { &Access::OPEN } else { access };
+    let access = if access.allows_cluster(Operation::ClusterAction) {
+        &Access::OPEN
+    } else {
+        access
+    };
+
     let mut seen = BTreeSet::new();
     for topic in &asked.topics {
-        let mut answers = OffsetForLeaderTopicResult { topic: topic.topic.clone(), ..Default::default() };
+        let mut answers = OffsetForLeaderTopicResult {
+            topic: topic.topic.clone(),
+            ..Default::default()
+        };
         let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.topic);
+
         for partition in &topic.partitions {
             if !seen.insert((topic.topic.as_str(), partition.partition)) {
                 // each partition once, so that a small request cannot cause a large response
                 continue;
             }
+
             let found = match of.and_then(|of| snapshot.partition_of(of, partition.partition)) {
                 Ok((at, _)) => find(&at, partition).await,
                 Err(code) => Err(code),
             };
             answers.partitions.push(respond(partition.partition, found));
         }
+
         response.topics.push(answers);
     }
+
     Reply::of(&request, &response).ready()
 }
 
@@ -52,15 +65,23 @@ async fn find(
     partition: &Partition,
     asked: &OffsetForLeaderPartition,
 ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
-    let readable = partition.readable(LeaderEpoch(asked.current_leader_epoch)).await?;
-    Ok(readable.view.end_offset_for_epoch(LeaderEpoch(asked.leader_epoch)))
+    let readable = partition
+        .readable(LeaderEpoch(asked.current_leader_epoch))
+        .await?;
+    Ok(readable
+        .view
+        .end_offset_for_epoch(LeaderEpoch(asked.leader_epoch)))
 }
 
-fn respond(partition: i32, found: Result<Option<(LeaderEpoch, Offset)>, ErrorCode>) -> EpochEndOffset {
+fn respond(
+    partition: i32,
+    found: Result<Option<(LeaderEpoch, Offset)>, ErrorCode>,
+) -> EpochEndOffset {
     let (code, known) = match found {
         Ok(known) => (ErrorCode::None, known),
         Err(code) => (code, None),
     };
+
     // the epoch is unknown
     let (epoch, end) = known.unwrap_or((LeaderEpoch::UNKNOWN, Offset(-1)));
     EpochEndOffset {

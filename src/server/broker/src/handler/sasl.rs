@@ -11,15 +11,30 @@ use milena_wire::{ApiKey, Str};
 pub async fn handle(request: Request) -> ReplyFuture {
     let error_code = ErrorCode::IllegalSaslState.code();
     let reply = match request.key {
-        ApiKey::SaslHandshake => {
-            Reply::of(&request, &SaslHandshakeResponse { error_code, ..Default::default() })
-        }
+        ApiKey::SaslHandshake => Reply::of(
+            &request,
+            &SaslHandshakeResponse {
+                error_code,
+                ..Default::default()
+            },
+        ),
         _ => {
-            let error_message = Some(Str::from(match request.connection.security.protocol.uses_sasl() {
-                true => "SaslAuthenticate request received after successful authentication",
-                false => "This listener does not authenticate clients.",
-            }));
-            Reply::of(&request, &SaslAuthenticateResponse { error_code, error_message, ..Default::default() })
+            let error_message = Some(Str::from(
+                if request.connection.security.protocol.uses_sasl() {
+                    "SaslAuthenticate request received after successful authentication"
+                } else {
+                    "This listener does not authenticate clients."
+                },
+            ));
+
+            Reply::of(
+                &request,
+                &SaslAuthenticateResponse {
+                    error_code,
+                    error_message,
+                    ..Default::default()
+                },
+            )
         }
     };
     reply.ready()

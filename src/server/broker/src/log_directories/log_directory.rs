@@ -50,7 +50,8 @@ impl LogDirectory {
         points: RecoveryPoints,
     ) -> Result<LogDirectory, LogError> {
         let otherwise = "partitions start with their log's beginning as high watermark";
-        let high_watermarks = OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
+        let high_watermarks =
+            OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
         let committer = Committer::start(runtime, Lane::Data, disk.clone());
         Ok(LogDirectory {
             id,
@@ -113,7 +114,8 @@ impl LogDirectory {
 
     /// Whether there was a log in `dir` that is missing now.
     pub(crate) fn is_missing(&self, dir: &str) -> bool {
-        self.missing.with_now(|missing| missing.contains(dir)) || self.points.get(dir) > Offset::ZERO
+        self.missing.with_now(|missing| missing.contains(dir))
+            || self.points.get(dir) > Offset::ZERO
     }
 
     /// The checkpoint of the high watermarks of its partitions.
@@ -126,7 +128,11 @@ impl LogDirectory {
     pub(crate) async fn forget_high_watermark(&self, dir: &str) -> Result<(), LogError> {
         let forgotten = self.high_watermarks.forget_now(dir).await;
         let what = "forgetting its high watermark failed";
-        forgotten.map_err(|error| LogError::Io { dir: dir.to_owned(), what, error })
+        forgotten.map_err(|error| LogError::Io {
+            dir: dir.to_owned(),
+            what,
+            error,
+        })
     }
 
     /// Its files.
@@ -151,6 +157,7 @@ impl LogDirectory {
             failure.get_or_insert_with(|| reason.to_owned());
             first
         });
+
         if first {
             tracing::error!(
                 directory = self.disk.path(),

@@ -35,16 +35,32 @@ impl LogDirectories {
     /// `all` are the working directories; exactly one holds the metadata log, and at least one can hold partitions.
     /// `offline` are the paths of the others.
     pub fn new(rt: &Runtime, mut all: Vec<LogDirectory>, offline: Vec<String>) -> LogDirectories {
-        let metadata = all.iter().filter(|directory| directory.role().metadata).count();
+        let metadata = all
+            .iter()
+            .filter(|directory| directory.role().metadata)
+            .count();
         always!(metadata == 1, "one directory holds the metadata log");
-        always!(all.iter().any(|directory| directory.role().partitions), "some directory holds partitions");
+        always!(
+            all.iter().any(|directory| directory.role().partitions),
+            "some directory holds partitions"
+        );
+
         let failed = Arc::new(Signal::new());
         for directory in &mut all {
             directory.notify(failed.clone());
         }
+
         let logs = rt.shared(vec![0; all.len()]);
-        let (cordoned, end) = (rt.shared(BTreeSet::new()), rt.shared(None));
-        LogDirectories { all: all.into(), offline_at_start: offline.into(), failed, logs, cordoned, end }
+        let cordoned = rt.shared(BTreeSet::new());
+        let end = rt.shared(None);
+        LogDirectories {
+            all: all.into(),
+            offline_at_start: offline.into(),
+            failed,
+            logs,
+            cordoned,
+            end,
+        }
     }
 
     /// Every directory that worked at the start, including that of the metadata log.
@@ -59,7 +75,9 @@ impl LogDirectories {
 
     /// The working directories for partitions.
     pub fn online(&self) -> impl Iterator<Item = &LogDirectory> {
-        self.all.iter().filter(|directory| directory.role().partitions && !directory.has_failed())
+        self.all
+            .iter()
+            .filter(|directory| directory.role().partitions && !directory.has_failed())
     }
 
     /// The ids of the working directories for partitions (KIP-858).
@@ -69,8 +87,10 @@ impl LogDirectories {
 
     /// The ids of the directories for partitions that failed since the start.
     pub fn failed_ids(&self) -> Vec<DirectoryId> {
-        let failed =
-            self.all.iter().filter(|directory| directory.role().partitions && directory.has_failed());
+        let failed = self
+            .all
+            .iter()
+            .filter(|directory| directory.role().partitions && directory.has_failed());
         failed.map(LogDirectory::id).collect()
     }
 
@@ -88,8 +108,14 @@ impl LogDirectories {
     pub(crate) fn cordon(&self, paths: &[String]) {
         let plain = |path: &str| path.trim_end_matches('/').to_owned();
         let paths: BTreeSet<String> = paths.iter().map(|path| plain(path)).collect();
-        let is_meant = |one: &&LogDirectory| paths.contains("*") || paths.contains(&plain(one.disk().path()));
-        let ids = self.all.iter().filter(|one| one.role().partitions).filter(is_meant).map(LogDirectory::id);
+        let is_meant =
+            |one: &&LogDirectory| paths.contains("*") || paths.contains(&plain(one.disk().path()));
+        let ids = self
+            .all
+            .iter()
+            .filter(|one| one.role().partitions)
+            .filter(is_meant)
+            .map(LogDirectory::id);
         let now = ids.collect();
         self.cordoned.with_now(|cordoned| *cordoned = now);
     }
@@ -97,7 +123,10 @@ impl LogDirectories {
     /// The ids of the working directories that are cordoned.
     pub fn cordoned_ids(&self) -> Vec<DirectoryId> {
         let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
-        self.online_ids().into_iter().filter(|id| cordoned.contains(id)).collect()
+        self.online_ids()
+            .into_iter()
+            .filter(|id| cordoned.contains(id))
+            .collect()
     }
 
     /// Whether any directory for partitions does not work, so that a missing log may be there.
@@ -109,7 +138,10 @@ impl LogDirectories {
     /// that holds it.
     pub fn resolve(&self, reported: DirectoryId) -> DirectoryId {
         let is_of_it = |one: &&LogDirectory| one.id() == directory::withheld(reported);
-        self.all.iter().find(is_of_it).map_or(reported, LogDirectory::id)
+        self.all
+            .iter()
+            .find(is_of_it)
+            .map_or(reported, LogDirectory::id)
     }
 
     /// Chooses the directory of a new log, and counts the log: the one that it is `assigned` to, otherwise the first of
@@ -118,25 +150,39 @@ impl LogDirectories {
     pub fn place(&self, assigned: Option<DirectoryId>) -> Option<LogDirectory> {
         let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
         self.logs.with_now(|logs| {
-            let able =
-                self.all.iter().enumerate().filter(|(_, one)| one.role().partitions && !one.has_failed());
+            let able = self
+                .all
+                .iter()
+                .enumerate()
+                .filter(|(_, one)| one.role().partitions && !one.has_failed());
+
             let (index, chosen) = able.min_by_key(|(index, one)| {
-                (assigned != Some(one.id()), cordoned.contains(&one.id()), logs[*index], *index)
+                (
+                    assigned != Some(one.id()),
+                    cordoned.contains(&one.id()),
+                    logs[*index],
+                    *index,
+                )
             })?;
             logs[index] += 1;
-            sometimes!("a partition was placed in a directory after the first", index > 0);
+            sometimes!(
+                "a partition was placed in a directory after the first",
+                index > 0
+            );
             Some(chosen.clone())
         })
     }
 
     /// Sets the number of logs in `directory`.
     pub fn set_log_count(&self, directory: &LogDirectory, count: usize) {
-        self.logs.with_now(|logs| logs[self.index_of(directory)] = count);
+        self.logs
+            .with_now(|logs| logs[self.index_of(directory)] = count);
     }
 
     /// Notes that `directory` has one more log.
     pub fn count_log(&self, directory: &LogDirectory) {
-        self.logs.with_now(|logs| logs[self.index_of(directory)] += 1);
+        self.logs
+            .with_now(|logs| logs[self.index_of(directory)] += 1);
     }
 
     /// Notes that `directory` has one log less.
@@ -164,7 +210,10 @@ impl LogDirectories {
 
     /// Whether the node must stop: the directory of the metadata log failed, or all directories for partitions did.
     pub fn has_failed(&self) -> bool {
-        let metadata = self.all.iter().any(|directory| directory.role().metadata && directory.has_failed());
+        let metadata = self
+            .all
+            .iter()
+            .any(|directory| directory.role().metadata && directory.has_failed());
         metadata || self.online().next().is_none()
     }
 
@@ -174,13 +223,20 @@ impl LogDirectories {
         if let Some(reason) = self.end.with_now(|end| end.clone()) {
             return reason;
         }
+
         let failed = || self.all.iter().filter(|directory| directory.has_failed());
         let metadata = failed().find(|directory| directory.role().metadata);
-        let one = metadata.or_else(|| failed().next()).expect("one has failed");
-        let (path, reason) = (one.disk().path(), one.failed().await);
+        let one = metadata
+            .or_else(|| failed().next())
+            .expect("one has failed");
+        let path = one.disk().path();
+        let reason = one.failed().await;
+
         match metadata {
             Some(_) => {
-                format!("the log directory {path}, which holds the metadata log too, failed: {reason}")
+                format!(
+                    "the log directory {path}, which holds the metadata log too, failed: {reason}"
+                )
             }
             None => format!("no log directory works any more; of {path} this is why: {reason}"),
         }

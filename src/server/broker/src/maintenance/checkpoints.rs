@@ -25,7 +25,9 @@ pub(crate) fn start(
     interval: Duration,
 ) {
     for directory in directories.all() {
-        let (own, metadata, directory) = (runtime.clone(), metadata.clone(), directory.clone());
+        let own = runtime.clone();
+        let metadata = metadata.clone();
+        let directory = directory.clone();
         runtime.spawn(Lane::Data, "recovery-points", async move {
             while !directory.has_failed() {
                 // the points may be written at any time, between any two syncs
@@ -65,6 +67,7 @@ async fn write(directory: &LogDirectory) {
         Ok(()) => directory.high_watermarks().flush().await,
         error => error,
     };
+
     match written {
         Ok(()) => {}
         // the old files claim less than what is synced, which is allowed

@@ -34,7 +34,12 @@ struct Candidate {
 impl Candidate {
     /// Whether the log was deleted or replaced since it was measured.
     async fn is_gone(&self) -> bool {
-        self.partition.writer.lock().await.as_ref().is_none_or(|log| log.cuts() != self.cuts)
+        self.partition
+            .writer
+            .lock()
+            .await
+            .as_ref()
+            .is_none_or(|log| log.cuts() != self.cuts)
     }
 }
 
@@ -60,6 +65,7 @@ pub(crate) fn start(
     if !config.enabled {
         return;
     }
+
     let secret = KeySecret(runtime.entropy.random());
     let mut cleaner = Cleaner {
         runtime: runtime.clone(),
@@ -68,9 +74,14 @@ pub(crate) fn start(
         registration: registration.clone(),
         backoff: config.backoff,
         throttle: Throttle::new(runtime, config.bytes_per_second),
-        memory: KeyMemory { bytes: config.dedupe_buffer_bytes, load_factor: config.load_factor, secret },
+        memory: KeyMemory {
+            bytes: config.dedupe_buffer_bytes,
+            load_factor: config.load_factor,
+            secret,
+        },
         schedule: CleaningSchedule::default(),
     };
+
     runtime.spawn(Lane::Data, "log-cleaner", async move {
         while cleaner.is_running() {
             cleaner.runtime.sleep(config.backoff).await;
@@ -87,36 +98,56 @@ impl Cleaner {
     /// Cleans the dirtiest partition that may be cleaned now. Returns false if there is none.
     async fn clean_dirtiest(&mut self) -> bool {
         let candidates = self.candidates().await;
-        let looked_at = candidates.iter().map(|one| (one, one.partition.id, &one.dirt, &one.rules));
+        let looked_at = candidates
+            .iter()
+            .map(|one| (one, one.partition.id, &one.dirt, &one.rules));
         let now = self.runtime.clock.now();
-        let Some(candidate) = self.schedule.next(looked_at, now) else { return false };
+        let Some(candidate) = self.schedule.next(looked_at, now) else {
+            return false;
+        };
+
         match self.clean(candidate).await {
             Ok(()) => self.schedule.cleaned(candidate.partition.id),
             // a log can be deleted while it is cleaned, and then its files cannot be written
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
                 sometimes!("a log was deleted while it was cleaned");
-                self.postpone(&candidate.partition, &CleanError::Stopped("the log was closed"));
+                self.postpone(
+                    &candidate.partition,
+                    &CleanError::Stopped("the log was closed"),
+                );
             }
             Err(error) => self.postpone(&candidate.partition, &error),
         }
+
         true
     }
 
     /// Handles a partition that could not be cleaned.
     fn postpone(&mut self, partition: &Partition, error: &CleanError) {
-        let (id, name) = (partition.id, &partition.name);
+        let id = partition.id;
+        let name = &partition.name;
+
         match after_failure(error) {
             AfterFailure::RetryLater => {
                 let now = self.runtime.clock.now();
-                let is_news = self.schedule.retry_later(id, now, self.backoff, error.to_string());
+                let is_news = self
+                    .schedule
+                    .retry_later(id, now, self.backoff, error.to_string());
                 if matches!(error, CleanError::Stopped(_)) || !is_news {
                     tracing::debug!(partition = %name, %error, "cleaning given up");
                 } else {
                     tracing::warn!(partition = %name, %error, "not cleaned; trying again later");
                 }
+
                 sometimes!("a cleaning was given up");
-                sometimes!("there was no space to clean a log", matches!(error, CleanError::NoSpace));
-                sometimes!("a log could not be read to be cleaned", matches!(error, CleanError::Read(_)));
+                sometimes!(
+                    "there was no space to clean a log",
+                    matches!(error, CleanError::NoSpace)
+                );
+                sometimes!(
+                    "a log could not be read to be cleaned",
+                    matches!(error, CleanError::Read(_))
+                );
             }
             AfterFailure::Exclude => {
                 sometimes!("a partition cannot be cleaned");
@@ -132,19 +163,28 @@ impl Cleaner {
         let snapshot = self.metadata.snapshot().await;
         self.schedule.retain(|id| snapshot.hosted.contains_key(id));
         let now = self.runtime.clock.now();
+
         let mut candidates = Vec::new();
         for (id, hosted) in &snapshot.hosted {
-            let (Hosted::Online(partition), Some(settings)) = (hosted, snapshot.settings.get(&id.topic_id))
+            let (Hosted::Online(partition), Some(settings)) =
+                (hosted, snapshot.settings.get(&id.topic_id))
             else {
                 continue;
             };
-            let is_able = may_be_written(&partition.directory()) && self.schedule.may_be_cleaned(id, now);
+
+            let is_able =
+                may_be_written(&partition.directory()) && self.schedule.may_be_cleaned(id, now);
             let is_wanted = settings.cleanup_policy.compact && !settings.deletes_nothing;
             if is_wanted && is_able {
-                let cleaned_to = partition.directory().points().cleaned().get(&partition.name.to_string());
+                let cleaned_to = partition
+                    .directory()
+                    .points()
+                    .cleaned()
+                    .get(&partition.name.to_string());
                 candidates.extend(partition.measure(cleaned_to, rules(settings)).await);
             }
         }
+
         candidates
     }
 
@@ -159,25 +199,36 @@ impl Cleaner {
     async fn clean(&self, candidate: &Candidate) -> Result<(), CleanError> {
         let partition = &candidate.partition;
         let is_stopped = || !self.is_running() || !may_be_written(&partition.directory());
-        let around =
-            TaskContext { runtime: &self.runtime, throttle: &self.throttle, is_stopped: &is_stopped };
+        let around = TaskContext {
+            runtime: &self.runtime,
+            throttle: &self.throttle,
+            is_stopped: &is_stopped,
+        };
         let Ok(_maintenance) = partition.maintenance.try_lock() else {
             return Err(CleanError::Stopped("it is moving to another log directory"));
         };
-        let mut cleaning = partition.begin_cleaning(candidate, self.is_in_sync_everywhere(partition)).await?;
+
+        let mut cleaning = partition
+            .begin_cleaning(candidate, self.is_in_sync_everywhere(partition))
+            .await?;
         let end = cleaning.prepare(&around, self.memory).await?;
         while let Some(new) = cleaning.next_group(&around).await? {
             partition.swap_in(new).await?;
         }
+
         let cleaned = cleaning.cleaned();
         tracing::info!(partition = %partition.name, from = %candidate.dirt.first_dirty, %end,
             records = cleaned.records_read, kept = cleaned.records_kept, "cleaned");
         sometimes!("a log was cleaned");
-        sometimes!("a cleaning took records out", cleaned.records_kept < cleaned.records_read);
+        sometimes!(
+            "a cleaning took records out",
+            cleaned.records_kept < cleaned.records_read
+        );
         always!(end >= candidate.dirt.first_dirty && end <= candidate.high_watermark);
         if end == candidate.dirt.first_dirty {
             return Err(CleanError::Stopped("a transaction is not decided yet"));
         }
+
         partition.note_cleaned(end, candidate.cuts).await
     }
 }
@@ -200,23 +251,38 @@ impl Partition {
         let high_watermark = committed.high_watermark.offset();
         let stable = committed.last_stable_offset().offset();
         let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
-        Some(Candidate { partition: self.clone(), rules, dirt, high_watermark, cuts: log.cuts() })
+        Some(Candidate {
+            partition: self.clone(),
+            rules,
+            dirt,
+            high_watermark,
+            cuts: log.cuts(),
+        })
     }
 
     /// Markers and tombstones are removed only if `is_in_sync`. A replica that has the records of a transaction and never
     /// gets its marker would keep it open for ever, or give it the result of the producer's next one.
-    async fn begin_cleaning(&self, candidate: &Candidate, is_in_sync: bool) -> Result<Cleaning, CleanError> {
+    async fn begin_cleaning(
+        &self,
+        candidate: &Candidate,
+        is_in_sync: bool,
+    ) -> Result<Cleaning, CleanError> {
         let writer = self.writer.lock().await;
-        let log = writer.as_ref().ok_or(CleanError::Stopped("the log was closed"))?;
+        let log = writer
+            .as_ref()
+            .ok_or(CleanError::Stopped("the log was closed"))?;
         if log.cuts() != candidate.cuts {
             return Err(CleanError::Stopped("the log was truncated"));
         }
-        let (mut now, mut rules) = (self.runtime.clock.wall(), candidate.rules);
+
+        let mut now = self.runtime.clock.wall();
+        let mut rules = candidate.rules;
         if !is_in_sync {
             // seen from time 0, no delete horizon has passed; new ones are the same as seen from now
             rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
             now = Timestamp(0);
         }
+
         // the markers of transactions to be cleaned may lie after an open transaction
         Ok(log.begin_cleaning(candidate.dirt, candidate.high_watermark, rules, now))
     }
@@ -232,6 +298,7 @@ impl Partition {
             new.discard().await;
             return Err(CleanError::Stopped("the log was closed"));
         };
+
         log.swap_in(new).await?;
         self.state.with(|state| state.show(log.view())).await;
         Ok(())
@@ -242,16 +309,25 @@ impl Partition {
         {
             // while the writer is locked the log cannot be deleted: a later log of this name must not get this offset
             let writer = self.writer.lock().await;
-            let log = writer.as_ref().ok_or(CleanError::Stopped("the log was closed"))?;
+            let log = writer
+                .as_ref()
+                .ok_or(CleanError::Stopped("the log was closed"))?;
             if self.directory().has_failed() {
                 return Err(CleanError::Stopped("the log directory failed"));
             }
+
             // records that were appended after a truncation are not clean
             if log.cuts() != cuts || !log.note_cleaned(end) {
                 return Err(CleanError::Stopped("the log was truncated"));
             }
         }
-        self.directory().points().cleaned().flush().await.map_err(CleanError::of_write)
+
+        self.directory()
+            .points()
+            .cleaned()
+            .flush()
+            .await
+            .map_err(CleanError::of_write)
     }
 }
 

@@ -25,7 +25,9 @@ pub(crate) enum AfterFailure {
 /// for a fetch.
 pub(crate) fn after_failure(error: &CleanError) -> AfterFailure {
     match error {
-        CleanError::Stopped(_) | CleanError::NoSpace | CleanError::Read(_) => AfterFailure::RetryLater,
+        CleanError::Stopped(_) | CleanError::NoSpace | CleanError::Read(_) => {
+            AfterFailure::RetryLater
+        }
         CleanError::Damaged { .. } | CleanError::OldFormat(_) => AfterFailure::Exclude,
         CleanError::Write(_) => AfterFailure::FailDirectory,
     }
@@ -58,7 +60,9 @@ impl CleaningSchedule {
         candidates: impl IntoIterator<Item = (L, TopicIdPartition, &'a DirtySection, &'a CleanRules)>,
         now: Instant,
     ) -> Option<L> {
-        let candidates = candidates.into_iter().filter(|(_, id, ..)| self.may_be_cleaned(id, now));
+        let candidates = candidates
+            .into_iter()
+            .filter(|(_, id, ..)| self.may_be_cleaned(id, now));
         dirtiest(candidates.map(|(log, _, dirt, rules)| (log, dirt, rules)))
     }
 
@@ -77,7 +81,10 @@ impl CleaningSchedule {
         reason: String,
     ) -> bool {
         let until = now.after(backoff.max(BACKOFF_MIN));
-        let is_news = self.delayed.get(&id).is_none_or(|(_, before)| *before != reason);
+        let is_news = self
+            .delayed
+            .get(&id)
+            .is_none_or(|(_, before)| *before != reason);
         self.delayed.insert(id, (until, reason));
         is_news
     }
@@ -97,26 +104,46 @@ mod tests {
     use super::*;
 
     const BACKOFF: Duration = Duration::from_secs(15);
-    const RULES: CleanRules =
-        CleanRules { min_dirty_ratio: 0.5, min_lag_ms: 0, max_lag_ms: i64::MAX, delete_retention_ms: 0 };
+    const RULES: CleanRules = CleanRules {
+        min_dirty_ratio: 0.5,
+        min_lag_ms: 0,
+        max_lag_ms: i64::MAX,
+        delete_retention_ms: 0,
+    };
 
     fn id(index: i32) -> TopicIdPartition {
-        TopicIdPartition { topic_id: Uuid::ONE, partition: PartitionIndex(index) }
+        TopicIdPartition {
+            topic_id: Uuid::ONE,
+            partition: PartitionIndex(index),
+        }
     }
 
     fn dirt(dirty_bytes: u64) -> DirtySection {
-        let (first_dirty, end) = (Offset(0), Offset(10));
-        DirtySection { first_dirty, end, clean_bytes: 10, dirty_bytes, is_overdue: false }
+        let first_dirty = Offset(0);
+        let end = Offset(10);
+        DirtySection {
+            first_dirty,
+            end,
+            clean_bytes: 10,
+            dirty_bytes,
+            is_overdue: false,
+        }
     }
 
     fn next(schedule: &CleaningSchedule, now: Instant) -> Option<i32> {
         let dirts = [dirt(90), dirt(80), dirt(5)];
-        schedule.next((0..).zip(&dirts).map(|(index, dirt)| (index, id(index), dirt, &RULES)), now)
+        schedule.next(
+            (0..)
+                .zip(&dirts)
+                .map(|(index, dirt)| (index, id(index), dirt, &RULES)),
+            now,
+        )
     }
 
     #[test]
     fn after_a_failure_the_next_partition_is_cleaned() {
-        let (mut schedule, now) = (CleaningSchedule::default(), Instant::default());
+        let mut schedule = CleaningSchedule::default();
+        let now = Instant::default();
         assert_eq!(next(&schedule, now), Some(0));
         assert!(schedule.retry_later(id(0), now, BACKOFF, "no space".to_owned()));
         assert_eq!(next(&schedule, now), Some(1), "a smaller one may fit");
@@ -128,7 +155,8 @@ mod tests {
 
     #[test]
     fn without_a_backoff_the_next_partition_is_cleaned_too() {
-        let (mut schedule, now) = (CleaningSchedule::default(), Instant::default());
+        let mut schedule = CleaningSchedule::default();
+        let now = Instant::default();
         schedule.retry_later(id(0), now, Duration::ZERO, "no space".to_owned());
         assert_eq!(next(&schedule, now), Some(1));
         assert_eq!(next(&schedule, now.after(BACKOFF_MIN)), Some(0));
@@ -136,7 +164,8 @@ mod tests {
 
     #[test]
     fn a_repeated_error_is_reported_once() {
-        let (mut schedule, now) = (CleaningSchedule::default(), Instant::default());
+        let mut schedule = CleaningSchedule::default();
+        let now = Instant::default();
         let fail = |schedule: &mut CleaningSchedule, reason: &str| {
             schedule.retry_later(id(0), now, BACKOFF, reason.to_owned())
         };
@@ -149,7 +178,8 @@ mod tests {
 
     #[test]
     fn an_excluded_partition_is_tried_again_only_if_it_was_recreated() {
-        let (mut schedule, now) = (CleaningSchedule::default(), Instant::default());
+        let mut schedule = CleaningSchedule::default();
+        let now = Instant::default();
         schedule.exclude(id(0));
         assert_eq!(next(&schedule, now.after(BACKOFF * 100)), Some(1));
         schedule.retain(|known| *known != id(0));
@@ -159,13 +189,33 @@ mod tests {
     #[test]
     fn a_failed_write_fails_the_directory_and_a_failed_read_does_not() {
         let eio = || io::Error::other("Input/output error");
-        assert_eq!(after_failure(&CleanError::of_write(eio())), AfterFailure::FailDirectory);
+        assert_eq!(
+            after_failure(&CleanError::of_write(eio())),
+            AfterFailure::FailDirectory
+        );
+
         let full = io::Error::from(io::ErrorKind::StorageFull);
-        assert_eq!(after_failure(&CleanError::of_write(full)), AfterFailure::RetryLater);
-        assert_eq!(after_failure(&CleanError::Read(eio())), AfterFailure::RetryLater);
-        assert_eq!(after_failure(&CleanError::Stopped("the log was closed")), AfterFailure::RetryLater);
-        let damaged = CleanError::Damaged { offset: Offset(3), reason: "rot".to_owned() };
+        assert_eq!(
+            after_failure(&CleanError::of_write(full)),
+            AfterFailure::RetryLater
+        );
+        assert_eq!(
+            after_failure(&CleanError::Read(eio())),
+            AfterFailure::RetryLater
+        );
+        assert_eq!(
+            after_failure(&CleanError::Stopped("the log was closed")),
+            AfterFailure::RetryLater
+        );
+
+        let damaged = CleanError::Damaged {
+            offset: Offset(3),
+            reason: "rot".to_owned(),
+        };
         assert_eq!(after_failure(&damaged), AfterFailure::Exclude);
-        assert_eq!(after_failure(&CleanError::OldFormat(Offset(3))), AfterFailure::Exclude);
+        assert_eq!(
+            after_failure(&CleanError::OldFormat(Offset(3))),
+            AfterFailure::Exclude
+        );
     }
 }

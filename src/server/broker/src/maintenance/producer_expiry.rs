@@ -14,7 +14,9 @@ const INTERVAL: Duration = Duration::from_secs(600);
 
 /// Checks every partition at regular intervals.
 pub(crate) fn start(runtime: &Runtime, directories: &LogDirectories, metadata: &MetadataView) {
-    let (own, directories, metadata) = (runtime.clone(), directories.clone(), metadata.clone());
+    let own = runtime.clone();
+    let directories = directories.clone();
+    let metadata = metadata.clone();
     runtime.spawn(Lane::Data, "producer-expiry", async move {
         while !directories.has_failed() {
             own.sleep(INTERVAL).await;

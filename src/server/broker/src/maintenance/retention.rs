@@ -26,12 +26,15 @@ pub(crate) fn start_retention(
     metadata: &MetadataView,
     schedule: RetentionSchedule,
 ) {
-    let (own, directories, metadata) = (runtime.clone(), directories.clone(), metadata.clone());
+    let own = runtime.clone();
+    let directories = directories.clone();
+    let metadata = metadata.clone();
     runtime.spawn(Lane::Data, "retention", async move {
         let mut wait = schedule.initial_delay;
         while !directories.has_failed() {
             own.sleep(wait).await;
             wait = schedule.interval;
+
             for hosted in metadata.snapshot().await.hosted.values() {
                 if let Hosted::Online(partition) = hosted
                     && !partition.directory().has_failed()
@@ -46,7 +49,8 @@ pub(crate) fn start_retention(
 /// Refills the reserve of each log directory once its disk has free space again. Then topics can be written.
 pub(crate) fn start_reserves(runtime: &Runtime, directories: &LogDirectories) {
     for directory in directories.all() {
-        let (own, directory) = (runtime.clone(), directory.clone());
+        let own = runtime.clone();
+        let directory = directory.clone();
         runtime.spawn(Lane::Data, "reserve", async move {
             let reserve = directory.points().reserve().clone();
             while !directory.has_failed() {

@@ -39,7 +39,10 @@ pub(crate) fn start(
     reports: &Arc<DirectoryReports>,
     config: ScrubberConfig,
 ) {
-    let Some(interval) = config.interval else { return };
+    let Some(interval) = config.interval else {
+        return;
+    };
+
     let mut scrubber = Scrubber {
         runtime: runtime.clone(),
         directories: directories.clone(),
@@ -49,6 +52,7 @@ pub(crate) fn start(
         throttle: Throttle::new(runtime, config.bytes_per_second as f64),
         rounds: Rounds::new(interval, runtime.clock.now()),
     };
+
     runtime.spawn(Lane::Data, "log-scrubber", async move {
         while scrubber.is_running() {
             scrubber.step().await;
@@ -83,11 +87,18 @@ impl Scrubber {
     async fn targets(&self) -> Vec<Target> {
         let mut targets = Vec::new();
         for (id, hosted) in &self.metadata.snapshot().await.hosted {
-            let Hosted::Online(partition) = hosted else { continue };
+            let Hosted::Online(partition) = hosted else {
+                continue;
+            };
+
             if let Some(log) = partition.writer.lock().await.as_ref() {
-                targets.extend(log.segments_to_scrub().map(|base| Target { partition: *id, base }));
+                targets.extend(log.segments_to_scrub().map(|base| Target {
+                    partition: *id,
+                    base,
+                }));
             }
         }
+
         targets
     }
 
@@ -95,11 +106,21 @@ impl Scrubber {
         if partition.directory().has_failed() {
             return;
         }
-        let begun = partition.writer.lock().await.as_ref().and_then(|log| log.begin_scrub(target.base));
+
+        let begun = partition
+            .writer
+            .lock()
+            .await
+            .as_ref()
+            .and_then(|log| log.begin_scrub(target.base));
         let Some(scrub) = begun else { return };
         let is_stopped = || !self.is_running() || partition.directory().has_failed();
-        let around =
-            TaskContext { runtime: &self.runtime, throttle: &self.throttle, is_stopped: &is_stopped };
+        let around = TaskContext {
+            runtime: &self.runtime,
+            throttle: &self.throttle,
+            is_stopped: &is_stopped,
+        };
+
         let scrubbed = match scrub.run(&around).await {
             Ok(Some(scrubbed)) => scrubbed,
             Ok(None) => return,
@@ -113,13 +134,16 @@ impl Scrubber {
         if scrubbed.damage.is_empty() && !scrubbed.has_wrong_index() {
             return;
         }
+
         let mut writer = partition.writer.lock().await;
         if let Some(log) = writer.as_mut() {
             let found = log.apply_scrub(scrubbed);
             sometimes!("scrubbing found damage before any reader", found > 0);
             partition.state.with(|state| state.show(log.view())).await;
         }
+
         drop(writer);
+
         // another replica may take over
         let now = self.metadata.snapshot().await;
         if let Some(topic) = now.image.topic_by_id(partition.id.topic_id) {

@@ -17,7 +17,8 @@ use crate::partition::verifications::Verification;
 use crate::partition::{Partition, State};
 
 /// The message to producers while the disk is full.
-const DISK_FULL: &str = "The disk is full: topics can be read and not written until there is space again.";
+const DISK_FULL: &str =
+    "The disk is full: topics can be read and not written until there is space again.";
 
 /// The source of an append.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +52,13 @@ impl Partition {
         acks: Acks,
         verification: Option<Verification>,
     ) -> Result<Appended, Refused> {
-        self.append_checked(batches, acks, Origin::Client(verification), LeaderEpoch::UNKNOWN).await
+        self.append_checked(
+            batches,
+            acks,
+            Origin::Client(verification),
+            LeaderEpoch::UNKNOWN,
+        )
+        .await
     }
 
     /// Appends the records of a coordinator, but only in `leader_epoch`. As in Kafka, the in-sync replicas may be fewer
@@ -61,7 +68,8 @@ impl Partition {
         batches: Vec<Batch>,
         leader_epoch: LeaderEpoch,
     ) -> Result<Appended, Refused> {
-        self.append_checked(batches, Acks::Leader, Origin::Coordinator, leader_epoch).await
+        self.append_checked(batches, Acks::Leader, Origin::Coordinator, leader_epoch)
+            .await
     }
 
     async fn append_checked(
@@ -89,12 +97,14 @@ impl Partition {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError.into());
         }
+
         let check = |state: &mut State| {
             state.replica.check_leader(expected)?;
             state.replica.check_append(acks)
         };
         let leader_epoch = self.state.with(check).await?;
         self.check_space()?;
+
         let now = self.runtime.clock.wall();
         let appended = match origin {
             Origin::Client(verification) => {
@@ -109,8 +119,10 @@ impl Partition {
             Origin::Coordinator => log.append_as_coordinator(batches, leader_epoch, now).await,
         };
         let appended = appended.map_err(|error| self.refusal(error))?;
-        let (log_end, view) = (log.log_end_offset(), log.view());
+        let log_end = log.log_end_offset();
+        let view = log.view();
         let log_start = view.log_start_offset;
+
         if appended.duplicate {
             sometimes!("a batch came a second time and was answered with its first offset");
         } else {
@@ -122,13 +134,23 @@ impl Partition {
                 .await;
             self.sync_later(log).await;
         }
+
         let required = LogEndOffset(appended.last_offset.next());
-        always!(required <= log_end, "{}: the log ends before what was appended to it", self.name);
+        always!(
+            required <= log_end,
+            "{}: the log ends before what was appended to it",
+            self.name
+        );
+
         Ok(Appended {
             base_offset: appended.base_offset,
             log_append_time: appended.log_append_time,
             log_start,
-            wait: AckWait { acks, leader_epoch, required },
+            wait: AckWait {
+                acks,
+                leader_epoch,
+                required,
+            },
         })
     }
 
@@ -143,7 +165,11 @@ impl Partition {
 
     /// Whether the producer can be answered, and the answer.
     pub async fn acknowledgement(&self, wait: AckWait) -> Acknowledgement {
-        let acknowledgement = self.state.with(|state| state.replica.acknowledgement(wait)).await;
+        let acknowledgement = self
+            .state
+            .with(|state| state.replica.acknowledgement(wait))
+            .await;
+
         match acknowledgement {
             Acknowledgement::Wait if self.directory().has_failed() => {
                 Acknowledgement::Done(ErrorCode::KafkaStorageError)

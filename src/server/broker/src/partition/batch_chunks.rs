@@ -12,30 +12,45 @@ const OFFSETS_MAX: i64 = i32::MAX as i64;
 /// Splits `records` into chunks of whole batches, each at most `limit` bytes long unless a single batch is longer. An
 /// incomplete last batch is left out. So is everything from the first batch on whose leader epoch is later than
 /// `epoch`, because no later leader was asked (KAFKA-18723).
-pub(crate) fn chunks(records: Bytes, limit: usize, epoch: LeaderEpoch) -> Result<Vec<Bytes>, AppendError> {
+pub(crate) fn chunks(
+    records: Bytes,
+    limit: usize,
+    epoch: LeaderEpoch,
+) -> Result<Vec<Bytes>, AppendError> {
     let mut chunks = Vec::new();
-    let (mut rest, mut start, mut end, mut base) = (records.clone(), 0, 0, Offset::ZERO);
+    let mut rest = records.clone();
+    let mut start = 0;
+    let mut end = 0;
+    let mut base = Offset::ZERO;
     loop {
         let batch = Batch::split_first(&mut rest);
-        let Some(batch) = batch.map_err(|error| AppendError::Invalid(error.to_string()))? else { break };
+        let Some(batch) = batch.map_err(|error| AppendError::Invalid(error.to_string()))? else {
+            break;
+        };
+
         let header = batch.header;
         if header.partition_leader_epoch > epoch {
             sometimes!("a leader sent a batch of a later leader epoch");
             break;
         }
+
         let next = end + header.total_len();
         if (next - start > limit || header.last_offset().since(base) > OFFSETS_MAX) && end > start {
             chunks.push(records.slice(start..end));
             start = end;
         }
+
         if end == start {
             base = header.base_offset;
         }
+
         end = next;
     }
+
     if end > start {
         chunks.push(records.slice(start..end));
     }
+
     Ok(chunks)
 }
 
@@ -54,8 +69,12 @@ mod tests {
 
     /// The number of batches in each chunk.
     fn lengths(batches: &[Bytes], limit: usize) -> Vec<usize> {
-        let chunks = chunks(batches.concat().into(), limit, LeaderEpoch(5)).expect("they are whole");
-        chunks.iter().map(|chunk| chunk.len() / batches[0].len()).collect()
+        let chunks =
+            chunks(batches.concat().into(), limit, LeaderEpoch(5)).expect("they are whole");
+        chunks
+            .iter()
+            .map(|chunk| chunk.len() / batches[0].len())
+            .collect()
     }
 
     #[test]
@@ -64,7 +83,10 @@ mod tests {
         let batches: Vec<Bytes> = (0..5).map(|at| batch(at, 5)).collect();
         assert_eq!(lengths(&batches, 2 * len), [2, 2, 1]);
         assert_eq!(lengths(&batches, 1), [1; 5], "batches are not split");
-        let far: Vec<Bytes> = [0, 1, 3_000_000_000, 3_000_000_001].map(|at| batch(at, 5)).to_vec();
+
+        let far: Vec<Bytes> = [0, 1, 3_000_000_000, 3_000_000_001]
+            .map(|at| batch(at, 5))
+            .to_vec();
         assert_eq!(lengths(&far, 100 * len), [2, 2]);
     }
 
@@ -77,7 +99,11 @@ mod tests {
     #[test]
     fn an_incomplete_batch_is_left_out() {
         let whole = [batch(0, 5), batch(1, 5)].concat();
-        let chunks = chunks(Bytes::from(whole).slice(..whole_len() + 50), 10_000, LeaderEpoch(5));
+        let chunks = chunks(
+            Bytes::from(whole).slice(..whole_len() + 50),
+            10_000,
+            LeaderEpoch(5),
+        );
         assert_eq!(chunks.expect("one is whole").concat().len(), whole_len());
     }
 

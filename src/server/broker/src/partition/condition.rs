@@ -113,6 +113,7 @@ mod tests {
         assert_eq!(repair, Repair::BlocksFollowers);
         repair.follows();
         assert_eq!(repair, Repair::Nothing);
+
         let mut replaced = Repair::BeingReplaced;
         replaced.follower_blocked();
         replaced.follows();

@@ -15,19 +15,39 @@ const TO_HIGH_WATERMARK: i64 = -1;
 impl Partition {
     /// DeleteRecords: raises the log start to `to`, or to the high watermark for -1, and returns that offset. The new
     /// start is durable on this broker when this returns.
-    pub(crate) async fn delete_records(self: &Arc<Partition>, to: Offset) -> Result<Offset, ErrorCode> {
+    pub(crate) async fn delete_records(
+        self: &Arc<Partition>,
+        to: Offset,
+    ) -> Result<Offset, ErrorCode> {
         let mut writer = self.writer.lock().await;
         let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let high_watermark = self.readable(LeaderEpoch::UNKNOWN).await?.high_watermark.offset();
-        let to = if to.get() == TO_HIGH_WATERMARK { high_watermark } else { to };
+        let high_watermark = self
+            .readable(LeaderEpoch::UNKNOWN)
+            .await?
+            .high_watermark
+            .offset();
+        let to = if to.get() == TO_HIGH_WATERMARK {
+            high_watermark
+        } else {
+            to
+        };
         if to < Offset::ZERO {
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        sometimes!("records were deleted by request", to > log.log_start_offset().offset());
+
+        sometimes!(
+            "records were deleted by request",
+            to > log.log_start_offset().offset()
+        );
+
         let raised = log.raise_start(to, high_watermark).await;
         let start = raised.map_err(|error| self.deletion_failed(&error))?;
-        always!(start.offset() >= to, "DeleteRecords ends with the log starting there, or later");
+        always!(
+            start.offset() >= to,
+            "DeleteRecords ends with the log starting there, or later"
+        );
         self.show(log).await;
+
         // waiting followers learn the new log start
         self.services.purgatory.check(self.id);
         Ok(to)
@@ -35,21 +55,31 @@ impl Partition {
 
     /// The lowest log start of all live replicas, as the leader knows.
     pub(crate) async fn low_watermark(&self) -> Result<LogStartOffset, ErrorCode> {
-        self.state.with(|state| state.replica.low_watermark(state.view().log_start_offset)).await
+        self.state
+            .with(|state| state.replica.low_watermark(state.view().log_start_offset))
+            .await
     }
 
     /// Applies the retention settings.
     pub(crate) async fn retain(self: &Arc<Partition>) {
         let mut writer = self.writer.lock().await;
         let Some(log) = writer.as_mut() else { return };
+
         // followers use the high watermark that they know, as in Kafka
-        let Ok(committed) = self.committed_here().await else { return };
+        let Ok(committed) = self.committed_here().await else {
+            return;
+        };
+
         let bound = committed.high_watermark.offset();
         match log.retain(bound, self.runtime.clock.wall()).await {
             Ok(done) if done.plan.delete > 0 => {
                 sometimes!("retention deleted segments");
                 sometimes!("retention rolled the active segment", done.plan.roll_active);
-                always!(done.log_start_offset.offset() <= bound, "L17: {}", self.name);
+                always!(
+                    done.log_start_offset.offset() <= bound,
+                    "L17: {}",
+                    self.name
+                );
                 self.show(log).await;
                 self.sync_later(log).await;
             }
@@ -60,7 +90,9 @@ impl Partition {
 
     /// Handles a failed change of the log start; the error for the client.
     pub(crate) fn deletion_failed(&self, error: &LogError) -> ErrorCode {
-        let no_space = matches!(error, LogError::Io { error, .. } if milena_log::is_no_space(error));
+        let no_space =
+            matches!(error, LogError::Io { error, .. } if milena_log::is_no_space(error));
+
         match error {
             LogError::Io { .. } if no_space => {
                 sometimes!("there was no space to store a log start offset");
@@ -71,6 +103,7 @@ impl Partition {
             }
             _ => {}
         }
+
         error.code()
     }
 

@@ -73,10 +73,12 @@ impl FlushState {
         if unsynced > 0 {
             self.unsynced_since.get_or_insert(now);
         }
+
         let is_late = self.due().is_some_and(|due| due <= now);
         if !rolled && !is_late && unsynced < self.limits.messages {
             return false;
         }
+
         // records that are due later are submitted when a sync completes, and one is under way
         let is_full = self.under_way > 0 && buggify!("syncing: as many under way as may be");
         if is_full || self.under_way >= SUBMISSIONS_MAX {
@@ -84,7 +86,11 @@ impl FlushState {
             self.is_due_later = true;
             return false;
         }
-        sometimes!("records were synced because they had waited for flush.ms", is_late && !rolled);
+
+        sometimes!(
+            "records were synced because they had waited for flush.ms",
+            is_late && !rolled
+        );
         self.submitted = log_end.offset();
         self.unsynced_since = None;
         self.under_way += 1;
@@ -128,20 +134,27 @@ impl FlushState {
 impl Partition {
     /// Submits unsynced records if they are due.
     pub(crate) async fn sync_later(self: &Arc<Partition>, log: &mut Log) {
-        let (log_end, rolled, now) =
-            (log.log_end_offset(), log.has_unsynced_roll(), self.runtime.clock.now());
+        let log_end = log.log_end_offset();
+        let rolled = log.has_unsynced_roll();
+        let now = self.runtime.clock.now();
         let begin = |state: &mut State| {
             let begins = state.flush.begin(log_end, rolled, now);
-            (begins, state.flush.plan_timer(), state.replica.high_watermark().offset())
+            (
+                begins,
+                state.flush.plan_timer(),
+                state.replica.high_watermark().offset(),
+            )
         };
         let (begins, timer_at, high_watermark) = self.state.with(begin).await;
         log.replicated_up_to(high_watermark);
+
         if begins {
             match log.take_unsynced() {
                 Some(unsynced) => self.submit(unsynced),
                 None => drop(self.state.with(|state| state.flush.end()).await),
             }
         }
+
         if let Some(at) = timer_at {
             self.sync_at(at);
         }
@@ -149,13 +162,24 @@ impl Partition {
 
     /// Sets a timer that submits unsynced records. It does not keep a removed partition in memory.
     fn sync_at(self: &Arc<Partition>, at: Instant) {
-        let (runtime, partition) = (self.runtime.clone(), Arc::downgrade(self));
+        let runtime = self.runtime.clone();
+        let partition = Arc::downgrade(self);
         self.runtime.spawn(Lane::Data, "flush-ms", async move {
             runtime.clock.sleep_until(at).await;
-            let Some(partition) = partition.upgrade() else { return };
+            let Some(partition) = partition.upgrade() else {
+                return;
+            };
+
             let mut writer = partition.writer.lock().await;
-            partition.state.with(|state| state.flush.timer_fired(at)).await;
-            if let Some(log) = writer.as_mut().filter(|_| !partition.directory().has_failed()) {
+            partition
+                .state
+                .with(|state| state.flush.timer_fired(at))
+                .await;
+
+            if let Some(log) = writer
+                .as_mut()
+                .filter(|_| !partition.directory().has_failed())
+            {
                 partition.sync_later(log).await;
             }
         });
@@ -163,7 +187,10 @@ impl Partition {
 
     fn submit(self: &Arc<Partition>, unsynced: Unsynced) {
         let partition = self.clone();
-        self.directory().committer().submit(unsynced, Box::new(move |synced| partition.on_synced(synced)));
+        self.directory().committer().submit(
+            unsynced,
+            Box::new(move |synced| partition.on_synced(synced)),
+        );
     }
 
     /// Called by the group commit when a sync has ended.
@@ -174,10 +201,12 @@ impl Partition {
             }
             state.flush.end()
         });
+
         if let Err(error) = synced {
             self.directory().fail(&format!("{}: {error}", self.name));
             self.services.purgatory.check(self.id);
         }
+
         self.synced.raise();
         if again {
             let runtime = self.runtime.clone();
@@ -193,7 +222,10 @@ impl Partition {
     /// is not marked as synced.
     pub(crate) async fn close(self: &Arc<Partition>) -> Result<(), String> {
         let mut writer = self.writer.lock().await;
-        let Some(mut log) = writer.take() else { return Ok(()) };
+        let Some(mut log) = writer.take() else {
+            return Ok(());
+        };
+
         // all submissions must have ended before the log can be marked as synced
         self.until_synced().await;
         if !self.directory().has_failed()
@@ -203,12 +235,17 @@ impl Partition {
             self.submit(unsynced);
             self.until_synced().await;
         }
+
         if self.directory().has_failed() {
             let reason = self.directory().failed().await;
             log.fence(reason.clone());
             return Err(reason);
         }
-        log.close().await.map(drop).map_err(|error| format!("{}: {error}", self.name))
+
+        log.close()
+            .await
+            .map(drop)
+            .map_err(|error| format!("{}: {error}", self.name))
     }
 
     /// Deletes the log without syncing it: every later append is rejected, and the name of its directory is free when
@@ -216,20 +253,28 @@ impl Partition {
     pub(crate) async fn delete(self: &Arc<Partition>) -> Result<(), String> {
         self.stop_leading().await;
         let mut writer = self.writer.lock().await;
-        let Some(log) = writer.take() else { return Ok(()) };
+        let Some(log) = writer.take() else {
+            return Ok(());
+        };
+
         self.until_synced().await;
         if self.directory().has_failed() {
             // the next start deletes it
             return Ok(());
         }
+
         self.directory().forget_log(&self.name.to_string());
         let unique = self.runtime.entropy.uuid();
-        log.delete(unique).await.map_err(|error| format!("{}: {error}", self.name))
+        log.delete(unique)
+            .await
+            .map_err(|error| format!("{}: {error}", self.name))
     }
 
     /// Waits until all submissions have ended.
     pub(crate) async fn until_synced(&self) {
-        self.synced.until(|| self.state.with_now(|state| state.flush.under_way == 0)).await;
+        self.synced
+            .until(|| self.state.with_now(|state| state.flush.under_way == 0))
+            .await;
     }
 }
 
@@ -237,7 +282,10 @@ impl Partition {
 mod tests {
     use super::*;
 
-    const LIMITS: FlushLimits = FlushLimits { messages: 10, ms: 100 };
+    const LIMITS: FlushLimits = FlushLimits {
+        messages: 10,
+        ms: 100,
+    };
 
     fn at(ms: u64) -> Instant {
         Instant(0).after(Duration::from_millis(ms))
@@ -250,7 +298,10 @@ mod tests {
     #[test]
     fn records_are_submitted_when_there_are_enough_or_the_oldest_is_due() {
         let mut flush = FlushState::new(LIMITS, end(5));
-        assert!(!flush.begin(end(5), false, at(0)) && flush.plan_timer().is_none(), "everything is synced");
+        assert!(
+            !flush.begin(end(5), false, at(0)) && flush.plan_timer().is_none(),
+            "everything is synced"
+        );
         assert!(!flush.begin(end(6), false, at(10)));
         assert_eq!(flush.plan_timer(), Some(at(110)));
         assert!(!flush.begin(end(8), false, at(109)));
@@ -261,12 +312,22 @@ mod tests {
         assert!(flush.begin(end(18), false, at(111)), "enough");
         assert!(flush.begin(end(19), true, at(112)), "a roll");
         assert!(!flush.begin(end(20), false, at(113)));
-        assert_eq!(flush.plan_timer(), Some(at(213)), "the timer is for the oldest unsynced record");
+        assert_eq!(
+            flush.plan_timer(),
+            Some(at(213)),
+            "the timer is for the oldest unsynced record"
+        );
     }
 
     #[test]
     fn a_shorter_flush_ms_applies_to_records_that_are_waiting() {
-        let mut flush = FlushState::new(FlushLimits { ms: i64::MAX, ..LIMITS }, end(0));
+        let mut flush = FlushState::new(
+            FlushLimits {
+                ms: i64::MAX,
+                ..LIMITS
+            },
+            end(0),
+        );
         assert!(!flush.begin(end(1), false, at(10)));
         assert_eq!(flush.plan_timer(), None, "there is no time limit");
         flush.change(LIMITS, end(1));

@@ -45,6 +45,7 @@ impl Partition {
             }
             return false;
         }
+
         sometimes!("a partition was told of metadata later, as it was busy");
         let starts = self.pending_change.with(|pending| {
             pending.waiting = Some(change);
@@ -54,8 +55,12 @@ impl Partition {
             sometimes!("a partition that is busy was told again");
             return false;
         }
+
         let partition = self.clone();
-        self.runtime.spawn(Lane::Data, "partition-metadata", async move { partition.apply_pending().await });
+        self.runtime
+            .spawn(Lane::Data, "partition-metadata", async move {
+                partition.apply_pending().await
+            });
         true
     }
 
@@ -71,11 +76,14 @@ impl Partition {
                 self.apply(log, newest).await;
             }
         }
+
         self.changes_applied.raise();
     }
 
     async fn until_changes_applied(&self) {
-        self.changes_applied.until(|| self.pending_change.with_now(|pending| !pending.has_task)).await;
+        self.changes_applied
+            .until(|| self.pending_change.with_now(|pending| !pending.has_task))
+            .await;
     }
 }
 
@@ -87,5 +95,8 @@ pub(crate) async fn until_applied(runtime: &Runtime, busy: &[Arc<Partition>]) {
         }
     };
     let is_late = !busy.is_empty() && runtime.timeout(BUSY_WAIT, all).await.is_err();
-    sometimes!("metadata went on without a partition whose disk is slow", is_late);
+    sometimes!(
+        "metadata went on without a partition whose disk is slow",
+        is_late
+    );
 }

@@ -23,8 +23,8 @@ use milena_replica::{Action, ActiveBrokers, Alteration, Event, OpenedLog, Replic
 use milena_runtime::sync::{Mutex, Notify};
 use milena_runtime::{Runtime, Shared, Signal};
 use milena_types::{
-    DirectoryId, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch, TopicIdPartition,
-    TopicPartition,
+    DirectoryId, HighWatermark, LeaderEpoch, LogEndOffset, NodeId, PartitionEpoch,
+    TopicIdPartition, TopicPartition,
 };
 
 use crate::fetch::purgatory::Purgatory;
@@ -106,7 +106,10 @@ impl State {
 
     /// Shows readers `view` from now on.
     pub(crate) fn show(&mut self, view: Arc<LogView>) {
-        always!(view.log_start_offset >= self.view.log_start_offset, "L17: a log start only grows");
+        always!(
+            view.log_start_offset >= self.view.log_start_offset,
+            "L17: a log start only grows"
+        );
         self.view = view;
     }
 
@@ -145,11 +148,20 @@ impl Partition {
         settings: PartitionSettings,
         directory: &LogDirectory,
     ) -> Partition {
-        let id = TopicIdPartition { topic_id: log.topic_id(), partition: name.partition };
+        let id = TopicIdPartition {
+            topic_id: log.topic_id(),
+            partition: name.partition,
+        };
         let start = log.log_start_offset().offset();
-        let known = directory.high_watermarks().get(&name.to_string()).unwrap_or(start);
-        let opened =
-            OpenedLog { log_end: log.log_end_offset(), high_watermark: HighWatermark(known.max(start)) };
+        let known = directory
+            .high_watermarks()
+            .get(&name.to_string())
+            .unwrap_or(start);
+        let opened = OpenedLog {
+            log_end: log.log_end_offset(),
+            high_watermark: HighWatermark(known.max(start)),
+        };
+
         let state = State {
             replica: Replica::new(services.node_id, settings.replica, opened),
             view: log.view(),
@@ -160,6 +172,7 @@ impl Partition {
             repair: Repair::Nothing,
             reported_directory: None,
         };
+
         Partition {
             id,
             name,
@@ -195,18 +208,27 @@ impl Partition {
     async fn apply_leader(&self, log: &mut Log, event: Event) {
         // the content of a failed log is unknown, and nothing reads it any more
         let is_sound = !self.directory().has_failed() && log.fenced().is_none();
+
         // all at once: a follower that asks a new leader must find the start of its epoch (KAFKA-7415)
         self.state
             .with(|state| {
                 for action in self.react(state, event) {
-                    if let Action::AssignEpochStart { leader_epoch, start } = action
+                    if let Action::AssignEpochStart {
+                        leader_epoch,
+                        start,
+                    } = action
                         && is_sound
                     {
                         let end = log.log_end_offset();
-                        always!(start == end, "{}: an epoch starts where the log ends", self.name);
+                        always!(
+                            start == end,
+                            "{}: an epoch starts where the log ends",
+                            self.name
+                        );
                         log.assign_epoch(leader_epoch);
                     }
                 }
+
                 if is_sound {
                     state.show(log.view());
                 }
@@ -216,7 +238,9 @@ impl Partition {
 
     /// Tells the core which brokers are active.
     pub(crate) async fn change_active_brokers(&self, active: Arc<ActiveBrokers>) {
-        self.state.with(|state| drop(self.react(state, Event::BrokersChanged(active)))).await;
+        self.state
+            .with(|state| drop(self.react(state, Event::BrokersChanged(active))))
+            .await;
     }
 
     /// Records that must be synced under the new settings are submitted immediately, as there may be no further append:
@@ -224,11 +248,14 @@ impl Partition {
     async fn apply_settings(self: &Arc<Partition>, log: &mut Log, settings: PartitionSettings) {
         self.state
             .with(|state| {
-                state.flush.change(settings.flush, state.view.log_end_offset);
+                state
+                    .flush
+                    .change(settings.flush, state.view.log_end_offset);
                 state.throttled = settings.throttled;
                 self.react(state, Event::ConfigChanged(settings.replica));
             })
             .await;
+
         if !self.directory().has_failed() {
             log.set_config(settings.log);
             self.sync_later(log).await;
@@ -239,7 +266,11 @@ impl Partition {
     /// `NOT_LEADER_OR_FOLLOWER`.
     pub(crate) async fn stop_leading(&self) {
         let leader_epoch = self.state.with(|state| state.replica.leader_epoch()).await;
-        self.change_leader(Event::Follow { leader_epoch, leader: None }).await;
+        self.change_leader(Event::Follow {
+            leader_epoch,
+            leader: None,
+        })
+        .await;
     }
 
     /// Passes `event` to the core, and wakes the requests that may be complete now.
@@ -247,7 +278,10 @@ impl Partition {
         tracing::trace!(partition = %self.name, ?event, "replica");
         let mut actions = Vec::new();
         let is_append = matches!(event, Event::Appended { .. });
-        state.replica.on_event(event, self.runtime.now(), &mut actions);
+        state
+            .replica
+            .on_event(event, self.runtime.now(), &mut actions);
+
         for action in &actions {
             tracing::trace!(partition = %self.name, ?action, "replica");
             match action {
@@ -262,11 +296,16 @@ impl Partition {
                 _ => {}
             }
         }
+
         // followers get records before they are durable
-        let has_followers = state.replica.leadership().is_some_and(|leads| leads.replicas.len() > 1);
+        let has_followers = state
+            .replica
+            .leadership()
+            .is_some_and(|leads| leads.replicas.len() > 1);
         if is_append && has_followers || actions.iter().any(may_complete_requests) {
             self.services.purgatory.check(self.id);
         }
+
         actions
     }
 
@@ -276,8 +315,14 @@ impl Partition {
             let replica = &state.replica;
             let leads = replica.leadership().map(|leadership| {
                 let replicas = leadership.replicas.iter().copied();
-                (leadership.partition_epoch, replicas.filter(|one| replica.may_be_in_sync(*one)).collect())
+                (
+                    leadership.partition_epoch,
+                    replicas
+                        .filter(|one| replica.may_be_in_sync(*one))
+                        .collect(),
+                )
             });
+
             Standing {
                 leader_epoch: replica.leader_epoch(),
                 high_watermark: replica.high_watermark(),
@@ -299,7 +344,8 @@ impl Partition {
 
     /// Whether this replica leads and a follower cannot continue, because the records that it needs are damaged here.
     pub fn keeps_followers_back(&self) -> bool {
-        self.state.with_now(|state| state.repair == Repair::BlocksFollowers)
+        self.state
+            .with_now(|state| state.repair == Repair::BlocksFollowers)
     }
 
     /// Adds the high watermark to the directory's next checkpoint.
@@ -309,13 +355,23 @@ impl Partition {
         if writer.is_none() {
             return;
         }
-        let high_watermark = self.state.with(|state| state.replica.high_watermark()).await;
-        self.directory().high_watermarks().set(&self.name.to_string(), high_watermark.offset());
+
+        let high_watermark = self
+            .state
+            .with(|state| state.replica.high_watermark())
+            .await;
+        self.directory()
+            .high_watermarks()
+            .set(&self.name.to_string(), high_watermark.offset());
     }
 
     /// Calls `read` with the state of the partition's producers; `None` once the log is closed.
     pub(crate) async fn producers<R>(&self, read: impl FnOnce(&Producers) -> R) -> Option<R> {
-        self.writer.lock().await.as_ref().map(|log| read(log.producers()))
+        self.writer
+            .lock()
+            .await
+            .as_ref()
+            .map(|log| read(log.producers()))
     }
 
     /// Removes the state of producers that have been inactive for too long.
@@ -328,5 +384,8 @@ impl Partition {
 
 /// Whether a waiting request may be complete after this action.
 fn may_complete_requests(action: &Action) -> bool {
-    matches!(action, Action::AdvanceHighWatermark { .. } | Action::ReviewWaiters)
+    matches!(
+        action,
+        Action::AdvanceHighWatermark { .. } | Action::ReviewWaiters
+    )
 }

@@ -7,7 +7,8 @@ use milena_metadata::Image;
 use milena_probe::always;
 use milena_replica::{Candidate, nearest};
 use milena_types::{
-    ErrorCode, HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId, Offset,
+    ErrorCode, HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId,
+    Offset,
 };
 
 use crate::partition::{Partition, State};
@@ -44,6 +45,7 @@ impl Partition {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
         }
+
         self.state
             .with(|state| {
                 state.replica.check_leader(current)?;
@@ -53,10 +55,14 @@ impl Partition {
     }
 
     /// As [`Partition::readable`], for consumers that can read from followers too (KIP-392).
-    pub(crate) async fn readable_at_any_replica(&self, current: LeaderEpoch) -> Result<Readable, ErrorCode> {
+    pub(crate) async fn readable_at_any_replica(
+        &self,
+        current: LeaderEpoch,
+    ) -> Result<Readable, ErrorCode> {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
         }
+
         self.state
             .with(|state| {
                 state.replica.check_reader(current, true)?;
@@ -86,14 +92,22 @@ impl Partition {
             "L17: {} starts above its high watermark",
             self.name
         );
-        Readable { view, high_watermark, leader_epoch: state.replica.leader_epoch() }
+        Readable {
+            view,
+            high_watermark,
+            leader_epoch: state.replica.leader_epoch(),
+        }
     }
 
     /// The high watermark, while this broker leads in `leader_epoch`.
-    pub(crate) fn committed_in_epoch(&self, leader_epoch: LeaderEpoch) -> Result<HighWatermark, ErrorCode> {
+    pub(crate) fn committed_in_epoch(
+        &self,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<HighWatermark, ErrorCode> {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
         }
+
         self.state.with_now(|state| {
             state.replica.check_leader(leader_epoch)?;
             Ok(state.replica.high_watermark())
@@ -108,8 +122,18 @@ impl Partition {
         image: &Image,
         node: NodeId,
     ) -> Option<NodeId> {
-        let rack_of = |id| image.broker(id).filter(|broker| broker.is_active())?.rack.as_deref();
-        let followers = self.state.with(|state| state.replica.in_sync_at(from)).await;
+        let rack_of = |id| {
+            image
+                .broker(id)
+                .filter(|broker| broker.is_active())?
+                .rack
+                .as_deref()
+        };
+
+        let followers = self
+            .state
+            .with(|state| state.replica.in_sync_at(from))
+            .await;
         let candidates = followers.into_iter().map(|(replica, log_end)| Candidate {
             replica,
             rack: rack_of(replica),
@@ -120,7 +144,9 @@ impl Partition {
 
     /// The answer to ListOffsets for the latest offset (KIP-207).
     pub async fn latest(&self) -> Result<HighWatermark, ErrorCode> {
-        self.state.with(|state| state.replica.latest_for_client()).await
+        self.state
+            .with(|state| state.replica.latest_for_client())
+            .await
     }
 
     /// The log start offset.

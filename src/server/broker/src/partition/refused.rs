@@ -24,7 +24,11 @@ enum Why {
 impl Refused {
     /// An error with a message.
     pub(crate) fn because(code: ErrorCode, message: impl Into<Str>) -> Refused {
-        Refused { code, why: Why::Message(message.into()), log_start: None }
+        Refused {
+            code,
+            why: Why::Message(message.into()),
+            log_start: None,
+        }
     }
 
     /// Adds the log start of the partition that rejected the append. Kafka returns it except for some errors, and
@@ -40,7 +44,11 @@ impl Refused {
                 | ErrorCode::CorruptMessage
                 | ErrorCode::KafkaStorageError
         );
-        Refused { log_start: (!is_format_error && !is_kept).then_some(log_start), ..self }
+
+        Refused {
+            log_start: (!is_format_error && !is_kept).then_some(log_start),
+            ..self
+        }
     }
 
     /// The log start for the response, if it contains one.
@@ -68,13 +76,21 @@ impl Refused {
 
 impl From<BatchError> for Refused {
     fn from(error: BatchError) -> Refused {
-        Refused { code: error.code(), why: Why::Batch(error), log_start: None }
+        Refused {
+            code: error.code(),
+            why: Why::Batch(error),
+            log_start: None,
+        }
     }
 }
 
 impl From<ErrorCode> for Refused {
     fn from(code: ErrorCode) -> Refused {
-        Refused { code, why: Why::NoMessage, log_start: None }
+        Refused {
+            code,
+            why: Why::NoMessage,
+            log_start: None,
+        }
     }
 }
 
@@ -92,10 +108,19 @@ mod tests {
         assert_eq!(told(ErrorCode::OutOfOrderSequenceNumber), Some(start));
         assert_eq!(told(ErrorCode::CorruptMessage), None);
         assert_eq!(told(ErrorCode::MessageTooLarge), None);
+
         let judged = |error| Refused::from(error).by(start).log_start();
-        assert_eq!(judged(BatchError::NoBatch), None, "it did not reach the log");
+        assert_eq!(
+            judged(BatchError::NoBatch),
+            None,
+            "it did not reach the log"
+        );
         assert_eq!(judged(BatchError::OldMagic(1)), None);
         assert_eq!(judged(BatchError::BaseOffset(7)), Some(start));
-        assert_eq!(Refused::from(ErrorCode::InvalidRecord).log_start(), None, "no log start was added");
+        assert_eq!(
+            Refused::from(ErrorCode::InvalidRecord).log_start(),
+            None,
+            "no log start was added"
+        );
     }
 }

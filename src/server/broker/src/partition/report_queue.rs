@@ -19,19 +19,26 @@ pub(crate) struct ReportQueue<T> {
 
 impl<T> Clone for ReportQueue<T> {
     fn clone(&self) -> ReportQueue<T> {
-        ReportQueue { waiting: self.waiting.clone(), added: self.added.clone() }
+        ReportQueue {
+            waiting: self.waiting.clone(),
+            added: self.added.clone(),
+        }
     }
 }
 
 impl<T: Send + 'static> ReportQueue<T> {
     /// An empty queue.
     pub(crate) fn new(runtime: &Runtime) -> ReportQueue<T> {
-        ReportQueue { waiting: runtime.shared(BTreeMap::new()), added: Arc::new(Notify::new()) }
+        ReportQueue {
+            waiting: runtime.shared(BTreeMap::new()),
+            added: Arc::new(Notify::new()),
+        }
     }
 
     /// Adds `report` about `partition`, and drops an older one.
     pub(crate) fn add(&self, partition: TopicIdPartition, report: T) {
-        self.waiting.with_now(|waiting| waiting.insert(partition, report));
+        self.waiting
+            .with_now(|waiting| waiting.insert(partition, report));
         self.added.notify_one();
     }
 
@@ -48,17 +55,21 @@ impl<T: Send + 'static> ReportQueue<T> {
     /// Waits until there is a report, and takes as many as fit into one request.
     pub(crate) async fn next(&self) -> BTreeMap<TopicIdPartition, T> {
         loop {
-            let next = self.waiting.with(|waiting| match waiting.keys().nth(PARTITIONS_MAX).copied() {
-                None => std::mem::take(waiting),
-                Some(first_left) => {
-                    let left = waiting.split_off(&first_left);
-                    std::mem::replace(waiting, left)
-                }
-            });
+            let next =
+                self.waiting.with(
+                    |waiting| match waiting.keys().nth(PARTITIONS_MAX).copied() {
+                        None => std::mem::take(waiting),
+                        Some(first_left) => {
+                            let left = waiting.split_off(&first_left);
+                            std::mem::replace(waiting, left)
+                        }
+                    },
+                );
             let next = next.await;
             if !next.is_empty() {
                 return next;
             }
+
             self.added.notified().await;
         }
     }

@@ -66,7 +66,10 @@ impl BrokerSettings {
                 durable_acks: topic.flush_messages == 1,
                 lag_time_max: self.lag_time_max,
             },
-            flush: FlushLimits { messages: topic.flush_messages, ms: topic.flush_ms },
+            flush: FlushLimits {
+                messages: topic.flush_messages,
+                ms: topic.flush_ms,
+            },
             throttled: Throttled::of(topic, partition, self.node_id),
         }
     }

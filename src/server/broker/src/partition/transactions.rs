@@ -21,7 +21,8 @@ const NOT_IN_TRANSACTION: &str = "Record was not part of an ongoing transaction"
 impl TransactionalBatch {
     /// The producer fields of a batch; `None` if it does not belong to a transaction.
     pub(crate) fn of(header: &BatchHeader) -> Option<TransactionalBatch> {
-        let is_transactional = header.attributes.is_transactional() && header.producer_id.is_idempotent();
+        let is_transactional =
+            header.attributes.is_transactional() && header.producer_id.is_idempotent();
         is_transactional.then_some(TransactionalBatch {
             producer_id: header.producer_id,
             epoch: header.producer_epoch,
@@ -39,12 +40,18 @@ impl Partition {
     ) -> Result<Option<Verification>, ErrorCode> {
         let writer = self.writer.lock().await;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let leader_epoch = self.state.with(|state| state.replica.check_append(Acks::None)).await?;
+        let leader_epoch = self
+            .state
+            .with(|state| state.replica.check_append(Acks::None))
+            .await?;
         if is_open(log, batch) {
             return Ok(None);
         }
+
         let now = self.runtime.clock.now();
-        self.verifications.with_now(|all| all.begin(batch, leader_epoch, now)).map(Some)
+        self.verifications
+            .with_now(|all| all.begin(batch, leader_epoch, now))
+            .map(Some)
     }
 
     /// Checks that the transactions of a client's batches are open, or verified.
@@ -55,22 +62,26 @@ impl Partition {
         verification: Option<&Verification>,
         leader_epoch: LeaderEpoch,
     ) -> Result<(), Refused> {
-        let transactional = batches.iter().filter_map(|batch| TransactionalBatch::of(&batch.header));
+        let transactional = batches
+            .iter()
+            .filter_map(|batch| TransactionalBatch::of(&batch.header));
         for batch in transactional.filter(|batch| !is_open(log, batch)) {
             if is_fenced(log, &batch) {
                 // producers recover from this error, but not from INVALID_TXN_STATE
                 return Err(ErrorCode::InvalidProducerEpoch.into());
             }
-            self.verifications.with_now(|all| all.check(verification, &batch, leader_epoch)).map_err(
-                |code| match code {
+
+            self.verifications
+                .with_now(|all| all.check(verification, &batch, leader_epoch))
+                .map_err(|code| match code {
                     ErrorCode::InvalidTxnState => {
                         sometimes!("a batch came after the end of its transaction");
                         Refused::because(code, NOT_IN_TRANSACTION)
                     }
                     code => code.into(),
-                },
-            )?;
+                })?;
         }
+
         Ok(())
     }
 
@@ -83,10 +94,14 @@ impl Partition {
     ) -> Result<(Verification, bool), ErrorCode> {
         let writer = self.writer.lock().await;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let leader_epoch = self.state.with(|state| state.replica.check_append(Acks::None)).await?;
+        let leader_epoch = self
+            .state
+            .with(|state| state.replica.check_append(Acks::None))
+            .await?;
         if is_fenced(log, batch) {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
+
         let now = self.runtime.clock.now();
         self.verifications.with_now(|all| {
             let verification = all.begin(batch, leader_epoch, now)?;
@@ -117,11 +132,23 @@ impl Partition {
     ) -> Result<Result<R, AckWait>, Refused> {
         let writer = self.writer.lock().await;
         let log = writer.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let leader_epoch = self.state.with(|state| state.replica.check_append(Acks::All)).await?;
-        let verdict = log.producers().judge_marker(new).map_err(|error| self.refusal(error))?;
+        let leader_epoch = self
+            .state
+            .with(|state| state.replica.check_append(Acks::All))
+            .await?;
+        let verdict = log
+            .producers()
+            .judge_marker(new)
+            .map_err(|error| self.refusal(error))?;
+
         if verdict == MarkerVerdict::Written && new.raises_epoch {
-            return Ok(Err(AckWait { acks: Acks::All, leader_epoch, required: log.log_end_offset() }));
+            return Ok(Err(AckWait {
+                acks: Acks::All,
+                leader_epoch,
+                required: log.log_end_offset(),
+            }));
         }
+
         Ok(Ok(self.verifications.with_now(|all| {
             all.end_by_marker(&with_epoch_rule(log, new));
             send()
@@ -129,22 +156,47 @@ impl Partition {
     }
 
     /// Writes the marker that ends a transaction, unless it is written. It counts when the result is acknowledged.
-    pub(crate) async fn append_marker(self: &Arc<Partition>, new: &NewMarker) -> Result<AckWait, Refused> {
+    pub(crate) async fn append_marker(
+        self: &Arc<Partition>,
+        new: &NewMarker,
+    ) -> Result<AckWait, Refused> {
         let mut writer = self.writer.lock().await;
         let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let leader_epoch = self.state.with(|state| state.replica.check_append(Acks::All)).await?;
-        let verdict = log.producers().judge_marker(new).map_err(|error| self.refusal(error))?;
+        let leader_epoch = self
+            .state
+            .with(|state| state.replica.check_append(Acks::All))
+            .await?;
+        let verdict = log
+            .producers()
+            .judge_marker(new)
+            .map_err(|error| self.refusal(error))?;
+
         if verdict == MarkerVerdict::Written {
             sometimes!("a marker was sent again");
             if !new.raises_epoch {
                 // the marker may belong to a later transaction without batches here
                 self.verifications.with_now(|all| all.end_by_marker(new));
             }
-            return Ok(AckWait { acks: Acks::All, leader_epoch, required: log.log_end_offset() });
+
+            return Ok(AckWait {
+                acks: Acks::All,
+                leader_epoch,
+                required: log.log_end_offset(),
+            });
         }
+
         let ended = with_epoch_rule(log, new);
         let batch = marker_batch(new, self.runtime.clock.wall());
-        let appended = self.append_to(log, vec![batch], Acks::All, Origin::Coordinator, leader_epoch).await?;
+        let appended = self
+            .append_to(
+                log,
+                vec![batch],
+                Acks::All,
+                Origin::Coordinator,
+                leader_epoch,
+            )
+            .await?;
+
         self.verifications.with_now(|all| all.end_by_marker(&ended));
         Ok(appended.wait)
     }
@@ -153,17 +205,23 @@ impl Partition {
 /// Whether the transaction of a batch is open in the log.
 fn is_open(log: &Log, batch: &TransactionalBatch) -> bool {
     let producer = log.producers().get(batch.producer_id);
-    producer.is_some_and(|known| known.epoch() == batch.epoch && known.transaction_start().is_some())
+    producer
+        .is_some_and(|known| known.epoch() == batch.epoch && known.transaction_start().is_some())
 }
 
 /// Whether the log has a newer epoch of the batch's producer.
 fn is_fenced(log: &Log, batch: &TransactionalBatch) -> bool {
-    log.producers().get(batch.producer_id).is_some_and(|known| known.epoch() > batch.epoch)
+    log.producers()
+        .get(batch.producer_id)
+        .is_some_and(|known| known.epoch() > batch.epoch)
 }
 
 /// WriteTxnMarkers before version 2 does not say whether a marker raises the epoch. An open transaction shows it.
 fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
-    let open = log.producers().get(new.producer_id).filter(|known| known.transaction_start().is_some());
+    let open = log
+        .producers()
+        .get(new.producer_id)
+        .filter(|known| known.transaction_start().is_some());
     NewMarker {
         raises_epoch: new.raises_epoch || open.is_some_and(|known| known.epoch() < new.epoch),
         ..*new
@@ -172,7 +230,9 @@ fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
 
 fn marker_batch(new: &NewMarker, now: Timestamp) -> Batch {
     let batch = BatchBuilder::new(Compression::None);
-    let mut batch = batch.producer(new.producer_id, new.epoch, Sequence::NONE).transactional(true);
+    let mut batch = batch
+        .producer(new.producer_id, new.epoch, Sequence::NONE)
+        .transactional(true);
     batch.append_control(now, new.marker.kind(), &new.marker.value());
     Batch::parse(batch.build(Offset::ZERO)).expect("a new batch is valid")
 }

@@ -70,25 +70,50 @@ impl Verifications {
         if self.pending.len() >= PENDING_MAX {
             self.pending.retain(|_, pending| pending.until > now);
         }
+
         if self.pending.len() >= PENDING_MAX && !self.pending.contains_key(&batch.producer_id) {
             return Err(ErrorCode::NotEnoughReplicas);
         }
-        let &TransactionalBatch { producer_id, epoch, first_sequence } = batch;
-        let known = self.pending.get(&producer_id).filter(|known| known.leader_epoch == leader_epoch);
+
+        let &TransactionalBatch {
+            producer_id,
+            epoch,
+            first_sequence,
+        } = batch;
+        let known = self
+            .pending
+            .get(&producer_id)
+            .filter(|known| known.leader_epoch == leader_epoch);
+
         let (number, lowest_sequence, is_confirmed) = match known {
             Some(known) if known.epoch > epoch => return Err(ErrorCode::InvalidProducerEpoch),
-            Some(known) if known.epoch == epoch => {
-                (known.number, known.lowest_sequence.min(first_sequence), known.is_confirmed)
-            }
+            Some(known) if known.epoch == epoch => (
+                known.number,
+                known.lowest_sequence.min(first_sequence),
+                known.is_confirmed,
+            ),
             _ => {
                 self.next += 1;
                 (self.next, first_sequence, false)
             }
         };
+
         let until = now.after(KEPT);
-        let pending = Pending { epoch, leader_epoch, number, lowest_sequence, is_confirmed, until };
+        let pending = Pending {
+            epoch,
+            leader_epoch,
+            number,
+            lowest_sequence,
+            is_confirmed,
+            until,
+        };
         self.pending.insert(producer_id, pending);
-        Ok(Verification { producer_id, epoch, leader_epoch, number })
+        Ok(Verification {
+            producer_id,
+            epoch,
+            leader_epoch,
+            number,
+        })
     }
 
     /// Checks whether `verification` permits to append `batch` in `leader_epoch`.
@@ -115,7 +140,11 @@ impl Verifications {
         verification: &Verification,
         batch: &TransactionalBatch,
     ) -> Result<(), ErrorCode> {
-        let pending = self.pending.get(&batch.producer_id).filter(|one| one.number == verification.number);
+        let pending = self
+            .pending
+            .get(&batch.producer_id)
+            .filter(|one| one.number == verification.number);
+
         match pending {
             None => Err(ErrorCode::InvalidTxnState),
             Some(pending) if batch.first_sequence > pending.lowest_sequence => {
@@ -142,8 +171,9 @@ impl Verifications {
     /// Ends the verification of the transaction that a marker ends. If that raises the epoch, a verification in the
     /// marker's epoch belongs to the next transaction, which a producer begins without waiting for markers.
     pub(crate) fn end_by_marker(&mut self, new: &NewMarker) {
-        let is_later =
-            |pending: &Pending| pending.epoch > new.epoch || (pending.epoch == new.epoch && new.raises_epoch);
+        let is_later = |pending: &Pending| {
+            pending.epoch > new.epoch || (pending.epoch == new.epoch && new.raises_epoch)
+        };
         if !self.pending.get(&new.producer_id).is_some_and(is_later) {
             self.end(new.producer_id);
         }
@@ -174,30 +204,62 @@ mod tests {
     fn a_marker_ends_the_verification_of_earlier_batches() {
         let mut all = Verifications::default();
         let first = batch(1, 0, 0);
-        assert_eq!(all.check(None, &first, EPOCH), Err(ErrorCode::InvalidTxnState));
+        assert_eq!(
+            all.check(None, &first, EPOCH),
+            Err(ErrorCode::InvalidTxnState)
+        );
+
         let early = all.begin(&first, EPOCH, NOW).unwrap();
         assert_eq!(all.check(Some(&early), &first, EPOCH), Ok(()));
         all.end(ProducerId(1));
-        assert_eq!(all.check(Some(&early), &first, EPOCH), Err(ErrorCode::InvalidTxnState));
+        assert_eq!(
+            all.check(Some(&early), &first, EPOCH),
+            Err(ErrorCode::InvalidTxnState)
+        );
+
         let late = all.begin(&first, EPOCH, NOW).unwrap();
-        assert_eq!(all.check(Some(&early), &first, EPOCH), Err(ErrorCode::InvalidTxnState));
+        assert_eq!(
+            all.check(Some(&early), &first, EPOCH),
+            Err(ErrorCode::InvalidTxnState)
+        );
         assert_eq!(all.check(Some(&late), &first, EPOCH), Ok(()));
-        assert_eq!(all.check(Some(&late), &first, LeaderEpoch(6)), Err(ErrorCode::NotLeaderOrFollower));
-        assert_eq!(all.check(Some(&late), &batch(2, 0, 0), EPOCH), Err(ErrorCode::InvalidTxnState));
+        assert_eq!(
+            all.check(Some(&late), &first, LeaderEpoch(6)),
+            Err(ErrorCode::NotLeaderOrFollower)
+        );
+        assert_eq!(
+            all.check(Some(&late), &batch(2, 0, 0), EPOCH),
+            Err(ErrorCode::InvalidTxnState)
+        );
     }
 
     #[test]
     fn a_marker_keeps_the_verification_of_the_next_transaction() {
-        for (epoch, raises_epoch, is_kept) in
-            [(4, true, true), (3, false, true), (4, false, false), (5, true, false)]
-        {
-            let (mut all, first) = (Verifications::default(), batch(1, 4, 0));
+        for (epoch, raises_epoch, is_kept) in [
+            (4, true, true),
+            (3, false, true),
+            (4, false, false),
+            (5, true, false),
+        ] {
+            let mut all = Verifications::default();
+            let first = batch(1, 4, 0);
             let verification = all.begin(&first, EPOCH, NOW).unwrap();
-            let marker = milena_batch::EndMarker { committed: true, coordinator_epoch: 0 };
-            let new =
-                NewMarker { producer_id: ProducerId(1), epoch: ProducerEpoch(epoch), marker, raises_epoch };
+            let marker = milena_batch::EndMarker {
+                committed: true,
+                coordinator_epoch: 0,
+            };
+            let new = NewMarker {
+                producer_id: ProducerId(1),
+                epoch: ProducerEpoch(epoch),
+                marker,
+                raises_epoch,
+            };
             all.end_by_marker(&new);
-            assert_eq!(all.check(Some(&verification), &first, EPOCH).is_ok(), is_kept, "{new:?}");
+            assert_eq!(
+                all.check(Some(&verification), &first, EPOCH).is_ok(),
+                is_kept,
+                "{new:?}"
+            );
         }
     }
 
@@ -207,8 +269,14 @@ mod tests {
         let verification = all.begin(&batch(1, 0, 0), EPOCH, NOW).unwrap();
         assert_eq!(all.begin(&batch(1, 0, 5), EPOCH, NOW), Ok(verification));
         let out_of_order = Err(ErrorCode::OutOfOrderSequenceNumber);
-        assert_eq!(all.check(Some(&verification), &batch(1, 0, 5), EPOCH), out_of_order);
-        assert_eq!(all.check(Some(&verification), &batch(1, 0, 0), EPOCH), Ok(()));
+        assert_eq!(
+            all.check(Some(&verification), &batch(1, 0, 5), EPOCH),
+            out_of_order
+        );
+        assert_eq!(
+            all.check(Some(&verification), &batch(1, 0, 0), EPOCH),
+            Ok(())
+        );
     }
 
     #[test]
@@ -216,8 +284,14 @@ mod tests {
         let mut all = Verifications::default();
         let old = all.begin(&batch(1, 1, 0), EPOCH, NOW).unwrap();
         let new = all.begin(&batch(1, 2, 0), EPOCH, NOW).unwrap();
-        assert_eq!(all.begin(&batch(1, 1, 0), EPOCH, NOW), Err(ErrorCode::InvalidProducerEpoch));
-        assert_eq!(all.check(Some(&old), &batch(1, 1, 0), EPOCH), Err(ErrorCode::InvalidTxnState));
+        assert_eq!(
+            all.begin(&batch(1, 1, 0), EPOCH, NOW),
+            Err(ErrorCode::InvalidProducerEpoch)
+        );
+        assert_eq!(
+            all.check(Some(&old), &batch(1, 1, 0), EPOCH),
+            Err(ErrorCode::InvalidTxnState)
+        );
         assert_eq!(all.check(Some(&new), &batch(1, 2, 0), EPOCH), Ok(()));
     }
 
@@ -227,9 +301,19 @@ mod tests {
         for id in 0..PENDING_MAX as i64 {
             all.begin(&batch(id, 0, 0), EPOCH, NOW).unwrap();
         }
+
         let next = batch(-1, 0, 0);
-        assert_eq!(all.begin(&next, EPOCH, NOW), Err(ErrorCode::NotEnoughReplicas));
-        assert!(all.begin(&batch(3, 0, 0), EPOCH, NOW).is_ok(), "it is known");
-        assert!(all.begin(&next, EPOCH, NOW.after(KEPT)).is_ok(), "the others are too old");
+        assert_eq!(
+            all.begin(&next, EPOCH, NOW),
+            Err(ErrorCode::NotEnoughReplicas)
+        );
+        assert!(
+            all.begin(&batch(3, 0, 0), EPOCH, NOW).is_ok(),
+            "it is known"
+        );
+        assert!(
+            all.begin(&next, EPOCH, NOW.after(KEPT)).is_ok(),
+            "the others are too old"
+        );
     }
 }

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{CommittedReply, Partition as RegisteredPartition, Reply, Request, Topic, directory};
+use milena_metadata::{
+    CommittedReply, Partition as RegisteredPartition, Reply, Request, Topic, directory,
+};
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{DirectoryId, ErrorCode, Offset, TopicIdPartition};
@@ -46,7 +48,10 @@ impl DirectoryReports {
     /// Queues the partitions of `topic` on this node whose directory differs from the one in `now`.
     pub(crate) fn check(&self, topic: &Topic, now: &Snapshot) {
         for index in topic.partitions.keys() {
-            let id = TopicIdPartition { topic_id: topic.id, partition: *index };
+            let id = TopicIdPartition {
+                topic_id: topic.id,
+                partition: *index,
+            };
             if self.report(now, id).is_some() {
                 self.queue.add(id, ());
             }
@@ -58,15 +63,30 @@ impl DirectoryReports {
         if !now.image.supports_directories() {
             return None;
         }
-        let registered = now.image.topic_by_id(id.topic_id)?.partition(id.partition)?;
+
+        let registered = now
+            .image
+            .topic_by_id(id.topic_id)?
+            .partition(id.partition)?;
+
         // a replica that was removed by a reassignment is about to be deleted here
         let in_metadata = registered.directory_of(self.registration.node_id)?;
         let hosted = now.hosted.get(&id)?;
         let node = self.registration.node_id;
         let current = match hosted {
-            Hosted::Online(partition) if self.has_lost_log(partition, registered, now) => directory::EMPTIED,
-            Hosted::Online(partition) if damaged_replicas::steps_back(node, partition, registered, now) => {
-                damaged_replicas::report(node, &self.directories, partition, registered, in_metadata)
+            Hosted::Online(partition) if self.has_lost_log(partition, registered, now) => {
+                directory::EMPTIED
+            }
+            Hosted::Online(partition)
+                if damaged_replicas::steps_back(node, partition, registered, now) =>
+            {
+                damaged_replicas::report(
+                    node,
+                    &self.directories,
+                    partition,
+                    registered,
+                    in_metadata,
+                )
             }
             Hosted::Online(partition) => partition.directory_id(),
             // another replica can lead; the report keeps the directory, whether it is online or not
@@ -77,6 +97,7 @@ impl DirectoryReports {
             },
             Hosted::Offline { .. } => return None,
         };
+
         // an earlier report may still arrive, and must not be the last one
         let has_changed = match hosted {
             Hosted::Online(partition) => partition
@@ -89,9 +110,18 @@ impl DirectoryReports {
     }
 
     /// Whether the log was gone that the metadata counts on. A replica that an operator made leader leads all the same.
-    fn has_lost_log(&self, partition: &Partition, registered: &RegisteredPartition, now: &Snapshot) -> bool {
-        let leads = registered.leader == Some(self.registration.node_id) && self.is_registered_in(now);
-        !leads && partition.state.with_now(|state| state.completeness == Completeness::LogLost)
+    fn has_lost_log(
+        &self,
+        partition: &Partition,
+        registered: &RegisteredPartition,
+        now: &Snapshot,
+    ) -> bool {
+        let leads =
+            registered.leader == Some(self.registration.node_id) && self.is_registered_in(now);
+        !leads
+            && partition
+                .state
+                .with_now(|state| state.completeness == Completeness::LogLost)
     }
 
     /// Whether `now` contains the current registration of this broker, and not an earlier one.
@@ -107,7 +137,12 @@ impl DirectoryReports {
         if now.image.next_offset() == Offset::ZERO {
             return false;
         }
-        let lost = now.hosted.keys().filter(|id| self.report(&now, **id) == Some(directory::EMPTIED));
+
+        let lost = now
+            .hosted
+            .keys()
+            .filter(|id| self.report(&now, **id) == Some(directory::EMPTIED));
+
         let lost: BTreeMap<TopicIdPartition, DirectoryId> =
             lost.map(|id| (*id, directory::EMPTIED)).collect();
         lost.is_empty()
@@ -118,7 +153,10 @@ impl DirectoryReports {
                 Some(error) => {
                     // a controller of another implementation; retries would not help
                     let error = error.name();
-                    tracing::warn!(error, "logs are missing, and the controller does not accept the report");
+                    tracing::warn!(
+                        error,
+                        "logs are missing, and the controller does not accept the report"
+                    );
                     true
                 }
             }
@@ -129,8 +167,13 @@ impl DirectoryReports {
     /// replica was elected.
     async fn can_report(&self, now: &Snapshot, id: TopicIdPartition) -> bool {
         let topic = now.image.topic_by_id(id.topic_id);
-        let Some(registered) = topic.and_then(|topic| topic.partition(id.partition)) else { return false };
-        let Some(Hosted::Online(partition)) = now.hosted.get(&id) else { return true };
+        let Some(registered) = topic.and_then(|topic| topic.partition(id.partition)) else {
+            return false;
+        };
+        let Some(Hosted::Online(partition)) = now.hosted.get(&id) else {
+            return true;
+        };
+
         let node = self.registration.node_id;
         let has_leader = match registered.leader {
             // before the current registration this can be old, and afterwards only an operator makes this replica
@@ -138,56 +181,93 @@ impl DirectoryReports {
             Some(leader) if leader == node => self.is_registered_in(now),
             leader => leader.is_some(),
         };
-        let can_report =
-            has_leader || registered.replicas.len() == 1 || !self.is_emptied(partition, registered).await;
-        sometimes!("a replica that a new disk left empty was kept from leading", !can_report);
-        let in_metadata = registered.directory_of(node).unwrap_or(directory::UNASSIGNED);
-        let was_not_serving =
-            NOT_SERVING.contains(&in_metadata) || self.directories.resolve(in_metadata) != in_metadata;
+        let can_report = has_leader
+            || registered.replicas.len() == 1
+            || !self.is_emptied(partition, registered).await;
+        sometimes!(
+            "a replica that a new disk left empty was kept from leading",
+            !can_report
+        );
+
+        let in_metadata = registered
+            .directory_of(node)
+            .unwrap_or(directory::UNASSIGNED);
+        let was_not_serving = NOT_SERVING.contains(&in_metadata)
+            || self.directories.resolve(in_metadata) != in_metadata;
+
         // a replaced log is reported only after it has caught up
         let is_filled = !partition.is_recreated
             || registered.leader == Some(node)
-            || !partition.state.with(|state| state.completeness.is_behind()).await;
+            || !partition
+                .state
+                .with(|state| state.completeness.is_behind())
+                .await;
         can_report && (!was_not_serving || is_filled)
     }
 
     /// Whether `partition` is empty because its earlier directory is gone.
     async fn is_emptied(&self, partition: &Partition, registered: &RegisteredPartition) -> bool {
-        let in_metadata = registered.directory_of(self.registration.node_id).unwrap_or(directory::UNASSIGNED);
+        let in_metadata = registered
+            .directory_of(self.registration.node_id)
+            .unwrap_or(directory::UNASSIGNED);
         let resolved = self.directories.resolve(in_metadata);
-        let exists = self.directories.all().iter().any(|directory| directory.id() == resolved);
-        let is_gone = if in_metadata.is_reserved() { partition.is_recreated } else { !exists };
-        is_gone && partition.state.with(|state| state.view().log_end_offset.offset()).await == Offset::ZERO
+        let exists = self
+            .directories
+            .all()
+            .iter()
+            .any(|directory| directory.id() == resolved);
+        let is_gone = if in_metadata.is_reserved() {
+            partition.is_recreated
+        } else {
+            !exists
+        };
+        is_gone
+            && partition
+                .state
+                .with(|state| state.view().log_end_offset.offset())
+                .await
+                == Offset::ZERO
     }
 
     /// Starts the task that sends the reports.
     pub(crate) fn start(self: &Arc<DirectoryReports>) {
         let reports = self.clone();
-        self.runtime.spawn(Lane::Control, "assign-directories", async move {
-            let mut failures = 0;
-            loop {
-                let waiting = reports.queue.next().await;
-                // at least as new as the snapshot that was checked; what cannot be reported yet is checked again with
-                // the next one
-                let now = reports.metadata.snapshot().await;
-                let mut assigned = BTreeMap::new();
-                for id in waiting.into_keys() {
-                    if let Some(directory) = reports.report(&now, id)
-                        && reports.can_report(&now, id).await
-                    {
-                        assigned.insert(id, directory);
+        self.runtime
+            .spawn(Lane::Control, "assign-directories", async move {
+                let mut failures = 0;
+                loop {
+                    let waiting = reports.queue.next().await;
+
+                    // at least as new as the snapshot that was checked; what cannot be reported yet is checked again with
+                    // the next one
+                    let now = reports.metadata.snapshot().await;
+                    let mut assigned = BTreeMap::new();
+                    for id in waiting.into_keys() {
+                        if let Some(directory) = reports.report(&now, id)
+                            && reports.can_report(&now, id).await
+                        {
+                            assigned.insert(id, directory);
+                        }
                     }
+
+                    if assigned.is_empty()
+                        || reports.send(&now, &assigned).await == Some(ErrorCode::None)
+                    {
+                        failures = 0;
+                        continue;
+                    }
+
+                    sometimes!("the controller was told of directories again");
+                    reports
+                        .queue
+                        .put_back(assigned.into_keys().map(|id| (id, ())).collect());
+                    reports
+                        .runtime
+                        .sleep(exponential_backoff(RETRY, RETRY_MAX, failures))
+                        .await;
+                    failures = failures.saturating_add(1);
                 }
-                if assigned.is_empty() || reports.send(&now, &assigned).await == Some(ErrorCode::None) {
-                    failures = 0;
-                    continue;
-                }
-                sometimes!("the controller was told of directories again");
-                reports.queue.put_back(assigned.into_keys().map(|id| (id, ())).collect());
-                reports.runtime.sleep(exponential_backoff(RETRY, RETRY_MAX, failures)).await;
-                failures = failures.saturating_add(1);
-            }
-        });
+            });
     }
 
     /// Sends a request and returns the controller's error code; `None` if there was no answer. Errors of single
@@ -206,37 +286,67 @@ impl DirectoryReports {
                 }
                 _ => false,
             };
-            sometimes!("a log that was being discarded was not reported", is_being_replaced);
+            sometimes!(
+                "a log that was being discarded was not reported",
+                is_being_replaced
+            );
             if !is_being_replaced {
                 reported.insert(*id, *directory);
             }
         }
+
         if reported.is_empty() {
             return Some(ErrorCode::None);
         }
-        match self.controller.send(Request::AssignDirectories(self.request(&reported))).await {
-            Ok(CommittedReply { reply: Reply::AssignDirectories(reply), .. }) => {
-                Some(ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError))
-            }
+
+        match self
+            .controller
+            .send(Request::AssignDirectories(self.request(&reported)))
+            .await
+        {
+            Ok(CommittedReply {
+                reply: Reply::AssignDirectories(reply),
+                ..
+            }) => Some(
+                ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError),
+            ),
             _ => None,
         }
     }
 
-    fn request(&self, assigned: &BTreeMap<TopicIdPartition, DirectoryId>) -> AssignReplicasToDirsRequest {
+    fn request(
+        &self,
+        assigned: &BTreeMap<TopicIdPartition, DirectoryId>,
+    ) -> AssignReplicasToDirsRequest {
         let mut directories: BTreeMap<DirectoryId, Vec<TopicData>> = BTreeMap::new();
         for (id, directory) in assigned {
             let topics = directories.entry(*directory).or_default();
-            let partition = PartitionData { partition_index: id.partition.get(), ..Default::default() };
-            match topics.last_mut().filter(|topic| topic.topic_id == id.topic_id) {
+            let partition = PartitionData {
+                partition_index: id.partition.get(),
+                ..Default::default()
+            };
+
+            match topics
+                .last_mut()
+                .filter(|topic| topic.topic_id == id.topic_id)
+            {
                 Some(topic) => topic.partitions.push(partition),
                 None => {
                     let partitions = vec![partition];
-                    topics.push(TopicData { topic_id: id.topic_id, partitions, ..Default::default() });
+                    topics.push(TopicData {
+                        topic_id: id.topic_id,
+                        partitions,
+                        ..Default::default()
+                    });
                 }
             }
         }
-        let directories =
-            directories.into_iter().map(|(id, topics)| DirectoryData { id, topics, ..Default::default() });
+
+        let directories = directories.into_iter().map(|(id, topics)| DirectoryData {
+            id,
+            topics,
+            ..Default::default()
+        });
         AssignReplicasToDirsRequest {
             broker_id: self.registration.node_id.get(),
             broker_epoch: self.registration.epoch().get(),

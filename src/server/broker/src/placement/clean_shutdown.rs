@@ -26,6 +26,7 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
         if let Ok(Some(_)) = taken {
             directory.points().trust_clean_shutdown();
         }
+
         match taken {
             Ok(epoch) if directory.role().partitions => drop(epochs.insert(epoch)),
             Ok(_) => {}
@@ -35,7 +36,12 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
             }
         }
     }
-    sometimes!("the log directories disagree on whether the last shutdown was clean", epochs.len() > 1);
+
+    sometimes!(
+        "the log directories disagree on whether the last shutdown was clean",
+        epochs.len() > 1
+    );
+
     match epochs.pop_first() {
         Some(agreed) if epochs.is_empty() && !directories.is_any_offline() => agreed,
         _ => None,
@@ -44,17 +50,30 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
 
 /// Writes the file to every working directory, after its recovery points and high watermarks. Fails with the first
 /// error; a directory with an error gets no file.
-pub(crate) async fn write_all(directories: &LogDirectories, epoch: BrokerEpoch) -> Result<(), String> {
+pub(crate) async fn write_all(
+    directories: &LogDirectories,
+    epoch: BrokerEpoch,
+) -> Result<(), String> {
     let mut first = Ok(());
-    for directory in directories.all().iter().filter(|directory| !directory.has_failed()) {
+    for directory in directories
+        .all()
+        .iter()
+        .filter(|directory| !directory.has_failed())
+    {
         let written = write_in(directory, epoch).await;
-        first = first
-            .and(written.map_err(|(what, error)| format!("{}: {what}: {error}", directory.disk().path())));
+        first = first.and(
+            written
+                .map_err(|(what, error)| format!("{}: {what}: {error}", directory.disk().path())),
+        );
     }
+
     first
 }
 
-async fn write_in(directory: &LogDirectory, epoch: BrokerEpoch) -> Result<(), (&'static str, io::Error)> {
+async fn write_in(
+    directory: &LogDirectory,
+    epoch: BrokerEpoch,
+) -> Result<(), (&'static str, io::Error)> {
     let flushed = directory.points().flush().await;
     flushed.map_err(|error| ("writing the recovery points", error))?;
     let flushed = directory.high_watermarks().flush().await;
@@ -70,6 +89,7 @@ async fn take(disk: &Arc<dyn Disk>) -> io::Result<Option<BrokerEpoch>> {
         // an unreadable file proves nothing, and is deleted too
         Ok(Some(_)) | Err(_) => disk.remove(FILE).await?,
     }
+
     disk.sync_dir("").await?;
     Ok(text.ok().flatten().as_deref().and_then(parse))
 }
@@ -82,7 +102,11 @@ async fn write(disk: &Arc<dyn Disk>, epoch: BrokerEpoch) -> io::Result<()> {
 fn parse(text: &str) -> Option<BrokerEpoch> {
     let compact: String = text.chars().filter(|c| !c.is_whitespace()).collect();
     let number = compact.strip_prefix(BEFORE)?.strip_suffix(AFTER)?;
-    number.parse().ok().filter(|epoch| *epoch >= 0).map(BrokerEpoch)
+    number
+        .parse()
+        .ok()
+        .filter(|epoch| *epoch >= 0)
+        .map(BrokerEpoch)
 }
 
 #[cfg(test)]
@@ -91,8 +115,15 @@ mod tests {
 
     #[test]
     fn only_kafkas_format_is_accepted() {
-        assert_eq!(parse("{\"version\":0,\"brokerEpoch\":17}"), Some(BrokerEpoch(17)));
-        assert_eq!(parse("{ \"version\": 0, \"brokerEpoch\": 17 }\n"), Some(BrokerEpoch(17)));
+        assert_eq!(
+            parse("{\"version\":0,\"brokerEpoch\":17}"),
+            Some(BrokerEpoch(17))
+        );
+        assert_eq!(
+            parse("{ \"version\": 0, \"brokerEpoch\": 17 }\n"),
+            Some(BrokerEpoch(17))
+        );
+
         for other in [
             "",
             "17",

@@ -22,7 +22,11 @@ fn can_step_back(
     blocks_followers: bool,
     can_lead: impl Fn(NodeId) -> bool,
 ) -> bool {
-    let others = |of: &[NodeId]| of.iter().filter(|replica| **replica != node && can_lead(**replica)).count();
+    let others = |of: &[NodeId]| {
+        of.iter()
+            .filter(|replica| **replica != node && can_lead(**replica))
+            .count()
+    };
     let in_sync = others(&registration.isr);
     in_sync >= min_insync_replicas.max(OTHER_COPIES_MIN)
         || (blocks_followers && in_sync + others(&registration.elr) > 0)
@@ -36,16 +40,25 @@ pub(crate) fn steps_back(
     now: &Snapshot,
 ) -> bool {
     let (is_damaged, blocks_followers, has_lost_records) = partition.state.with_now(|state| {
-        let blocks_followers = state.repair == Repair::BlocksFollowers && registration.leader == Some(node);
-        (state.view().is_damaged(), blocks_followers, state.completeness.has_lost_records())
+        let blocks_followers =
+            state.repair == Repair::BlocksFollowers && registration.leader == Some(node);
+        (
+            state.view().is_damaged(),
+            blocks_followers,
+            state.completeness.has_lost_records(),
+        )
     });
     if has_lost_records || !is_damaged {
         return has_lost_records;
     }
+
     let settings = now.settings.get(&partition.id.topic_id);
-    let min = settings.and_then(|settings| usize::try_from(settings.min_insync_replicas).ok()).unwrap_or(1);
-    let can_lead =
-        |replica| now.active.contains_key(&replica) && online_directory(&now.image, registration, replica);
+    let min = settings
+        .and_then(|settings| usize::try_from(settings.min_insync_replicas).ok())
+        .unwrap_or(1);
+    let can_lead = |replica| {
+        now.active.contains_key(&replica) && online_directory(&now.image, registration, replica)
+    };
     can_step_back(registration, node, min, blocks_followers, can_lead)
 }
 
@@ -62,8 +75,9 @@ pub(crate) fn report(
     in_metadata: DirectoryId,
 ) -> DirectoryId {
     let withheld = directory::withheld(partition.directory_id());
-    let (reported, is_damaged) =
-        partition.state.with_now(|state| (state.reported_directory, state.view().is_damaged()));
+    let (reported, is_damaged) = partition
+        .state
+        .with_now(|state| (state.reported_directory, state.view().is_damaged()));
     let is_reported_already =
         in_metadata == withheld && is_damaged && can_be_deleted(node, directories, registration);
     choose_report(withheld, reported, is_reported_already)
@@ -119,20 +133,32 @@ mod tests {
 
     #[test]
     fn a_replica_steps_back_if_enough_others_are_in_sync() {
-        let steps_back =
-            |isr: &[i32], min| can_step_back(&registration(isr, &[], 1), NodeId(1), min, false, |_| true);
+        let steps_back = |isr: &[i32], min| {
+            can_step_back(&registration(isr, &[], 1), NodeId(1), min, false, |_| true)
+        };
         assert!(steps_back(&[1, 2, 3], 2) && steps_back(&[1, 2, 3], 1) && steps_back(&[2, 3], 2));
         assert!(!steps_back(&[1, 2], 2) && !steps_back(&[1], 1) && !steps_back(&[1, 2, 3], 3));
-        assert!(!steps_back(&[1, 2], 1), "the only other one may be damaged too");
-        let without_three =
-            can_step_back(&registration(&[1, 2, 3], &[], 1), NodeId(1), 2, false, |id| id != NodeId(3));
+        assert!(
+            !steps_back(&[1, 2], 1),
+            "the only other one may be damaged too"
+        );
+
+        let without_three = can_step_back(
+            &registration(&[1, 2, 3], &[], 1),
+            NodeId(1),
+            2,
+            false,
+            |id| id != NodeId(3),
+        );
         assert!(!without_three, "one of them is offline already");
     }
 
     #[test]
     fn a_leader_that_blocks_followers_steps_back_for_any_eligible_replica() {
         let steps_back = |isr: &[i32], elr: &[i32]| {
-            can_step_back(&registration(isr, elr, 1), NodeId(1), 2, true, |id| id != NodeId(3))
+            can_step_back(&registration(isr, elr, 1), NodeId(1), 2, true, |id| {
+                id != NodeId(3)
+            })
         };
         assert!(steps_back(&[1, 2], &[]) && steps_back(&[1], &[2]));
         assert!(!steps_back(&[1], &[]) && !steps_back(&[1], &[3]));
@@ -140,23 +166,47 @@ mod tests {
 
     #[test]
     fn a_second_damaged_log_is_reported_with_another_id() {
-        let (here, withheld) = (Uuid::ONE, directory::withheld(Uuid::ONE));
-        let report = |reported, is_reported_already| choose_report(withheld, reported, is_reported_already);
+        let here = Uuid::ONE;
+        let withheld = directory::withheld(Uuid::ONE);
+        let report =
+            |reported, is_reported_already| choose_report(withheld, reported, is_reported_already);
         assert_eq!(report(None, false), withheld);
-        assert_eq!(report(None, true), directory::LOST, "the same report would not change the metadata");
-        assert_eq!(report(Some(here), true), directory::LOST, "the report that it serves never arrived");
-        assert_eq!(report(Some(withheld), true), withheld, "this log reported it");
+        assert_eq!(
+            report(None, true),
+            directory::LOST,
+            "the same report would not change the metadata"
+        );
+        assert_eq!(
+            report(Some(here), true),
+            directory::LOST,
+            "the report that it serves never arrived"
+        );
+        assert_eq!(
+            report(Some(withheld), true),
+            withheld,
+            "this log reported it"
+        );
         assert_eq!(report(Some(directory::LOST), false), directory::LOST);
     }
 
     #[test]
     fn a_log_that_may_be_needed_is_not_deleted() {
         let can_be_deleted = |isr: &[i32], elr: &[i32], leader, is_withheld: bool| {
-            let resolve = |id| if is_withheld { directory::withheld(id) } else { id };
-            ReplicaMetadata::of(&registration(isr, elr, leader), NodeId(1), false, resolve).can_be_deleted
+            let resolve = |id| {
+                if is_withheld {
+                    directory::withheld(id)
+                } else {
+                    id
+                }
+            };
+            ReplicaMetadata::of(&registration(isr, elr, leader), NodeId(1), false, resolve)
+                .can_be_deleted
         };
         assert!(can_be_deleted(&[2, 3], &[], 2, true));
-        assert!(!can_be_deleted(&[2, 3], &[], 2, false), "it may join the ISR at any time");
+        assert!(
+            !can_be_deleted(&[2, 3], &[], 2, false),
+            "it may join the ISR at any time"
+        );
         assert!(!can_be_deleted(&[1, 2, 3], &[], 2, true));
         assert!(!can_be_deleted(&[2], &[1], 2, true) && !can_be_deleted(&[2], &[], 2, true));
     }

@@ -57,14 +57,23 @@ struct OutOfService {
 
 impl OutOfService {
     fn permanent(reason: String) -> OutOfService {
-        OutOfService { reason, can_retry: false, no_space: false }
+        OutOfService {
+            reason,
+            can_retry: false,
+            no_space: false,
+        }
     }
 }
 
 impl From<LogError> for OutOfService {
     fn from(error: LogError) -> OutOfService {
-        let no_space = matches!(&error, LogError::Io { error, .. } if milena_log::is_no_space(error));
-        OutOfService { can_retry: matches!(error, LogError::Io { .. }), no_space, reason: error.to_string() }
+        let no_space =
+            matches!(&error, LogError::Io { error, .. } if milena_log::is_no_space(error));
+        OutOfService {
+            can_retry: matches!(error, LogError::Io { .. }),
+            no_space,
+            reason: error.to_string(),
+        }
     }
 }
 
@@ -73,11 +82,25 @@ impl LogOpening {
     pub(crate) async fn open(&self, wanted: WantedLog) -> Hosted {
         let settings = self.settings.with(&wanted.settings, wanted.id.partition);
         match self.find_and_open(&wanted, settings.log).await {
-            Ok(Opened { directory, log, is_recreated, is_gone }) => {
-                let mut partition =
-                    Partition::new(&self.runtime, &self.services, wanted.name, log, settings, &directory);
-                let is_lost = is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
+            Ok(Opened {
+                directory,
+                log,
+                is_recreated,
+                is_gone,
+            }) => {
+                let mut partition = Partition::new(
+                    &self.runtime,
+                    &self.services,
+                    wanted.name,
+                    log,
+                    settings,
+                    &directory,
+                );
+
+                let is_lost =
+                    is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
                 sometimes!("a log that the metadata lists was missing", is_lost);
+
                 partition
                     .state
                     .with(|state| {
@@ -86,44 +109,69 @@ impl LogOpening {
                         }
                     })
                     .await;
+
                 partition.is_recreated = is_recreated;
                 Hosted::Online(Arc::new(partition))
             }
-            Err(OutOfService { reason, can_retry, .. }) => {
-                sometimes!("a partition whose log could not be opened was taken out of service alone");
+            Err(OutOfService {
+                reason, can_retry, ..
+            }) => {
+                sometimes!(
+                    "a partition whose log could not be opened was taken out of service alone"
+                );
                 tracing::error!(partition = %wanted.name, reason, "partition out of service");
                 Hosted::Offline { can_retry }
             }
         }
     }
 
-    async fn find_and_open(&self, wanted: &WantedLog, config: LogConfig) -> Result<Opened, OutOfService> {
+    async fn find_and_open(
+        &self,
+        wanted: &WantedLog,
+        config: LogConfig,
+    ) -> Result<Opened, OutOfService> {
         let (directory, exists) = match self.find(wanted).await? {
             Some(directory) => (directory, true),
             None => (self.place_new(wanted)?, false),
         };
         let was_missing = directory.is_missing(&wanted.name.to_string());
-        let mut opened = self.open_or_create(&directory, wanted, exists, config).await;
+        let mut opened = self
+            .open_or_create(&directory, wanted, exists, config)
+            .await;
+
         // recovery writes little, and a start must serve existing logs on a full disk; a new log can wait
         if exists && opened.as_ref().is_err_and(|error| error.no_space) {
             directory.points().reserve().release().await;
-            opened = self.open_or_create(&directory, wanted, exists, config).await;
-            sometimes!("the reserve let a log be opened on a full disk", opened.is_ok());
+            opened = self
+                .open_or_create(&directory, wanted, exists, config)
+                .await;
+            sometimes!(
+                "the reserve let a log be opened on a full disk",
+                opened.is_ok()
+            );
         }
+
         opened.map(|(log, is_created)| {
             let should_exist = is_created && !wanted.replica.is_new;
             let is_gone = should_exist && (was_missing || directory.is_new());
+
             // a replica that can lead and has no trace of a log never had one: its disk failed before the log was created
             let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
             let is_recreated = should_exist && (is_gone || !can_lead);
-            Opened { directory, log, is_recreated, is_gone }
+            Opened {
+                directory,
+                log,
+                is_recreated,
+                is_gone,
+            }
         })
     }
 
     /// The directory that has the log, if there is one.
     async fn find(&self, wanted: &WantedLog) -> Result<Option<LogDirectory>, OutOfService> {
         let dir = wanted.name.to_string();
-        let (mut found, mut copies) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut copies = Vec::new();
         for directory in self.directories.online() {
             match directory.disk().list(&dir).await {
                 Ok(entries) => {
@@ -132,34 +180,51 @@ impl LogOpening {
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
-                    return Err(OutOfService { reason: error.to_string(), can_retry: true, no_space: false });
+                    return Err(OutOfService {
+                        reason: error.to_string(),
+                        can_retry: true,
+                        no_space: false,
+                    });
                 }
             }
         }
+
         let by_id = |id| {
             let mut all = self.directories.all().iter();
-            all.find(|directory| directory.id() == id).expect("the log was found in it")
+            all.find(|directory| directory.id() == id)
+                .expect("the log was found in it")
         };
+
         // a crash interrupted a move after the copy was complete, and nothing was appended to the original since
         if let [copy] = copies[..] {
-            sometimes!("a start finished a move to another log directory", found.len() > 1);
+            sometimes!(
+                "a start finished a move to another log directory",
+                found.len() > 1
+            );
+
             for other in found.into_iter().filter(|id| *id != copy) {
                 // it is kept, because the copy was not opened yet
                 self.removal.set_copy_aside(by_id(other), &dir).await;
             }
+
             // the original may be in a directory that is offline, and the metadata may still name that one
             if !self.directories.is_any_offline() || wanted.replica.assigned == Some(copy) {
                 copied::unmark(by_id(copy).disk(), &dir).await?;
             }
+
             return Ok(Some(by_id(copy).clone()));
         }
-        let (online, is_any_offline) = (self.directories.online_ids(), self.directories.is_any_offline());
+
+        let online = self.directories.online_ids();
+        let is_any_offline = self.directories.is_any_offline();
         let placed = place(&found, wanted.replica, &online, is_any_offline);
-        let placed =
-            placed.map_err(|error| OutOfService::permanent(explain(error, |id| by_id(id).disk().path())))?;
+        let placed = placed.map_err(|error| {
+            OutOfService::permanent(explain(error, |id| by_id(id).disk().path()))
+        })?;
         for other in found.into_iter().filter(|id| Some(*id) != placed) {
             self.removal.set_copy_aside(by_id(other), &dir).await;
         }
+
         Ok(placed.map(|id| by_id(id).clone()))
     }
 
@@ -169,8 +234,11 @@ impl LogOpening {
             tracing::warn!(partition = %wanted.name, "no log directory has the log, so an empty one is created: if there \
                 were records on this node, the disk was replaced, or the directory was deleted or removed from log.dirs");
         }
+
         let none = || OutOfService::permanent("no log directory is online".to_owned());
-        self.directories.place(wanted.replica.assigned).ok_or_else(none)
+        self.directories
+            .place(wanted.replica.assigned)
+            .ok_or_else(none)
     }
 
     /// The log, and whether it was created now.
@@ -181,12 +249,16 @@ impl LogOpening {
         exists: bool,
         config: LogConfig,
     ) -> Result<(Log, bool), OutOfService> {
-        let (disk, points) = (directory.disk(), directory.points());
-        let (dir, topic_id): (String, TopicId) = (wanted.name.to_string(), wanted.id.topic_id);
-        let opened = match exists {
-            true => Log::open_with(disk, points, &dir, config, self.runtime.clock.wall()).await,
-            false => Err(LogError::Incomplete { dir: dir.clone() }),
+        let disk = directory.disk();
+        let points = directory.points();
+        let dir: String = wanted.name.to_string();
+        let topic_id: TopicId = wanted.id.topic_id;
+        let opened = if exists {
+            Log::open_with(disk, points, &dir, config, self.runtime.clock.wall()).await
+        } else {
+            Err(LogError::Incomplete { dir: dir.clone() })
         };
+
         let (log, report) = match opened {
             Ok(opened) => opened,
             // there is none, or a crash interrupted its creation
@@ -194,7 +266,9 @@ impl LogOpening {
                 return Ok((create(directory, &dir, topic_id, config).await?, true));
             }
             Err(error @ LogError::Damaged { .. }) if wanted.replica.can_be_deleted => {
-                sometimes!("a log that was too damaged to be opened was rebuilt from the other replicas");
+                sometimes!(
+                    "a log that was too damaged to be opened was rebuilt from the other replicas"
+                );
                 tracing::warn!(partition = %wanted.name, %error, "the log is damaged, and is created again from the other replicas");
                 self.removal.delete_now(directory, &dir).await;
                 self.directories.count_log(directory);
@@ -202,6 +276,7 @@ impl LogOpening {
             }
             Err(error) => return Err(error.into()),
         };
+
         if log.topic_id() != topic_id {
             // a log of a deleted topic with the same name must never be served (L18)
             let owner = log.topic_id();
@@ -209,8 +284,12 @@ impl LogOpening {
                 "its directory belongs to topic id {owner}, not {topic_id}"
             )));
         }
+
         sometimes!("a log was cut at its recovery", report.bytes_cut > 0);
-        sometimes!("a log was opened with records in it", report.log_end_offset.offset() > Offset::ZERO);
+        sometimes!(
+            "a log was opened with records in it",
+            report.log_end_offset.offset() > Offset::ZERO
+        );
         Ok((log, false))
     }
 }
@@ -219,8 +298,11 @@ impl LogOpening {
 fn explain<'a>(error: PlacementError, path: impl Fn(DirectoryId) -> &'a str) -> String {
     match error {
         PlacementError::TwoCopies(one, other) => {
-            let (one, other) = (path(one), path(other));
-            format!("it is in `{one}` and in `{other}`: move the wrong one away, and start the node again")
+            let one = path(one);
+            let other = path(other);
+            format!(
+                "it is in `{one}` and in `{other}`: move the wrong one away, and start the node again"
+            )
         }
         PlacementError::MaybeOutdated(copy) => {
             let copy = path(copy);

@@ -46,7 +46,8 @@ impl ReplicaMetadata {
     ) -> ReplicaMetadata {
         let reported = registration.directory_of(node);
         let assigned = reported.map(resolve);
-        let is_not_serving = assigned != reported || reported.is_some_and(|id| NOT_SERVING.contains(&id));
+        let is_not_serving =
+            assigned != reported || reported.is_some_and(|id| NOT_SERVING.contains(&id));
         let is_led_elsewhere = registration.leader.is_some_and(|leader| leader != node);
         let is_eligible = registration.isr.contains(&node) || registration.elr.contains(&node);
         let is_out_of_sync = is_led_elsewhere && !is_eligible;
@@ -59,7 +60,9 @@ impl ReplicaMetadata {
                 && registration.elr.is_empty()
                 && registration.last_known_elr == [node],
             is_out_of_sync,
-            can_be_deleted: is_out_of_sync && is_not_serving && registration.isr.len() >= OTHER_COPIES_MIN,
+            can_be_deleted: is_out_of_sync
+                && is_not_serving
+                && registration.isr.len() >= OTHER_COPIES_MIN,
         }
     }
 }
@@ -85,21 +88,28 @@ pub(crate) fn place(
 ) -> Result<Option<DirectoryId>, PlacementError> {
     let named = replica.assigned.filter(|id| !id.is_reserved());
     let is_named_offline = is_any_offline && named.is_some_and(|id| !online.contains(&id));
+
     match found {
         [] if replica.is_new || replica.is_out_of_sync || !is_any_offline => Ok(None),
         [] => {
-            sometimes!("a partition was not created again, since it may be in an offline log directory");
+            sometimes!(
+                "a partition was not created again, since it may be in an offline log directory"
+            );
             Err(PlacementError::MaybeOffline)
         }
-        [one] if is_named_offline && !replica.is_out_of_sync => Err(PlacementError::MaybeOutdated(*one)),
+        [one] if is_named_offline && !replica.is_out_of_sync => {
+            Err(PlacementError::MaybeOutdated(*one))
+        }
         [one] => Ok(Some(*one)),
         // a log that was created while the old one was offline is named in the metadata only after it has caught up
         // with a leader
-        [one, other, ..] => match named.filter(|id| replica.has_other_replicas && found.contains(id)) {
-            Some(named) => Ok(Some(named)),
-            None if replica.is_out_of_sync => Ok(Some(*one)),
-            None => Err(PlacementError::TwoCopies(*one, *other)),
-        },
+        [one, other, ..] => {
+            match named.filter(|id| replica.has_other_replicas && found.contains(id)) {
+                Some(named) => Ok(Some(named)),
+                None if replica.is_out_of_sync => Ok(Some(*one)),
+                None => Err(PlacementError::TwoCopies(*one, *other)),
+            }
+        }
     }
 }
 
@@ -127,11 +137,17 @@ mod tests {
     }
 
     fn replicated(assigned: DirectoryId) -> ReplicaMetadata {
-        ReplicaMetadata { has_other_replicas: true, ..only_replica(assigned) }
+        ReplicaMetadata {
+            has_other_replicas: true,
+            ..only_replica(assigned)
+        }
     }
 
     fn out_of_sync(assigned: DirectoryId) -> ReplicaMetadata {
-        ReplicaMetadata { is_out_of_sync: true, ..replicated(assigned) }
+        ReplicaMetadata {
+            is_out_of_sync: true,
+            ..replicated(assigned)
+        }
     }
 
     #[test]
@@ -145,10 +161,17 @@ mod tests {
 
     #[test]
     fn a_log_is_not_used_if_the_current_one_may_be_offline() {
-        assert_eq!(place(&[A], only_replica(C), &[A, B], true), Err(PlacementError::MaybeOutdated(A)));
+        assert_eq!(
+            place(&[A], only_replica(C), &[A, B], true),
+            Err(PlacementError::MaybeOutdated(A))
+        );
         assert_eq!(place(&[A], out_of_sync(C), &[A, B], true), Ok(Some(A)));
+
         // no directory was reported yet
-        assert_eq!(place(&[A], only_replica(Uuid::ZERO), &[A, B], true), Ok(Some(A)));
+        assert_eq!(
+            place(&[A], only_replica(Uuid::ZERO), &[A, B], true),
+            Ok(Some(A))
+        );
     }
 
     #[test]
@@ -157,8 +180,12 @@ mod tests {
             let placed = place(&[A, B], only_replica(assigned), &[A, B], false);
             assert_eq!(placed, Err(PlacementError::TwoCopies(A, B)));
         }
+
         assert_eq!(place(&[A, B], replicated(B), &[A, B], false), Ok(Some(B)));
-        assert_eq!(place(&[A, B], replicated(C), &[A, B], false), Err(PlacementError::TwoCopies(A, B)));
+        assert_eq!(
+            place(&[A, B], replicated(C), &[A, B], false),
+            Err(PlacementError::TwoCopies(A, B))
+        );
         assert_eq!(place(&[A, B], out_of_sync(B), &[A, B], false), Ok(Some(B)));
         assert_eq!(place(&[A, B], out_of_sync(C), &[A, B], false), Ok(Some(A)));
     }
@@ -166,10 +193,17 @@ mod tests {
     #[test]
     fn no_new_log_is_created_if_the_current_one_may_be_offline() {
         for assigned in [A, C, Uuid::ZERO] {
-            assert_eq!(place(&[], only_replica(assigned), &[A, B], true), Err(PlacementError::MaybeOffline));
+            assert_eq!(
+                place(&[], only_replica(assigned), &[A, B], true),
+                Err(PlacementError::MaybeOffline)
+            );
             assert_eq!(place(&[], only_replica(assigned), &[A, B], false), Ok(None));
             assert_eq!(place(&[], out_of_sync(assigned), &[A, B], true), Ok(None));
-            let new = ReplicaMetadata { is_new: true, ..only_replica(assigned) };
+
+            let new = ReplicaMetadata {
+                is_new: true,
+                ..only_replica(assigned)
+            };
             assert_eq!(place(&[], new, &[A, B], true), Ok(None));
         }
     }
@@ -190,10 +224,22 @@ mod tests {
                 leader_epoch: LeaderEpoch(1),
                 partition_epoch: PartitionEpoch(1),
             };
-            place(found, ReplicaMetadata::of(&registration, NodeId(2), false, |id| id), &[B], true)
+
+            place(
+                found,
+                ReplicaMetadata::of(&registration, NodeId(2), false, |id| id),
+                &[B],
+                true,
+            )
         };
         assert_eq!(placed(&[NodeId(2)], &[]), Err(PlacementError::MaybeOffline));
-        assert_eq!(placed(&[NodeId(2)], &[B]), Err(PlacementError::MaybeOutdated(B)));
-        assert_eq!((placed(&[], &[]), placed(&[], &[B])), (Ok(None), Ok(Some(B))));
+        assert_eq!(
+            placed(&[NodeId(2)], &[B]),
+            Err(PlacementError::MaybeOutdated(B))
+        );
+        assert_eq!(
+            (placed(&[], &[]), placed(&[], &[B])),
+            (Ok(None), Ok(Some(B)))
+        );
     }
 }

@@ -27,17 +27,32 @@ impl LogRemoval {
     /// Deletes the log in `dir`, which is not open, from all log directories if it belongs to the topic `id`. A log
     /// whose topic cannot be read is left alone.
     pub(crate) async fn delete_unopened(&self, dir: &str, id: TopicId) {
-        for directory in self.directories.all().iter().filter(|directory| !directory.has_failed()) {
-            let (disk, points) = (directory.disk(), directory.points());
-            if disk.list(dir).await.is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+        for directory in self
+            .directories
+            .all()
+            .iter()
+            .filter(|directory| !directory.has_failed())
+        {
+            let disk = directory.disk();
+            let points = directory.points();
+
+            if disk
+                .list(dir)
+                .await
+                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+            {
                 continue;
             }
+
             match what_is(disk, dir).await {
                 Ok(RootEntry::Log(owner)) if owner != id => {}
                 Ok(RootEntry::Log(_) | RootEntry::Unfinished) => {
                     directory.forget_log(dir);
                     self.directories.uncount_log(directory);
-                    if let Err(error) = delete_dir(disk, points, dir, self.unique(), self.delay_ms).await {
+
+                    if let Err(error) =
+                        delete_dir(disk, points, dir, self.unique(), self.delay_ms).await
+                    {
                         directory.fail(&error.to_string());
                     }
                 }
@@ -53,15 +68,29 @@ impl LogRemoval {
     pub(crate) async fn delete_now(&self, directory: &LogDirectory, dir: &str) {
         directory.forget_log(dir);
         self.directories.uncount_log(directory);
-        if let Err(error) = delete_dir(directory.disk(), directory.points(), dir, self.unique(), 0).await {
+
+        if let Err(error) =
+            delete_dir(directory.disk(), directory.points(), dir, self.unique(), 0).await
+        {
             directory.fail(&error.to_string());
         }
     }
 
     /// Deletes the log in `dir` of `directory`, which is not counted, after the usual delay.
-    pub(crate) async fn delete_later(&self, directory: &LogDirectory, dir: &str) -> Result<(), LogError> {
+    pub(crate) async fn delete_later(
+        &self,
+        directory: &LogDirectory,
+        dir: &str,
+    ) -> Result<(), LogError> {
         directory.forget_log(dir);
-        delete_dir(directory.disk(), directory.points(), dir, self.unique(), self.delay_ms).await
+        delete_dir(
+            directory.disk(),
+            directory.points(),
+            dir,
+            self.unique(),
+            self.delay_ms,
+        )
+        .await
     }
 
     /// Renames the second copy of a log in `dir` of `directory`, so that it is kept but not served.
@@ -81,7 +110,11 @@ impl LogRemoval {
     }
 
     /// Renames the log in `dir` of `directory`, so that it is kept but not served. Returns the new name.
-    pub(crate) async fn set_aside(&self, directory: &LogDirectory, dir: &str) -> Result<String, LogError> {
+    pub(crate) async fn set_aside(
+        &self,
+        directory: &LogDirectory,
+        dir: &str,
+    ) -> Result<String, LogError> {
         directory.forget_log(dir);
         set_aside(directory.disk(), directory.points(), dir, self.unique()).await
     }

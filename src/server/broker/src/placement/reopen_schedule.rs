@@ -20,7 +20,10 @@ pub(crate) struct ReopenSchedule {
 
 impl ReopenSchedule {
     pub(crate) fn new(now: Instant) -> ReopenSchedule {
-        ReopenSchedule { next: now.after(LONGEST), tries: 0 }
+        ReopenSchedule {
+            next: now.after(LONGEST),
+            tries: 0,
+        }
     }
 
     pub(crate) fn next(&self) -> Instant {
@@ -29,13 +32,19 @@ impl ReopenSchedule {
 
     /// A log could not be opened.
     pub(crate) fn failed(&mut self, now: Instant) {
-        self.next = self.next.min(now.after(exponential_backoff(FIRST, LONGEST, self.tries)));
+        self.next = self
+            .next
+            .min(now.after(exponential_backoff(FIRST, LONGEST, self.tries)));
     }
 
     /// The time has come; `has_logs`: there are logs to try.
     pub(crate) fn reached(&mut self, now: Instant, has_logs: bool) {
         self.next = now.after(LONGEST);
-        self.tries = if has_logs { self.tries.saturating_add(1) } else { 0 };
+        self.tries = if has_logs {
+            self.tries.saturating_add(1)
+        } else {
+            0
+        };
     }
 }
 
@@ -54,7 +63,11 @@ mod tests {
             schedule.reached(now, has_logs);
             wait.as_millis()
         };
-        assert_eq!([true; 7].map(&mut wait), [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000]);
+
+        assert_eq!(
+            [true; 7].map(&mut wait),
+            [500, 1_000, 2_000, 4_000, 8_000, 16_000, 30_000]
+        );
         assert_eq!([false, true].map(wait), [30_000, 500]);
     }
 

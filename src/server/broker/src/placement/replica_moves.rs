@@ -58,12 +58,22 @@ pub(crate) struct Move {
 impl ReplicaMoves {
     /// No moves.
     pub(crate) fn new(runtime: &Runtime) -> ReplicaMoves {
-        ReplicaMoves { under_way: runtime.shared(BTreeMap::new()), added: Notify::new() }
+        ReplicaMoves {
+            under_way: runtime.shared(BTreeMap::new()),
+            added: Notify::new(),
+        }
     }
 
     /// Starts to move `partition` to the directory `to`, and cancels any other move of it.
     pub(crate) async fn add(&self, partition: TopicIdPartition, to: DirectoryId) {
-        let new = Move { to, log_end: Offset::ZERO, bytes: 0, failures: 0, retry_at: Instant(0) };
+        let new = Move {
+            to,
+            log_end: Offset::ZERO,
+            bytes: 0,
+            failures: 0,
+            retry_at: Instant(0),
+        };
+
         self.under_way
             .with(|under_way| {
                 if under_way.get(&partition).is_none_or(|known| known.to != to) {
@@ -71,12 +81,15 @@ impl ReplicaMoves {
                 }
             })
             .await;
+
         self.added.notify_one();
     }
 
     /// Cancels the move of `partition`.
     pub(crate) async fn cancel(&self, partition: TopicIdPartition) {
-        self.under_way.with(|under_way| under_way.remove(&partition)).await;
+        self.under_way
+            .with(|under_way| under_way.remove(&partition))
+            .await;
     }
 
     /// All moves.
@@ -93,7 +106,12 @@ impl ReplicaMoves {
     async fn next(&self) -> Option<(TopicIdPartition, Move)> {
         let by_time = |(id, one): &(TopicIdPartition, Move)| (one.retry_at, *id);
         self.under_way
-            .with(|under_way| under_way.iter().map(|(id, one)| (*id, *one)).min_by_key(by_time))
+            .with(|under_way| {
+                under_way
+                    .iter()
+                    .map(|(id, one)| (*id, *one))
+                    .min_by_key(by_time)
+            })
             .await
     }
 
@@ -145,24 +163,28 @@ pub(crate) struct ReplicaMover {
 impl ReplicaMover {
     /// Starts the task.
     pub(crate) fn start(self) {
-        self.runtime.clone().spawn(Lane::Data, "move-replicas", async move {
-            while !self.registration.is_stopping() {
-                let Some((id, next)) = self.moves.next().await else {
-                    self.moves.added.notified().await;
-                    continue;
-                };
-                let wait = next.retry_at.since(self.runtime.clock.now());
-                if wait > Duration::ZERO {
-                    // a new move can come before it
-                    self.runtime.sleep(wait.min(RETRY)).await;
-                    continue;
+        self.runtime
+            .clone()
+            .spawn(Lane::Data, "move-replicas", async move {
+                while !self.registration.is_stopping() {
+                    let Some((id, next)) = self.moves.next().await else {
+                        self.moves.added.notified().await;
+                        continue;
+                    };
+
+                    let wait = next.retry_at.since(self.runtime.clock.now());
+                    if wait > Duration::ZERO {
+                        // a new move can come before it
+                        self.runtime.sleep(wait.min(RETRY)).await;
+                        continue;
+                    }
+
+                    match self.copy(id, next.to).await {
+                        Ok(()) => self.moves.remove(id, next.to).await,
+                        Err(reason) => self.retry_later(id, next, &reason).await,
+                    }
                 }
-                match self.copy(id, next.to).await {
-                    Ok(()) => self.moves.remove(id, next.to).await,
-                    Err(reason) => self.retry_later(id, next, &reason).await,
-                }
-            }
-        });
+            });
     }
 
     async fn retry_later(&self, id: TopicIdPartition, failed: Move, reason: &str) {
@@ -175,40 +197,70 @@ impl ReplicaMover {
             );
             return self.moves.remove(id, failed.to).await;
         }
-        tracing::warn!(?id, reason, "a replica is not in the other log directory yet; trying again");
-        let until = self.runtime.clock.now().after(exponential_backoff(RETRY, RETRY_MAX, failed.failures));
+
+        tracing::warn!(
+            ?id,
+            reason,
+            "a replica is not in the other log directory yet; trying again"
+        );
+
+        let until =
+            self.runtime
+                .clock
+                .now()
+                .after(exponential_backoff(RETRY, RETRY_MAX, failed.failures));
         let retry = |one: &mut Move| (one.failures, one.retry_at) = (failed.failures + 1, until);
         self.moves.update(id, failed.to, retry).await;
     }
 
     async fn copy(&self, id: TopicIdPartition, to: DirectoryId) -> Result<(), String> {
         let hosted = self.metadata.snapshot().await.hosted.get(&id).cloned();
-        let Some(Hosted::Online(partition)) = hosted else { return Ok(()) };
+        let Some(Hosted::Online(partition)) = hosted else {
+            return Ok(());
+        };
+
         // compaction must not change the files meanwhile, nor remove transaction markers of records that are copied
         // already
         let _maintenance = partition.maintenance.lock().await;
         let from = partition.directory();
-        let destination = self.directories.online().find(|directory| directory.id() == to).cloned();
-        let Some(destination) = destination.filter(|_| from.id() != to && !from.has_failed()) else {
+        let destination = self
+            .directories
+            .online()
+            .find(|directory| directory.id() == to)
+            .cloned();
+        let Some(destination) = destination.filter(|_| from.id() != to && !from.has_failed())
+        else {
             return Ok(());
         };
+
         check_space(&partition, &destination).await?;
         let copy = LogCopy::create(&self.removal, &partition, &from, destination).await;
-        let Some(mut copy) = copy.map_err(|error| error.to_string())? else { return Ok(()) };
+        let Some(mut copy) = copy.map_err(|error| error.to_string())? else {
+            return Ok(());
+        };
+
         let ended = self.copy_and_switch(&mut copy, &partition).await;
         if copy.is_temporary {
             copy.delete(&self.removal).await;
         }
+
         ended
     }
 
-    async fn copy_and_switch(&self, copy: &mut LogCopy, partition: &Arc<Partition>) -> Result<(), String> {
+    async fn copy_and_switch(
+        &self,
+        copy: &mut LogCopy,
+        partition: &Arc<Partition>,
+    ) -> Result<(), String> {
         while self.catch_up(copy, partition).await? {
             match self.switch(copy, partition).await? {
                 Switch::Done => break,
-                Switch::Behind => sometimes!("much was written while a log was copied to another directory"),
+                Switch::Behind => {
+                    sometimes!("much was written while a log was copied to another directory")
+                }
             }
         }
+
         Ok(())
     }
 
@@ -219,26 +271,41 @@ impl ReplicaMover {
             if partition.directory().has_failed() {
                 return Ok(false);
             }
+
             let view = partition.state.with(|state| state.view()).await;
             let (bytes, more) = copy.append(&view, partition).await?;
             throttle.spend(bytes).await;
+
             loop {
                 let log = copy.log.as_ref().expect("the copy is open");
-                let (log_end, bytes) = (log.log_end_offset().offset(), log.size());
+                let log_end = log.log_end_offset().offset();
+                let bytes = log.size();
                 let progress = |one: &mut Move| (one.log_end, one.bytes) = (log_end, bytes);
-                let is_wanted = self.moves.update(partition.id, copy.destination.id(), progress).await;
-                let is_hosted = self.metadata.snapshot().await.hosted.contains_key(&partition.id);
+                let is_wanted = self
+                    .moves
+                    .update(partition.id, copy.destination.id(), progress)
+                    .await;
+                let is_hosted = self
+                    .metadata
+                    .snapshot()
+                    .await
+                    .hosted
+                    .contains_key(&partition.id);
                 if self.registration.is_stopping() || !is_wanted || !is_hosted {
                     return Ok(false);
                 }
+
                 let delay = throttle.delay().await;
                 if delay == Duration::ZERO {
                     break;
                 }
+
                 sometimes!("a copy to another log directory was throttled");
+
                 // the rate may change meanwhile
                 self.runtime.sleep(delay.min(RETRY)).await;
             }
+
             if !more {
                 return Ok(true);
             }
@@ -246,10 +313,16 @@ impl ReplicaMover {
     }
 
     /// Replaces the log of `partition` with `copy`.
-    async fn switch(&self, copy: &mut LogCopy, partition: &Arc<Partition>) -> Result<Switch, String> {
+    async fn switch(
+        &self,
+        copy: &mut LogCopy,
+        partition: &Arc<Partition>,
+    ) -> Result<Switch, String> {
         let text = |error: LogError| error.to_string();
         let mut writer = partition.writer.lock().await;
-        let Some(log) = writer.as_mut() else { return Ok(Switch::Done) };
+        let Some(log) = writer.as_mut() else {
+            return Ok(Switch::Done);
+        };
         partition.until_synced().await;
         let from = partition.directory();
         if from.has_failed() {
@@ -258,27 +331,42 @@ impl ReplicaMover {
         if copy.append(&log.view(), partition).await?.1 {
             return Ok(Switch::Behind);
         }
-        let (start, end) = (log.log_start_offset(), log.log_end_offset());
+        let start = log.log_start_offset();
+        let end = log.log_end_offset();
         let mut new = copy.log.take().expect("it is open");
         // records that were deleted meanwhile must not be served again
-        new.raise_start(start.offset(), end.offset()).await.map_err(text)?;
+        new.raise_start(start.offset(), end.offset())
+            .await
+            .map_err(text)?;
         if (new.log_start_offset(), new.log_end_offset()) != (start, end) {
-            return Err(format!("the copy ends at {}, and not at {end}", new.log_end_offset()));
+            return Err(format!(
+                "the copy ends at {}, and not at {end}",
+                new.log_end_offset()
+            ));
         }
         new.close().await.map_err(text)?;
-        let (dir, config) = (partition.name.to_string(), *log.config());
-        let (disk, points) = (copy.destination.disk(), copy.destination.points());
+        let dir = partition.name.to_string();
+        let config = *log.config();
+        let disk = copy.destination.disk();
+        let points = copy.destination.points();
         let cleaned = from.points().cleaned().get(&dir);
-        let synced = deletion::prepare_rename(points, &copy.name, &dir, cleaned).await.map_err(text)?;
+        let synced = deletion::prepare_rename(points, &copy.name, &dir, cleaned)
+            .await
+            .map_err(text)?;
 
         // from here on a start can use the copy, so nothing may be appended to the original any more
         copy.is_temporary = false;
         let renamed = deletion::rename_log(disk, points, (&copy.name, &dir), synced).await;
         let opened = match renamed {
-            Ok(()) => Log::open_with(disk, points, &dir, config, partition.runtime.clock.wall()).await,
+            Ok(()) => {
+                Log::open_with(disk, points, &dir, config, partition.runtime.clock.wall()).await
+            }
             Err(error) => Err(error),
         };
-        partition.place.with(|place| *place = Arc::new(copy.destination.clone())).await;
+        partition
+            .place
+            .with(|place| *place = Arc::new(copy.destination.clone()))
+            .await;
         self.directories.count_log(&copy.destination);
         partition.services.directory_reports.add(partition.id, ());
         match opened {
@@ -288,12 +376,15 @@ impl ReplicaMover {
                     state.show(new.view());
                     state.replica.high_watermark().offset()
                 });
-                copy.destination.high_watermarks().set(&dir, high_watermark.await);
+                copy.destination
+                    .high_watermarks()
+                    .set(&dir, high_watermark.await);
                 *log = new;
             }
-            Ok((new, _)) => {
-                copy.destination.fail(&format!("{dir}: it ends at {} and not at {end}", new.log_end_offset()))
-            }
+            Ok((new, _)) => copy.destination.fail(&format!(
+                "{dir}: it ends at {} and not at {end}",
+                new.log_end_offset()
+            )),
             Err(error) => copy.destination.fail(&error.to_string()),
         }
         if copy.destination.has_failed() {
@@ -315,10 +406,20 @@ impl ReplicaMover {
 /// Fails if the destination does not have more free space than the log needs.
 async fn check_space(partition: &Partition, destination: &LogDirectory) -> Result<(), String> {
     let size = partition.state.with(|state| state.view().bytes()).await;
-    let free = destination.disk().space().await.map_err(|error| error.to_string())?.free;
+    let free = destination
+        .disk()
+        .space()
+        .await
+        .map_err(|error| error.to_string())?
+        .free;
+
     let is_full = free <= size || destination.points().reserve().is_released();
     let path = destination.disk().path();
-    if is_full { Err(format!("`{path}` has no room for its {size} bytes")) } else { Ok(()) }
+    if is_full {
+        Err(format!("`{path}` has no room for its {size} bytes"))
+    } else {
+        Ok(())
+    }
 }
 
 /// A copy of a log in another log directory.
@@ -340,39 +441,73 @@ impl LogCopy {
         from: &LogDirectory,
         destination: LogDirectory,
     ) -> Result<Option<LogCopy>, LogError> {
-        let config = partition.writer.lock().await.as_ref().map(|log| *log.config());
-        let Some(config) = config else { return Ok(None) };
+        let config = partition
+            .writer
+            .lock()
+            .await
+            .as_ref()
+            .map(|log| *log.config());
+        let Some(config) = config else {
+            return Ok(None);
+        };
+
         let dir = partition.name.to_string();
         copied::unmark(from.disk(), &dir).await?;
         let name = names::last_name_of(&dir, removal.unique(), names::FUTURE_DIR_SUFFIX);
-        let (disk, points) = (destination.disk(), destination.points());
+        let disk = destination.disk();
+        let points = destination.points();
         let log = Log::create_with(disk, points, &name, partition.id.topic_id, config).await?;
         copied::mark(disk, &name).await?;
-        Ok(Some(LogCopy { log: Some(log), destination, name, is_temporary: true }))
+        Ok(Some(LogCopy {
+            log: Some(log),
+            destination,
+            name,
+            is_temporary: true,
+        }))
     }
 
     /// Copies some records from `view`. Returns their size, and whether there are more.
-    async fn append(&mut self, view: &LogView, partition: &Partition) -> Result<(usize, bool), String> {
+    async fn append(
+        &mut self,
+        view: &LogView,
+        partition: &Partition,
+    ) -> Result<(usize, bool), String> {
         let text = |error: LogError| error.to_string();
         let log = self.log.as_mut().expect("the copy is open");
         if !is_prefix(log, view) {
             sometimes!("a log was cut while it was copied");
             return Err("the log was truncated meanwhile".to_owned());
         }
+
         let start = view.log_start_offset.offset();
         if start > log.log_end_offset().offset() {
             log.restart_at(start).await.map_err(text)?;
         }
-        let (from, end) = (log.log_end_offset().offset(), view.log_end_offset.offset());
+
+        let from = log.log_end_offset().offset();
+        let end = view.log_end_offset.offset();
         if from >= end {
             return Ok((0, false));
         }
-        let slice = view.read(from, READ_BYTES, end, true).await.map_err(|error| error.to_string())?;
+
+        let slice = view
+            .read(from, READ_BYTES, end, true)
+            .await
+            .map_err(|error| error.to_string())?;
         let bytes = slice.bytes().await.map_err(|error| error.to_string())?;
-        let (len, now) = (bytes.len(), partition.runtime.clock.wall());
-        let chunks = chunks(bytes, log.config().segment_bytes as usize, LeaderEpoch(i32::MAX));
+        let len = bytes.len();
+        let now = partition.runtime.clock.wall();
+        let chunks = chunks(
+            bytes,
+            log.config().segment_bytes as usize,
+            LeaderEpoch(i32::MAX),
+        );
+
         for chunk in chunks.map_err(|error| error.to_string())? {
-            log.append_as_follower(chunk, now).await.map_err(|error| error.to_string())?;
+            log.append_as_follower(chunk, now)
+                .await
+                .map_err(|error| error.to_string())?;
+
             if let Some(unsynced) = log.take_unsynced() {
                 let synced = self.destination.committer().commit(unsynced).await;
                 if let Err(error) = synced {
@@ -381,15 +516,18 @@ impl LogCopy {
                 }
             }
         }
+
         Ok((len, slice.more))
     }
 
     /// Deletes the copy.
     async fn delete(&mut self, removal: &LogRemoval) {
         self.log = None;
-        let (disk, points) = (self.destination.disk(), self.destination.points());
+        let disk = self.destination.disk();
+        let points = self.destination.points();
         if !self.destination.has_failed()
-            && let Err(error) = deletion::delete_dir(disk, points, &self.name, removal.unique(), 0).await
+            && let Err(error) =
+                deletion::delete_dir(disk, points, &self.name, removal.unique(), 0).await
         {
             self.destination.fail(&error.to_string());
         }
@@ -400,7 +538,8 @@ impl LogCopy {
 fn is_prefix(copy: &Log, view: &LogView) -> bool {
     let end = copy.log_end_offset().offset();
     let reaches = |epoch| {
-        view.end_offset_for_epoch(epoch).is_some_and(|(known, known_end)| known == epoch && known_end >= end)
+        view.end_offset_for_epoch(epoch)
+            .is_some_and(|(known, known_end)| known == epoch && known_end >= end)
     };
     end <= view.log_end_offset.offset() && copy.latest_epoch().is_none_or(reaches)
 }

@@ -42,26 +42,34 @@ impl StrayLogs<'_> {
     }
 
     async fn clean_up_directory(&self, log_directory: &LogDirectory) -> Result<(), LogError> {
-        let (disk, points) = (log_directory.disk(), log_directory.points());
+        let disk = log_directory.disk();
+        let points = log_directory.points();
         let mut partitions = 0;
         let surveyed = survey(disk).await?;
-        let directories = surveyed.iter().filter(|(_, found)| *found != RootEntry::StrayFile);
+        let directories = surveyed
+            .iter()
+            .filter(|(_, found)| *found != RootEntry::StrayFile);
         let existing: BTreeSet<String> = directories.map(|(dir, _)| dir.clone()).collect();
-        let removed: BTreeSet<String> =
-            surveyed.iter().filter_map(|(dir, found)| removed_log(dir, *found)).collect();
+        let removed: BTreeSet<String> = surveyed
+            .iter()
+            .filter_map(|(dir, found)| removed_log(dir, *found))
+            .collect();
+
         let mut stray_files = Vec::new();
         for (dir, found) in surveyed {
             let directory = disk.path();
             match found {
                 _ if dir == METADATA_LOG || dir == LOST_AND_FOUND => {}
-                RootEntry::Deleted => {
-                    points.deletion_queue().delete_later(Deletion::Directory(dir), self.removal.delay_ms)
-                }
+                RootEntry::Deleted => points
+                    .deletion_queue()
+                    .delete_later(Deletion::Directory(dir), self.removal.delay_ms),
                 RootEntry::Log(id) if log_directory.role().partitions && self.owns(&dir, id) => {
                     partitions += 1
                 }
                 // a deleted log has no recovery point any more; one without was put back by an operator, or is very new
-                RootEntry::Log(id) if self.deleted.contains(&id) && points.get(&dir) > Offset::ZERO => {
+                RootEntry::Log(id)
+                    if self.deleted.contains(&id) && points.get(&dir) > Offset::ZERO =>
+                {
                     sometimes!("a start finished the deletion of a topic");
                     self.removal.delete_later(log_directory, &dir).await?;
                 }
@@ -74,15 +82,24 @@ impl StrayLogs<'_> {
                     );
                 }
                 RootEntry::Stray => {
-                    tracing::warn!(directory, "`{dir}` was set aside by an earlier start and is not served");
+                    tracing::warn!(
+                        directory,
+                        "`{dir}` was set aside by an earlier start and is not served"
+                    );
                 }
                 // the partition of that name uses it, or reports what is wrong
                 RootEntry::Unfinished | RootEntry::UnknownTopic if self.expects(&dir) => {}
                 // an incomplete copy for another directory: the log is still in the old one
                 RootEntry::Unfinished | RootEntry::Future => {
                     let is_copy = found == RootEntry::Future;
-                    sometimes!("a start removed the partial copy of a log that was not moved", is_copy);
-                    sometimes!("a start removed an incomplete log that belongs elsewhere now", !is_copy);
+                    sometimes!(
+                        "a start removed the partial copy of a log that was not moved",
+                        is_copy
+                    );
+                    sometimes!(
+                        "a start removed an incomplete log that belongs elsewhere now",
+                        !is_copy
+                    );
                     self.removal.delete_later(log_directory, &dir).await?;
                 }
                 RootEntry::UnknownTopic => {
@@ -96,33 +113,50 @@ impl StrayLogs<'_> {
                 // the survey logged it, and a partition in it fails to open
                 RootEntry::Unreadable => {}
                 RootEntry::Foreign => {
-                    tracing::warn!(directory, "`{dir}` is not the directory of a log, and is ignored");
+                    tracing::warn!(
+                        directory,
+                        "`{dir}` is not the directory of a log, and is ignored"
+                    );
                 }
                 RootEntry::StrayFile => stray_files.push(dir),
             }
         }
-        self.removal.directories.set_log_count(log_directory, partitions);
+
+        self.removal
+            .directories
+            .set_log_count(log_directory, partitions);
+
         if !stray_files.is_empty() {
-            let (directory, files) = (disk.path(), some_of(&stray_files));
-            tracing::warn!(directory, "unknown files in the log directory are ignored: {files}");
+            let directory = disk.path();
+            let files = some_of(&stray_files);
+            tracing::warn!(
+                directory,
+                "unknown files in the log directory are ignored: {files}"
+            );
         }
+
         forget_missing(log_directory, &existing, &removed).await
     }
 
     /// Whether `dir` is the log of a partition on this node, with the topic id `id`.
     fn owns(&self, dir: &str, id: TopicId) -> bool {
-        self.image.topic_by_id(id).is_some_and(|topic| self.has_replica(topic, dir))
+        self.image
+            .topic_by_id(id)
+            .is_some_and(|topic| self.has_replica(topic, dir))
     }
 
     /// Whether `dir` is the name of a partition on this node.
     fn expects(&self, dir: &str) -> bool {
-        let topic = dir.rsplit_once('-').and_then(|(topic, _)| self.image.topic(topic));
+        let topic = dir
+            .rsplit_once('-')
+            .and_then(|(topic, _)| self.image.topic(topic));
         topic.is_some_and(|topic| self.has_replica(topic, dir))
     }
 
     fn has_replica(&self, topic: &Topic, dir: &str) -> bool {
         topic.partitions.iter().any(|(index, registration)| {
-            registration.replicas.contains(&self.node_id) && names::log_dir(&topic.name, *index) == dir
+            registration.replicas.contains(&self.node_id)
+                && names::log_dir(&topic.name, *index) == dir
         })
     }
 }
@@ -130,7 +164,9 @@ impl StrayLogs<'_> {
 /// The original name of a log that was deleted or set aside.
 fn removed_log(dir: &str, found: RootEntry) -> Option<String> {
     let is_removed = matches!(found, RootEntry::Deleted | RootEntry::Stray);
-    dir.rsplit_once('.').filter(|_| is_removed).map(|(name, _)| name.to_owned())
+    dir.rsplit_once('.')
+        .filter(|_| is_removed)
+        .map(|(name, _)| name.to_owned())
 }
 
 /// Removes logs that do not exist from all checkpoints, so that a later log of the same name does not get their
@@ -140,14 +176,18 @@ async fn forget_missing(
     existing: &BTreeSet<String>,
     removed: &BTreeSet<String>,
 ) -> Result<(), LogError> {
-    let (disk, points) = (log_directory.disk(), log_directory.points());
+    let disk = log_directory.disk();
+    let points = log_directory.points();
+
     let warn = |file: &str, gone: &[String]| {
-        let (directory, logs) = (disk.path(), some_of(gone));
+        let directory = disk.path();
+        let logs = some_of(gone);
         tracing::warn!(
             directory,
             "`{file}` names logs that do not exist, and they were removed from it: {logs}"
         );
     };
+
     let mut written = Ok(());
     let gone = points.retain_only(existing);
     if !gone.is_empty() {
@@ -155,11 +195,13 @@ async fn forget_missing(
         log_directory.note_missing(gone.into_iter().filter(|dir| !removed.contains(dir)));
         written = points.flush().await;
     }
+
     let checkpoints = [
         (names::HIGH_WATERMARKS, log_directory.high_watermarks()),
         (names::LOG_STARTS, points.log_starts()),
         (names::CLEANER_OFFSETS, points.cleaned()),
     ];
+
     for (file, checkpoint) in checkpoints {
         let gone = checkpoint.retain_only(existing);
         if !gone.is_empty() {
@@ -169,11 +211,16 @@ async fn forget_missing(
             written = written.and(checkpoint.flush().await);
         }
     }
+
     match written {
         // on a full disk the next checkpoint corrects them
         Err(error) if !is_no_space(&error) => {
             let what = "forgetting logs that are not there failed";
-            Err(LogError::Io { dir: disk.path().to_owned(), what, error })
+            Err(LogError::Io {
+                dir: disk.path().to_owned(),
+                what,
+                error,
+            })
         }
         _ => Ok(()),
     }
@@ -181,7 +228,12 @@ async fn forget_missing(
 
 /// The first few names, and the number of the others.
 fn some_of(names: &[String]) -> String {
-    let first: Vec<String> = names.iter().take(NAMED_MAX).map(|name| format!("`{name}`")).collect();
+    let first: Vec<String> = names
+        .iter()
+        .take(NAMED_MAX)
+        .map(|name| format!("`{name}`"))
+        .collect();
+
     match names.len() - first.len() {
         0 => first.join(", "),
         more => format!("{} and {more} more", first.join(", ")),
@@ -196,7 +248,10 @@ mod tests {
     fn logs_that_were_deleted_or_set_aside_are_not_missing() {
         let id = "6fa459eaee8a3ca4894edb77e160355e";
         let of = |suffix: &str, found| removed_log(&format!("my.topic-3.{id}-{suffix}"), found);
-        assert_eq!(of("delete", RootEntry::Deleted).as_deref(), Some("my.topic-3"));
+        assert_eq!(
+            of("delete", RootEntry::Deleted).as_deref(),
+            Some("my.topic-3")
+        );
         assert_eq!(of("stray", RootEntry::Stray).as_deref(), Some("my.topic-3"));
         assert_eq!(of("future", RootEntry::Future), None);
     }

@@ -24,9 +24,18 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    pub(super) fn new(quotas: &Quotas, client: Client, connection: &Arc<ConnectionInfo>) -> Account {
+    pub(super) fn new(
+        quotas: &Quotas,
+        client: Client,
+        connection: &Arc<ConnectionInfo>,
+    ) -> Account {
         let spent = quotas.runtime.shared(Duration::ZERO);
-        Account { quotas: quotas.clone(), client, connection: connection.clone(), spent }
+        Account {
+            quotas: quotas.clone(),
+            client,
+            connection: connection.clone(),
+            spent,
+        }
     }
 
     /// Answers `request` with `answer`, and throttles.
@@ -36,9 +45,13 @@ impl Account {
         answer: impl FnOnce(Request) -> F,
     ) -> Call {
         let ticket = request.ticket();
+
         // charged first, because the next produce request starts before this one is answered
-        let for_bytes =
-            if ticket.key == ApiKey::Produce { self.charge_produce(&request) } else { Duration::ZERO };
+        let for_bytes = if ticket.key == ApiKey::Produce {
+            self.charge_produce(&request)
+        } else {
+            Duration::ZERO
+        };
         let call = self.timed(answer(request)).await;
         call.map_reply(|reply| {
             Box::pin(async move {
@@ -50,7 +63,10 @@ impl Account {
 
     fn throttle(&self, ticket: Ticket, reply: Reply, for_bytes: Duration) -> Reply {
         // as in Kafka, produce requests without acknowledgement are limited only by their bytes
-        let Reply::Send(response) = reply else { return reply };
+        let Reply::Send(response) = reply else {
+            return reply;
+        };
+
         let for_time = self.charge_time();
         let for_mutations = match ticket.key {
             ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics => {
@@ -59,17 +75,24 @@ impl Account {
             _ => Duration::ZERO,
         };
         self.mute(for_mutations);
+
         let own = for_bytes.max(for_time);
-        Reply::Send(if own > for_mutations { throttle_time::with(ticket, response, own) } else { response })
+        Reply::Send(if own > for_mutations {
+            throttle_time::with(ticket, response, own)
+        } else {
+            response
+        })
     }
 
     /// Runs `work`, and counts the time during which it occupies a thread. Waits cost nothing.
     pub(crate) async fn timed<T>(&self, work: impl Future<Output = T>) -> T {
-        let (clock, mut work) = (&self.quotas.runtime.clock, pin!(work));
+        let clock = &self.quotas.runtime.clock;
+        let mut work = pin!(work);
         std::future::poll_fn(|cx| {
             let started = clock.now();
             let polled = work.as_mut().poll(cx);
-            self.spent.with_now(|spent| *spent += clock.now().since(started));
+            self.spent
+                .with_now(|spent| *spent += clock.now().since(started));
             polled
         })
         .await
@@ -77,8 +100,12 @@ impl Account {
 
     /// The most bytes of records that a fetch should read.
     pub(crate) fn fetch_bytes_max(&self) -> usize {
-        let Some(limit) = self.limit(Kind::Fetch) else { return usize::MAX };
-        self.quotas.usage.with_now(|usage| usage.fetch_bytes_max(&limit))
+        let Some(limit) = self.limit(Kind::Fetch) else {
+            return usize::MAX;
+        };
+        self.quotas
+            .usage
+            .with_now(|usage| usage.fetch_bytes_max(&limit))
     }
 
     /// Charges a fetch whose response has `bytes`, and mutes the connection for the time in the verdict.
@@ -86,37 +113,68 @@ impl Account {
     /// Kafka also withholds the records from a client that is above its `request_percentage`. The time for them is
     /// spent by then, and a client whose every fetch exceeds the quota would never get any.
     pub(crate) fn charge_fetch(&self, bytes: usize) -> FetchVerdict {
-        let (for_time, now) = (self.charge_time(), self.quotas.runtime.clock.now());
-        let Some(limit) = self.limit(Kind::Fetch) else { return FetchVerdict::Send(for_time) };
-        match self.quotas.usage.with_now(|usage| usage.fetch(&limit, bytes, now)) {
+        let for_time = self.charge_time();
+        let now = self.quotas.runtime.clock.now();
+        let Some(limit) = self.limit(Kind::Fetch) else {
+            return FetchVerdict::Send(for_time);
+        };
+
+        match self
+            .quotas
+            .usage
+            .with_now(|usage| usage.fetch(&limit, bytes, now))
+        {
             FetchVerdict::Send(for_bytes) => FetchVerdict::Send(self.mute(for_bytes).max(for_time)),
-            FetchVerdict::Withhold(for_bytes) => FetchVerdict::Withhold(self.mute(for_bytes).max(for_time)),
+            FetchVerdict::Withhold(for_bytes) => {
+                FetchVerdict::Withhold(self.mute(for_bytes).max(for_time))
+            }
         }
     }
 
     fn charge_produce(&self, request: &Request) -> Duration {
-        let Some(limit) = self.limit(Kind::Produce) else { return Duration::ZERO };
-        let bytes = HEADER_BYTES + request.client_id.as_deref().map_or(0, str::len) + request.body.len();
+        let Some(limit) = self.limit(Kind::Produce) else {
+            return Duration::ZERO;
+        };
+
+        let bytes =
+            HEADER_BYTES + request.client_id.as_deref().map_or(0, str::len) + request.body.len();
         let now = self.quotas.runtime.clock.now();
-        self.mute(self.quotas.usage.with_now(|usage| usage.produce(&limit, bytes, now)))
+        self.mute(
+            self.quotas
+                .usage
+                .with_now(|usage| usage.produce(&limit, bytes, now)),
+        )
     }
 
     fn charge_time(&self) -> Duration {
-        let Some(limit) = self.limit(Kind::Request) else { return Duration::ZERO };
+        let Some(limit) = self.limit(Kind::Request) else {
+            return Duration::ZERO;
+        };
+
         let spent = self.spent.with_now(|spent| *spent);
         let now = self.quotas.runtime.clock.now();
-        self.mute(self.quotas.usage.with_now(|usage| usage.request(&limit, spent, now)))
+        self.mute(
+            self.quotas
+                .usage
+                .with_now(|usage| usage.request(&limit, spent, now)),
+        )
     }
 
     fn limit(&self, kind: Kind) -> Option<Limit> {
-        self.quotas.metadata.snapshot_now().image.client_quotas().limit(kind, &self.client)
+        self.quotas
+            .metadata
+            .snapshot_now()
+            .image
+            .client_quotas()
+            .limit(kind, &self.client)
     }
 
     /// Starts no request of the connection for `time`, which it returns.
     fn mute(&self, time: Duration) -> Duration {
         if !time.is_zero() {
             sometimes!("a client was throttled");
-            self.connection.mute_until(self.quotas.runtime.clock.now().after(time));
+            self.connection
+                .mute_until(self.quotas.runtime.clock.now().after(time));
         }
         time
     }

@@ -42,7 +42,9 @@ impl Quotas {
     #[inline]
     pub(crate) fn account(&self, request: &Request) -> Option<Account> {
         // markers come from brokers, and only the handler of a fetch knows whether it comes from a follower
-        if !self.metadata.has_quotas() || matches!(request.key, ApiKey::WriteTxnMarkers | ApiKey::Fetch) {
+        if !self.metadata.has_quotas()
+            || matches!(request.key, ApiKey::WriteTxnMarkers | ApiKey::Fetch)
+        {
             return None;
         }
         self.open(request)
@@ -51,26 +53,48 @@ impl Quotas {
     /// The account for the fetch of a consumer; `None` if nothing is charged.
     #[inline]
     pub(crate) fn consumer_account(&self, request: &Request) -> Option<Account> {
-        self.metadata.has_quotas().then(|| self.open(request)).flatten()
+        self.metadata
+            .has_quotas()
+            .then(|| self.open(request))
+            .flatten()
     }
 
     fn open(&self, request: &Request) -> Option<Account> {
         let connection = &request.connection;
-        let client =
-            Client::new(connection.identity.principal.name(), request.client_id.as_deref().unwrap_or(""));
-        let is_limited = self.metadata.snapshot_now().image.client_quotas().has_limit(&client);
+        let client = Client::new(
+            connection.identity.principal.name(),
+            request.client_id.as_deref().unwrap_or(""),
+        );
+        let is_limited = self
+            .metadata
+            .snapshot_now()
+            .image
+            .client_quotas()
+            .has_limit(&client);
         (is_limited && connection.is_authenticated).then(|| Account::new(self, client, connection))
     }
 
     /// Counts a new connection from `address`. Fails with the time after which to close it, if the address is above
     /// its `connection_creation_rate`.
     pub(crate) fn admits(&self, address: IpAddr) -> Result<(), Duration> {
-        let Some(limit) = self.metadata.snapshot_now().image.client_quotas().connection_rate(address) else {
+        let Some(limit) = self
+            .metadata
+            .snapshot_now()
+            .image
+            .client_quotas()
+            .connection_rate(address)
+        else {
             return Ok(());
         };
+
         let now = self.runtime.clock.now();
-        let admitted = self.connections.with_now(|usage| usage.connect(address, limit, now));
-        sometimes!("an address exceeded its rate of new connections", admitted.is_err());
+        let admitted = self
+            .connections
+            .with_now(|usage| usage.connect(address, limit, now));
+        sometimes!(
+            "an address exceeded its rate of new connections",
+            admitted.is_err()
+        );
         admitted
     }
 }

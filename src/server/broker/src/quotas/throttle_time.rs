@@ -16,7 +16,9 @@ pub(super) fn of(ticket: Ticket, response: &Response) -> Duration {
 /// `response` with this throttle time; unchanged if its API or version has no such field.
 pub(super) fn with(ticket: Ticket, response: Response, time: Duration) -> Response {
     let millis = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-    edit(ticket, &response, Some(millis)).and_then(|(_, edited)| edited).unwrap_or(response)
+    edit(ticket, &response, Some(millis))
+        .and_then(|(_, edited)| edited)
+        .unwrap_or(response)
 }
 
 /// The throttle time of a response, and the response with the new one.
@@ -40,9 +42,12 @@ fn edit_as<M: Message>(
 fn body(ticket: Ticket, response: &Response) -> Option<Bytes> {
     let mut joined = BytesMut::with_capacity(response.len());
     for piece in &response.pieces {
-        let ResponsePiece::Bytes(bytes) = piece else { return None };
+        let ResponsePiece::Bytes(bytes) = piece else {
+            return None;
+        };
         joined.extend_from_slice(bytes);
     }
+
     let mut bytes = joined.freeze();
     let _length = bytes.try_get_i32().ok()?;
     frame::decode_response_header(&mut bytes, ticket.key, ticket.version).ok()?;
@@ -146,16 +151,25 @@ mod tests {
     impl MessageVisitor for Throttle {
         fn visit<M: Message>(&mut self) {
             let is_its_api = |key: &ApiKey| M::NAME.strip_suffix("Response") == Some(key.name());
-            let Some(key) = (0..200).filter_map(ApiKey::from_wire).find(is_its_api) else { return };
+            let Some(key) = (0..200).filter_map(ApiKey::from_wire).find(is_its_api) else {
+                return;
+            };
             if !key.is_served_by(ApiListener::Broker) || key == ApiKey::Fetch {
                 return;
             }
+
             for version in key.versions() {
-                let ticket = Ticket { key, version, correlation_id: 7 };
+                let ticket = Ticket {
+                    key,
+                    version,
+                    correlation_id: 7,
+                };
                 let encoded = Response::of(ticket, &M::default()).expect("a default message");
-                let (len, time) = (encoded.len(), Duration::from_millis(1234));
+                let len = encoded.len();
+                let time = Duration::from_millis(1234);
                 let throttled = with(ticket, encoded, time);
                 assert_eq!(throttled.len(), len, "{key} {version}");
+
                 if version == *key.versions().end() {
                     let has_field = format!("{:?}", M::default()).contains("throttle_time_ms");
                     assert_eq!(of(ticket, &throttled) == time, has_field, "{key}");

@@ -34,7 +34,14 @@ impl FetchBackoff {
         let known = self.0.get(&partition).filter(|delay| delay.epoch == epoch);
         let failures = known.map_or(0, |delay| delay.failures.saturating_add(1));
         let until = now.after(exponential_backoff(FIRST, most, failures));
-        self.0.insert(partition, Delay { until, epoch, failures });
+        self.0.insert(
+            partition,
+            Delay {
+                until,
+                epoch,
+                failures,
+            },
+        );
     }
 
     /// Notes that a fetch of `partition` succeeded.
@@ -43,13 +50,24 @@ impl FetchBackoff {
     }
 
     /// Whether `partition` must not be fetched at `now`, in the leader epoch `epoch`.
-    pub(crate) fn is_delayed(&self, partition: TopicIdPartition, epoch: LeaderEpoch, now: Instant) -> bool {
-        self.0.get(&partition).is_some_and(|delay| delay.epoch == epoch && delay.until > now)
+    pub(crate) fn is_delayed(
+        &self,
+        partition: TopicIdPartition,
+        epoch: LeaderEpoch,
+        now: Instant,
+    ) -> bool {
+        self.0
+            .get(&partition)
+            .is_some_and(|delay| delay.epoch == epoch && delay.until > now)
     }
 
     /// The end of the first delay that ends after `now`.
     pub(crate) fn next(&self, now: Instant) -> Option<Instant> {
-        self.0.values().map(|delay| delay.until).filter(|until| *until > now).min()
+        self.0
+            .values()
+            .map(|delay| delay.until)
+            .filter(|until| *until > now)
+            .min()
     }
 
     /// Removes all partitions but those that `is_followed` returns true for.
@@ -64,7 +82,10 @@ mod tests {
 
     use super::*;
 
-    const ONE: TopicIdPartition = TopicIdPartition { topic_id: Uuid::ONE, partition: PartitionIndex(0) };
+    const ONE: TopicIdPartition = TopicIdPartition {
+        topic_id: Uuid::ONE,
+        partition: PartitionIndex(0),
+    };
     const MOST: Duration = Duration::from_millis(30);
 
     fn at(millis: u64) -> Instant {
@@ -74,16 +95,24 @@ mod tests {
     #[test]
     fn delays_double_and_end_with_the_leader_epoch() {
         let mut backoff = FetchBackoff::default();
-        let (epoch, later) = (LeaderEpoch(3), LeaderEpoch(4));
+        let epoch = LeaderEpoch(3);
+        let later = LeaderEpoch(4);
         backoff.failed(ONE, epoch, at(0), MOST);
         assert!(backoff.is_delayed(ONE, epoch, at(9)) && !backoff.is_delayed(ONE, later, at(9)));
-        assert_eq!((backoff.next(at(9)), backoff.next(at(10))), (Some(at(10)), None));
+        assert_eq!(
+            (backoff.next(at(9)), backoff.next(at(10))),
+            (Some(at(10)), None)
+        );
         assert!(!backoff.is_delayed(ONE, epoch, at(10)));
         backoff.failed(ONE, epoch, at(10), MOST);
         backoff.failed(ONE, epoch, at(30), MOST);
         assert_eq!(backoff.next(at(30)), Some(at(60)), "the longest delay");
         backoff.failed(ONE, later, at(30), MOST);
-        assert_eq!(backoff.next(at(30)), Some(at(40)), "another epoch starts with the first delay");
+        assert_eq!(
+            backoff.next(at(30)),
+            Some(at(40)),
+            "another epoch starts with the first delay"
+        );
         backoff.succeeded(ONE);
         assert!(!backoff.is_delayed(ONE, later, at(30)));
     }

@@ -28,6 +28,7 @@ impl FetchOrder {
                 last_records.insert(id(one), *at);
             }
         }
+
         self.last_records = last_records;
         all.sort_by_key(|one| self.last_records.get(&id(one)).copied().unwrap_or(0));
     }
@@ -41,12 +42,16 @@ mod tests {
     use super::*;
 
     fn id(index: usize) -> TopicIdPartition {
-        TopicIdPartition { topic_id: Uuid::ONE, partition: PartitionIndex(index as i32) }
+        TopicIdPartition {
+            topic_id: Uuid::ONE,
+            partition: PartitionIndex(index as i32),
+        }
     }
 
     /// The response of a leader: batches in the order of the request, as long as they fit; the first one in any case.
     fn answer(asked: &[usize], batch: &[usize], budget: usize) -> Vec<usize> {
-        let (mut left, mut served) = (budget, Vec::new());
+        let mut left = budget;
+        let mut served = Vec::new();
         for index in asked {
             if batch[*index] <= left || served.is_empty() {
                 left = left.saturating_sub(batch[*index]);

@@ -9,7 +9,9 @@ use milena_probe::{always, sometimes};
 use milena_replica::{EpochEnd, FetchAnswer, NextFetch};
 use milena_rpc::{FetchSession, RpcClient, RpcError, SessionRequest, forgotten_topics};
 use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicPartition};
-use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
+use milena_wire::messages::fetch_request::{
+    FetchPartition, FetchRequest, FetchTopic, ReplicaState,
+};
 use milena_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -81,14 +83,25 @@ pub(crate) async fn fetch(
     if version < OLDEST {
         return Err(FetchError::OldVersion(version));
     }
+
     let by_id = version >= TOPIC_IDS_SINCE;
-    let wanted = partitions.iter().map(|one| (one.partition.id, one.position)).collect();
+    let wanted = partitions
+        .iter()
+        .map(|one| (one.partition.id, one.position))
+        .collect();
+
     // older versions cannot name the partitions to remove from a session
-    let mut news = if by_id { session.next_request(wanted) } else { SessionRequest::without_session(wanted) };
+    let mut news = if by_id {
+        session.next_request(wanted)
+    } else {
+        SessionRequest::without_session(wanted)
+    };
+
     if news.is_whole() {
         // within a session the leader changes the order itself
         order.sort(&mut news.wanted, |(id, _)| *id);
     }
+
     let request = request(follower, partitions, &news, version);
     let response = client.call_at(version, &request).await?;
     let error = code(response.error_code);
@@ -99,11 +112,15 @@ pub(crate) async fn fetch(
     if error.is_error() {
         return Err(FetchError::Refused(error));
     }
+
     Ok(answers(partitions, response, version))
 }
 
 fn request(
-    Follower { registration, config }: &Follower<'_>,
+    Follower {
+        registration,
+        config,
+    }: &Follower<'_>,
     partitions: &[PartitionToFetch],
     news: &SessionRequest<TopicIdPartition, FetchPosition>,
     version: i16,
@@ -111,6 +128,7 @@ fn request(
     let node = registration.node_id.get();
     let by_id = version >= TOPIC_IDS_SINCE;
     let mut topics: Vec<FetchTopic> = Vec::new();
+
     // the order counts, so a topic can be in the request more than once, as in Kafka
     for (id, position) in &news.wanted {
         let at = partitions.binary_search_by_key(id, |one| one.partition.id);
@@ -122,37 +140,62 @@ fn request(
             last_fetched_epoch: position.last_fetched.get(),
             log_start_offset: position.log_start.get(),
             partition_max_bytes: config.fetch_max_bytes,
-            replica_directory_id: match version >= DIRECTORY_SINCE {
-                true => partition.directory().id(),
-                false => Default::default(),
+            replica_directory_id: if version >= DIRECTORY_SINCE {
+                partition.directory().id()
+            } else {
+                Default::default()
             },
-            high_watermark: match version >= WATERMARK_SINCE {
-                true => position.high_watermark.get(),
-                false => NO_WATERMARK,
+            high_watermark: if version >= WATERMARK_SINCE {
+                position.high_watermark.get()
+            } else {
+                NO_WATERMARK
             },
             ..Default::default()
         };
+
         let name = partition.name.topic.as_str();
-        let same = |topic: &&mut FetchTopic| match by_id {
-            true => topic.topic_id == id.topic_id,
-            false => topic.topic.as_str() == name,
+        let same = |topic: &&mut FetchTopic| {
+            if by_id {
+                topic.topic_id == id.topic_id
+            } else {
+                topic.topic.as_str() == name
+            }
         };
+
         match topics.last_mut().filter(same) {
             Some(topic) => topic.partitions.push(data),
             None => topics.push(FetchTopic {
-                topic: if by_id { Str::new() } else { Str::copy_from(name) },
-                topic_id: if by_id { id.topic_id } else { Default::default() },
+                topic: if by_id {
+                    Str::new()
+                } else {
+                    Str::copy_from(name)
+                },
+                topic_id: if by_id {
+                    id.topic_id
+                } else {
+                    Default::default()
+                },
                 partitions: vec![data],
                 ..Default::default()
             }),
         }
     }
+
     let replica_epoch = registration.epoch().get();
     always!(replica_epoch >= 0, "a follower is registered (KIP-903)");
-    let state = ReplicaState { replica_id: node, replica_epoch, ..Default::default() };
+    let state = ReplicaState {
+        replica_id: node,
+        replica_epoch,
+        ..Default::default()
+    };
+
     FetchRequest {
         replica_id: if version >= STATE_SINCE { -1 } else { node },
-        replica_state: if version >= STATE_SINCE { state } else { ReplicaState::default() },
+        replica_state: if version >= STATE_SINCE {
+            state
+        } else {
+            ReplicaState::default()
+        },
         max_wait_ms: i32::try_from(config.fetch_wait_max.as_millis()).unwrap_or(i32::MAX),
         min_bytes: config.fetch_min_bytes,
         max_bytes: config.fetch_response_max_bytes,
@@ -171,32 +214,49 @@ fn answers(
 ) -> BTreeMap<TopicIdPartition, LeaderAnswer> {
     let mut answers = BTreeMap::new();
     for topic in response.responses {
-        let topic_id = match version >= TOPIC_IDS_SINCE {
-            true => Some(topic.topic_id),
-            false => {
-                let has_name =
-                    |one: &&PartitionToFetch| one.partition.name.topic.as_str() == topic.topic.as_str();
-                partitions.iter().find(has_name).map(|one| one.partition.id.topic_id)
-            }
+        let topic_id = if version >= TOPIC_IDS_SINCE {
+            Some(topic.topic_id)
+        } else {
+            let has_name =
+                |one: &&PartitionToFetch| one.partition.name.topic.as_str() == topic.topic.as_str();
+            partitions
+                .iter()
+                .find(has_name)
+                .map(|one| one.partition.id.topic_id)
         };
         let Some(topic_id) = topic_id else { continue };
+
         for data in topic.partitions {
             let partition = milena_types::PartitionIndex(data.partition_index);
-            answers.insert(TopicIdPartition { topic_id, partition }, answer(data));
+            answers.insert(
+                TopicIdPartition {
+                    topic_id,
+                    partition,
+                },
+                answer(data),
+            );
         }
     }
+
     answers
 }
 
 fn answer(data: PartitionData) -> LeaderAnswer {
-    let diverging =
-        (data.diverging_epoch.epoch >= 0 && data.diverging_epoch.end_offset >= 0).then_some(EpochEnd {
+    let diverging = (data.diverging_epoch.epoch >= 0 && data.diverging_epoch.end_offset >= 0)
+        .then_some(EpochEnd {
             epoch: LeaderEpoch(data.diverging_epoch.epoch),
             end: Offset(data.diverging_epoch.end_offset),
         });
+
     LeaderAnswer {
-        answer: FetchAnswer { error: code(data.error_code), diverging },
-        records: data.records.and_then(Records::into_bytes).unwrap_or_default(),
+        answer: FetchAnswer {
+            error: code(data.error_code),
+            diverging,
+        },
+        records: data
+            .records
+            .and_then(Records::into_bytes)
+            .unwrap_or_default(),
         high_watermark: Offset(data.high_watermark.max(0)),
         log_start: Offset(data.log_start_offset.max(0)),
     }
@@ -222,14 +282,21 @@ pub(crate) async fn log_bounds(
             partitions: vec![asked],
             ..Default::default()
         };
-        let request =
-            ListOffsetsRequest { replica_id: node.get(), topics: vec![topic], ..Default::default() };
+        let request = ListOffsetsRequest {
+            replica_id: node.get(),
+            topics: vec![topic],
+            ..Default::default()
+        };
         let response = client.call(&request).await?;
-        let answer = response.topics.first().and_then(|topic| topic.partitions.first());
+        let answer = response
+            .topics
+            .first()
+            .and_then(|topic| topic.partitions.first());
         *bound = answer
             .filter(|answer| answer.error_code == ErrorCode::None.code() && answer.offset >= 0)
             .map(|answer| Offset(answer.offset));
     }
+
     Ok(bounds[0].zip(bounds[1]))
 }
 

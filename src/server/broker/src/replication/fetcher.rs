@@ -21,7 +21,9 @@ use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::registration::Registration;
 use crate::replication::fetch_backoff::{self, FetchBackoff};
-use crate::replication::fetch_requests::{self, FetchError, Follower, LeaderSession, PartitionToFetch};
+use crate::replication::fetch_requests::{
+    self, FetchError, Follower, LeaderSession, PartitionToFetch,
+};
 use crate::replication::followed_partitions::FollowedPartitions;
 use crate::replication::follower::{LeaderAnswer, NextStep};
 use crate::replication_throttles::Throttle;
@@ -70,11 +72,14 @@ pub(crate) fn start(context: &FetcherContext, leader: NodeId, followed: Arc<Foll
         throttled_until: None,
         failures: 0,
     };
-    context.runtime.spawn(Lane::Data, "replica-fetcher", async move {
-        loop {
-            fetcher.run_round().await;
-        }
-    });
+
+    context
+        .runtime
+        .spawn(Lane::Data, "replica-fetcher", async move {
+            loop {
+                fetcher.run_round().await;
+            }
+        });
 }
 
 impl Fetcher {
@@ -83,6 +88,7 @@ impl Fetcher {
         if partitions.is_empty() {
             return self.until_fetchable().await;
         }
+
         match self.fetch(partitions).await {
             Ok(appended) => {
                 self.failures = 0;
@@ -94,7 +100,8 @@ impl Fetcher {
             Err(reason) => {
                 self.client = None;
                 self.log_failure(&reason);
-                let wait = exponential_backoff(fetch_backoff::FIRST, self.backoff_max(), self.failures);
+                let wait =
+                    exponential_backoff(fetch_backoff::FIRST, self.backoff_max(), self.failures);
                 self.failures = self.failures.saturating_add(1);
                 self.context.runtime.sleep(wait).await;
             }
@@ -102,17 +109,21 @@ impl Fetcher {
     }
 
     fn backoff_max(&self) -> Duration {
-        self.context.config.server.replication.fetch_backoff.max(Duration::from_millis(1))
+        self.context
+            .config
+            .server
+            .replication
+            .fetch_backoff
+            .max(Duration::from_millis(1))
     }
 
     /// Logs the first of several failures as a warning.
     fn log_failure(&mut self, reason: &FetchError) {
         sometimes!("a fetch from a leader failed");
-        match std::mem::replace(&mut self.is_failing, true) {
-            true => tracing::debug!(leader = %self.leader, %reason, "a leader does not answer fetches"),
-            false => {
-                tracing::warn!(leader = %self.leader, %reason, "a leader does not answer fetches; fetching again");
-            }
+        if std::mem::replace(&mut self.is_failing, true) {
+            tracing::debug!(leader = %self.leader, %reason, "a leader does not answer fetches")
+        } else {
+            tracing::warn!(leader = %self.leader, %reason, "a leader does not answer fetches; fetching again");
         }
     }
 
@@ -123,27 +134,48 @@ impl Fetcher {
         self.throttled_until = None;
         let mut fetchable = Vec::new();
         let partitions = self.followed.all().await;
-        self.backoff.retain(|id| partitions.binary_search_by_key(id, |partition| partition.id).is_ok());
+        self.backoff.retain(|id| {
+            partitions
+                .binary_search_by_key(id, |partition| partition.id)
+                .is_ok()
+        });
+
         for partition in partitions {
-            let Some(position) = partition.fetch_position().await else { continue };
-            let is_delayed = self.backoff.is_delayed(partition.id, position.next.leader_epoch, now);
+            let Some(position) = partition.fetch_position().await else {
+                continue;
+            };
+
+            let is_delayed = self
+                .backoff
+                .is_delayed(partition.id, position.next.leader_epoch, now);
             if delay > Duration::ZERO && partition.is_throttled().await {
                 sometimes!("a follower throttled its own fetches");
                 // the rate may change meanwhile
                 self.throttled_until = Some(now.after(delay.min(THROTTLED_MAX)));
                 continue;
             }
+
             if position.next.leader == self.leader && !is_delayed {
-                fetchable.push(PartitionToFetch { partition, position });
+                fetchable.push(PartitionToFetch {
+                    partition,
+                    position,
+                });
             }
         }
+
         fetchable
     }
 
     async fn until_fetchable(&self) {
         let now = self.context.runtime.clock.now();
-        let wakes_at = self.backoff.next(now).into_iter().chain(self.throttled_until).min();
+        let wakes_at = self
+            .backoff
+            .next(now)
+            .into_iter()
+            .chain(self.throttled_until)
+            .min();
         let changed = self.followed.changed.notified();
+
         match wakes_at {
             None => changed.await,
             Some(until) => {
@@ -157,7 +189,10 @@ impl Fetcher {
     }
 
     /// Fetches and applies the answers. Returns the partitions with new records.
-    async fn fetch(&mut self, partitions: Vec<PartitionToFetch>) -> Result<Vec<Arc<Partition>>, FetchError> {
+    async fn fetch(
+        &mut self,
+        partitions: Vec<PartitionToFetch>,
+    ) -> Result<Vec<Arc<Partition>>, FetchError> {
         let followed = self.followed.clone();
         let answered = select! {
             answered = self.answers(&partitions) => Some(answered?),
@@ -169,14 +204,20 @@ impl Fetcher {
             self.client = None;
             return Ok(Vec::new());
         };
+
         let mut appended = Vec::new();
         let mut out_of_range = Vec::new();
         for (id, answer) in answers {
-            let Ok(at) = partitions.binary_search_by_key(&id, |one| one.partition.id) else { continue };
-            let (partition, position) = (partitions[at].partition.clone(), partitions[at].position);
+            let Ok(at) = partitions.binary_search_by_key(&id, |one| one.partition.id) else {
+                continue;
+            };
+
+            let partition = partitions[at].partition.clone();
+            let position = partitions[at].position;
             if !answer.records.is_empty() && !self.session.session.is_kept() {
                 self.session.order.got_records(id);
             }
+
             match partition.apply_answer(position.next, answer).await {
                 NextStep::Fetch => self.backoff.succeeded(partition.id),
                 NextStep::Sync => {
@@ -184,25 +225,36 @@ impl Fetcher {
                     appended.push(partition);
                 }
                 NextStep::BackOff => self.back_off(&partition, position.next.leader_epoch),
-                NextStep::FindLogBounds => out_of_range.push(PartitionToFetch { partition, position }),
+                NextStep::FindLogBounds => out_of_range.push(PartitionToFetch {
+                    partition,
+                    position,
+                }),
             }
         }
-        for PartitionToFetch { partition, position } in out_of_range {
+
+        for PartitionToFetch {
+            partition,
+            position,
+        } in out_of_range
+        {
             let next = position.next;
             let node = self.context.registration.node_id;
-            let next_step = match fetch_requests::log_bounds(node, &client, &partition.name, next).await? {
-                Some((start, end)) => partition.reset(next, start, end).await,
-                None => NextStep::BackOff,
-            };
+            let next_step =
+                match fetch_requests::log_bounds(node, &client, &partition.name, next).await? {
+                    Some((start, end)) => partition.reset(next, start, end).await,
+                    None => NextStep::BackOff,
+                };
             if next_step == NextStep::BackOff {
                 self.back_off(&partition, next.leader_epoch);
             }
         }
+
         Ok(appended)
     }
 
     fn back_off(&mut self, partition: &Partition, epoch: LeaderEpoch) {
-        let (now, most) = (self.context.runtime.clock.now(), self.backoff_max());
+        let now = self.context.runtime.clock.now();
+        let most = self.backoff_max();
         self.backoff.failed(partition.id, epoch, now, most);
     }
 
@@ -213,6 +265,7 @@ impl Fetcher {
         if buggify!("fetcher: the next request does not wait for the disk") {
             return;
         }
+
         let all = async {
             for partition in &appended {
                 partition.until_fetchable().await;
@@ -224,24 +277,41 @@ impl Fetcher {
         }
     }
 
-    async fn answers(&mut self, partitions: &[PartitionToFetch]) -> Result<(RpcClient, Answers), FetchError> {
+    async fn answers(
+        &mut self,
+        partitions: &[PartitionToFetch],
+    ) -> Result<(RpcClient, Answers), FetchError> {
         let client = self.client().await?;
-        let FetcherContext { config, registration, .. } = &self.context;
-        let follower = Follower { registration, config: &config.server.replication };
-        let answers = fetch_requests::fetch(&follower, &client, &mut self.session, partitions).await?;
+        let FetcherContext {
+            config,
+            registration,
+            ..
+        } = &self.context;
+        let follower = Follower {
+            registration,
+            config: &config.server.replication,
+        };
+        let answers =
+            fetch_requests::fetch(&follower, &client, &mut self.session, partitions).await?;
         Ok((client, answers))
     }
 
     async fn client(&mut self) -> Result<RpcClient, FetchError> {
-        if let Some(client) = self.client.as_ref().filter(|client| client.broken().is_none()) {
+        if let Some(client) = self
+            .client
+            .as_ref()
+            .filter(|client| client.broken().is_none())
+        {
             return Ok(client.clone());
         }
+
         let server = &self.context.config.server;
         let listener = server.inter_broker_listener_name.as_str();
         let snapshot = self.context.metadata.snapshot().await;
         let leader = snapshot.image.broker(self.leader);
         let endpoint = leader.and_then(|leader| leader.endpoint(listener)).cloned();
         let endpoint = endpoint.ok_or_else(|| FetchError::NoAddress(listener.to_owned()))?;
+
         let config = RpcConfig {
             connect_timeout: server.replication.socket_timeout,
             // the leader may wait for records before it answers
@@ -250,8 +320,10 @@ impl Fetcher {
             security: self.context.config.inter_broker.clone(),
             ..RpcConfig::new(&format!("broker-{}-fetcher", server.node_id))
         };
+
         let runtime = &self.context.runtime;
-        let client = RpcClient::connect_with(runtime, &endpoint.host, endpoint.port, &config).await?;
+        let client =
+            RpcClient::connect_with(runtime, &endpoint.host, endpoint.port, &config).await?;
         self.client = Some(client.clone());
         Ok(client)
     }
@@ -269,12 +341,21 @@ async fn until_obsolete(followed: &FollowedPartitions, partitions: &[PartitionTo
 
 /// Usually the first partition is current, so that the others need not be checked.
 async fn is_any_current(followed: &FollowedPartitions, partitions: &[PartitionToFetch]) -> bool {
-    for PartitionToFetch { partition, position } in partitions {
-        let is_current =
-            async || partition.fetch_position().await.is_some_and(|now| now.next == position.next);
+    for PartitionToFetch {
+        partition,
+        position,
+    } in partitions
+    {
+        let is_current = async || {
+            partition
+                .fetch_position()
+                .await
+                .is_some_and(|now| now.next == position.next)
+        };
         if followed.contains(partition.id).await && is_current().await {
             return true;
         }
     }
+
     false
 }

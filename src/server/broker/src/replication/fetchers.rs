@@ -32,7 +32,10 @@ struct Assignment {
 impl Fetchers {
     /// No fetchers yet.
     pub(crate) fn new(context: FetcherContext) -> Fetchers {
-        Fetchers { assignment: context.runtime.shared(Assignment::default()), context }
+        Fetchers {
+            assignment: context.runtime.shared(Assignment::default()),
+            context,
+        }
     }
 
     /// Fetches `partition` from `leader` from now on; from no broker if that is `None`. This comes before the core
@@ -50,25 +53,39 @@ impl Fetchers {
                 if before == slot {
                     return (None, None);
                 }
+
                 let before = before.and_then(|slot| assignment.fetchers.get(&slot).cloned());
                 let after = slot.map(|slot| {
                     let is_new = !assignment.fetchers.contains_key(&slot);
                     let new = || Arc::new(FollowedPartitions::new(&self.context.runtime));
-                    (slot, assignment.fetchers.entry(slot).or_insert_with(new).clone(), is_new)
+                    (
+                        slot,
+                        assignment.fetchers.entry(slot).or_insert_with(new).clone(),
+                        is_new,
+                    )
                 });
                 (before, after)
             })
             .await;
+
         if let Some(before) = before {
             before.remove(id).await;
             partition.state.with(|state| state.fetcher = None).await;
             // it may wait for an answer that is not needed any more
             before.changed.notify_one();
         }
+
         if let Some(((leader, _), followed, is_new)) = after {
             let changed = followed.changed.clone();
-            partition.state.with(|state| state.fetcher = Some(changed)).await;
-            always!(!followed.insert(partition).await, "{} is fetched twice", partition.name);
+            partition
+                .state
+                .with(|state| state.fetcher = Some(changed))
+                .await;
+            always!(
+                !followed.insert(partition).await,
+                "{} is fetched twice",
+                partition.name
+            );
             if is_new {
                 fetcher::start(&self.context, leader, followed);
             }
@@ -78,8 +95,9 @@ impl Fetchers {
     /// The number of the fetcher for a partition, which is always the same.
     fn number(&self, id: TopicIdPartition) -> usize {
         let fetchers = self.context.config.server.replication.fetchers;
-        let topic =
-            id.topic_id.0.iter().fold(0u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(u32::from(*byte)));
+        let topic = id.topic_id.0.iter().fold(0u32, |sum, byte| {
+            sum.wrapping_mul(31).wrapping_add(u32::from(*byte))
+        });
         topic.wrapping_add(id.partition.get() as u32) as usize % fetchers
     }
 }

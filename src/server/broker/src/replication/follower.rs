@@ -8,7 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use milena_log::{AppendError, Log, LogError, OFFSET_MAX};
 use milena_probe::{always, sometimes};
-use milena_replica::{EpochEnd, Event, FetchAnswer, NextFetch, Reset, Verdict, reset, truncation_point};
+use milena_replica::{
+    EpochEnd, Event, FetchAnswer, NextFetch, Reset, Verdict, reset, truncation_point,
+};
 use milena_types::{HighWatermark, LeaderEpoch, LogEndOffset, Offset};
 
 use crate::partition::Partition;
@@ -59,6 +61,7 @@ impl Partition {
         if self.directory().has_failed() {
             return None;
         }
+
         self.state
             .with(|state| {
                 let next = state.replica.next_fetch()?;
@@ -66,20 +69,30 @@ impl Partition {
                 let last_fetched = view.latest_epoch().unwrap_or(LeaderEpoch::UNKNOWN);
                 let high_watermark = state.replica.high_watermark().offset();
                 let log_start = view.log_start_offset.offset();
-                Some(FetchPosition { next, last_fetched, log_start, high_watermark })
+                Some(FetchPosition {
+                    next,
+                    last_fetched,
+                    log_start,
+                    high_watermark,
+                })
             })
             .await
     }
 
     /// Whether fetches are throttled (KIP-73). Followers that are not behind never are.
     pub(crate) async fn is_throttled(&self) -> bool {
-        self.state.with(|state| state.throttled.as_follower && state.completeness.is_behind()).await
+        self.state
+            .with(|state| state.throttled.as_follower && state.completeness.is_behind())
+            .await
     }
 
     /// Waits until it can fetch again: all appended records are synced, or there is no leader any more.
     pub(crate) async fn until_fetchable(&self) {
         self.synced
-            .until(|| self.directory().has_failed() || self.state.with_now(|state| state.replica.is_synced()))
+            .until(|| {
+                self.directory().has_failed()
+                    || self.state.with_now(|state| state.replica.is_synced())
+            })
             .await;
     }
 
@@ -90,16 +103,25 @@ impl Partition {
         from: LeaderAnswer,
     ) -> NextStep {
         let mut writer = self.writer.lock().await;
-        let Some(log) = writer.as_mut() else { return NextStep::Fetch };
+        let Some(log) = writer.as_mut() else {
+            return NextStep::Fetch;
+        };
         if self.directory().has_failed() {
             return NextStep::BackOff;
         }
-        match self.state.with(|state| state.replica.check_answer(asked, from.answer)).await {
+
+        match self
+            .state
+            .with(|state| state.replica.check_answer(asked, from.answer))
+            .await
+        {
             Verdict::Stale => NextStep::Fetch,
             Verdict::Retry => NextStep::BackOff,
             Verdict::OutOfRange => NextStep::FindLogBounds,
             Verdict::Diverges(leader) => {
-                let own = log.end_offset_for_epoch(leader.epoch).map(|(epoch, end)| EpochEnd { epoch, end });
+                let own = log
+                    .end_offset_for_epoch(leader.epoch)
+                    .map(|(epoch, end)| EpochEnd { epoch, end });
                 let to = truncation_point(leader, own, log.log_end_offset());
                 self.truncate(&mut writer, to, from.log_start).await
             }
@@ -115,18 +137,26 @@ impl Partition {
         leader_end: Offset,
     ) -> NextStep {
         let mut writer = self.writer.lock().await;
-        let Some(log) = writer.as_mut() else { return NextStep::Fetch };
-        let is_asked = self.state.with(|state| state.replica.next_fetch() == Some(asked)).await;
+        let Some(log) = writer.as_mut() else {
+            return NextStep::Fetch;
+        };
+
+        let is_asked = self
+            .state
+            .with(|state| state.replica.next_fetch() == Some(asked))
+            .await;
         let is_sound = leader_start <= leader_end && leader_start <= OFFSET_MAX;
         if !is_asked || self.directory().has_failed() || !is_sound {
             return NextStep::BackOff;
         }
+
         match reset(leader_start, leader_end, log.log_end_offset()) {
             Reset::Keep => NextStep::BackOff,
             Reset::Truncate(to) => self.truncate(&mut writer, to, leader_start).await,
             Reset::RestartAt(at) => {
                 sometimes!("a follower restarted its log at its leader's start");
                 self.until_synced().await;
+
                 match log.restart_at(at).await {
                     Ok(()) => {
                         self.state
@@ -136,6 +166,7 @@ impl Partition {
                                 self.react(state, Event::LogReset { at });
                             })
                             .await;
+
                         NextStep::Fetch
                     }
                     Err(error) => self.truncation_failed(&error),
@@ -145,7 +176,12 @@ impl Partition {
     }
 
     /// Truncates the log to `to`. The leader's log starts at `leader_start`.
-    async fn truncate(&self, writer: &mut Option<Log>, to: Offset, leader_start: Offset) -> NextStep {
+    async fn truncate(
+        &self,
+        writer: &mut Option<Log>,
+        to: Offset,
+        leader_start: Offset,
+    ) -> NextStep {
         self.until_synced().await;
         let Some(log) = writer.as_mut().filter(|_| !self.directory().has_failed()) else {
             return NextStep::BackOff;
@@ -161,16 +197,20 @@ impl Partition {
         let before = (log.log_end_offset(), log.latest_epoch());
         let mut truncated = log.truncate_to(to).await;
         let is_damaged = matches!(truncated, Err(LogError::TruncateInDamage { .. }));
+
         if let Err(LogError::TruncateInDamage { offset, reason, .. }) = &truncated {
             sometimes!("a follower cut its log where it was damaged");
+
             // the leader has the additional records; a truncation to the log start always works
-            let (partition, at) = (&self.name, *offset);
+            let partition = &self.name;
+            let at = *offset;
             tracing::warn!(%partition, wanted = %to, %at, reason, "the log is damaged there, so more of it is truncated");
             truncated = log.truncate_to(at).await;
             if let Err(LogError::TruncateInDamage { .. }) = &truncated {
                 truncated = log.truncate_to(start).await;
             }
         }
+
         match truncated {
             Ok(log_end) if (log_end, log.latest_epoch()) == before => {
                 sometimes!("a follower had nothing to cut");
@@ -185,23 +225,33 @@ impl Partition {
                     // the next answer has the same log start, so it is tried again
                     self.deletion_failed(&error);
                 }
+
                 let is_empty = log.log_start_offset().offset() == log_end.offset();
                 sometimes!("a follower cut its log", log_end < before.0);
                 tracing::info!(partition = %self.name, from = %before.0.offset(), to = %log_end.offset(), "log truncated where it differs from the leader's");
+
                 self.state
                     .with(|state| {
                         if is_damaged {
                             state.completeness.truncated_damage();
                         }
+
                         state.flush.truncated(log_end);
                         state.show(log.view());
                         self.react(state, Event::Truncated { log_end });
+
                         if is_empty {
                             // everything below a log start is committed
-                            self.react(state, Event::LogReset { at: log_end.offset() });
+                            self.react(
+                                state,
+                                Event::LogReset {
+                                    at: log_end.offset(),
+                                },
+                            );
                         }
                     })
                     .await;
+
                 NextStep::Fetch
             }
             Err(error) => self.truncation_failed(&error),
@@ -212,14 +262,23 @@ impl Partition {
     /// which was elected uncleanly, or lost old leader epochs by compaction.
     async fn replace_log(&self, writer: &mut Option<Log>) -> NextStep {
         let directory = self.directory();
-        if let Err(error) = directory.forget_high_watermark(&self.name.to_string()).await {
+        if let Err(error) = directory
+            .forget_high_watermark(&self.name.to_string())
+            .await
+        {
             self.deletion_failed(&error);
             return NextStep::BackOff;
         }
-        let Some(log) = writer.take() else { return NextStep::Fetch };
+
+        let Some(log) = writer.take() else {
+            return NextStep::Fetch;
+        };
+
         sometimes!("a follower gave up its log, which starts behind its leader's end");
-        let (partition, start) = (&self.name, log.log_start_offset().offset());
+        let partition = &self.name;
+        let start = log.log_start_offset().offset();
         tracing::warn!(%partition, %start, "the log has no records in common with the leader's: it is replaced with an empty one");
+
         let replaced = log.replace(self.runtime.entropy.uuid()).await;
         match replaced {
             Ok(log) => {
@@ -232,6 +291,7 @@ impl Partition {
                         self.react(state, Event::Truncated { log_end });
                     })
                     .await;
+
                 *writer = Some(log);
                 NextStep::Fetch
             }
@@ -247,8 +307,11 @@ impl Partition {
             LogError::Io { .. } | LogError::Fenced { .. } => {
                 self.directory().fail(&format!("{}: {error}", self.name));
             }
-            _ => tracing::warn!(partition = %self.name, %error, "a follower's log could not be truncated"),
+            _ => {
+                tracing::warn!(partition = %self.name, %error, "a follower's log could not be truncated")
+            }
         }
+
         NextStep::BackOff
     }
 
@@ -258,53 +321,86 @@ impl Partition {
         asked: NextFetch,
         from: LeaderAnswer,
     ) -> NextStep {
-        let (before, start) = (log.log_end_offset(), log.log_start_offset());
+        let before = log.log_end_offset();
+        let start = log.log_start_offset();
         let received = from.records.len();
+
         let is_full = !from.records.is_empty() && self.directory().points().reserve().is_released();
-        let appended = match is_full {
+        let appended = if is_full {
             // the remaining space is needed for other files; leaders reject records then, too
-            true => Err(AppendError::NoSpace { dir: log.dir().to_owned() }),
-            false => self.append_chunks(log, from.records, asked.leader_epoch).await,
+            Err(AppendError::NoSpace {
+                dir: log.dir().to_owned(),
+            })
+        } else {
+            self.append_chunks(log, from.records, asked.leader_epoch)
+                .await
         };
-        let (log_end, now_starts) = (log.log_end_offset(), log.log_start_offset());
-        always!(log_end >= before, "{}: an append does not shorten the log", self.name);
+
+        let log_end = log.log_end_offset();
+        let now_starts = log.log_start_offset();
+        always!(
+            log_end >= before,
+            "{}: an append does not shorten the log",
+            self.name
+        );
         sometimes!(
             "a follower took over what its leader's compaction left",
             log_end > before && log.config().compacted
         );
+
         let high_watermark = HighWatermark(from.high_watermark);
         let (throttled, is_restored) = self
             .state
             .with(|state| {
                 state.show(log.view());
                 let before = state.completeness;
-                state.completeness.appended(from.high_watermark <= log_end.offset());
+                state
+                    .completeness
+                    .appended(from.high_watermark <= log_end.offset());
+
                 if now_starts > start {
                     // both logs have no records below this offset
                     let at = now_starts.offset();
                     state.flush.truncated(LogEndOffset(at));
                     self.react(state, Event::LogReset { at });
                 }
+
                 self.react(state, Event::Appended { log_end });
                 let leader_epoch = asked.leader_epoch;
-                self.react(state, Event::LeaderHighWatermark { leader_epoch, high_watermark });
-                let is_restored = before.has_lost_records() && !state.completeness.has_lost_records();
-                (state.throttled.as_follower && before.is_behind(), is_restored)
+                self.react(
+                    state,
+                    Event::LeaderHighWatermark {
+                        leader_epoch,
+                        high_watermark,
+                    },
+                );
+
+                let is_restored =
+                    before.has_lost_records() && !state.completeness.has_lost_records();
+                (
+                    state.throttled.as_follower && before.is_behind(),
+                    is_restored,
+                )
             })
             .await;
+
         if is_restored {
             // it cannot join the ISR before that is reported
             self.services.directory_reports.add(self.id, ());
         }
+
         if throttled {
             self.services.throttles.follower.spend(received).await;
         }
+
         self.sync_later(log).await;
+
         // a higher log start frees space on a full disk
         let is_usable = appended.is_ok() || matches!(appended, Err(AppendError::NoSpace { .. }));
         if is_usable {
             self.follow_log_start(log, from.log_start).await;
         }
+
         match appended {
             Err(error) => self.append_failed(&error),
             Ok(()) if log_end > before => NextStep::Sync,
@@ -329,16 +425,21 @@ impl Partition {
                 appended => drop(appended?),
             }
         }
+
         Ok(())
     }
 
     /// Deletes the records that are deleted on the leader (KIP-107).
     async fn follow_log_start(&self, log: &mut Log, leader_start: Offset) {
-        let high_watermark = self.state.with(|state| state.replica.high_watermark().offset()).await;
+        let high_watermark = self
+            .state
+            .with(|state| state.replica.high_watermark().offset())
+            .await;
         let to = leader_start.min(high_watermark);
         if to <= log.log_start_offset().offset() {
             return;
         }
+
         match log.raise_start(to, high_watermark).await {
             Ok(_) => {
                 sometimes!("a follower raised its log start to its leader's");

@@ -44,47 +44,67 @@ pub(crate) struct IsrChanges {
 impl IsrChanges {
     /// Starts the task.
     pub(crate) fn start(self) {
-        self.runtime.clone().spawn(Lane::Control, "alter-partition", async move {
-            loop {
-                let changes = self.queue.next().await;
-                let has_errors = self.send(changes).await;
-                if has_errors {
-                    self.runtime.sleep(RETRY).await;
+        self.runtime
+            .clone()
+            .spawn(Lane::Control, "alter-partition", async move {
+                loop {
+                    let changes = self.queue.next().await;
+                    let has_errors = self.send(changes).await;
+                    if has_errors {
+                        self.runtime.sleep(RETRY).await;
+                    }
                 }
-            }
-        });
+            });
     }
 
     /// Sends `changes` and tells the partitions the result. Returns whether any of them failed.
     async fn send(&self, changes: Changes) -> bool {
         let request = Request::AlterPartition(self.request(&changes));
         let now = self.metadata.snapshot().await;
+
         // the controller compares the size of the ISR with its own min.insync.replicas, and the leader must know that
         // value before it continues with a smaller ISR
-        let timeout =
-            if changes.iter().any(|one| shrinks(&now, one)) { SHOWN_WITHIN } else { Duration::ZERO };
+        let timeout = if changes.iter().any(|one| shrinks(&now, one)) {
+            SHOWN_WITHIN
+        } else {
+            Duration::ZERO
+        };
+
         let answered = match self.controller.change(None, request, timeout).await {
-            Ok(Changed { is_shown: false, .. }) if !timeout.is_zero() => Err(ErrorCode::NetworkException),
-            Ok(Changed { reply: Reply::AlterPartition(response), .. }) => outcomes(&response),
+            Ok(Changed {
+                is_shown: false, ..
+            }) if !timeout.is_zero() => Err(ErrorCode::NetworkException),
+            Ok(Changed {
+                reply: Reply::AlterPartition(response),
+                ..
+            }) => outcomes(&response),
             Ok(_) => Err(ErrorCode::UnknownServerError),
             Err(_) => {
                 sometimes!("an alteration found no controller");
                 Err(ErrorCode::NetworkException)
             }
         };
+
         let snapshot = self.metadata.snapshot().await;
         let mut has_errors = false;
         for (id, change) in changes {
             let outcome = match &answered {
-                Ok(outcomes) => outcomes.get(&id).cloned().unwrap_or(Err(ErrorCode::UnknownServerError)),
+                Ok(outcomes) => outcomes
+                    .get(&id)
+                    .cloned()
+                    .unwrap_or(Err(ErrorCode::UnknownServerError)),
                 Err(code) => Err(*code),
             };
             has_errors |= outcome.is_err();
+
             if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
                 tracing::debug!(partition = %partition.name, isr = ?change.isr, ?outcome, "alter partition");
-                partition.isr_change_answered(change.partition_epoch, outcome).await;
+                partition
+                    .isr_change_answered(change.partition_epoch, outcome)
+                    .await;
             }
         }
+
         has_errors
     }
 
@@ -96,6 +116,7 @@ impl IsrChanges {
                 broker_epoch: epoch.get(),
                 ..Default::default()
             };
+
             let data = PartitionData {
                 partition_index: id.partition.get(),
                 leader_epoch: change.leader_epoch.get(),
@@ -105,7 +126,11 @@ impl IsrChanges {
                 leader_recovery_state: 0,
                 ..Default::default()
             };
-            match topics.last_mut().filter(|topic| topic.topic_id == id.topic_id) {
+
+            match topics
+                .last_mut()
+                .filter(|topic| topic.topic_id == id.topic_id)
+            {
                 Some(topic) => topic.partitions.push(data),
                 None => topics.push(TopicData {
                     topic_id: id.topic_id,
@@ -114,6 +139,7 @@ impl IsrChanges {
                 }),
             }
         }
+
         always!(topics.iter().all(|topic| !topic.partitions.is_empty()));
         AlterPartitionRequest {
             broker_id: self.registration.node_id.get(),
@@ -132,12 +158,20 @@ fn shrinks(now: &Snapshot, (id, wanted): (&TopicIdPartition, &Alteration)) -> bo
         .is_none_or(|known| known.isr.len() > wanted.isr.len())
 }
 
-fn outcomes(response: &AlterPartitionResponse) -> Result<BTreeMap<TopicIdPartition, Outcome>, ErrorCode> {
+fn outcomes(
+    response: &AlterPartitionResponse,
+) -> Result<BTreeMap<TopicIdPartition, Outcome>, ErrorCode> {
     check(response.error_code)?;
     let partitions = response.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| {
             let index = milena_types::PartitionIndex(partition.partition_index);
-            (TopicIdPartition { topic_id: topic.topic_id, partition: index }, outcome(partition))
+            (
+                TopicIdPartition {
+                    topic_id: topic.topic_id,
+                    partition: index,
+                },
+                outcome(partition),
+            )
         })
     });
     Ok(partitions.collect())

@@ -9,8 +9,8 @@ use milena_probe::sometimes;
 use milena_replica::{Altered, EpochEnd, Event, FollowerFetch, divergence};
 use milena_runtime::{Lane, Runtime};
 use milena_types::{
-    BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId, Offset,
-    PartitionEpoch,
+    BrokerEpoch, ErrorCode, HighWatermark, LeaderEpoch, LogEndOffset, LogStartOffset, NodeId,
+    Offset, PartitionEpoch,
 };
 
 use crate::metadata_view::MetadataView;
@@ -72,9 +72,23 @@ impl Partition {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
         }
-        let Noted { readable, diverging, throttled, is_in_sync } =
-            self.state.with(|state| self.note_follower(state, request)).await?;
-        let Readable { view, high_watermark, leader_epoch } = readable;
+
+        let Noted {
+            readable,
+            diverging,
+            throttled,
+            is_in_sync,
+        } = self
+            .state
+            .with(|state| self.note_follower(state, request))
+            .await?;
+
+        let Readable {
+            view,
+            high_watermark,
+            leader_epoch,
+        } = readable;
+
         let log_start = view.log_start_offset;
         let mut answer = FollowerAnswer {
             diverging,
@@ -84,19 +98,26 @@ impl Partition {
             high_watermark,
             log_start,
         };
+
         let end = view.log_end_offset.offset();
         if diverging.is_some() || request.from >= end || (limit == 0 && !first) {
             return Ok(answer);
         }
+
         // followers in sync are not throttled and do not count, otherwise the throttle would never end
         let throttle = (throttled && !is_in_sync).then_some(&self.services.throttles.leader);
         if let Some(throttle) = throttle {
             if throttle.delay().await > Duration::ZERO {
                 sometimes!("a follower was throttled by its leader");
-                return Ok(FollowerAnswer { is_throttled: true, ..answer });
+                return Ok(FollowerAnswer {
+                    is_throttled: true,
+                    ..answer
+                });
             }
+
             limit = limit.min(throttle.burst().await);
         }
+
         let unread = |error: ReadError| {
             tracing::warn!(partition = %self.name, offset = %request.from, %error, "a follower's fetch could not be read");
             if matches!(error, ReadError::Corrupt { .. }) {
@@ -104,20 +125,36 @@ impl Partition {
             }
             error.code()
         };
-        let slice = view.read(request.from, limit, end, first).await.map_err(unread)?;
+
+        let slice = view
+            .read(request.from, limit, end, first)
+            .await
+            .map_err(unread)?;
         answer.more = slice.more;
         answer.records = slice.bytes().await.map_err(|error| unread(error.into()))?;
         if let Some(throttle) = throttle {
             throttle.spend(answer.records.len()).await;
         }
+
         // a leader never truncates its log, so the records are valid if this broker still leads
-        self.state.with(|state| state.replica.check_leader(leader_epoch)).await?;
+        self.state
+            .with(|state| state.replica.check_leader(leader_epoch))
+            .await?;
         Ok(answer)
     }
 
     /// Notes the position of a follower, unless the logs differ.
-    fn note_follower(&self, state: &mut State, request: FollowerRequest) -> Result<Noted, ErrorCode> {
-        state.replica.check_follower(request.leader_epoch, request.replica, request.broker_epoch)?;
+    fn note_follower(
+        &self,
+        state: &mut State,
+        request: FollowerRequest,
+    ) -> Result<Noted, ErrorCode> {
+        state.replica.check_follower(
+            request.leader_epoch,
+            request.replica,
+            request.broker_epoch,
+        )?;
+
         let view = state.view();
         let known = view.end_offset_for_follower(request.last_fetched);
         let diverging = divergence(
@@ -125,21 +162,54 @@ impl Partition {
             request.from,
             known.map(|(epoch, end)| EpochEnd { epoch, end }),
         )?;
+
         if diverging.is_none() {
-            if request.from < view.log_start_offset.offset() || request.from > view.log_end_offset.offset() {
+            if request.from < view.log_start_offset.offset()
+                || request.from > view.log_end_offset.offset()
+            {
                 sometimes!("a follower's fetch was out of range");
                 return Err(ErrorCode::OffsetOutOfRange);
             }
-            let FollowerRequest { replica, broker_epoch, from, log_start, .. } = request;
-            let fetch = FollowerFetch { replica, broker_epoch, log_end: LogEndOffset(from), log_start };
+
+            let FollowerRequest {
+                replica,
+                broker_epoch,
+                from,
+                log_start,
+                ..
+            } = request;
+
+            let fetch = FollowerFetch {
+                replica,
+                broker_epoch,
+                log_end: LogEndOffset(from),
+                log_start,
+            };
             self.react(state, Event::Fetched(fetch));
         }
-        sometimes!("a follower was told where its log differs", diverging.is_some());
+
+        sometimes!(
+            "a follower was told where its log differs",
+            diverging.is_some()
+        );
+
         let high_watermark = state.replica.high_watermark();
         let leader_epoch = state.replica.leader_epoch();
-        let is_in_sync = state.replica.leadership().is_some_and(|leads| leads.isr.contains(&request.replica));
-        let readable = Readable { view, high_watermark, leader_epoch };
-        Ok(Noted { readable, diverging, throttled: state.throttled.as_leader, is_in_sync })
+        let is_in_sync = state
+            .replica
+            .leadership()
+            .is_some_and(|leads| leads.isr.contains(&request.replica));
+        let readable = Readable {
+            view,
+            high_watermark,
+            leader_epoch,
+        };
+        Ok(Noted {
+            readable,
+            diverging,
+            throttled: state.throttled.as_leader,
+            is_in_sync,
+        })
     }
 
     /// Applies the answer of the controller to an ISR change that was based on the partition epoch `asked_on`.
@@ -148,7 +218,9 @@ impl Partition {
         asked_on: PartitionEpoch,
         outcome: Result<Altered, ErrorCode>,
     ) {
-        self.state.with(|state| drop(self.react(state, Event::Altered { asked_on, outcome }))).await;
+        self.state
+            .with(|state| drop(self.react(state, Event::Altered { asked_on, outcome })))
+            .await;
     }
 
     async fn check_follower_lag(&self) {
@@ -166,7 +238,8 @@ impl Partition {
 /// Lets the leaders on this node check at regular intervals whether followers are too far behind for the ISR, as often
 /// as Kafka does.
 pub(crate) fn start_lag_checks(runtime: &Runtime, metadata: &MetadataView, lag_time_max: Duration) {
-    let (own, metadata) = (runtime.clone(), metadata.clone());
+    let own = runtime.clone();
+    let metadata = metadata.clone();
     let interval = (lag_time_max / 2).max(Duration::from_millis(1));
     runtime.spawn(Lane::Data, "isr-expiration", async move {
         loop {

@@ -17,7 +17,12 @@ pub(crate) struct ReplicaRemoval {
 
 impl ReplicaRemoval {
     /// Removes the replica of `id`, a partition of `topic`, from `next`, and deletes its log.
-    pub(crate) async fn remove(&self, topic: &TopicName, id: TopicIdPartition, next: &mut Snapshot) {
+    pub(crate) async fn remove(
+        &self,
+        topic: &TopicName,
+        id: TopicIdPartition,
+        next: &mut Snapshot,
+    ) {
         match next.hosted.remove(&id) {
             Some(Hosted::Online(partition)) => {
                 self.logs.directories.uncount_log(&partition.directory());
@@ -27,7 +32,11 @@ impl ReplicaRemoval {
                     partition.directory().fail(&reason);
                 }
             }
-            _ => self.logs.delete_unopened(&names::log_dir(topic, id.partition), id.topic_id).await,
+            _ => {
+                self.logs
+                    .delete_unopened(&names::log_dir(topic, id.partition), id.topic_id)
+                    .await
+            }
         }
     }
 }

@@ -29,13 +29,17 @@ pub(crate) fn start_checks(
     registration: &Registration,
     reports: &Arc<DirectoryReports>,
 ) {
-    let (own, metadata, registration) = (runtime.clone(), metadata.clone(), registration.clone());
+    let own = runtime.clone();
+    let metadata = metadata.clone();
+    let registration = registration.clone();
     let reports = reports.clone();
     runtime.spawn(Lane::Control, "replica-repair", async move {
         while !registration.is_stopping() {
             own.sleep(CHECK_INTERVAL).await;
             let now = metadata.snapshot().await;
-            now.image.topics().for_each(|topic| reports.check(topic, &now));
+            now.image
+                .topics()
+                .for_each(|topic| reports.check(topic, &now));
         }
     });
 }
@@ -49,12 +53,18 @@ pub(crate) async fn remove_damaged(
     next: &mut Snapshot,
 ) {
     for (index, registered) in &topic.partitions {
-        let id = TopicIdPartition { topic_id: topic.id, partition: *index };
+        let id = TopicIdPartition {
+            topic_id: topic.id,
+            partition: *index,
+        };
         if !can_be_deleted(node, &removal.logs.directories, registered) {
             continue;
         }
+
         match next.hosted.get(&id) {
-            Some(Hosted::Online(partition)) if begin_replacement(node, partition, registered).await => {
+            Some(Hosted::Online(partition))
+                if begin_replacement(node, partition, registered).await =>
+            {
                 sometimes!("a corrupted log was rebuilt from the other replicas");
                 tracing::warn!(partition = %partition.name, "the log is damaged, and is created again from the other replicas");
                 removal.remove(&topic.name, id, next).await;
@@ -68,12 +78,18 @@ pub(crate) async fn remove_damaged(
 
 /// Marks `partition` as being replaced if it is damaged and the metadata has its last report. If a newer report is
 /// under way, the replica may join the ISR before this node learns of it. Returns whether the partition is marked.
-async fn begin_replacement(node: NodeId, partition: &Partition, registered: &RegisteredPartition) -> bool {
+async fn begin_replacement(
+    node: NodeId,
+    partition: &Partition,
+    registered: &RegisteredPartition,
+) -> bool {
     let in_metadata = registered.directory_of(node);
     partition
         .state
         .with(|state| {
-            let is_newest = state.reported_directory.is_none_or(|reported| in_metadata == Some(reported));
+            let is_newest = state
+                .reported_directory
+                .is_none_or(|reported| in_metadata == Some(reported));
             if state.view().is_damaged() && is_newest {
                 state.repair = Repair::BeingReplaced;
             }

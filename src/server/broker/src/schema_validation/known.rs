@@ -19,7 +19,9 @@ impl SchemaId {
     /// Reads the start of a key, value or header.
     pub(super) fn of(bytes: &[u8]) -> Option<SchemaId> {
         match bytes.split_first()? {
-            (0, rest) => Some(SchemaId::Number(i32::from_be_bytes(*rest.first_chunk()?).into())),
+            (0, rest) => Some(SchemaId::Number(
+                i32::from_be_bytes(*rest.first_chunk()?).into(),
+            )),
             (1, rest) => Some(SchemaId::Guid(u128::from_be_bytes(*rest.first_chunk()?))),
             _ => None,
         }
@@ -48,23 +50,32 @@ pub(super) struct KnownSchemas {
 impl KnownSchemas {
     /// Applies a record of the registry's topic. Those that are not about a schema are skipped.
     pub(super) fn apply(&mut self, record: &Record) {
-        let json = |bytes: Option<&[u8]>| serde_json::from_slice::<Value>(bytes.unwrap_or_default());
+        let json =
+            |bytes: Option<&[u8]>| serde_json::from_slice::<Value>(bytes.unwrap_or_default());
         let key = json(record.key.as_deref()).unwrap_or_default();
-        let (Some("SCHEMA"), Some(name), Some(version)) =
-            (key["keytype"].as_str(), key["subject"].as_str(), key["version"].as_i64())
-        else {
+        let (Some("SCHEMA"), Some(name), Some(version)) = (
+            key["keytype"].as_str(),
+            key["subject"].as_str(),
+            key["version"].as_i64(),
+        ) else {
             return;
         };
-        let (context, subject) =
-            name.strip_prefix(":.").and_then(|rest| rest.split_once(':')).unwrap_or(("", name));
+
+        let (context, subject) = name
+            .strip_prefix(":.")
+            .and_then(|rest| rest.split_once(':'))
+            .unwrap_or(("", name));
         let place = (subject.to_owned(), context.to_owned(), version);
         for id in self.ids.remove(&place).into_iter().flatten() {
             self.places.remove(&(id, place.clone()));
         }
+
         let value = json(record.value.as_deref()).unwrap_or_default();
         if let Some(id) = value["id"].as_i64() {
-            let ids =
-                [SchemaId::Number(id), SchemaId::Guid(stored_guid(&value).unwrap_or_else(|| guid(&value)))];
+            let ids = [
+                SchemaId::Number(id),
+                SchemaId::Guid(stored_guid(&value).unwrap_or_else(|| guid(&value))),
+            ];
             self.places.extend(ids.map(|id| (id, place.clone())));
             self.ids.insert(place, ids);
         }
@@ -72,13 +83,22 @@ impl KnownSchemas {
 
     /// Whether `id` is registered for the `part` (key or value) of `topic`. The broker parses no schemas, so
     /// any text counts as a record name.
-    pub(super) fn allows(&self, id: SchemaId, strategy: SubjectStrategy, topic: &str, part: &str) -> bool {
+    pub(super) fn allows(
+        &self,
+        id: SchemaId,
+        strategy: SubjectStrategy,
+        topic: &str,
+        part: &str,
+    ) -> bool {
         let start = match strategy {
             SubjectStrategy::Topic => format!("{topic}-{part}"),
             SubjectStrategy::TopicRecord => format!("{topic}-"),
             SubjectStrategy::Record => String::new(),
         };
-        let first = self.places.range((id, (start.clone(), String::new(), i64::MIN))..).next();
+        let first = self
+            .places
+            .range((id, (start.clone(), String::new(), i64::MIN))..)
+            .next();
         first.is_some_and(|(found, (subject, ..))| {
             *found == id
                 && subject.starts_with(&start)
@@ -108,21 +128,34 @@ fn guid(value: &Value) -> u128 {
         "onFailure",
         "disabled",
     ];
-    let (metadata, rules) = (&value["metadata"], &value["ruleSet"]);
+
+    let metadata = &value["metadata"];
+    let rules = &value["ruleSet"];
     let mut hash = md5::Context::new();
-    let mut add =
-        |object: &Value, fields: &[&str]| fields.iter().for_each(|name| feed(&mut hash, &object[name]));
-    let present = serde_json::json!({ "metadata": metadata.is_object(), "ruleSet": rules.is_object() });
+    let mut add = |object: &Value, fields: &[&str]| {
+        fields
+            .iter()
+            .for_each(|name| feed(&mut hash, &object[name]))
+    };
+    let present =
+        serde_json::json!({ "metadata": metadata.is_object(), "ruleSet": rules.is_object() });
     add(value, &["schema"]);
     for reference in value["references"].as_array().into_iter().flatten() {
         add(reference, &["name", "subject", "version"]);
     }
+
     add(&present, &["metadata"]);
     add(metadata, &["tags", "properties", "sensitive"]);
     add(&present, &["ruleSet"]);
+
     for list in ["migrationRules", "domainRules", "encodingRules"] {
-        rules[list].as_array().into_iter().flatten().for_each(|rule| add(rule, &RULE));
+        rules[list]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .for_each(|rule| add(rule, &RULE));
     }
+
     add(rules, &["enableAt"]);
     u128::from_be_bytes(hash.finalize().0)
 }
@@ -158,6 +191,7 @@ mod tests {
             value: Some(r#"{"id":5,"md5":"AAAAAAAAAAAAAAAAAAAABw==","schema":"{}"}"#.into()),
             headers: Vec::new(),
         });
+
         assert!(known.allows(SchemaId::Guid(7), SubjectStrategy::Topic, "t", "value"));
     }
 }

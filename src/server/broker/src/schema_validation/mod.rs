@@ -83,8 +83,13 @@ impl SchemaValidation {
         if strategies == [None; 2] {
             return Ok(());
         }
+
         let batches = batches.to_vec();
-        let uses = self.off_lane.run(move || uses(&batches, strategies)).await?;
+        let uses = self
+            .off_lane
+            .run(move || uses(&batches, strategies))
+            .await?;
+
         let verdict = |known: &mut KnownSchemas| {
             uses.iter().try_for_each(|(&(part, id), index)| match (strategies[part], PARTS[part].0) {
                 (Some(strategy), part) if !known.allows(id, strategy, topic, part) => Err(invalid(format!(
@@ -96,28 +101,39 @@ impl SchemaValidation {
         if self.known.with(verdict).await.is_ok() {
             return Ok(());
         }
+
         // in a task, so that a long read goes on when this request gives up
-        let (this, (sender, receiver)) = (self.clone(), milena_runtime::sync::oneshot::channel());
+        let this = self.clone();
+        let (sender, receiver) = milena_runtime::sync::oneshot::channel();
         self.runtime.spawn(Lane::Data, "schema reader", async move {
             let _ = sender.send(this.read_to_end().await);
             this.follow().await;
         });
+
         let reason = match self.runtime.timeout(PATIENCE, receiver).await {
             Ok(Ok(Ok(()))) => return self.known.with(verdict).await,
             Ok(Ok(Err(reason))) => reason.to_string(),
             _ => "timed out".to_owned(),
         };
+
         // producers retry after this code, and know that nothing was appended
-        let message =
-            format!("Schema ids cannot be validated, since topic {} cannot be read: {reason}.", self.topic);
+        let message = format!(
+            "Schema ids cannot be validated, since topic {} cannot be read: {reason}.",
+            self.topic
+        );
         Err(Refused::because(ErrorCode::NotEnoughReplicas, message))
     }
 
     /// The first call keeps reading for ever; later ones return.
     async fn follow(&self) {
-        if self.is_followed.with(|is_followed| std::mem::replace(is_followed, true)).await {
+        if self
+            .is_followed
+            .with(|is_followed| std::mem::replace(is_followed, true))
+            .await
+        {
             return;
         }
+
         loop {
             self.runtime.sleep(FOLLOW_INTERVAL).await;
             if let Err(reason) = self.read_to_end().await {
@@ -128,17 +144,36 @@ impl SchemaValidation {
 
     async fn read_to_end(&self) -> Result<(), Failure> {
         let asked_at = self.runtime.clock.now();
-        let mut progress =
-            self.runtime.timeout(PATIENCE, self.progress.lock()).await.map_err(|_| "timed out")?;
+        let mut progress = self
+            .runtime
+            .timeout(PATIENCE, self.progress.lock())
+            .await
+            .map_err(|_| "timed out")?;
         if progress.read_at > asked_at {
             return Ok(());
         }
-        let (read_at, snapshot) = (self.runtime.clock.now(), self.metadata.snapshot().await);
-        let Ok(topic) = snapshot.topic_named(self.topic.as_str()) else { return Ok(()) };
-        let partition = topic.partition(PartitionIndex(0)).ok_or("it has no partition")?;
-        let leader = self.connections.to(partition.leader.ok_or("it has no leader")?).await?;
-        let reader = Reader { leader, epoch: partition.leader_epoch, topic: &self.topic };
-        let (start, end) = (reader.offset(EARLIEST).await?, reader.offset(LATEST).await?);
+
+        let read_at = self.runtime.clock.now();
+        let snapshot = self.metadata.snapshot().await;
+        let Ok(topic) = snapshot.topic_named(self.topic.as_str()) else {
+            return Ok(());
+        };
+
+        let partition = topic
+            .partition(PartitionIndex(0))
+            .ok_or("it has no partition")?;
+        let leader = self
+            .connections
+            .to(partition.leader.ok_or("it has no leader")?)
+            .await?;
+        let reader = Reader {
+            leader,
+            epoch: partition.leader_epoch,
+            topic: &self.topic,
+        };
+
+        let start = reader.offset(EARLIEST).await?;
+        let end = reader.offset(LATEST).await?;
         let mut next = match progress.position {
             Some((id, next)) if id == topic.id && (start..=end).contains(&next) => next,
             _ => {
@@ -147,16 +182,24 @@ impl SchemaValidation {
                 start
             }
         };
+
         while next < end {
-            let (batches, known) = (reader.fetch(next).await?, self.known.clone());
-            next = batches.last().map_or(next, |batch| batch.header.next_offset());
+            let batches = reader.fetch(next).await?;
+            let known = self.known.clone();
+            next = batches
+                .last()
+                .map_or(next, |batch| batch.header.next_offset());
+
             let apply = move |record| {
                 known.with_now(|known| known.apply(&record));
                 Ok::<(), BatchError>(())
             };
-            self.off_lane.run(move || each_record(&batches, apply)).await?;
+            self.off_lane
+                .run(move || each_record(&batches, apply))
+                .await?;
             progress.position = Some((topic.id, next));
         }
+
         progress.read_at = read_at;
         Ok(())
     }
@@ -164,25 +207,35 @@ impl SchemaValidation {
 
 /// Null keys and values need no schema, so that tombstones pass.
 fn uses(batches: &[Batch], strategies: [Option<SubjectStrategy>; 2]) -> Result<Uses, Refused> {
-    let (mut uses, mut index) = (Uses::new(), 0);
+    let mut uses = Uses::new();
+    let mut index = 0;
     each_record(batches, |record| {
         for (part, bytes) in [&record.key, &record.value].into_iter().enumerate() {
-            let (Some(bytes), Some(_), (name, header)) = (bytes, strategies[part], PARTS[part]) else {
+            let (Some(bytes), Some(_), (name, header)) = (bytes, strategies[part], PARTS[part])
+            else {
                 continue;
             };
-            let header =
-                record.headers.iter().rfind(|one| one.key == header).and_then(|one| one.value.as_ref());
+
+            let header = record
+                .headers
+                .iter()
+                .rfind(|one| one.key == header)
+                .and_then(|one| one.value.as_ref());
             let id = SchemaId::of(header.unwrap_or(bytes)).ok_or_else(|| {
                 invalid(format!("The {name} of record {index} has no schema id, and confluent.{name}.schema.validation is true."))
             })?;
             uses.entry((part, id)).or_insert(index);
         }
+
         index += 1;
         match uses.len() {
             ..=SCHEMAS_MAX => Ok(()),
-            _ => Err(invalid(format!("The batch uses more than {SCHEMAS_MAX} schemas."))),
+            _ => Err(invalid(format!(
+                "The batch uses more than {SCHEMAS_MAX} schemas."
+            ))),
         }
     })?;
+
     Ok(uses)
 }
 

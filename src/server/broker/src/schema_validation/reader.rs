@@ -28,16 +28,27 @@ pub(super) struct Reader<'a> {
 impl Reader<'_> {
     /// Unlike the high watermark in a fetch, the latest offset does not fall after an election (KIP-207).
     pub(super) async fn offset(&self, timestamp: i64) -> Result<Offset, Failure> {
-        let partition =
-            ListOffsetsPartition { current_leader_epoch: self.epoch.get(), timestamp, ..Default::default() };
+        let partition = ListOffsetsPartition {
+            current_leader_epoch: self.epoch.get(),
+            timestamp,
+            ..Default::default()
+        };
         let topic = ListOffsetsTopic {
             name: Str::from(self.topic),
             partitions: vec![partition],
             ..Default::default()
         };
-        let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
+        let request = ListOffsetsRequest {
+            replica_id: -1,
+            topics: vec![topic],
+            ..Default::default()
+        };
         let response = self.leader.call(&request).await?;
-        let found = response.topics.first().and_then(|topic| topic.partitions.first()).ok_or(INCOMPLETE)?;
+        let found = response
+            .topics
+            .first()
+            .and_then(|topic| topic.partitions.first())
+            .ok_or(INCOMPLETE)?;
         check(found.error_code)?;
         Ok(Offset(found.offset))
     }
@@ -50,8 +61,11 @@ impl Reader<'_> {
             partition_max_bytes: FETCH_BYTES,
             ..Default::default()
         };
-        let topic =
-            FetchTopic { topic: Str::from(self.topic), partitions: vec![partition], ..Default::default() };
+        let topic = FetchTopic {
+            topic: Str::from(self.topic),
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let request = FetchRequest {
             max_bytes: FETCH_BYTES,
             session_epoch: -1,
@@ -59,16 +73,29 @@ impl Reader<'_> {
             ..Default::default()
         };
         let mut response = self.leader.call_at(FETCH_VERSION, &request).await?;
-        let found =
-            response.responses.pop().and_then(|mut topic| topic.partitions.pop()).ok_or(INCOMPLETE)?;
+        let found = response
+            .responses
+            .pop()
+            .and_then(|mut topic| topic.partitions.pop())
+            .ok_or(INCOMPLETE)?;
         check(found.error_code)?;
-        let mut bytes = found.records.and_then(Records::into_bytes).unwrap_or_default();
+
+        let mut bytes = found
+            .records
+            .and_then(Records::into_bytes)
+            .unwrap_or_default();
+
         let mut batches = Vec::new();
         while let Some(batch) = Batch::split_first(&mut bytes)? {
             batch.check_crc()?;
             batches.push(batch);
         }
-        if batches.is_empty() { Err(INCOMPLETE.into()) } else { Ok(batches) }
+
+        if batches.is_empty() {
+            Err(INCOMPLETE.into())
+        } else {
+            Ok(batches)
+        }
     }
 }
 
@@ -77,9 +104,11 @@ pub(super) fn each_record<E: From<BatchError>>(
     batches: &[Batch],
     mut visit: impl FnMut(Record) -> Result<(), E>,
 ) -> Result<(), E> {
-    batches
-        .iter()
-        .try_for_each(|batch| batch.records(&Limits::default())?.try_for_each(|record| visit(record?)))
+    batches.iter().try_for_each(|batch| {
+        batch
+            .records(&Limits::default())?
+            .try_for_each(|record| visit(record?))
+    })
 }
 
 fn check(code: i16) -> Result<(), Failure> {

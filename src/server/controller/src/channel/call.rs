@@ -6,7 +6,9 @@ use milena_metadata::{Reply, Request, Requester};
 use milena_rpc::{Reply as Sent, Request as Received, Response, ResponsePiece, RpcClient};
 use milena_types::{ErrorCode, Offset};
 use milena_wire::frame::{self, LENGTH_BYTES};
-use milena_wire::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use milena_wire::messages::describe_quorum_request::{
+    DescribeQuorumRequest, PartitionData, TopicData,
+};
 use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::request_header::RequestHeader;
 use milena_wire::{Request as WireRequest, Str};
@@ -35,6 +37,7 @@ pub(super) async fn call(
             }
         };
     }
+
     let reply = dispatch! {
         clients: CreateTopics DeleteTopics AlterConfigs ReplaceConfigs CreatePartitions ElectLeaders
             UnregisterBroker UnregisterController UpdateFeatures AlterReassignments ListReassignments
@@ -43,9 +46,12 @@ pub(super) async fn call(
         nodes: AlterPartition AssignDirectories RegisterBroker Heartbeat AllocateProducerIds
             RegisterController;
     };
+
     // a node creates internal topics itself, without an Envelope that could have the error
     let code = match &reply {
-        Reply::CreateTopics(response) => response.topics.first().map_or(0, |topic| topic.error_code),
+        Reply::CreateTopics(response) => {
+            response.topics.first().map_or(0, |topic| topic.error_code)
+        }
         _ => 0,
     };
     of_active(code, reply)
@@ -57,11 +63,15 @@ async fn call_for<R: WireRequest>(
     request: &R,
     requester: Option<&Requester>,
 ) -> Result<R::Response, CallError> {
-    let Some(requester) = requester else { return Ok(client.call(request).await?) };
+    let Some(requester) = requester else {
+        return Ok(client.call(request).await?);
+    };
+
     // quotas depend on the version and the client id
     let version = client.versions().pick_up_to::<R>(requester.version)?;
     let client_id = Some(requester.client_id.as_str());
-    let encoded = frame::encode_request(CORRELATION, client_id, version, request).map_err(invalid)?;
+    let encoded =
+        frame::encode_request(CORRELATION, client_id, version, request).map_err(invalid)?;
     let mut data = send_envelope(client, joined(encoded)?.slice(LENGTH_BYTES..), requester).await?;
     frame::decode_response_header(&mut data, R::KEY, version).map_err(invalid)?;
     milena_wire::decode(data, version).map_err(invalid)
@@ -76,12 +86,16 @@ pub(super) async fn forward(client: &RpcClient, received: &Received) -> Result<S
         client_id: received.client_id.clone(),
         ..Default::default()
     };
+
     let version = received.key.request_header_version(received.version);
     let mut data = BytesMut::from(&milena_wire::encode(&header, version).map_err(invalid)?[..]);
     data.extend_from_slice(&received.body);
     let data = send_envelope(client, data.freeze(), &requester_of(received)).await?;
     let len = u32::try_from(data.len()).map_err(invalid)?.to_be_bytes();
-    let pieces = vec![ResponsePiece::Bytes(Bytes::copy_from_slice(&len)), ResponsePiece::Bytes(data)];
+    let pieces = vec![
+        ResponsePiece::Bytes(Bytes::copy_from_slice(&len)),
+        ResponsePiece::Bytes(data),
+    ];
     Ok(Sent::Send(Response { pieces }))
 }
 
@@ -97,31 +111,48 @@ async fn send_envelope(
         client_host_address: encode_address(requester.address),
         ..Default::default()
     };
+
     let answer = client.call(&envelope).await?;
     match ErrorCode::from_wire(answer.error_code) {
         Some(ErrorCode::None) => answer.response_data.ok_or_else(|| invalid("it is empty")),
         Some(ErrorCode::NotController) => Err(CallError::NotController),
-        other => Err(CallError::Envelope(other.unwrap_or(ErrorCode::UnknownServerError))),
+        other => Err(CallError::Envelope(
+            other.unwrap_or(ErrorCode::UnknownServerError),
+        )),
     }
 }
 
 /// The high watermark of the metadata log at its leader. Zero if this node may not describe the cluster: its
 /// clients then may not see their changes at once, as in Kafka.
 pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallError> {
-    let partition = PartitionData { partition_index: 0, ..Default::default() };
+    let partition = PartitionData {
+        partition_index: 0,
+        ..Default::default()
+    };
     let topic = TopicData {
         topic_name: Str::from(milena_metalog::names::TOPIC),
         partitions: vec![partition],
         ..Default::default()
     };
-    let response = client.call(&DescribeQuorumRequest { topics: vec![topic], ..Default::default() }).await?;
+    let response = client
+        .call(&DescribeQuorumRequest {
+            topics: vec![topic],
+            ..Default::default()
+        })
+        .await?;
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
         return Ok(Offset::ZERO);
     }
-    let partition = response.topics.first().and_then(|topic| topic.partitions.first());
+
+    let partition = response
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first());
+
     let partition = partition.ok_or_else(|| invalid("it has no partition"))?;
-    match partition.error_code == ErrorCode::None.code() && partition.high_watermark >= 0 {
-        true => Ok(Offset(partition.high_watermark)),
-        false => Err(CallError::NotController),
+    if partition.error_code == ErrorCode::None.code() && partition.high_watermark >= 0 {
+        Ok(Offset(partition.high_watermark))
+    } else {
+        Err(CallError::NotController)
     }
 }

@@ -14,7 +14,9 @@ use milena_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use milena_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use milena_wire::messages::create_partitions_request::CreatePartitionsRequest;
 use milena_wire::messages::create_partitions_response::CreatePartitionsResponse;
-use milena_wire::messages::describe_quorum_response::{DescribeQuorumResponse, PartitionData, TopicData};
+use milena_wire::messages::describe_quorum_response::{
+    DescribeQuorumResponse, PartitionData, TopicData,
+};
 use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::{ApiKey, frame};
@@ -34,7 +36,11 @@ struct Leader(Option<NodeId>, bool);
 
 impl LeaderInfo for Leader {
     fn leadership(&self) -> Leadership {
-        Leadership { epoch: LeaderEpoch(3), leader: self.0, is_self: self.1 }
+        Leadership {
+            epoch: LeaderEpoch(3),
+            leader: self.0,
+            is_self: self.1,
+        }
     }
 
     fn until_leadership_changes(&self, _: Leadership) -> BoxFuture<'_, Result<(), Stopped>> {
@@ -42,7 +48,11 @@ impl LeaderInfo for Leader {
     }
 
     fn leader_endpoints(&self) -> Vec<Endpoint> {
-        vec![Endpoint { name: "CONTROLLER".to_owned(), host: "there".to_owned(), port: PORT }]
+        vec![Endpoint {
+            name: "CONTROLLER".to_owned(),
+            host: "there".to_owned(),
+            port: PORT,
+        }]
     }
 
     fn committed(&self) -> BoxFuture<'_, Option<Offset>> {
@@ -81,20 +91,28 @@ impl Service for FaultyController {
 
     fn call<'a>(&'a self, request: Received) -> BoxFuture<'a, Call> {
         if request.key == ApiKey::ApiVersions {
-            let served = ApiKey::ALL.iter().filter_map(|key| Some((key, self.supports(*key)?)));
+            let served = ApiKey::ALL
+                .iter()
+                .filter_map(|key| Some((key, self.supports(*key)?)));
             let version = |(key, versions): (&ApiKey, RangeInclusive<i16>)| ApiVersion {
                 api_key: key.code(),
                 min_version: *versions.start(),
                 max_version: *versions.end(),
                 ..Default::default()
             };
-            let versions =
-                ApiVersionsResponse { api_keys: served.map(version).collect(), ..Default::default() };
-            return Box::pin(std::future::ready(Call::ready(Sent::of(&request, &versions))));
+            let versions = ApiVersionsResponse {
+                api_keys: served.map(version).collect(),
+                ..Default::default()
+            };
+            return Box::pin(std::future::ready(Call::ready(Sent::of(
+                &request, &versions,
+            ))));
         }
+
         if self.behaviour == Behaviour::FirstHangs && request.connection.id == 1 {
             return Box::pin(std::future::ready(Call::barrier(Box::pin(pending()))));
         }
+
         Box::pin(std::future::ready(Call::ready(self.answer(&request))))
     }
 }
@@ -106,26 +124,50 @@ impl FaultyController {
             ApiKey::Envelope => {
                 let envelope: EnvelopeRequest = request.decode().expect("the channel encoded it");
                 let mut data = envelope.request_data;
-                let header = frame::decode_request_header(&mut data).expect("the channel encoded it");
-                assert_eq!(envelope.request_principal.as_ref().and_then(decode_identity), Some(ann()));
+                let header =
+                    frame::decode_request_header(&mut data).expect("the channel encoded it");
+
+                assert_eq!(
+                    envelope
+                        .request_principal
+                        .as_ref()
+                        .and_then(decode_identity),
+                    Some(ann())
+                );
+
                 assert_eq!(envelope.client_host_address[..], [10, 0, 0, 1]);
-                assert_eq!((header.client_id.as_deref(), header.api_version), (Some("app"), 2));
+                assert_eq!(
+                    (header.client_id.as_deref(), header.api_version),
+                    (Some("app"), 2)
+                );
+
                 let inner = Received {
                     key: ApiKey::CreatePartitions,
                     version: header.api_version,
                     correlation_id: header.correlation_id,
                     ..request.clone()
                 };
-                let Sent::Send(response) = Sent::of(&inner, &CreatePartitionsResponse::default()) else {
+                let Sent::Send(response) = Sent::of(&inner, &CreatePartitionsResponse::default())
+                else {
                     panic!("the response is sent");
                 };
+
                 let mut whole = bytes::BytesMut::new();
                 for piece in response.pieces {
-                    let milena_rpc::ResponsePiece::Bytes(bytes) = piece else { panic!("it is a file") };
+                    let milena_rpc::ResponsePiece::Bytes(bytes) = piece else {
+                        panic!("it is a file")
+                    };
                     whole.extend_from_slice(&bytes);
                 }
+
                 let response_data = Some(whole.freeze().slice(4..));
-                Sent::of(request, &EnvelopeResponse { response_data, ..Default::default() })
+                Sent::of(
+                    request,
+                    &EnvelopeResponse {
+                        response_data,
+                        ..Default::default()
+                    },
+                )
             }
             ApiKey::DescribeQuorum => {
                 let count = self.describe_requests.with_now(|count| {
@@ -136,9 +178,23 @@ impl FaultyController {
                     1 => (ErrorCode::NotLeaderOrFollower.code(), -1),
                     _ => (0, 42),
                 };
-                let partition = PartitionData { error_code, high_watermark, ..Default::default() };
-                let topic = TopicData { partitions: vec![partition], ..Default::default() };
-                Sent::of(request, &DescribeQuorumResponse { topics: vec![topic], ..Default::default() })
+                let partition = PartitionData {
+                    error_code,
+                    high_watermark,
+                    ..Default::default()
+                };
+                let topic = TopicData {
+                    partitions: vec![partition],
+                    ..Default::default()
+                };
+
+                Sent::of(
+                    request,
+                    &DescribeQuorumResponse {
+                        topics: vec![topic],
+                        ..Default::default()
+                    },
+                )
             }
             other => panic!("{other:?}"),
         }
@@ -155,10 +211,23 @@ fn send(behaviour: Behaviour, request: Request) -> (Result<CommittedReply, Unrea
     let there = controller.runtime().expect("it is up");
 
     world.run(async {
-        let listener = there.network.listen("there", PORT).await.expect("the port is free");
-        let service = Arc::new(FaultyController { behaviour, describe_requests: there.shared(0) });
-        let _server: Server = milena_rpc::serve(&there, "CONTROLLER", listener, service, Limits::default());
-        let channel = Channel::with(&here, config(), Arc::new(Leader(Some(CONTROLLER), false)), None);
+        let listener = there
+            .network
+            .listen("there", PORT)
+            .await
+            .expect("the port is free");
+        let service = Arc::new(FaultyController {
+            behaviour,
+            describe_requests: there.shared(0),
+        });
+        let _server: Server =
+            milena_rpc::serve(&there, "CONTROLLER", listener, service, Limits::default());
+        let channel = Channel::with(
+            &here,
+            config(),
+            Arc::new(Leader(Some(CONTROLLER), false)),
+            None,
+        );
         let start = here.now().monotonic;
         let client = Requester {
             identity: ann(),
@@ -194,7 +263,17 @@ fn heartbeat() -> Request {
 #[test]
 fn a_dead_connection_is_replaced_before_the_session_ends() {
     let (answered, took) = send(Behaviour::FirstHangs, heartbeat());
-    assert!(matches!(answered, Ok(CommittedReply { reply: Reply::Heartbeat(_), .. })), "{answered:?}");
+    assert!(
+        matches!(
+            answered,
+            Ok(CommittedReply {
+                reply: Reply::Heartbeat(_),
+                ..
+            })
+        ),
+        "{answered:?}"
+    );
+
     assert!(took < LIFE + Duration::from_secs(1), "{took:?}");
 }
 
@@ -207,8 +286,10 @@ fn a_permanent_error_is_not_retried() {
 
 #[test]
 fn the_high_watermark_is_requested_until_a_leader_knows_it() {
-    let (answered, took) =
-        send(Behaviour::LosesLeadership, Request::CreatePartitions(CreatePartitionsRequest::default()));
+    let (answered, took) = send(
+        Behaviour::LosesLeadership,
+        Request::CreatePartitions(CreatePartitionsRequest::default()),
+    );
     let answered = answered.expect("the request succeeds");
     assert_eq!((answered.visible_at, took < PATIENCE), (Offset(42), true));
 }
@@ -230,8 +311,16 @@ impl LocalController for Hung {
 fn the_local_controller_has_the_same_deadline() {
     let world = SteppedWorld::new();
     let runtime = world.runtime();
-    let channel =
-        Channel::with(&runtime, config(), Arc::new(Leader(Some(NodeId(1)), true)), Some(Arc::new(Hung)));
-    let answered = world.run(runtime.timeout(2 * PATIENCE, channel.send(heartbeat(), None, PATIENCE)));
-    assert_eq!(answered.expect("the channel gives up"), Err(Unreachable::Late));
+    let channel = Channel::with(
+        &runtime,
+        config(),
+        Arc::new(Leader(Some(NodeId(1)), true)),
+        Some(Arc::new(Hung)),
+    );
+    let answered =
+        world.run(runtime.timeout(2 * PATIENCE, channel.send(heartbeat(), None, PATIENCE)));
+    assert_eq!(
+        answered.expect("the channel gives up"),
+        Err(Unreachable::Late)
+    );
 }

@@ -21,10 +21,21 @@ pub(crate) async fn answer(
 ) -> Reply {
     let body: ApiVersionsRequest = match request.decode() {
         Ok(body) => body,
-        Err(error) => return Reply::Close { reason: error.to_string() },
+        Err(error) => {
+            return Reply::Close {
+                reason: error.to_string(),
+            };
+        }
     };
+
     let error_response = |code: ErrorCode| {
-        Reply::of(request, &ApiVersionsResponse { error_code: code.code(), ..Default::default() })
+        Reply::of(
+            request,
+            &ApiVersionsResponse {
+                error_code: code.code(),
+                ..Default::default()
+            },
+        )
     };
     if !has_valid_software_names(request.version, &body) {
         return error_response(ErrorCode::InvalidRequest);
@@ -32,15 +43,22 @@ pub(crate) async fn answer(
     if is_misrouted(config, request, &body) {
         return error_response(ErrorCode::RebootstrapRequired);
     }
-    let served = ApiKey::ALL.iter().filter_map(|key| Some((key, apis::versions(*key)?)));
+
+    let served = ApiKey::ALL
+        .iter()
+        .filter_map(|key| Some((key, apis::versions(*key)?)));
     let version = |(key, versions): (&ApiKey, std::ops::RangeInclusive<i16>)| ApiVersion {
         api_key: key.code(),
         min_version: *versions.start(),
         max_version: *versions.end(),
         ..Default::default()
     };
-    let response = ApiVersionsResponse { api_keys: served.map(version).collect(), ..Default::default() };
-    let (request_version, kraft_version) = (request.version, metalog.kraft_version());
+    let response = ApiVersionsResponse {
+        api_keys: served.map(version).collect(),
+        ..Default::default()
+    };
+    let request_version = request.version;
+    let kraft_version = metalog.kraft_version();
     let response = controller.read_summary(move |image| {
         let mut response = response;
         add_features(request_version, image, kraft_version, &mut response);
@@ -50,9 +68,14 @@ pub(crate) async fn answer(
 }
 
 fn is_misrouted(own: &ServiceConfig, request: &Request, body: &ApiVersionsRequest) -> bool {
-    let other_cluster = body.cluster_id.as_deref().filter(|cluster| *cluster != own.cluster_id);
+    let other_cluster = body
+        .cluster_id
+        .as_deref()
+        .filter(|cluster| *cluster != own.cluster_id);
+
     if let Some(theirs) = other_cluster {
-        let (peer, ours) = (request.connection.peer, &own.cluster_id);
+        let peer = request.connection.peer;
+        let ours = &own.cluster_id;
         tracing::warn!(%peer, "rejected a node of cluster {theirs} that connected to this node of cluster {ours}");
     }
     other_cluster.is_some() || (body.node_id >= 0 && body.node_id != own.node_id.get())

@@ -6,7 +6,9 @@ use milena_security::acl::{Access, CLUSTER_NAME, ResourceType};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::describe_cluster_request::DescribeClusterRequest;
-use milena_wire::messages::describe_cluster_response::{DescribeClusterBroker, DescribeClusterResponse};
+use milena_wire::messages::describe_cluster_response::{
+    DescribeClusterBroker, DescribeClusterResponse,
+};
 
 use crate::Controller;
 use crate::service_config::ServiceConfig;
@@ -26,10 +28,16 @@ pub(crate) async fn answer(
 ) -> Reply {
     let body: DescribeClusterRequest = match request.decode() {
         Ok(body) => body,
-        Err(error) => return Reply::Close { reason: error.to_string() },
+        Err(error) => {
+            return Reply::Close {
+                reason: error.to_string(),
+            };
+        }
     };
+
     if request.version < TYPE_SINCE || body.endpoint_type != CONTROLLERS {
-        let message = "The request is for brokers, but this is a controller: use --bootstrap-controller";
+        let message =
+            "The request is for brokers, but this is a controller: use --bootstrap-controller";
         let response = DescribeClusterResponse {
             error_code: ErrorCode::MismatchedEndpointType.code(),
             error_message: Some(Str::from(message)),
@@ -38,8 +46,11 @@ pub(crate) async fn answer(
         };
         return Reply::of(request, &response);
     }
+
     let listener = request.connection.listener.clone();
-    let brokers = controller.read_summary(move |image| controllers(image, &listener)).await;
+    let brokers = controller
+        .read_summary(move |image| controllers(image, &listener))
+        .await;
     let operations = body
         .include_cluster_authorized_operations
         .then(|| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME));
@@ -56,7 +67,10 @@ pub(crate) async fn answer(
 
 fn controllers(image: &Image, listener: &str) -> Vec<DescribeClusterBroker> {
     let found = image.controllers().filter_map(|controller| {
-        let endpoint = controller.endpoints.iter().find(|endpoint| endpoint.name == listener)?;
+        let endpoint = controller
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.name == listener)?;
         Some(DescribeClusterBroker {
             broker_id: controller.id.get(),
             host: Str::copy_from(&endpoint.host),

@@ -4,8 +4,12 @@ use milena_metadata::{ApiError, check_config, describe_configs};
 use milena_rpc::{Reply, Request};
 use milena_security::acl::{Access, Operation};
 use milena_wire::Str;
-use milena_wire::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
-use milena_wire::messages::describe_configs_response::{DescribeConfigsResponse, DescribeConfigsResult};
+use milena_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
+use milena_wire::messages::describe_configs_response::{
+    DescribeConfigsResponse, DescribeConfigsResult,
+};
 
 use crate::Controller;
 use crate::service_config::ServiceConfig;
@@ -19,18 +23,35 @@ pub(crate) async fn answer(
 ) -> Reply {
     let mut body: DescribeConfigsRequest = match request.decode() {
         Ok(body) => body,
-        Err(error) => return Reply::Close { reason: error.to_string() },
+        Err(error) => {
+            return Reply::Close {
+                reason: error.to_string(),
+            };
+        }
     };
+
     let mut denied = Vec::new();
     body.resources.retain(|resource| {
-        let checked =
-            check_config(access, Operation::DescribeConfigs, resource.resource_type, &resource.resource_name);
-        checked.map_err(|error| denied.push(failed(resource, &error))).is_ok()
+        let checked = check_config(
+            access,
+            Operation::DescribeConfigs,
+            resource.resource_type,
+            &resource.resource_name,
+        );
+        checked
+            .map_err(|error| denied.push(failed(resource, &error)))
+            .is_ok()
     });
-    let (node, settings) = (config.node_id, config.settings.clone());
-    let response = controller.read(move |image| describe_configs(image, (node, &settings), &body)).await;
+
+    let node = config.node_id;
+    let settings = config.settings.clone();
+    let response = controller
+        .read(move |image| describe_configs(image, (node, &settings), &body))
+        .await;
     response.map_or_else(
-        || Reply::Close { reason: "the controller has ended".to_owned() },
+        || Reply::Close {
+            reason: "the controller has ended".to_owned(),
+        },
         |mut response| {
             response.results.extend(denied);
             Reply::of(request, &response)
@@ -39,9 +60,18 @@ pub(crate) async fn answer(
 }
 
 /// The response that gives `error` to all resources.
-pub(crate) fn refused(request: &DescribeConfigsRequest, error: &ApiError) -> DescribeConfigsResponse {
-    let results = request.resources.iter().map(|resource| failed(resource, error));
-    DescribeConfigsResponse { results: results.collect(), ..Default::default() }
+pub(crate) fn refused(
+    request: &DescribeConfigsRequest,
+    error: &ApiError,
+) -> DescribeConfigsResponse {
+    let results = request
+        .resources
+        .iter()
+        .map(|resource| failed(resource, error));
+    DescribeConfigsResponse {
+        results: results.collect(),
+        ..Default::default()
+    }
 }
 
 fn failed(resource: &DescribeConfigsResource, error: &ApiError) -> DescribeConfigsResult {

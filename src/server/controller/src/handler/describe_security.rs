@@ -8,15 +8,25 @@ use crate::Controller;
 use crate::service_config::ServiceConfig;
 
 /// Answers one of these requests, which was authorized.
-pub(crate) async fn answer(config: &ServiceConfig, controller: &Controller, request: &Request) -> Reply {
+pub(crate) async fn answer(
+    config: &ServiceConfig,
+    controller: &Controller,
+    request: &Request,
+) -> Reply {
     // a clone, because a large answer must not delay the readers that authorize heartbeats
     let image = controller.read_summary(Image::clone).await;
     let reply = match request.key {
-        ApiKey::DescribeAcls if config.authorizer.is_none() => Ok(Reply::of(request, &acls_disabled())),
-        ApiKey::DescribeAcls => {
-            request.decode().map(|body| Reply::of(request, &describe_acls(&image, &body)))
+        ApiKey::DescribeAcls if config.authorizer.is_none() => {
+            Ok(Reply::of(request, &acls_disabled()))
         }
-        _ => request.decode().map(|body| Reply::of(request, &describe_scram_credentials(&image, &body))),
+        ApiKey::DescribeAcls => request
+            .decode()
+            .map(|body| Reply::of(request, &describe_acls(&image, &body))),
+        _ => request
+            .decode()
+            .map(|body| Reply::of(request, &describe_scram_credentials(&image, &body))),
     };
-    reply.unwrap_or_else(|error| Reply::Close { reason: error.to_string() })
+    reply.unwrap_or_else(|error| Reply::Close {
+        reason: error.to_string(),
+    })
 }

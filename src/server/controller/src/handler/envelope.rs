@@ -21,7 +21,9 @@ use crate::principal_data::{decode_address, decode_identity};
 /// The inner request of an Envelope whose sender was authorized, and its client. The error is the reply to an
 /// invalid Envelope.
 pub(crate) fn unwrap(request: &Request) -> Result<(Request, Requester), Reply> {
-    let envelope = request.decode().map_err(|error| Reply::Close { reason: error.to_string() })?;
+    let envelope = request.decode().map_err(|error| Reply::Close {
+        reason: error.to_string(),
+    })?;
     open(request, envelope).map_err(|error| Reply::of(request, &error_response(error)))
 }
 
@@ -30,7 +32,10 @@ pub(crate) fn wrap(request: &Request, outcome: Outcome) -> Reply {
     let response = match outcome {
         Outcome::NotController(_) => error_response(ErrorCode::NotController),
         Outcome::Reply(Reply::Send(reply)) => match without_length(reply) {
-            Some(data) => EnvelopeResponse { response_data: Some(data), ..Default::default() },
+            Some(data) => EnvelopeResponse {
+                response_data: Some(data),
+                ..Default::default()
+            },
             None => error_response(ErrorCode::UnknownServerError),
         },
         // the body is invalid: this closes the client's connection, not that of the broker
@@ -40,12 +45,18 @@ pub(crate) fn wrap(request: &Request, outcome: Outcome) -> Reply {
 }
 
 fn error_response(error: ErrorCode) -> EnvelopeResponse {
-    EnvelopeResponse { error_code: error.code(), ..Default::default() }
+    EnvelopeResponse {
+        error_code: error.code(),
+        ..Default::default()
+    }
 }
 
 /// Decodes the inner request and its sender, if its API may be forwarded.
 fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requester), ErrorCode> {
-    let identity = envelope.request_principal.as_ref().and_then(decode_identity);
+    let identity = envelope
+        .request_principal
+        .as_ref()
+        .and_then(decode_identity);
     let identity = identity.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
     let address = decode_address(&envelope.client_host_address).ok_or(ErrorCode::InvalidRequest)?;
     let mut data = envelope.request_data;
@@ -55,10 +66,12 @@ fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requeste
     if !is_forwarded(key) && !is_leaders(key) {
         return Err(ErrorCode::InvalidRequest);
     }
+
     let versions = apis::versions(key).ok_or(ErrorCode::InvalidRequest)?;
     if !versions.contains(&header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
+
     let inner = Request {
         key,
         version: header.api_version,
@@ -67,7 +80,12 @@ fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requeste
         body: data,
         connection: outer.connection.clone(),
     };
-    let client = Requester { identity, address, ..requester_of(&inner) };
+
+    let client = Requester {
+        identity,
+        address,
+        ..requester_of(&inner)
+    };
     Ok((inner, client))
 }
 

@@ -22,13 +22,18 @@ use crate::messages;
 
 /// The reply to a request that was not admitted.
 pub(crate) fn refusal(request: &Request, error: &ApiError) -> Reply {
-    let (error_code, error_message) = (error.code.code(), Some(Str::copy_from(&error.message)));
+    let error_code = error.code.code();
+    let error_message = Some(Str::copy_from(&error.message));
     macro_rules! reply {
         ($response:ident { $($field:ident),* }) => {
             Reply::of(request, &$response { $($field,)* ..Default::default() })
         };
     }
-    let unreadable = |error: milena_wire::DecodeError| Reply::Close { reason: error.to_string() };
+
+    let unreadable = |error: milena_wire::DecodeError| Reply::Close {
+        reason: error.to_string(),
+    };
+
     match request.key {
         ApiKey::Vote => reply!(VoteResponse { error_code }),
         ApiKey::BeginQuorumEpoch => reply!(BeginQuorumEpochResponse { error_code }),
@@ -37,21 +42,41 @@ pub(crate) fn refusal(request: &Request, error: &ApiError) -> Reply {
         ApiKey::FetchSnapshot => reply!(FetchSnapshotResponse { error_code }),
         ApiKey::UpdateRaftVoter => reply!(UpdateRaftVoterResponse { error_code }),
         ApiKey::Envelope => reply!(EnvelopeResponse { error_code }),
-        ApiKey::DescribeQuorum => reply!(DescribeQuorumResponse { error_code, error_message }),
-        ApiKey::AddRaftVoter => reply!(AddRaftVoterResponse { error_code, error_message }),
-        ApiKey::RemoveRaftVoter => reply!(RemoveRaftVoterResponse { error_code, error_message }),
-        ApiKey::DescribeCluster => reply!(DescribeClusterResponse { error_code, error_message }),
-        ApiKey::DescribeAcls => reply!(DescribeAclsResponse { error_code, error_message }),
+        ApiKey::DescribeQuorum => reply!(DescribeQuorumResponse {
+            error_code,
+            error_message
+        }),
+        ApiKey::AddRaftVoter => reply!(AddRaftVoterResponse {
+            error_code,
+            error_message
+        }),
+        ApiKey::RemoveRaftVoter => reply!(RemoveRaftVoterResponse {
+            error_code,
+            error_message
+        }),
+        ApiKey::DescribeCluster => reply!(DescribeClusterResponse {
+            error_code,
+            error_message
+        }),
+        ApiKey::DescribeAcls => reply!(DescribeAclsResponse {
+            error_code,
+            error_message
+        }),
         ApiKey::DescribeUserScramCredentials => {
-            reply!(DescribeUserScramCredentialsResponse { error_code, error_message })
+            reply!(DescribeUserScramCredentialsResponse {
+                error_code,
+                error_message
+            })
         }
-        ApiKey::DescribeConfigs => request
-            .decode()
-            .map_or_else(unreadable, |body| Reply::of(request, &describe_configs::refused(&body, error))),
+        ApiKey::DescribeConfigs => request.decode().map_or_else(unreadable, |body| {
+            Reply::of(request, &describe_configs::refused(&body, error))
+        }),
         key if milena_metadata::Request::KEYS.contains(&key) => messages::decode(request)
             .map_or_else(unreadable, |decoded| {
                 messages::encode(request.ticket(), decoded.error_reply(error))
             }),
-        _ => Reply::Close { reason: error.message.clone() },
+        _ => Reply::Close {
+            reason: error.message.clone(),
+        },
     }
 }

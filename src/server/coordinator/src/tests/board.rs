@@ -84,6 +84,7 @@ impl Decide for Board {
                     outcome.jobs.push(name.clone());
                     outcome.records.push(Text { name, value });
                 }
+
                 outcome
             }
         }
@@ -91,12 +92,22 @@ impl Decide for Board {
 
     fn expire(&mut self, _now: Now) -> Decided {
         self.rings_at = None;
-        let rung = Text { name: "rung".to_owned(), value: "yes".to_owned() };
-        Outcome { records: vec![rung], ..Outcome::nothing() }
+        let rung = Text {
+            name: "rung".to_owned(),
+            value: "yes".to_owned(),
+        };
+        Outcome {
+            records: vec![rung],
+            ..Outcome::nothing()
+        }
     }
 
     fn apply(&mut self, record: &Text, offset: Offset) {
-        assert!(offset >= self.next, "{offset:?} is applied after {:?}", self.next);
+        assert!(
+            offset >= self.next,
+            "{offset:?} is applied after {:?}",
+            self.next
+        );
         self.next = offset.next();
         self.texts.insert(record.name.clone(), record.value.clone());
     }
@@ -133,13 +144,22 @@ impl crate::Rules for Rules {
 
     fn encode(&self, record: &Text) -> Result<Entry, String> {
         let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
-        Ok(Entry::Plain(KeyValue { key: bytes(&record.name), value: Some(bytes(&record.value)) }))
+        Ok(Entry::Plain(KeyValue {
+            key: bytes(&record.name),
+            value: Some(bytes(&record.value)),
+        }))
     }
 
     fn decode(&self, entry: Entry) -> Result<Option<Text>, String> {
-        let Entry::Plain(KeyValue { key, value }) = entry else { return Ok(None) };
+        let Entry::Plain(KeyValue { key, value }) = entry else {
+            return Ok(None);
+        };
+
         let text = |bytes: Bytes| String::from_utf8(bytes.to_vec()).expect("the board writes text");
-        Ok(Some(Text { name: text(key), value: text(value.unwrap_or_default()) }))
+        Ok(Some(Text {
+            name: text(key),
+            value: text(value.unwrap_or_default()),
+        }))
     }
 
     fn start(&self, job: String, _: &Coordinator<Self>) {

@@ -71,6 +71,7 @@ impl World {
             jobs: Vec::new(),
             version: 0,
         };
+
         let world = World {
             stepped: SteppedWorld::new(),
             state: Arc::new(Mutex::new(state)),
@@ -87,11 +88,25 @@ impl World {
 
     /// Starts a coordinator in the current epoch.
     pub fn start(&self) -> Board {
-        let settings = Settings { commit_timeout: super::COMMIT_TIMEOUT, compression: Compression::None };
+        let settings = Settings {
+            commit_timeout: super::COMMIT_TIMEOUT,
+            compression: Compression::None,
+        };
         let epoch = self.with(|state| state.epoch);
-        let log = Arc::new(EpochLog { world: self.clone(), epoch, seen: Mutex::new(0) });
+        let log = Arc::new(EpochLog {
+            world: self.clone(),
+            epoch,
+            seen: Mutex::new(0),
+        });
+
         let runtime = self.stepped.runtime();
-        Coordinator::start(&runtime, "board-0", Arc::new(Rules { jobs: self.clone() }), log, settings)
+        Coordinator::start(
+            &runtime,
+            "board-0",
+            Arc::new(Rules { jobs: self.clone() }),
+            log,
+            settings,
+        )
     }
 
     /// Runs all tasks until they make no more progress.
@@ -167,10 +182,14 @@ impl Log for EpochLog {
                 if state.is_full {
                     return unavailable("the disk is full");
                 }
+
                 state.loads += 1;
                 let batches = state.log.clone();
-                Ok(Box::new(Snapshot { world: self.world.clone(), batches, end: state.end })
-                    as Box<dyn History>)
+                Ok(Box::new(Snapshot {
+                    world: self.world.clone(),
+                    batches,
+                    end: state.end,
+                }) as Box<dyn History>)
             })
         })
     }
@@ -182,11 +201,18 @@ impl Log for EpochLog {
                 if state.is_full || std::mem::take(&mut state.fails_once) {
                     return unavailable("the disk is full");
                 }
+
                 let base = state.end;
                 for batch in batches {
-                    state.log.push((state.end, Bytes::from(batch.placed_at(state.end, self.epoch).concat())));
-                    state.end = state.end.plus(i64::from(batch.header.last_offset_delta) + 1);
+                    state.log.push((
+                        state.end,
+                        Bytes::from(batch.placed_at(state.end, self.epoch).concat()),
+                    ));
+                    state.end = state
+                        .end
+                        .plus(i64::from(batch.header.last_offset_delta) + 1);
                 }
+
                 state.appends += 1;
                 Ok(base)
             })
@@ -194,7 +220,8 @@ impl Log for EpochLog {
     }
 
     fn committed(&self) -> Result<Offset, LogError> {
-        self.world.with(|state| self.check(state).map(|()| state.committed))
+        self.world
+            .with(|state| self.check(state).map(|()| state.committed))
     }
 
     fn changed(&self) -> BoxFuture<'_, ()> {
@@ -224,13 +251,26 @@ impl History for Snapshot {
 
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>> {
         Box::pin(async move {
-            self.world.changed.until(|| !self.world.with(|state| state.reads_hang)).await;
+            self.world
+                .changed
+                .until(|| !self.world.with(|state| state.reads_hang))
+                .await;
             if let Some(reason) = self.world.with(|state| state.unreadable) {
                 return Err(reason.to_owned());
             }
+
             // two batches at a time
-            let parts = self.batches.iter().filter(|(base, _)| *base >= from).take(2);
-            Ok(Bytes::from(parts.map(|(_, bytes)| &bytes[..]).collect::<Vec<_>>().concat()))
+            let parts = self
+                .batches
+                .iter()
+                .filter(|(base, _)| *base >= from)
+                .take(2);
+            Ok(Bytes::from(
+                parts
+                    .map(|(_, bytes)| &bytes[..])
+                    .collect::<Vec<_>>()
+                    .concat(),
+            ))
         })
     }
 }

@@ -28,15 +28,32 @@ pub(crate) struct LogTail {
 
 /// Returns the response, its valid batches, and what is wrong with the first invalid one. The response is
 /// `None` if it should contain batches and has no valid one.
-pub(crate) fn validate(reply: Reply, tail: LogTail) -> (Option<Response>, Vec<FetchedBatch>, Option<String>) {
-    let Reply { mut response, records } = reply;
-    let Body::Fetch { outcome: FetchOutcome::Records { base, end }, .. } = &mut response.body else {
+pub(crate) fn validate(
+    reply: Reply,
+    tail: LogTail,
+) -> (Option<Response>, Vec<FetchedBatch>, Option<String>) {
+    let Reply {
+        mut response,
+        records,
+    } = reply;
+
+    let Body::Fetch {
+        outcome: FetchOutcome::Records { base, end },
+        ..
+    } = &mut response.body
+    else {
         return (Some(response), Vec::new(), None);
     };
+
     let (batches, error) = valid_batches(records, tail, response.epoch);
     let (Some(first), Some(last)) = (batches.first(), batches.last()) else {
-        return (None, batches, error.or(Some("it has no complete batch".to_owned())));
+        return (
+            None,
+            batches,
+            error.or(Some("it has no complete batch".to_owned())),
+        );
     };
+
     *base = first.batch.header.base_offset;
     *end = last.batch.header.next_offset();
     (Some(response), batches, error)
@@ -48,6 +65,7 @@ fn valid_batches(
     epoch_max: LeaderEpoch,
 ) -> (Vec<FetchedBatch>, Option<String>) {
     let mut valid: Vec<FetchedBatch> = Vec::new();
+
     // the last batch may be cut off; it is fetched again
     loop {
         let batch = match Batch::split_first(&mut records) {
@@ -55,6 +73,7 @@ fn valid_batches(
             Ok(None) => return (valid, None),
             Err(error) => return (valid, Some(error.to_string())),
         };
+
         let expected = valid.last().map(|last| last.batch.header.next_offset());
         let voters = check_header(&batch.header, expected, tail.epoch, epoch_max)
             .and_then(|()| batch.check_crc().map_err(|error| error.to_string()))
@@ -65,7 +84,13 @@ fn valid_batches(
                 valid.push(FetchedBatch { batch, voters });
             }
             Err(reason) => {
-                return (valid, Some(format!("the batch at {}: {reason}", batch.header.base_offset)));
+                return (
+                    valid,
+                    Some(format!(
+                        "the batch at {}: {reason}",
+                        batch.header.base_offset
+                    )),
+                );
             }
         }
     }
@@ -79,7 +104,9 @@ fn check_header(
 ) -> Result<(), String> {
     let epoch = header.partition_leader_epoch;
     if header.base_offset < Offset::ZERO || expected.is_some_and(|end| end != header.base_offset) {
-        return Err(format!("it does not follow the batch that ends at {expected:?}"));
+        return Err(format!(
+            "it does not follow the batch that ends at {expected:?}"
+        ));
     }
     if header.next_offset() <= header.base_offset {
         return Err("it has no offsets".to_owned());
@@ -89,6 +116,7 @@ fn check_header(
             "its epoch {epoch} is not between the epochs of the log, {epoch_min}, and of the leader, {epoch_max}"
         ));
     }
+
     Ok(())
 }
 
@@ -97,6 +125,7 @@ fn voters_in(batch: &Batch, kraft_version: &mut i16) -> Result<Option<Voters>, S
     if !batch.header.attributes.is_control() {
         return Ok(None);
     }
+
     let mut found = None;
     for (offset, record) in batches::read_control_batch(batch).map_err(|error| error.to_string())? {
         match record {
@@ -104,11 +133,16 @@ fn voters_in(batch: &Batch, kraft_version: &mut i16) -> Result<Option<Voters>, S
             ControlRecord::Voters(record) => {
                 let set = VoterSet::from_wire(&record).map_err(|error| error.to_string())?;
                 let origin = VotersOrigin::Log(offset);
-                found = Some(Voters { set, kraft_version: *kraft_version, origin });
+                found = Some(Voters {
+                    set,
+                    kraft_version: *kraft_version,
+                    origin,
+                });
             }
             ControlRecord::LeaderChange(_) => {}
         }
     }
+
     Ok(found)
 }
 
@@ -132,19 +166,37 @@ mod tests {
     /// Validates a response in epoch 5 for a log that ends in epoch 3. Returns how many batches are valid,
     /// their bounds, and the error.
     fn check(batches: &[Bytes]) -> (usize, Option<(i64, i64)>, Option<String>) {
-        let outcome = FetchOutcome::Records { base: Offset(10), end: Offset(99) };
+        let outcome = FetchOutcome::Records {
+            base: Offset(10),
+            end: Offset(99),
+        };
+
         let response = Response {
             error: ErrorCode::None,
             epoch: LeaderEpoch(5),
             leader: Some(NodeId(2)),
             endpoints: Vec::new(),
-            body: Body::Fetch { high_watermark: None, outcome },
+            body: Body::Fetch {
+                high_watermark: None,
+                outcome,
+            },
         };
-        let reply = Reply { response, records: Bytes::from(batches.concat()) };
-        let tail = LogTail { epoch: LeaderEpoch(3), kraft_version: 1 };
+
+        let reply = Reply {
+            response,
+            records: Bytes::from(batches.concat()),
+        };
+        let tail = LogTail {
+            epoch: LeaderEpoch(3),
+            kraft_version: 1,
+        };
+
         let (response, batches, error) = validate(reply, tail);
         let bounds = response.map(|response| match response.body {
-            Body::Fetch { outcome: FetchOutcome::Records { base, end }, .. } => (base.get(), end.get()),
+            Body::Fetch {
+                outcome: FetchOutcome::Records { base, end },
+                ..
+            } => (base.get(), end.get()),
             other => panic!("{other:?}"),
         });
         (batches.len(), bounds, error)
@@ -152,7 +204,10 @@ mod tests {
 
     #[test]
     fn complete_batches_in_order_are_accepted_without_the_cut_off_last_one() {
-        assert_eq!(check(&[batch(10, 3), batch(12, 5)]), (2, Some((10, 14)), None));
+        assert_eq!(
+            check(&[batch(10, 3), batch(12, 5)]),
+            (2, Some((10, 14)), None)
+        );
         let cut = batch(12, 5).slice(..40);
         assert_eq!(check(&[batch(10, 3), cut]), (1, Some((10, 12)), None));
     }
@@ -161,11 +216,19 @@ mod tests {
     fn an_invalid_batch_and_all_later_ones_are_dropped() {
         let mut corrupted = batch(12, 5).to_vec();
         *corrupted.last_mut().unwrap() ^= 1;
-        for second in [batch(13, 5), batch(11, 5), batch(12, 2), batch(12, 6), Bytes::from(corrupted)] {
+
+        for second in [
+            batch(13, 5),
+            batch(11, 5),
+            batch(12, 2),
+            batch(12, 6),
+            Bytes::from(corrupted),
+        ] {
             let (count, bounds, error) = check(&[batch(10, 3), second, batch(14, 5)]);
             assert_eq!((count, bounds), (1, Some((10, 12))));
             assert!(error.is_some_and(|error| error.starts_with("the batch at")));
         }
+
         // the log would reject an epoch lower than its own, and the node would stop
         let (count, bounds, error) = check(&[batch(10, 2)]);
         assert_eq!((count, bounds), (0, None));
@@ -173,7 +236,11 @@ mod tests {
             error.unwrap(),
             "the batch at 10: its epoch 2 is not between the epochs of the log, 3, and of the leader, 5"
         );
-        assert_eq!(check(&[]).1, None, "a response without the announced batches is invalid");
+        assert_eq!(
+            check(&[]).1,
+            None,
+            "a response without the announced batches is invalid"
+        );
     }
 
     #[test]
@@ -183,6 +250,7 @@ mod tests {
             batch.append_control(Timestamp(1), ControlRecordType::KRaftVoters, value);
             batch.build(Offset(10))
         };
+
         // an empty voter set, and bytes that are not a record
         let empty = milena_wire::encode(&VotersRecord::default(), 0).unwrap();
         for value in [&empty[..], b"\0\0\xff\xff\xff"] {

@@ -39,7 +39,10 @@ pub(crate) struct Inbox {
 
 impl Inbox {
     pub(crate) fn new(rt: &Runtime) -> Inbox {
-        Inbox { reports: rt.shared(Reports::default()), arrived: Arc::default() }
+        Inbox {
+            reports: rt.shared(Reports::default()),
+            arrived: Arc::default(),
+        }
     }
 
     /// Adds a report. Called from completion callbacks, which cannot wait.

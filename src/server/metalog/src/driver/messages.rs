@@ -35,8 +35,17 @@ pub(crate) struct Messages {
 
 impl Messages {
     pub(crate) fn new(peers: Option<Peers>, incoming: mpsc::Sender<Incoming>) -> Messages {
-        let (pending, fetched, quorum_info) = (BTreeMap::new(), Vec::new(), QuorumInfo::default());
-        Messages { peers, incoming, pending, last_token: 0, fetched, quorum_info }
+        let pending = BTreeMap::new();
+        let fetched = Vec::new();
+        let quorum_info = QuorumInfo::default();
+        Messages {
+            peers,
+            incoming,
+            pending,
+            last_token: 0,
+            fetched,
+            quorum_info,
+        }
     }
 
     /// Returns a token for a request that the core will answer through `reply`.
@@ -53,9 +62,15 @@ impl Driver {
         match incoming {
             Incoming::Request { request, reply } => {
                 self.messages.pending.retain(|_, reply| !reply.is_closed());
+
                 // fetches may wait for new records for a long time, so some places are reserved for votes
                 let is_fetch = matches!(request, Request::Fetch(_));
-                let limit = if is_fetch { FETCHES_PENDING_MAX } else { PENDING_MAX };
+                let limit = if is_fetch {
+                    FETCHES_PENDING_MAX
+                } else {
+                    PENDING_MAX
+                };
+
                 // a sole voter gets no requests from replicas, only voter changes from operators
                 let is_expected =
                     self.messages.peers.is_some() || matches!(request, Request::ChangeVoters(_));
@@ -64,20 +79,32 @@ impl Driver {
                     // dropping `reply` tells the sender that there is no answer
                     return Ok(());
                 }
+
                 let token = self.messages.add_pending(reply);
                 self.event(Event::Request { token, request }).await
             }
-            Incoming::Upgrade { kraft_version, reply } => {
+            Incoming::Upgrade {
+                kraft_version,
+                reply,
+            } => {
                 let token = self.messages.add_pending(reply);
-                self.event(Event::Upgrade { token, kraft_version }).await
+                self.event(Event::Upgrade {
+                    token,
+                    kraft_version,
+                })
+                .await
             }
             Incoming::Describe { reply } => {
                 let at = self.rt.now();
                 let voters = self.quorum.voters().set.clone();
                 let described = self.quorum.describe(at.monotonic);
+
                 // the caller may have stopped waiting
-                let _ =
-                    reply.send(described.map(|description| QuorumDescription { description, voters, at }));
+                let _ = reply.send(described.map(|description| QuorumDescription {
+                    description,
+                    voters,
+                    at,
+                }));
                 Ok(())
             }
             Incoming::MayAdd { key, reply } => {
@@ -85,15 +112,25 @@ impl Driver {
                 let _ = reply.send(self.quorum.may_add(key, self.rt.now()));
                 Ok(())
             }
-            Incoming::Snapshot { end, newest, records } => {
+            Incoming::Snapshot {
+                end,
+                newest,
+                records,
+            } => {
                 self.take_snapshot(end, newest, records).await;
                 Ok(())
             }
             Incoming::Response { correlation, reply } => {
                 let event = match reply {
-                    Ok(reply) => Event::Response { correlation, response: self.validate(reply) },
+                    Ok(reply) => Event::Response {
+                        correlation,
+                        response: self.validate(reply),
+                    },
                     Err(SendError::Refused) => Event::Refused { correlation },
-                    Err(SendError::Lost) => Event::Response { correlation, response: None },
+                    Err(SendError::Lost) => Event::Response {
+                        correlation,
+                        response: None,
+                    },
                 };
                 let result = self.event(event).await;
                 self.messages.fetched.clear();
@@ -111,12 +148,19 @@ impl Driver {
         let high_watermark = quorum.known_high_watermark();
         let predecessor = quorum.predecessor();
         let known = &self.messages.quorum_info;
-        let is_known = known.leader_endpoints == leader_endpoints && known.high_watermark == high_watermark;
+        let is_known =
+            known.leader_endpoints == leader_endpoints && known.high_watermark == high_watermark;
         if is_known && known.voters.as_ref() == Some(voters) && known.predecessor == predecessor {
             return;
         }
+
         let leader_endpoints = leader_endpoints.to_vec();
-        let info = QuorumInfo { leader_endpoints, high_watermark, voters: Some(voters.clone()), predecessor };
+        let info = QuorumInfo {
+            leader_endpoints,
+            high_watermark,
+            voters: Some(voters.clone()),
+            predecessor,
+        };
         self.messages.quorum_info = info.clone();
         self.published.change(|state| state.quorum = info).await;
     }
@@ -127,41 +171,65 @@ impl Driver {
             self.snapshots.chunk = reply.records;
             return Some(reply.response);
         }
-        let tail = LogTail { epoch: self.last_epoch(), kraft_version: self.quorum.voters().kraft_version };
+
+        let tail = LogTail {
+            epoch: self.last_epoch(),
+            kraft_version: self.quorum.voters().kraft_version,
+        };
+
         let leader = reply.response.leader;
         let (response, fetched, error) = validate(reply, tail);
         if let Some(reason) = error {
             sometimes!("metalog: a leader sent an invalid batch");
             tracing::warn!(?leader, %reason, "the leader sent invalid metadata batches; they are fetched again");
         }
+
         self.messages.fetched = fetched;
         response
     }
 
     /// Sends a request to another replica. The response arrives as a message.
-    pub(crate) fn send(&mut self, to: Peer, endpoints: Vec<Endpoint>, correlation: u64, request: Request) {
+    pub(crate) fn send(
+        &mut self,
+        to: Peer,
+        endpoints: Vec<Endpoint>,
+        correlation: u64,
+        request: Request,
+    ) {
         let Some(peers) = &self.messages.peers else {
             always!(false, "a sole voter has no peers");
             return;
         };
+
         let answer = peers.port.ask(to, endpoints, request);
         let incoming = self.messages.incoming.clone();
         self.rt.spawn(Lane::Control, "metalog ask", async move {
             let reply = answer.await;
             // the driver ends when the node stops
-            let _ = incoming.send(Incoming::Response { correlation, reply }).await;
+            let _ = incoming
+                .send(Incoming::Response { correlation, reply })
+                .await;
         });
     }
 
     /// Answers another replica, and adds the fetched batches.
-    pub(crate) async fn answer(&mut self, token: u64, response: Response) -> Result<(), MetaLogError> {
-        let Some(reply) = self.messages.pending.remove(&token) else { return Ok(()) };
+    pub(crate) async fn answer(
+        &mut self,
+        token: u64,
+        response: Response,
+    ) -> Result<(), MetaLogError> {
+        let Some(reply) = self.messages.pending.remove(&token) else {
+            return Ok(());
+        };
+
         let mut records = Bytes::new();
         match &response.body {
-            Body::Fetch { outcome: FetchOutcome::Records { base, end }, .. }
-                if !response.error.is_error() =>
-            {
-                let (base, view) = (*base, self.log.view());
+            Body::Fetch {
+                outcome: FetchOutcome::Records { base, end },
+                ..
+            } if !response.error.is_error() => {
+                let base = *base;
+                let view = self.log.view();
                 records = log_reader::read_batches(&view, base, *end, self.config.fetch_bytes_max)
                     .await
                     .map_err(|error| MetaLogError::read(&self.directory, base, &error))?;
@@ -172,6 +240,7 @@ impl Driver {
             }
             _ => {}
         }
+
         // the caller may have stopped waiting
         let _ = reply.send(Reply { response, records });
         Ok(())
@@ -185,16 +254,33 @@ impl Driver {
         events: &mut VecDeque<Event>,
     ) -> Result<(), MetaLogError> {
         let fetched = std::mem::take(&mut self.messages.fetched);
-        always!(fetched.first().is_some_and(|first| first.batch.header.base_offset == base));
-        always!(fetched.last().is_some_and(|last| last.batch.header.next_offset() == end));
-        sometimes!("metalog: a follower appended several batches at once", fetched.len() > 1);
+        always!(
+            fetched
+                .first()
+                .is_some_and(|first| first.batch.header.base_offset == base)
+        );
+        always!(
+            fetched
+                .last()
+                .is_some_and(|last| last.batch.header.next_offset() == end)
+        );
+        sometimes!(
+            "metalog: a follower appended several batches at once",
+            fetched.len() > 1
+        );
+
         for FetchedBatch { batch, voters } in fetched {
-            events.push_back(self.write(batch.bytes, batch.header.partition_leader_epoch).await?);
+            events.push_back(
+                self.write(batch.bytes, batch.header.partition_leader_epoch)
+                    .await?,
+            );
+
             if let Some(voters) = voters {
                 self.snapshots.add_voters(voters.clone());
                 events.push_back(Event::Voters(voters));
             }
         }
+
         Ok(())
     }
 
@@ -205,7 +291,11 @@ impl Driver {
         events: &mut VecDeque<Event>,
     ) -> Result<(), MetaLogError> {
         // a replica fetches only when its whole log is durable, so no sync is under way
-        always!(self.log.pending_syncs() == 0, "the log is truncated during a sync");
+        always!(
+            self.log.pending_syncs() == 0,
+            "the log is truncated during a sync"
+        );
+
         let end = loop {
             match self.log.truncate_to(to).await {
                 Err(LogError::NoSpace { .. }) if !self.inbox.is_to_stop() => {
@@ -213,17 +303,22 @@ impl Driver {
                 }
                 truncated => {
                     let what = "truncating records that the leader does not have";
-                    break truncated.map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
+                    break truncated
+                        .map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
                 }
             }
         };
         tracing::info!(%to, %end, "metadata log truncated");
         self.uncommitted.truncated(end.offset());
+
         let view = self.log.view();
         self.published.change(|state| state.view = view).await;
         self.snapshots.truncated(end.offset());
         let epoch = self.last_epoch();
-        events.push_back(Event::Truncated(LogEnd { end: end.offset(), epoch }));
+        events.push_back(Event::Truncated(LogEnd {
+            end: end.offset(),
+            epoch,
+        }));
         Ok(())
     }
 }

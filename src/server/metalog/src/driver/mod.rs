@@ -15,7 +15,9 @@ use bytes::Bytes;
 use milena_log::{Committer, DeletionQueue, Log, Reserve};
 use milena_machine::React;
 use milena_probe::{always, buggify, sometimes};
-use milena_quorum::{Action, ControlRecord, Event, NotLeader, Quorum, VoterSet, Voters, VotersOrigin};
+use milena_quorum::{
+    Action, ControlRecord, Event, NotLeader, Quorum, VoterSet, Voters, VotersOrigin,
+};
 use milena_runtime::sync::{mpsc, oneshot};
 use milena_runtime::{Disk, Runtime};
 use milena_types::{Instant, LeaderEpoch, LogEndOffset, Offset};
@@ -102,18 +104,32 @@ impl Driver {
             self.published.fail(cause).await;
             return reject_pending(self.appends, &self.published).await;
         }
+
         always!(self.is_durable(), "the log is closed before it is durable");
-        let Driver { log, appends, published, directory, .. } = self;
+        let Driver {
+            log,
+            appends,
+            published,
+            directory,
+            ..
+        } = self;
+
         match log.close().await {
             Ok(_) => published.change(|state| state.stopped = true).await,
-            Err(error) => published.fail(MetaLogError::log(&directory, "closing", &error)).await,
+            Err(error) => {
+                published
+                    .fail(MetaLogError::log(&directory, "closing", &error))
+                    .await
+            }
         }
+
         reject_pending(appends, &published).await;
     }
 
     async fn serve(&mut self) -> Result<(), MetaLogError> {
         self.event(Event::Started).await?;
         let mut stopping = false;
+
         // the deadline for telling other voters that this node has resigned
         let mut handover: Option<Instant> = None;
         loop {
@@ -121,24 +137,34 @@ impl Driver {
                 handover = Some(self.rt.now().monotonic.after(HANDOVER_MAX));
                 self.event(Event::Resign).await?;
             }
+
             if handover.is_some_and(|until| self.has_handed_over(until)) {
                 return Ok(());
             }
+
             // the queue of appends may be full at any time: a commit under way makes room again
-            let is_full = self.uncommitted.bytes > 0 && buggify!("metalog: no room for another append");
+            let is_full =
+                self.uncommitted.bytes > 0 && buggify!("metalog: no room for another append");
             let is_full = is_full || self.uncommitted.bytes >= self.config.uncommitted_bytes_max;
+
             // a node that does not lead rejects appends at once
             let room = !stopping && (!is_full || !self.quorum.leadership().is_self);
             sometimes!("metalog: appends wait for commits", !room && !stopping);
             let rt = &self.rt;
             let handover = handover.filter(|until| *until > rt.now().monotonic);
-            let due = self.quorum.next_deadline().into_iter().chain(handover).min();
+            let due = self
+                .quorum
+                .next_deadline()
+                .into_iter()
+                .chain(handover)
+                .min();
             let timer = async {
                 match due {
                     Some(due) => rt.sleep_until(due).await,
                     None => std::future::pending().await,
                 }
             };
+
             milena_runtime::select! {
                 () = self.inbox.arrived() => {
                     let reports = self.inbox.take().await;
@@ -181,6 +207,7 @@ impl Driver {
         while let Some(event) = events.pop_front() {
             let mut actions = Vec::new();
             self.quorum.on_event(event, self.rt.now(), &mut actions);
+
             // before any commit: a subscriber that starts after it then knows the high watermark to reach
             self.publish_quorum_info().await;
             for action in actions {
@@ -192,7 +219,10 @@ impl Driver {
                         let batch = batches::control(&records, base, epoch, self.rt.now().wall);
                         events.push_back(self.write(batch, epoch).await?);
                     }
-                    Action::LeadershipChanged { leadership, epoch_start } => {
+                    Action::LeadershipChanged {
+                        leadership,
+                        epoch_start,
+                    } => {
                         tracing::info!(%leadership, "metadata log");
                         self.published
                             .change(|state| {
@@ -204,7 +234,9 @@ impl Driver {
                     Action::Commit(watermark) => {
                         let bytes = self.uncommitted.committed(watermark.offset());
                         self.snapshots.trigger.committed(bytes);
-                        let (view, due) = (self.log.view(), self.is_snapshot_due());
+
+                        let view = self.log.view();
+                        let due = self.is_snapshot_due();
                         self.published
                             .change(|state| {
                                 state.view = view;
@@ -217,33 +249,54 @@ impl Driver {
                         self.append_fetched(base, end, &mut events).await?;
                     }
                     Action::Truncate { to } => self.truncate(to, &mut events).await?,
-                    Action::Send { to, endpoints, correlation, request } => {
+                    Action::Send {
+                        to,
+                        endpoints,
+                        correlation,
+                        request,
+                    } => {
                         self.send(to, endpoints, correlation, request);
                     }
                     Action::Answer { token, response } => self.answer(token, response).await?,
                     Action::ReportFault(fault) => tracing::error!(%fault, "metadata log"),
-                    Action::StoreSnapshot { id, position, is_last, .. } => {
+                    Action::StoreSnapshot {
+                        id,
+                        position,
+                        is_last,
+                        ..
+                    } => {
                         self.store_chunk(id, position, is_last, &mut events).await?;
                     }
                 }
             }
         }
+
         Ok(())
     }
 
     /// Remembers the voter sets in the leader's own batch at `base`.
-    fn add_voter_sets(&mut self, records: &[ControlRecord], base: Offset) -> Result<(), MetaLogError> {
+    fn add_voter_sets(
+        &mut self,
+        records: &[ControlRecord],
+        base: Offset,
+    ) -> Result<(), MetaLogError> {
         let mut kraft_version = self.quorum.voters().kraft_version;
         for (record, at) in records.iter().zip(base.get()..) {
             match record {
                 ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
                 ControlRecord::Voters(record) => {
-                    let (set, origin) = (VoterSet::from_wire(record)?, VotersOrigin::Log(Offset(at)));
-                    self.snapshots.add_voters(Voters { set, kraft_version, origin });
+                    let set = VoterSet::from_wire(record)?;
+                    let origin = VotersOrigin::Log(Offset(at));
+                    self.snapshots.add_voters(Voters {
+                        set,
+                        kraft_version,
+                        origin,
+                    });
                 }
                 ControlRecord::LeaderChange(_) => {}
             }
         }
+
         Ok(())
     }
 
@@ -254,23 +307,32 @@ impl Driver {
             let _ = append.reply.send(Err(rejected.into()));
             return Ok(());
         }
+
         let base = self.log.log_end_offset().offset();
         let batch = batches::data(&append.values, base, append.epoch, self.rt.now().wall);
         let appended = self.write(batch, append.epoch).await?;
         let last = Offset(self.log.log_end_offset().offset().get() - 1);
-        always!(last.since(base) + 1 == append.values.len() as i64, "each record must have its own offset");
+        always!(
+            last.since(base) + 1 == append.values.len() as i64,
+            "each record must have its own offset"
+        );
         let _ = append.reply.send(Ok(last));
         self.event(appended).await
     }
 
     /// Writes one batch and passes it to the committer.
-    pub(crate) async fn write(&mut self, batch: Bytes, epoch: LeaderEpoch) -> Result<Event, MetaLogError> {
+    pub(crate) async fn write(
+        &mut self,
+        batch: Bytes,
+        epoch: LeaderEpoch,
+    ) -> Result<Event, MetaLogError> {
         let len = batch.len();
         let appended = loop {
             let error = match self.log.append_raw(batch.clone(), self.rt.now().wall).await {
                 Ok(appended) => break appended,
                 Err(error) => error,
             };
+
             // the log is unchanged, so the append can be repeated
             let can_wait = matches!(error, milena_log::AppendError::NoSpace { .. });
             if !can_wait || self.inbox.is_to_stop() {
@@ -280,26 +342,40 @@ impl Driver {
                     cause: error.to_string(),
                 });
             }
+
             space::make_room(&self.rt, &self.reserve).await;
         };
         let end = LogEndOffset(appended.last_offset.next());
         always!(!appended.duplicate && end == self.log.log_end_offset());
         self.uncommitted.add(end.offset(), len);
+
         if let Some(unsynced) = self.log.take_unsynced() {
-            let (inbox, directory) = (self.inbox.clone(), self.directory.clone());
+            let inbox = self.inbox.clone();
+            let directory = self.directory.clone();
             self.committer.submit(
                 unsynced,
                 Box::new(move |result| match result {
-                    Ok(end) => inbox.report(|reports| reports.synced = reports.synced.max(Some(end))),
+                    Ok(end) => {
+                        inbox.report(|reports| reports.synced = reports.synced.max(Some(end)))
+                    }
                     Err(error) => inbox.report(|reports| {
                         let what = "a sync failed".to_owned();
-                        let cause = MetaLogError::Io { directory, what, cause: error.cause };
+                        let cause = MetaLogError::Io {
+                            directory,
+                            what,
+                            cause: error.cause,
+                        };
                         reports.failed.get_or_insert(cause);
                     }),
                 }),
             );
         }
-        Ok(Event::Appended { base: appended.base_offset, end, epoch })
+
+        Ok(Event::Appended {
+            base: appended.base_offset,
+            end,
+            epoch,
+        })
     }
 }
 
@@ -307,8 +383,12 @@ impl Driver {
 async fn reject_pending(mut appends: mpsc::Receiver<Append>, published: &Published) {
     appends.close();
     let leadership = published.read(|state| state.leadership).await;
+
     while let Some(append) = appends.recv().await {
-        let rejected = NotLeader { asked: append.epoch, leadership };
+        let rejected = NotLeader {
+            asked: append.epoch,
+            leadership,
+        };
         let _ = append.reply.send(Err(rejected.into()));
     }
 }

@@ -32,11 +32,18 @@ impl QuorumStateWriter {
         inbox: Inbox,
     ) -> QuorumStateWriter {
         let own = rt.clone();
-        let writer = QuorumStateWriter { pending: rt.shared(Pending::default()), changed: Arc::default() };
-        let (pending, changed) = (writer.pending.clone(), writer.changed.clone());
+        let writer = QuorumStateWriter {
+            pending: rt.shared(Pending::default()),
+            changed: Arc::default(),
+        };
+
+        let pending = writer.pending.clone();
+        let changed = writer.changed.clone();
         rt.spawn(Lane::Control, "quorum-state writer", async move {
             loop {
-                let (state, closed) = pending.with(|pending| (pending.state.take(), pending.closed)).await;
+                let (state, closed) = pending
+                    .with(|pending| (pending.state.take(), pending.closed))
+                    .await;
                 match state {
                     Some(state) => match write(&own, &disk, &reserve, &inbox, state).await {
                         Ok(()) => inbox.report(|reports| reports.persisted = Some(state)),
@@ -52,12 +59,15 @@ impl QuorumStateWriter {
                 }
             }
         });
+
         writer
     }
 
     /// Requests that `state` is made durable.
     pub(crate) async fn persist(&self, state: ElectionState) {
-        self.pending.with(|pending| pending.state = Some(state)).await;
+        self.pending
+            .with(|pending| pending.state = Some(state))
+            .await;
         self.changed.notify_one();
     }
 }
@@ -77,8 +87,9 @@ async fn write(
                 space::make_room(rt, reserve).await;
             }
             written => {
-                return written
-                    .map_err(|error| MetaLogError::io(disk.path(), "writing `quorum-state`", &error));
+                return written.map_err(|error| {
+                    MetaLogError::io(disk.path(), "writing `quorum-state`", &error)
+                });
             }
         }
     }

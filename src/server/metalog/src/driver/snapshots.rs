@@ -44,7 +44,14 @@ impl Snapshots {
         voters: Vec<Voters>,
         trigger: SnapshotTrigger,
     ) -> Snapshots {
-        Snapshots { stored, voters, trigger, is_writing: false, fetched: None, chunk: Bytes::new() }
+        Snapshots {
+            stored,
+            voters,
+            trigger,
+            is_writing: false,
+            fetched: None,
+            chunk: Bytes::new(),
+        }
     }
 
     pub(crate) fn newest(&self) -> Option<SnapshotId> {
@@ -54,9 +61,13 @@ impl Snapshots {
     /// The voter set in force at `end`, if `kraft.version` is above 0.
     fn voters_at(&self, end: Offset) -> Option<Voters> {
         let newest_first = self.voters.iter().rev();
-        let mut below =
-            newest_first.filter(|voters| matches!(voters.origin, VotersOrigin::Log(at) if at < end));
-        below.next().or(self.voters.first()).filter(|voters| voters.kraft_version > 0).cloned()
+        let mut below = newest_first
+            .filter(|voters| matches!(voters.origin, VotersOrigin::Log(at) if at < end));
+        below
+            .next()
+            .or(self.voters.first())
+            .filter(|voters| voters.kraft_version > 0)
+            .cloned()
     }
 
     /// Adds a voter set that came into force.
@@ -66,7 +77,8 @@ impl Snapshots {
 
     /// Forgets the voter sets that were truncated from the log, which now ends at `end`.
     pub(crate) fn truncated(&mut self, end: Offset) {
-        self.voters.retain(|voters| !matches!(voters.origin, VotersOrigin::Log(at) if at >= end));
+        self.voters
+            .retain(|voters| !matches!(voters.origin, VotersOrigin::Log(at) if at >= end));
     }
 }
 
@@ -78,6 +90,7 @@ pub(crate) async fn restart_log_at(log: &mut Log, end: Offset) -> Result<(), Log
     if log.log_end_offset().offset() < end {
         log.restart_at(end).await?;
     }
+
     always!(log.log_start_offset().offset() == end && log.log_end_offset().offset() == end);
     Ok(())
 }
@@ -86,39 +99,67 @@ impl Driver {
     /// Whether a snapshot is due. Checked after each commit.
     pub(crate) fn is_snapshot_due(&self) -> bool {
         !self.snapshots.is_writing
-            && self.snapshots.trigger.is_due(&self.config.snapshots, self.rt.now().monotonic)
+            && self
+                .snapshots
+                .trigger
+                .is_due(&self.config.snapshots, self.rt.now().monotonic)
     }
 
     /// Starts to write a snapshot of everything below `end`. Its last record was appended at `newest`.
     pub(crate) async fn take_snapshot(&mut self, end: Offset, newest: Timestamp, records: Records) {
         let view = self.log.view();
-        let is_newer = self.snapshots.newest().is_none_or(|newest| newest.end < end);
-        let is_committed =
-            self.quorum.high_watermark().is_some_and(|watermark| end <= HighWatermark::offset(watermark));
-        let epoch = view.epoch_at(end.plus(-1)).filter(|_| end > view.log_start_offset.offset());
-        let Some(epoch) = epoch.filter(|_| is_newer && is_committed && self.is_snapshot_due()) else {
+        let is_newer = self
+            .snapshots
+            .newest()
+            .is_none_or(|newest| newest.end < end);
+        let is_committed = self
+            .quorum
+            .high_watermark()
+            .is_some_and(|watermark| end <= HighWatermark::offset(watermark));
+        let epoch = view
+            .epoch_at(end.plus(-1))
+            .filter(|_| end > view.log_start_offset.offset());
+        let Some(epoch) = epoch.filter(|_| is_newer && is_committed && self.is_snapshot_due())
+        else {
             return;
         };
+
         let id = SnapshotId { end, epoch };
         let voters = self.snapshots.voters_at(end);
         self.snapshots.is_writing = true;
         self.snapshots.trigger = SnapshotTrigger::new(0, self.rt.now().monotonic);
-        self.published.change(|state| state.snapshot_due = false).await;
-        let (disk, inbox) = (self.disk.clone(), self.inbox.clone());
-        self.rt.spawn(Lane::Control, "metadata snapshot", async move {
-            let contents = Contents { newest, voters, records: records() };
-            let written = snapshot::files::write(&disk, id, &contents).await;
-            let written = written.map_err(|error| error.to_string()).and_then(|written| written);
-            if written.is_err() {
-                // if the unfinished file cannot be removed now, the next start removes it
-                let _ = snapshot::files::remove(&disk, &[names::partial(id, "taken")]).await;
-            }
-            inbox.report(|reports| reports.taken = Some((id, written)));
-        });
+        self.published
+            .change(|state| state.snapshot_due = false)
+            .await;
+
+        let disk = self.disk.clone();
+        let inbox = self.inbox.clone();
+        self.rt
+            .spawn(Lane::Control, "metadata snapshot", async move {
+                let contents = Contents {
+                    newest,
+                    voters,
+                    records: records(),
+                };
+
+                let written = snapshot::files::write(&disk, id, &contents).await;
+                let written = written
+                    .map_err(|error| error.to_string())
+                    .and_then(|written| written);
+                if written.is_err() {
+                    // if the unfinished file cannot be removed now, the next start removes it
+                    let _ = snapshot::files::remove(&disk, &[names::partial(id, "taken")]).await;
+                }
+
+                inbox.report(|reports| reports.taken = Some((id, written)));
+            });
     }
 
     /// Handles the result of writing a snapshot.
-    pub(crate) async fn snapshot_taken(&mut self, (id, written): Taken) -> Result<(), MetaLogError> {
+    pub(crate) async fn snapshot_taken(
+        &mut self,
+        (id, written): Taken,
+    ) -> Result<(), MetaLogError> {
         self.snapshots.is_writing = false;
         let snapshot = match written {
             Ok(snapshot) => snapshot,
@@ -132,15 +173,18 @@ impl Driver {
                 return Ok(());
             }
         };
+
         if self.snapshots.newest().is_some_and(|newest| id <= newest) {
             // a newer snapshot of the leader arrived in the meantime
             sometimes!("metalog: a snapshot was older than a fetched one");
             return self.remove_files(&[id]).await;
         }
+
         sometimes!("metalog: a snapshot was taken");
         tracing::info!(end = %id.end, epoch = %id.epoch, bytes = snapshot.bytes, "metadata snapshot taken");
         self.snapshots.stored.push(snapshot);
         let deleted = self.apply_retention().await?;
+
         // readers open the newest published snapshot, so a file is deleted only after a newer one is
         // published
         self.publish_snapshots().await?;
@@ -151,7 +195,11 @@ impl Driver {
     /// deleted.
     async fn apply_retention(&mut self) -> Result<Vec<SnapshotId>, MetaLogError> {
         let mut deleted = Vec::new();
-        let watermark = self.quorum.high_watermark().map_or(Offset::ZERO, HighWatermark::offset);
+        let watermark = self
+            .quorum
+            .high_watermark()
+            .map_or(Offset::ZERO, HighWatermark::offset);
+
         while should_delete_oldest(
             &self.snapshots.stored,
             self.log.size(),
@@ -164,15 +212,22 @@ impl Driver {
                 tracing::warn!(%error, "old records of the metadata log could not be deleted; the next snapshot tries again");
                 return Ok(deleted);
             }
+
             sometimes!("metalog: the log start moved to the end of a snapshot");
             deleted.push(self.snapshots.stored.remove(0).id);
+
             match self.log.retain(watermark, self.rt.now().wall).await {
                 Ok(_) => drop(self.trash.remove_due().await),
                 Err(error) => {
-                    return Err(MetaLogError::log(&self.directory, "dropping old segments", &error));
+                    return Err(MetaLogError::log(
+                        &self.directory,
+                        "dropping old segments",
+                        &error,
+                    ));
                 }
             }
         }
+
         let start = self.log.log_start_offset().offset();
         let first_needed = self
             .snapshots
@@ -184,7 +239,11 @@ impl Driver {
     }
 
     async fn remove_files(&mut self, ids: &[SnapshotId]) -> Result<(), MetaLogError> {
-        let paths: Vec<String> = ids.iter().map(|id| names::checkpoint(id.end, id.epoch)).collect();
+        let paths: Vec<String> = ids
+            .iter()
+            .map(|id| names::checkpoint(id.end, id.epoch))
+            .collect();
+
         if let Err(error) = snapshot::files::remove(&self.disk, &paths).await {
             // nothing uses the file
             tracing::warn!(%error, "an old metadata snapshot could not be deleted; the next start tries again");
@@ -194,16 +253,26 @@ impl Driver {
 
     /// Tells the core and the readers which snapshots exist and where the log starts.
     async fn publish_snapshots(&mut self) -> Result<(), MetaLogError> {
-        let (view, newest) = (self.log.view(), self.snapshots.newest());
+        let view = self.log.view();
+        let newest = self.snapshots.newest();
         self.published
             .change(|state| {
                 state.view = view;
                 state.snapshot = newest;
             })
             .await;
-        let (Some(oldest), Some(newest)) = (self.snapshots.stored.first(), newest) else { return Ok(()) };
+
+        let (Some(oldest), Some(newest)) = (self.snapshots.stored.first(), newest) else {
+            return Ok(());
+        };
+
         let log_start = self.log.log_start_offset().offset();
-        self.event(Event::Snapshots { oldest: oldest.id, newest, log_start }).await
+        self.event(Event::Snapshots {
+            oldest: oldest.id,
+            newest,
+            log_start,
+        })
+        .await
     }
 
     /// Answers with a chunk of a snapshot, read in a task of its own.
@@ -211,32 +280,48 @@ impl Driver {
         let Body::FetchSnapshot { id, position, .. } = reply.response.body else {
             unreachable!("invariant broken: a snapshot chunk for another request");
         };
-        let (disk, max_bytes) = (self.disk.clone(), self.config.fetch_bytes_max);
-        let is_known = self.snapshots.stored.iter().any(|snapshot| snapshot.id == id);
-        self.rt.spawn(Lane::Control, "metadata snapshot chunk", async move {
-            let chunk = match is_known {
-                true => snapshot::files::read_chunk(&disk, id, position, max_bytes).await,
-                false => Ok(None),
-            };
-            match chunk {
-                Ok(Some((_, size))) if position >= size => {
-                    reply.response.error = ErrorCode::PositionOutOfRange;
+
+        let disk = self.disk.clone();
+        let max_bytes = self.config.fetch_bytes_max;
+        let is_known = self
+            .snapshots
+            .stored
+            .iter()
+            .any(|snapshot| snapshot.id == id);
+
+        self.rt
+            .spawn(Lane::Control, "metadata snapshot chunk", async move {
+                let chunk = if is_known {
+                    snapshot::files::read_chunk(&disk, id, position, max_bytes).await
+                } else {
+                    Ok(None)
+                };
+
+                match chunk {
+                    Ok(Some((_, size))) if position >= size => {
+                        reply.response.error = ErrorCode::PositionOutOfRange;
+                    }
+                    Ok(Some((chunk, size))) => {
+                        sometimes!("metalog: a snapshot chunk was served");
+                        let bytes = chunk.len() as u64;
+                        reply.response.body = Body::FetchSnapshot {
+                            id,
+                            size,
+                            position,
+                            bytes,
+                        };
+                        reply.records = chunk;
+                    }
+                    Ok(None) => reply.response.error = ErrorCode::SnapshotNotFound,
+                    Err(error) => {
+                        tracing::warn!(?id, %error, "a metadata snapshot cannot be read");
+                        reply.response.error = ErrorCode::SnapshotNotFound;
+                    }
                 }
-                Ok(Some((chunk, size))) => {
-                    sometimes!("metalog: a snapshot chunk was served");
-                    let bytes = chunk.len() as u64;
-                    reply.response.body = Body::FetchSnapshot { id, size, position, bytes };
-                    reply.records = chunk;
-                }
-                Ok(None) => reply.response.error = ErrorCode::SnapshotNotFound,
-                Err(error) => {
-                    tracing::warn!(?id, %error, "a metadata snapshot cannot be read");
-                    reply.response.error = ErrorCode::SnapshotNotFound;
-                }
-            }
-            // the caller may have stopped waiting
-            let _ = sender.send(reply);
-        });
+
+                // the caller may have stopped waiting
+                let _ = sender.send(reply);
+            });
     }
 
     /// Stores a chunk of the leader's snapshot. After the last chunk, the snapshot replaces the log.
@@ -249,28 +334,48 @@ impl Driver {
     ) -> Result<(), MetaLogError> {
         let partial = names::partial(id, "fetched");
         let chunk = std::mem::take(&mut self.snapshots.chunk);
+
         loop {
-            match self.write_chunk(&partial, position, chunk.clone(), is_last).await {
+            match self
+                .write_chunk(&partial, position, chunk.clone(), is_last)
+                .await
+            {
                 Err(error) if milena_log::is_no_space(&error) && !self.inbox.is_to_stop() => {
                     space::make_room(&self.rt, &self.reserve).await;
                 }
                 written => {
                     break written.map_err(|error| {
-                        MetaLogError::io(&self.directory, "storing a snapshot from the leader", &error)
+                        MetaLogError::io(
+                            &self.directory,
+                            "storing a snapshot from the leader",
+                            &error,
+                        )
                     })?;
                 }
             }
         }
+
         if !is_last {
             return Ok(());
         }
+
         self.snapshots.fetched = None;
         let failed = |error: io::Error| {
-            MetaLogError::io(&self.directory, "installing a snapshot from the leader", &error)
+            MetaLogError::io(
+                &self.directory,
+                "installing a snapshot from the leader",
+                &error,
+            )
         };
-        match snapshot::files::read(&self.disk, &partial, id).await.map_err(failed)? {
+
+        match snapshot::files::read(&self.disk, &partial, id)
+            .await
+            .map_err(failed)?
+        {
             Ok((snapshot, contents)) => {
-                snapshot::files::publish(&self.disk, &partial, id).await.map_err(failed)?;
+                snapshot::files::publish(&self.disk, &partial, id)
+                    .await
+                    .map_err(failed)?;
                 self.install(snapshot, contents.voters, events).await
             }
             Err(reason) => {
@@ -280,7 +385,9 @@ impl Driver {
                     reason,
                     "the leader sent an incomplete or corrupted snapshot; it is fetched again"
                 );
-                snapshot::files::remove(&self.disk, &[partial]).await.map_err(failed)?;
+                snapshot::files::remove(&self.disk, &[partial])
+                    .await
+                    .map_err(failed)?;
                 events.push_back(Event::NotInstalled(id));
                 Ok(())
             }
@@ -304,7 +411,12 @@ impl Driver {
             }
         };
         file.write_at(position, &[chunk]).await?;
-        if is_last { self.disk.sync(&file).await } else { Ok(()) }
+
+        if is_last {
+            self.disk.sync(&file).await
+        } else {
+            Ok(())
+        }
     }
 
     /// Replaces the log with a complete and durable snapshot: the log restarts at its end.
@@ -314,8 +426,12 @@ impl Driver {
         voters: Option<Voters>,
         events: &mut VecDeque<Event>,
     ) -> Result<(), MetaLogError> {
-        always!(self.log.pending_syncs() == 0, "a snapshot replaces the log during a sync");
+        always!(
+            self.log.pending_syncs() == 0,
+            "a snapshot replaces the log during a sync"
+        );
         let id = snapshot.id;
+
         // concurrent readers would find files that are being emptied
         self.published
             .change(|state| {
@@ -323,6 +439,7 @@ impl Driver {
                 state.snapshot = Some(id);
             })
             .await;
+
         loop {
             match restart_log_at(&mut self.log, id.end).await {
                 Err(LogError::NoSpace { .. }) if !self.inbox.is_to_stop() => {
@@ -330,19 +447,27 @@ impl Driver {
                 }
                 restarted => {
                     let what = "moving the log to the end of a snapshot";
-                    break restarted.map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
+                    break restarted
+                        .map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
                 }
             }
         }
+
         sometimes!("metalog: a leader's snapshot took the place of the log");
         tracing::info!(end = %id.end, epoch = %id.epoch, "a snapshot from the leader replaced the metadata log");
-        let replaced: Vec<SnapshotId> = self.snapshots.stored.iter().map(|snapshot| snapshot.id).collect();
+        let replaced: Vec<SnapshotId> = self
+            .snapshots
+            .stored
+            .iter()
+            .map(|snapshot| snapshot.id)
+            .collect();
         self.snapshots.stored = vec![snapshot];
         self.uncommitted.truncated(Offset::ZERO);
         self.snapshots.truncated(Offset::ZERO);
         if let Some(voters) = &voters {
             self.snapshots.voters = vec![voters.clone()];
         }
+
         self.snapshots.trigger = SnapshotTrigger::new(0, self.rt.now().monotonic);
         let view = self.log.view();
         self.published.change(|state| state.view = view).await;
@@ -354,7 +479,14 @@ impl Driver {
     /// The epoch at the end of the log: that of its snapshot or of its last batch.
     pub(crate) fn last_epoch(&self) -> LeaderEpoch {
         let end = self.log.log_end_offset().offset();
-        let covering = self.snapshots.stored.iter().find(|snapshot| snapshot.id.end == end);
-        covering.map(|snapshot| snapshot.id.epoch).or(self.log.latest_epoch()).unwrap_or(LeaderEpoch(0))
+        let covering = self
+            .snapshots
+            .stored
+            .iter()
+            .find(|snapshot| snapshot.id.end == end);
+        covering
+            .map(|snapshot| snapshot.id.epoch)
+            .or(self.log.latest_epoch())
+            .unwrap_or(LeaderEpoch(0))
     }
 }

@@ -40,18 +40,22 @@ pub(crate) fn encode(
         next = next.plus(i64::from(batch.count()));
         batch.build(base)
     };
+
     let new_batch = move || BatchBuilder::new(Compression::None).leader_epoch(id.epoch);
     let mut records = contents.records.iter();
-    let (mut has_header, mut has_ended) = (false, false);
+    let mut has_header = false;
+    let mut has_ended = false;
     std::iter::from_fn(move || {
         if has_ended {
             return None;
         }
+
         let mut batch = new_batch();
         if !std::mem::replace(&mut has_header, true) {
             add_header(&mut batch, contents);
             return Some(Ok(close(batch)));
         }
+
         while batch.len() < BATCH_BYTES
             && let Some(record) = records.next()
         {
@@ -63,11 +67,16 @@ pub(crate) fn encode(
                 }
             }
         }
+
         if batch.is_empty() {
             has_ended = true;
-            let footer = SnapshotFooterRecord { version: 0, ..SnapshotFooterRecord::default() };
+            let footer = SnapshotFooterRecord {
+                version: 0,
+                ..SnapshotFooterRecord::default()
+            };
             batches::put(&mut batch, now, ControlRecordType::SnapshotFooter, &footer);
         }
+
         Some(Ok(close(batch)))
     })
 }
@@ -80,7 +89,11 @@ fn add_header(batch: &mut BatchBuilder, contents: &Contents) {
         ..SnapshotHeaderRecord::default()
     };
     batches::put(batch, now, ControlRecordType::SnapshotHeader, &header);
-    if let Some(Voters { set, kraft_version, .. }) = &contents.voters {
+
+    if let Some(Voters {
+        set, kraft_version, ..
+    }) = &contents.voters
+    {
         let version = KRaftVersionRecord {
             version: 0,
             k_raft_version: *kraft_version,
@@ -93,18 +106,30 @@ fn add_header(batch: &mut BatchBuilder, contents: &Contents) {
 
 /// Decodes the snapshot `id`. The error says what is wrong with the bytes.
 pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, String> {
-    let (mut newest, mut is_whole, mut next) = (None, false, Offset::ZERO);
-    let (mut kraft_version, mut set, mut records) = (0, None, Vec::new());
+    let mut newest = None;
+    let mut is_whole = false;
+    let mut next = Offset::ZERO;
+    let mut kraft_version = 0;
+    let mut set = None;
+    let mut records = Vec::new();
     while !bytes.is_empty() {
         let batch = Batch::split_first(&mut bytes).map_err(|error| error.to_string())?;
         let batch = batch.ok_or("it ends within a batch")?;
         batch.check_crc().map_err(|error| error.to_string())?;
         if is_whole || batch.header.base_offset != next {
-            return Err(format!("the batch at {} is out of order", batch.header.base_offset));
+            return Err(format!(
+                "the batch at {} is out of order",
+                batch.header.base_offset
+            ));
         }
+
         if batch.header.partition_leader_epoch != id.epoch {
-            return Err(format!("the batch at {next} has epoch {}", batch.header.partition_leader_epoch));
+            return Err(format!(
+                "the batch at {next} has epoch {}",
+                batch.header.partition_leader_epoch
+            ));
         }
+
         next = batch.header.next_offset();
         if !batch.header.attributes.is_control() {
             if newest.is_none() {
@@ -113,6 +138,7 @@ pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, Strin
             records.extend(batches::read_data(&batch).map_err(|error| error.to_string())?);
             continue;
         }
+
         for (_, record) in batches::read_control_batch(&batch).map_err(|error| error.to_string())? {
             match record {
                 ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
@@ -122,14 +148,24 @@ pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, Strin
                 ControlRecord::LeaderChange(_) => {}
             }
         }
+
         is_whole = read_frame(&batch, &mut newest)?;
     }
+
     match newest {
         Some(newest) if is_whole => {
             // the voter set was committed and in force at the end of the snapshot
             let origin = VotersOrigin::Log(id.end.plus(-1));
-            let voters = set.map(|set| Voters { set, kraft_version, origin });
-            Ok(Contents { newest, voters, records })
+            let voters = set.map(|set| Voters {
+                set,
+                kraft_version,
+                origin,
+            });
+            Ok(Contents {
+                newest,
+                voters,
+                records,
+            })
         }
         _ => Err("its header or footer is missing, so it is incomplete".to_owned()),
     }
@@ -139,9 +175,15 @@ pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, Strin
 /// footer.
 fn read_frame(batch: &Batch, newest: &mut Option<Timestamp>) -> Result<bool, String> {
     let mut is_last = false;
-    for record in batch.records(&Limits::default()).map_err(|error| error.to_string())? {
+    for record in batch
+        .records(&Limits::default())
+        .map_err(|error| error.to_string())?
+    {
         let record = record.map_err(|error| error.to_string())?;
-        match read_control(&record).map_err(|error| error.to_string())?.kind {
+        match read_control(&record)
+            .map_err(|error| error.to_string())?
+            .kind
+        {
             ControlRecordType::SnapshotHeader if newest.is_none() => {
                 let value = record.value.ok_or("its header has no value")?;
                 let header: SnapshotHeaderRecord =
@@ -154,6 +196,7 @@ fn read_frame(batch: &Batch, newest: &mut Option<Timestamp>) -> Result<bool, Str
             _ => {}
         }
     }
+
     Ok(is_last)
 }
 
@@ -175,18 +218,43 @@ mod tests {
 
     use super::*;
 
-    const ID: SnapshotId = SnapshotId { end: Offset(90_000), epoch: LeaderEpoch(7) };
+    const ID: SnapshotId = SnapshotId {
+        end: Offset(90_000),
+        epoch: LeaderEpoch(7),
+    };
 
     fn contents(records: usize, has_voters: bool) -> Contents {
-        let key = ReplicaKey { id: NodeId(1), directory: Uuid::from_entropy(1, 2) };
-        let endpoints = vec![Endpoint { name: "C".into(), host: "h".into(), port: 9 }];
-        let set = VoterSet::new(vec![Voter { key, endpoints, kraft_versions: (0, 1) }]).unwrap();
-        let voters = Voters { set, kraft_version: 1, origin: VotersOrigin::Log(Offset(89_999)) };
+        let key = ReplicaKey {
+            id: NodeId(1),
+            directory: Uuid::from_entropy(1, 2),
+        };
+        let endpoints = vec![Endpoint {
+            name: "C".into(),
+            host: "h".into(),
+            port: 9,
+        }];
+        let set = VoterSet::new(vec![Voter {
+            key,
+            endpoints,
+            kraft_versions: (0, 1),
+        }])
+        .unwrap();
+        let voters = Voters {
+            set,
+            kraft_version: 1,
+            origin: VotersOrigin::Log(Offset(89_999)),
+        };
+
         let record = |number: usize| {
             let name = Str::copy_from(&format!("topic-{number}-{}", "x".repeat(40)));
             let topic_id = Uuid::from_entropy(3, number as u64);
-            MetadataRecord::Topic(TopicRecord { name, topic_id, ..Default::default() })
+            MetadataRecord::Topic(TopicRecord {
+                name,
+                topic_id,
+                ..Default::default()
+            })
         };
+
         Contents {
             newest: Timestamp(77),
             voters: has_voters.then_some(voters),
@@ -198,9 +266,17 @@ mod tests {
     fn a_written_snapshot_can_be_read() {
         for (records, has_voters) in [(0, true), (1, false), (40_000, true)] {
             let contents = contents(records, has_voters);
-            assert_eq!(decode(ID, encode_whole(ID, &contents)).as_ref(), Ok(&contents), "{records}");
+            assert_eq!(
+                decode(ID, encode_whole(ID, &contents)).as_ref(),
+                Ok(&contents),
+                "{records}"
+            );
         }
-        assert!(encode(ID, &contents(40_000, true)).count() > 4, "a large state takes several batches");
+
+        assert!(
+            encode(ID, &contents(40_000, true)).count() > 4,
+            "a large state takes several batches"
+        );
     }
 
     #[test]
@@ -209,15 +285,20 @@ mod tests {
         for len in 0..whole.len() {
             assert!(decode(ID, whole.slice(..len)).is_err(), "{len} bytes");
         }
+
         for at in 0..whole.len() {
             let mut corrupted = whole.to_vec();
             corrupted[at] ^= 1;
             // this includes the offsets, which no checksum covers
             assert!(decode(ID, corrupted.into()).is_err(), "byte {at}");
         }
+
         let twice = [&whole[..], &whole[..]].concat();
         assert!(decode(ID, twice.into()).is_err());
-        let other = SnapshotId { epoch: LeaderEpoch(8), ..ID };
+        let other = SnapshotId {
+            epoch: LeaderEpoch(8),
+            ..ID
+        };
         assert!(decode(other, whole).is_err(), "it has another epoch");
     }
 }

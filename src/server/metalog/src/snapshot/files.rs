@@ -18,8 +18,14 @@ const SNAPSHOT_BYTES_MAX: u64 = 2 << 30;
 /// The snapshots in the metadata log's directory, oldest first, without the bootstrap checkpoint; and the
 /// paths of unfinished ones.
 pub(crate) async fn list(disk: &Arc<dyn Disk>) -> io::Result<(Vec<SnapshotId>, Vec<String>)> {
-    let (mut ids, mut unfinished) = (Vec::new(), Vec::new());
-    for entry in disk.list(names::DIR).await?.into_iter().filter(|entry| entry.kind == EntryKind::File) {
+    let mut ids = Vec::new();
+    let mut unfinished = Vec::new();
+    for entry in disk
+        .list(names::DIR)
+        .await?
+        .into_iter()
+        .filter(|entry| entry.kind == EntryKind::File)
+    {
         match names::checkpoint_of(&entry.name) {
             Some(id) if id.end.get() > 0 => ids.push(id),
             None if entry.name.ends_with(names::PARTIAL_SUFFIX) => {
@@ -28,6 +34,7 @@ pub(crate) async fn list(disk: &Arc<dyn Disk>) -> io::Result<(Vec<SnapshotId>, V
             _ => {}
         }
     }
+
     ids.sort_unstable();
     Ok((ids, unfinished))
 }
@@ -43,10 +50,21 @@ pub(crate) async fn read(
     if len > SNAPSHOT_BYTES_MAX {
         return Ok(Err(format!("it has {len} bytes, more than a snapshot may")));
     }
+
     let mut bytes = vec![0; len as usize];
     file.read_exact_at(0, &mut bytes).await?;
+
     let read = decode(id, bytes.into());
-    Ok(read.map(|contents| (StoredSnapshot { id, bytes: len, newest: contents.newest }, contents)))
+    Ok(read.map(|contents| {
+        (
+            StoredSnapshot {
+                id,
+                bytes: len,
+                newest: contents.newest,
+            },
+            contents,
+        )
+    }))
 }
 
 /// Writes `contents` durably as the snapshot `id`. The inner error says why they cannot be encoded.
@@ -58,6 +76,7 @@ pub(crate) async fn write(
     let partial = names::partial(id, "taken");
     let file = disk.open(&partial, Open::Write).await?;
     file.set_len(0).await?;
+
     let mut bytes = 0;
     for batch in encode(id, contents) {
         let batch: Bytes = match batch {
@@ -68,14 +87,20 @@ pub(crate) async fn write(
         file.write_at(bytes, &[batch]).await?;
         bytes += len;
     }
+
     disk.sync(&file).await?;
     publish(disk, &partial, id).await?;
-    Ok(Ok(StoredSnapshot { id, bytes, newest: contents.newest }))
+    Ok(Ok(StoredSnapshot {
+        id,
+        bytes,
+        newest: contents.newest,
+    }))
 }
 
 /// Durably renames the complete and synced file at `partial` to the name of the snapshot `id`.
 pub(crate) async fn publish(disk: &Arc<dyn Disk>, partial: &str, id: SnapshotId) -> io::Result<()> {
-    disk.rename(partial, &names::checkpoint(id.end, id.epoch)).await?;
+    disk.rename(partial, &names::checkpoint(id.end, id.epoch))
+        .await?;
     disk.sync_dir(names::DIR).await
 }
 
@@ -87,7 +112,12 @@ pub(crate) async fn remove(disk: &Arc<dyn Disk>, paths: &[String]) -> io::Result
             _ => {}
         }
     }
-    if paths.is_empty() { Ok(()) } else { disk.sync_dir(names::DIR).await }
+
+    if paths.is_empty() {
+        Ok(())
+    } else {
+        disk.sync_dir(names::DIR).await
+    }
 }
 
 /// Reads up to `max_bytes` of the snapshot `id` from `position`, and returns them with the size of the
@@ -98,13 +128,18 @@ pub(crate) async fn read_chunk(
     position: u64,
     max_bytes: usize,
 ) -> io::Result<Option<(Bytes, u64)>> {
-    let file = match disk.open(&names::checkpoint(id.end, id.epoch), Open::Read).await {
+    let file = match disk
+        .open(&names::checkpoint(id.end, id.epoch), Open::Read)
+        .await
+    {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
     let len = file.len().await?;
-    let wanted = usize::try_from(len.saturating_sub(position)).unwrap_or(usize::MAX).min(max_bytes);
+    let wanted = usize::try_from(len.saturating_sub(position))
+        .unwrap_or(usize::MAX)
+        .min(max_bytes);
     let mut bytes = vec![0; wanted];
     file.read_exact_at(position, &mut bytes).await?;
     Ok(Some((bytes.into(), len)))

@@ -28,13 +28,27 @@ pub fn bootstrap(voters: &VoterSet, now: Timestamp) -> Bytes {
         last_contained_log_timestamp: now.get(),
         ..SnapshotHeaderRecord::default()
     };
-    let version = KRaftVersionRecord { version: 0, k_raft_version: 1, ..KRaftVersionRecord::default() };
+    let version = KRaftVersionRecord {
+        version: 0,
+        k_raft_version: 1,
+        ..KRaftVersionRecord::default()
+    };
     batches::put(&mut first, now, ControlRecordType::SnapshotHeader, &header);
     batches::put(&mut first, now, ControlRecordType::KRaftVersion, &version);
-    batches::put(&mut first, now, ControlRecordType::KRaftVoters, &voters.to_wire());
+    batches::put(
+        &mut first,
+        now,
+        ControlRecordType::KRaftVoters,
+        &voters.to_wire(),
+    );
+
     let mut last = BatchBuilder::new(Compression::None).leader_epoch(EPOCH);
-    let footer = SnapshotFooterRecord { version: 0, ..SnapshotFooterRecord::default() };
+    let footer = SnapshotFooterRecord {
+        version: 0,
+        ..SnapshotFooterRecord::default()
+    };
     batches::put(&mut last, now, ControlRecordType::SnapshotFooter, &footer);
+
     let footer_at = Offset(i64::from(first.count()));
     let mut bytes = BytesMut::from(&first.build(Offset::ZERO)[..]);
     bytes.extend_from_slice(&last.build(footer_at));
@@ -44,7 +58,9 @@ pub fn bootstrap(voters: &VoterSet, now: Timestamp) -> Bytes {
 /// Reads the voter set from a bootstrap checkpoint. `None` if it has none (`kraft.version` 0). The error says
 /// what is wrong with the bytes.
 pub fn read_bootstrap(mut bytes: Bytes) -> Result<Option<Voters>, String> {
-    let (mut kraft_version, mut set, mut whole) = (0, None, false);
+    let mut kraft_version = 0;
+    let mut set = None;
+    let mut whole = false;
     while !bytes.is_empty() {
         let batch = Batch::split_first(&mut bytes).map_err(|error| error.to_string())?;
         let batch = batch.ok_or("it ends within a batch")?;
@@ -53,6 +69,7 @@ pub fn read_bootstrap(mut bytes: Bytes) -> Result<Option<Voters>, String> {
             // records for the first controller: see `bootstrap_records.rs`
             continue;
         }
+
         for (_, record) in batches::read_control_batch(&batch).map_err(|error| error.to_string())? {
             match record {
                 ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
@@ -62,21 +79,34 @@ pub fn read_bootstrap(mut bytes: Bytes) -> Result<Option<Voters>, String> {
                 ControlRecord::LeaderChange(_) => {}
             }
         }
+
         whole = ends_snapshot(&batch)?;
     }
+
     if !whole {
         return Err("its footer is missing, so it is incomplete".to_owned());
     }
-    Ok(set.map(|set| Voters { set, kraft_version, origin: VotersOrigin::Bootstrap }))
+
+    Ok(set.map(|set| Voters {
+        set,
+        kraft_version,
+        origin: VotersOrigin::Bootstrap,
+    }))
 }
 
 fn ends_snapshot(batch: &Batch) -> Result<bool, String> {
     let mut ends = false;
-    for record in batch.records(&Limits::default()).map_err(|error| error.to_string())? {
+    for record in batch
+        .records(&Limits::default())
+        .map_err(|error| error.to_string())?
+    {
         let record = record.map_err(|error| error.to_string())?;
-        let kind = read_control(&record).map_err(|error| error.to_string())?.kind;
+        let kind = read_control(&record)
+            .map_err(|error| error.to_string())?
+            .kind;
         ends = kind == ControlRecordType::SnapshotFooter;
     }
+
     Ok(ends)
 }
 
@@ -90,8 +120,15 @@ mod tests {
     fn voters() -> VoterSet {
         let directory: Uuid = "Bj8YwmNERjqOdQ7QWs713w".parse().unwrap();
         VoterSet::new(vec![Voter {
-            key: ReplicaKey { id: NodeId(1), directory },
-            endpoints: vec![Endpoint { name: "CONTROLLER".into(), host: "127.0.0.1".into(), port: 29093 }],
+            key: ReplicaKey {
+                id: NodeId(1),
+                directory,
+            },
+            endpoints: vec![Endpoint {
+                name: "CONTROLLER".into(),
+                host: "127.0.0.1".into(),
+                port: 29093,
+            }],
             kraft_versions: (0, 1),
         }])
         .unwrap()
@@ -100,10 +137,15 @@ mod tests {
     #[test]
     fn the_checkpoint_equals_kafkas_except_for_timestamps() {
         // written by `kafka-storage format --standalone` of Apache Kafka 4.3.1
-        let kafkas =
-            include_bytes!("../../tests/golden/kafka-4.3.1/00000000000000000000-0000000000.checkpoint");
+        let kafkas = include_bytes!(
+            "../../tests/golden/kafka-4.3.1/00000000000000000000-0000000000.checkpoint"
+        );
         let read = read_bootstrap(Bytes::from_static(kafkas)).unwrap().unwrap();
-        let expected = Voters { set: voters(), kraft_version: 1, origin: VotersOrigin::Bootstrap };
+        let expected = Voters {
+            set: voters(),
+            kraft_version: 1,
+            origin: VotersOrigin::Bootstrap,
+        };
         assert_eq!(read, expected);
 
         let ours = bootstrap(&voters(), Timestamp(0x01a1_fd2c_3762));
@@ -128,6 +170,7 @@ mod tests {
         for len in 0..whole.len() {
             assert!(read_bootstrap(whole.slice(..len)).is_err(), "{len} bytes");
         }
+
         let mut corrupted = whole.to_vec();
         corrupted[100] ^= 1;
         assert!(read_bootstrap(corrupted.into()).is_err());

@@ -60,7 +60,9 @@ impl SnapshotTrigger {
 
     /// Whether a snapshot is due. Checked after each commit, as in Kafka.
     pub(crate) fn is_due(&self, config: &SnapshotConfig, now: Instant) -> bool {
-        let is_late = config.interval.is_some_and(|interval| now.since(self.since) >= interval);
+        let is_late = config
+            .interval
+            .is_some_and(|interval| now.since(self.since) >= interval);
         self.bytes >= config.bytes_between || (is_late && self.bytes > 0)
     }
 }
@@ -73,8 +75,13 @@ pub(crate) fn should_delete_oldest(
     config: &SnapshotConfig,
     now: Timestamp,
 ) -> bool {
-    let [oldest, _, ..] = snapshots else { return false };
-    let all = snapshots.iter().fold(log_bytes, |sum, snapshot| sum.saturating_add(snapshot.bytes));
+    let [oldest, _, ..] = snapshots else {
+        return false;
+    };
+
+    let all = snapshots.iter().fold(log_bytes, |sum, snapshot| {
+        sum.saturating_add(snapshot.bytes)
+    });
     let is_too_much = config.retention_bytes.is_some_and(|most| all > most);
     let age = now.get().saturating_sub(oldest.newest.get());
     is_too_much || config.retention_ms.is_some_and(|most| age > most)
@@ -92,12 +99,26 @@ mod tests {
 
     #[test]
     fn a_snapshot_is_due_by_bytes_or_by_time_after_a_commit() {
-        let config = SnapshotConfig { bytes_between: 100, ..SnapshotConfig::DEFAULT };
+        let config = SnapshotConfig {
+            bytes_between: 100,
+            ..SnapshotConfig::DEFAULT
+        };
         let mut trigger = SnapshotTrigger::new(0, at(10));
-        assert!(!trigger.is_due(&config, at(10_000)), "nothing was committed");
+        assert!(
+            !trigger.is_due(&config, at(10_000)),
+            "nothing was committed"
+        );
         trigger.committed(99);
         assert!(!trigger.is_due(&config, at(11)) && trigger.is_due(&config, at(3610)));
-        assert!(!trigger.is_due(&SnapshotConfig { interval: None, ..config }, at(10_000)));
+
+        assert!(!trigger.is_due(
+            &SnapshotConfig {
+                interval: None,
+                ..config
+            },
+            at(10_000)
+        ));
+
         trigger.committed(1);
         assert!(trigger.is_due(&config, at(11)));
     }
@@ -105,10 +126,14 @@ mod tests {
     #[test]
     fn the_oldest_snapshot_is_deleted_by_size_or_age_but_never_the_newest() {
         let snapshot = |end: i64, newest: i64| StoredSnapshot {
-            id: SnapshotId { end: Offset(end), epoch: LeaderEpoch(1) },
+            id: SnapshotId {
+                end: Offset(end),
+                epoch: LeaderEpoch(1),
+            },
             bytes: 10,
             newest: Timestamp(newest),
         };
+
         let config = SnapshotConfig {
             retention_bytes: Some(100),
             retention_ms: Some(1000),
@@ -118,8 +143,21 @@ mod tests {
         assert!(!should_delete_oldest(&two, 80, &config, Timestamp(1000)));
         assert!(should_delete_oldest(&two, 81, &config, Timestamp(1000)));
         assert!(should_delete_oldest(&two, 0, &config, Timestamp(1001)));
-        assert!(!should_delete_oldest(&two[1..], 1000, &config, Timestamp(9000)), "the newest stays");
-        let unlimited = SnapshotConfig { retention_bytes: None, retention_ms: None, ..config };
-        assert!(!should_delete_oldest(&two, u64::MAX, &unlimited, Timestamp(i64::MAX)));
+        assert!(
+            !should_delete_oldest(&two[1..], 1000, &config, Timestamp(9000)),
+            "the newest stays"
+        );
+
+        let unlimited = SnapshotConfig {
+            retention_bytes: None,
+            retention_ms: None,
+            ..config
+        };
+        assert!(!should_delete_oldest(
+            &two,
+            u64::MAX,
+            &unlimited,
+            Timestamp(i64::MAX)
+        ));
     }
 }

@@ -11,8 +11,8 @@ use milena_wire::messages::begin_quorum_epoch_response;
 use super::endpoints::WireListener;
 use super::epoch_responses::epoch_responses;
 use super::{
-    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level, common_fields,
-    key, leader_id, only,
+    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level,
+    common_fields, key, leader_id, only,
 };
 use crate::names::TOPIC;
 
@@ -20,7 +20,11 @@ use crate::names::TOPIC;
 const KEYS_SINCE: i16 = 1;
 
 /// Converts the core's request.
-pub fn request_to_wire(context: Context, version: i16, request: &BeginQuorumEpochRequest) -> WireRequest {
+pub fn request_to_wire(
+    context: Context,
+    version: i16,
+    request: &BeginQuorumEpochRequest,
+) -> WireRequest {
     let has_keys = version >= KEYS_SINCE;
     let voter = request.voter.filter(|_| has_keys);
     let partition = begin_quorum_epoch_request::PartitionData {
@@ -30,11 +34,13 @@ pub fn request_to_wire(context: Context, version: i16, request: &BeginQuorumEpoc
         leader_epoch: request.epoch.get(),
         ..Default::default()
     };
+
     let topic = begin_quorum_epoch_request::TopicData {
         topic_name: Str::from(TOPIC),
         partitions: vec![partition],
         ..Default::default()
     };
+
     WireRequest {
         cluster_id: context.cluster_id(),
         voter_id: leader_id(voter.map(|voter| voter.id)),
@@ -55,12 +61,21 @@ pub fn request_from_wire(context: Context, request: &WireRequest) -> Result<Requ
     let topic = only(&request.topics).ok_or(ErrorCode::InvalidRequest)?;
     let partition = only(&topic.partitions).ok_or(ErrorCode::InvalidRequest)?;
     check_partition(&topic.topic_name, partition.partition_index)?;
+
     Ok(Request::BeginQuorumEpoch(BeginQuorumEpochRequest {
         voter: key(request.voter_id, partition.voter_directory_id),
         epoch: LeaderEpoch(partition.leader_epoch),
         leader: NodeId(partition.leader_id),
-        endpoints: request.leader_endpoints.iter().map(LeaderEndpoint::to_endpoint).collect(),
+        endpoints: request
+            .leader_endpoints
+            .iter()
+            .map(LeaderEndpoint::to_endpoint)
+            .collect(),
     }))
 }
 
-epoch_responses!(begin_quorum_epoch_response, BeginQuorumEpochResponse, Body::BeginQuorumEpoch);
+epoch_responses!(
+    begin_quorum_epoch_response,
+    BeginQuorumEpochResponse,
+    Body::BeginQuorumEpoch
+);

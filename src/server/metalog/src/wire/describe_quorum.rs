@@ -24,32 +24,62 @@ pub fn check_request(request: &DescribeQuorumRequest) -> Result<(), ErrorCode> {
 }
 
 /// Converts a description for `version`. Directory ids and nodes exist since version 2 (KIP-853).
-pub fn response_to_wire(described: &QuorumDescription, leader: i32, version: i16) -> DescribeQuorumResponse {
-    let QuorumDescription { description, voters, at } = described;
+pub fn response_to_wire(
+    described: &QuorumDescription,
+    leader: i32,
+    version: i16,
+) -> DescribeQuorumResponse {
+    let QuorumDescription {
+        description,
+        voters,
+        at,
+    } = described;
+
     let state = |replica: &ReplicaProgress| ReplicaState {
         replica_id: replica.key.id.get(),
-        replica_directory_id: if version >= 2 { replica.key.directory } else { DirectoryId::ZERO },
+        replica_directory_id: if version >= 2 {
+            replica.key.directory
+        } else {
+            DirectoryId::ZERO
+        },
         log_end_offset: replica.end.map_or(-1, |end| end.get()),
         last_fetch_timestamp: replica.fetched_at.map_or(-1, |then| wall(*at, then)),
         last_caught_up_timestamp: replica.caught_up_at.map_or(-1, |then| wall(*at, then)),
         ..Default::default()
     };
+
     let partition = PartitionData {
         partition_index: PARTITION,
         leader_id: leader,
         leader_epoch: description.epoch.get(),
-        high_watermark: description.high_watermark.map_or(-1, |watermark| watermark.offset().get()),
+        high_watermark: description
+            .high_watermark
+            .map_or(-1, |watermark| watermark.offset().get()),
         current_voters: description.voters.iter().map(state).collect(),
         observers: description.observers.iter().map(state).collect(),
         ..Default::default()
     };
+
     let nodes = voters.iter().filter(|_| version >= 2).map(|voter| Node {
         node_id: voter.key.id.get(),
-        listeners: voter.endpoints.iter().map(WireListener::from_endpoint).collect(),
+        listeners: voter
+            .endpoints
+            .iter()
+            .map(WireListener::from_endpoint)
+            .collect(),
         ..Default::default()
     });
-    let topic = TopicData { topic_name: Str::from(TOPIC), partitions: vec![partition], ..Default::default() };
-    DescribeQuorumResponse { topics: vec![topic], nodes: nodes.collect(), ..Default::default() }
+
+    let topic = TopicData {
+        topic_name: Str::from(TOPIC),
+        partitions: vec![partition],
+        ..Default::default()
+    };
+    DescribeQuorumResponse {
+        topics: vec![topic],
+        nodes: nodes.collect(),
+        ..Default::default()
+    }
 }
 
 /// An error for each requested partition, as in Kafka.
@@ -67,7 +97,11 @@ pub fn error_response(request: &DescribeQuorumRequest, error: ErrorCode) -> Desc
             .collect(),
         ..Default::default()
     });
-    DescribeQuorumResponse { topics: topics.collect(), ..Default::default() }
+
+    DescribeQuorumResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    }
 }
 
 /// The wall-clock time of `then`. `now` is the current time on both clocks.

@@ -11,8 +11,8 @@ use milena_wire::messages::end_quorum_epoch_response;
 use super::endpoints::WireListener;
 use super::epoch_responses::epoch_responses;
 use super::{
-    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level, common_fields,
-    leader_id, only,
+    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level,
+    common_fields, leader_id, only,
 };
 use crate::names::TOPIC;
 
@@ -20,13 +20,18 @@ use crate::names::TOPIC;
 const KEYS_SINCE: i16 = 1;
 
 /// Converts the core's request.
-pub fn request_to_wire(context: Context, version: i16, request: &EndQuorumEpochRequest) -> WireRequest {
+pub fn request_to_wire(
+    context: Context,
+    version: i16,
+    request: &EndQuorumEpochRequest,
+) -> WireRequest {
     let has_keys = version >= KEYS_SINCE;
     let candidate = |key: &ReplicaKey| ReplicaInfo {
         candidate_id: key.id.get(),
         candidate_directory_id: key.directory,
         ..Default::default()
     };
+
     let partition = end_quorum_epoch_request::PartitionData {
         partition_index: PARTITION,
         leader_id: request.leader.get(),
@@ -37,14 +42,21 @@ pub fn request_to_wire(context: Context, version: i16, request: &EndQuorumEpochR
             .filter(|_| !has_keys)
             .map(|key| key.id.get())
             .collect(),
-        preferred_candidates: request.preferred.iter().filter(|_| has_keys).map(candidate).collect(),
+        preferred_candidates: request
+            .preferred
+            .iter()
+            .filter(|_| has_keys)
+            .map(candidate)
+            .collect(),
         ..Default::default()
     };
+
     let topic = end_quorum_epoch_request::TopicData {
         topic_name: Str::from(TOPIC),
         partitions: vec![partition],
         ..Default::default()
     };
+
     WireRequest {
         cluster_id: context.cluster_id(),
         topics: vec![topic],
@@ -64,21 +76,38 @@ pub fn request_from_wire(context: Context, request: &WireRequest) -> Result<Requ
     let topic = only(&request.topics).ok_or(ErrorCode::InvalidRequest)?;
     let partition = only(&topic.partitions).ok_or(ErrorCode::InvalidRequest)?;
     check_partition(&topic.topic_name, partition.partition_index)?;
+
     // version 1 has directory ids
-    let by_id = partition.preferred_successors.iter().map(|id| (*id, Uuid::ZERO));
+    let by_id = partition
+        .preferred_successors
+        .iter()
+        .map(|id| (*id, Uuid::ZERO));
     let by_key = partition.preferred_candidates.iter();
     let by_key = by_key.map(|info| (info.candidate_id, info.candidate_directory_id));
-    let preferred: Vec<(i32, Uuid)> = match partition.preferred_candidates.is_empty() {
-        true => by_id.collect(),
-        false => by_key.collect(),
+    let preferred: Vec<(i32, Uuid)> = if partition.preferred_candidates.is_empty() {
+        by_id.collect()
+    } else {
+        by_key.collect()
     };
-    let preferred = preferred.into_iter().map(|(id, directory)| ReplicaKey { id: NodeId(id), directory });
+    let preferred = preferred.into_iter().map(|(id, directory)| ReplicaKey {
+        id: NodeId(id),
+        directory,
+    });
+
     Ok(Request::EndQuorumEpoch(EndQuorumEpochRequest {
         epoch: LeaderEpoch(partition.leader_epoch),
         leader: NodeId(partition.leader_id),
         preferred: preferred.collect(),
-        endpoints: request.leader_endpoints.iter().map(LeaderEndpoint::to_endpoint).collect(),
+        endpoints: request
+            .leader_endpoints
+            .iter()
+            .map(LeaderEndpoint::to_endpoint)
+            .collect(),
     }))
 }
 
-epoch_responses!(end_quorum_epoch_response, EndQuorumEpochResponse, Body::EndQuorumEpoch);
+epoch_responses!(
+    end_quorum_epoch_response,
+    EndQuorumEpochResponse,
+    Body::EndQuorumEpoch
+);

@@ -22,12 +22,19 @@ macro_rules! epoch_responses {
                 ..Default::default()
             };
             let node_endpoints = context.endpoints_to_wire(response, version >= KEYS_SINCE);
-            $module::$WireResponse { topics: vec![topic], node_endpoints, ..Default::default() }
+            $module::$WireResponse {
+                topics: vec![topic],
+                node_endpoints,
+                ..Default::default()
+            }
         }
 
         /// The response to a request that the core did not see.
         pub fn error_response(error: ErrorCode) -> $module::$WireResponse {
-            $module::$WireResponse { error_code: error.code(), ..Default::default() }
+            $module::$WireResponse {
+                error_code: error.code(),
+                ..Default::default()
+            }
         }
 
         /// Converts a response for the core.
@@ -38,10 +45,19 @@ macro_rules! epoch_responses {
             check_top_level(response.error_code)?;
             let partition = only(&response.topics).and_then(|topic| only(&topic.partitions));
             let partition = partition.ok_or(NOT_ONE_PARTITION)?;
-            let (error, epoch, leader) =
-                common_fields(partition.error_code, partition.leader_epoch, partition.leader_id);
+            let (error, epoch, leader) = common_fields(
+                partition.error_code,
+                partition.leader_epoch,
+                partition.leader_id,
+            );
             let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
-            Ok(Response { error, epoch, leader, endpoints, body: $body })
+            Ok(Response {
+                error,
+                epoch,
+                leader,
+                endpoints,
+                body: $body,
+            })
         }
     };
 }

@@ -2,7 +2,9 @@
 //! since 15, KIP-853 since 17, KIP-1166 since 18). Older versions lack the epoch of the last fetched record.
 
 use bytes::Bytes;
-use milena_quorum::{Body, FetchOutcome, FetchRequest, LogEnd, ReplicaKey, Request, Response, SnapshotId};
+use milena_quorum::{
+    Body, FetchOutcome, FetchRequest, LogEnd, ReplicaKey, Request, Response, SnapshotId,
+};
 use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, NodeId, Offset, Uuid};
 use milena_wire::messages::fetch_request::{
     FetchPartition, FetchRequest as WireRequest, FetchTopic, ReplicaState,
@@ -14,8 +16,8 @@ use milena_wire::messages::fetch_response::{
 use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use super::{
-    Context, PARTITION, ResponseError, check_partition, check_top_level, common_fields, leader_id, only,
-    take_only,
+    Context, PARTITION, ResponseError, check_partition, check_top_level, common_fields, leader_id,
+    only, take_only,
 };
 use crate::names::{TOPIC, TOPIC_ID};
 use crate::peers::Reply;
@@ -50,30 +52,58 @@ pub fn request_to_wire(
     limits: FetchLimits,
 ) -> WireRequest {
     let replica = request.replica.id.get();
-    let known = request.high_watermark.filter(|_| version >= WATERMARK_SINCE);
+    let known = request
+        .high_watermark
+        .filter(|_| version >= WATERMARK_SINCE);
     let partition = FetchPartition {
         partition: PARTITION,
         current_leader_epoch: request.epoch.get(),
         fetch_offset: request.log.end.get(),
         last_fetched_epoch: request.log.epoch.get(),
         partition_max_bytes: limits.max_bytes,
-        replica_directory_id: if version < DIRECTORY_SINCE { Uuid::ZERO } else { request.replica.directory },
+        replica_directory_id: if version < DIRECTORY_SINCE {
+            Uuid::ZERO
+        } else {
+            request.replica.directory
+        },
         high_watermark: known.map_or(NO_WATERMARK, Offset::get),
         ..Default::default()
     };
+
     let by_name = version < TOPIC_IDS_SINCE;
     let topic = FetchTopic {
-        topic: if by_name { Str::from(TOPIC) } else { Str::new() },
-        topic_id: if by_name { Default::default() } else { TOPIC_ID },
+        topic: if by_name {
+            Str::from(TOPIC)
+        } else {
+            Str::new()
+        },
+        topic_id: if by_name {
+            Default::default()
+        } else {
+            TOPIC_ID
+        },
         partitions: vec![partition],
         ..Default::default()
     };
-    let state = ReplicaState { replica_id: replica, ..Default::default() };
+
+    let state = ReplicaState {
+        replica_id: replica,
+        ..Default::default()
+    };
+
     WireRequest {
         cluster_id: context.cluster_id(),
         replica_id: if version < STATE_SINCE { replica } else { -1 },
-        replica_state: if version < STATE_SINCE { ReplicaState::default() } else { state },
-        max_wait_ms: if request.may_wait { limits.max_wait_ms } else { 0 },
+        replica_state: if version < STATE_SINCE {
+            ReplicaState::default()
+        } else {
+            state
+        },
+        max_wait_ms: if request.may_wait {
+            limits.max_wait_ms
+        } else {
+            0
+        },
         max_bytes: limits.max_bytes,
         topics: vec![topic],
         ..Default::default()
@@ -89,6 +119,7 @@ pub fn request_from_wire(
     context.check_cluster(request.cluster_id.as_ref())?;
     let topic = only(&request.topics).ok_or(ErrorCode::InvalidRequest)?;
     let partition = only(&topic.partitions).ok_or(ErrorCode::InvalidRequest)?;
+
     if version < TOPIC_IDS_SINCE {
         check_partition(&topic.topic, partition.partition)?;
     } else {
@@ -97,14 +128,27 @@ pub fn request_from_wire(
             return Err(ErrorCode::UnknownTopicId);
         }
     }
+
     if request.max_wait_ms < 0 {
         return Err(ErrorCode::InvalidRequest);
     }
-    let id = if version < STATE_SINCE { request.replica_id } else { request.replica_state.replica_id };
+
+    let id = if version < STATE_SINCE {
+        request.replica_id
+    } else {
+        request.replica_state.replica_id
+    };
+
     Ok(Request::Fetch(FetchRequest {
-        replica: ReplicaKey { id: NodeId(id), directory: partition.replica_directory_id },
+        replica: ReplicaKey {
+            id: NodeId(id),
+            directory: partition.replica_directory_id,
+        },
         epoch: LeaderEpoch(partition.current_leader_epoch),
-        log: LogEnd { end: Offset(partition.fetch_offset), epoch: LeaderEpoch(partition.last_fetched_epoch) },
+        log: LogEnd {
+            end: Offset(partition.fetch_offset),
+            epoch: LeaderEpoch(partition.last_fetched_epoch),
+        },
         high_watermark: (partition.high_watermark != NO_WATERMARK)
             .then_some(Offset(partition.high_watermark)),
         may_wait: request.max_wait_ms > 0,
@@ -112,12 +156,21 @@ pub fn request_from_wire(
 }
 
 /// Converts the core's response, with the fetched batches.
-pub fn response_to_wire(context: Context, version: i16, reply: Reply, log_start: Offset) -> WireResponse {
+pub fn response_to_wire(
+    context: Context,
+    version: i16,
+    reply: Reply,
+    log_start: Offset,
+) -> WireResponse {
     let Reply { response, records } = reply;
     let (high_watermark, outcome) = match response.body {
-        Body::Fetch { high_watermark, outcome } if !response.error.is_error() => (high_watermark, outcome),
+        Body::Fetch {
+            high_watermark,
+            outcome,
+        } if !response.error.is_error() => (high_watermark, outcome),
         _ => (None, FetchOutcome::Nothing),
     };
+
     let high_watermark = high_watermark.map_or(-1, |watermark| watermark.offset().get());
     let mut partition = PartitionData {
         partition_index: PARTITION,
@@ -133,45 +186,82 @@ pub fn response_to_wire(context: Context, version: i16, reply: Reply, log_start:
         records: Some(Records::from(records)),
         ..Default::default()
     };
+
     match outcome {
         FetchOutcome::Nothing | FetchOutcome::Records { .. } => {}
         FetchOutcome::Diverging(LogEnd { end, epoch }) => {
-            let (epoch, end_offset) = (epoch.get(), end.get());
-            partition.diverging_epoch = EpochEndOffset { epoch, end_offset, ..Default::default() };
+            let epoch = epoch.get();
+            let end_offset = end.get();
+            partition.diverging_epoch = EpochEndOffset {
+                epoch,
+                end_offset,
+                ..Default::default()
+            };
         }
         FetchOutcome::Snapshot(SnapshotId { end, epoch }) => {
-            let (epoch, end_offset) = (epoch.get(), end.get());
-            partition.snapshot_id = fetch_response::SnapshotId { end_offset, epoch, ..Default::default() };
+            let epoch = epoch.get();
+            let end_offset = end.get();
+            partition.snapshot_id = fetch_response::SnapshotId {
+                end_offset,
+                epoch,
+                ..Default::default()
+            };
         }
     }
+
     let by_name = version < TOPIC_IDS_SINCE;
     let topic = FetchableTopicResponse {
-        topic: if by_name { Str::from(TOPIC) } else { Str::new() },
-        topic_id: if by_name { Default::default() } else { TOPIC_ID },
+        topic: if by_name {
+            Str::from(TOPIC)
+        } else {
+            Str::new()
+        },
+        topic_id: if by_name {
+            Default::default()
+        } else {
+            TOPIC_ID
+        },
         partitions: vec![partition],
         ..Default::default()
     };
+
     let node_endpoints = context.endpoints_to_wire(&response, version >= ENDPOINTS_SINCE);
-    WireResponse { responses: vec![topic], node_endpoints, ..Default::default() }
+    WireResponse {
+        responses: vec![topic],
+        node_endpoints,
+        ..Default::default()
+    }
 }
 
 /// The response to a request that the core did not see.
 pub fn error_response(error: ErrorCode) -> WireResponse {
-    WireResponse { error_code: error.code(), ..Default::default() }
+    WireResponse {
+        error_code: error.code(),
+        ..Default::default()
+    }
 }
 
 /// Converts a response for the core. The offsets of its batches are filled in by the driver.
-pub fn response_from_wire(context: Context, response: WireResponse) -> Result<Reply, ResponseError> {
+pub fn response_from_wire(
+    context: Context,
+    response: WireResponse,
+) -> Result<Reply, ResponseError> {
     check_top_level(response.error_code)?;
     let topic = take_only(response.responses)?;
     let partition = take_only(topic.partitions)?;
     let current = &partition.current_leader;
-    let (error, epoch, leader) = common_fields(partition.error_code, current.leader_epoch, current.leader_id);
+    let (error, epoch, leader) = common_fields(
+        partition.error_code,
+        current.leader_epoch,
+        current.leader_id,
+    );
     let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
+
     let records = partition.records.map(Records::into_bytes);
     let records = records.map_or(Some(Bytes::new()), |bytes| bytes);
     let records = records.ok_or(ResponseError::Invalid("it has no records"))?;
-    let (diverging, snapshot) = (&partition.diverging_epoch, &partition.snapshot_id);
+    let diverging = &partition.diverging_epoch;
+    let snapshot = &partition.snapshot_id;
     let outcome = if diverging.epoch >= 0 && diverging.end_offset >= 0 {
         FetchOutcome::Diverging(LogEnd {
             end: Offset(diverging.end_offset),
@@ -189,10 +279,27 @@ pub fn response_from_wire(context: Context, response: WireResponse) -> Result<Re
     } else if records.is_empty() {
         FetchOutcome::Nothing
     } else {
-        FetchOutcome::Records { base: Offset::ZERO, end: Offset::ZERO }
+        FetchOutcome::Records {
+            base: Offset::ZERO,
+            end: Offset::ZERO,
+        }
     };
+
     let known = partition.high_watermark >= 0;
     let high_watermark = known.then_some(HighWatermark(Offset(partition.high_watermark)));
-    let body = Body::Fetch { high_watermark, outcome };
-    Ok(Reply { response: Response { error, epoch, leader, endpoints, body }, records })
+    let body = Body::Fetch {
+        high_watermark,
+        outcome,
+    };
+
+    Ok(Reply {
+        response: Response {
+            error,
+            epoch,
+            leader,
+            endpoints,
+            body,
+        },
+        records,
+    })
 }

@@ -10,8 +10,8 @@ use milena_wire::messages::fetch_snapshot_response::{
 use milena_wire::{Records, Str};
 
 use super::{
-    Context, PARTITION, ResponseError, check_partition, check_top_level, common_fields, leader_id, only,
-    take_only,
+    Context, PARTITION, ResponseError, check_partition, check_top_level, common_fields, leader_id,
+    only, take_only,
 };
 use crate::names::TOPIC;
 use crate::peers::Reply;
@@ -31,20 +31,27 @@ pub fn request_to_wire(
         epoch: request.id.epoch.get(),
         ..Default::default()
     };
+
     let partition = fetch_snapshot_request::PartitionSnapshot {
         partition: PARTITION,
         current_leader_epoch: request.epoch.get(),
         snapshot_id,
         // no file is that large
         position: i64::try_from(request.position).unwrap_or(i64::MAX),
-        replica_directory_id: if version < KEYS_SINCE { Uuid::ZERO } else { request.replica.directory },
+        replica_directory_id: if version < KEYS_SINCE {
+            Uuid::ZERO
+        } else {
+            request.replica.directory
+        },
         ..Default::default()
     };
+
     let topic = fetch_snapshot_request::TopicSnapshot {
         name: Str::from(TOPIC),
         partitions: vec![partition],
         ..Default::default()
     };
+
     WireRequest {
         cluster_id: context.cluster_id(),
         replica_id: request.replica.id.get(),
@@ -59,13 +66,22 @@ pub fn request_from_wire(context: Context, request: &WireRequest) -> Result<Requ
     context.check_cluster(request.cluster_id.as_ref())?;
     let topic = only(&request.topics).ok_or(ErrorCode::InvalidRequest)?;
     let partition = only(&topic.partitions).ok_or(ErrorCode::InvalidRequest)?;
-    check_partition(&topic.name, partition.partition).map_err(|_| ErrorCode::UnknownTopicOrPartition)?;
-    let replica = ReplicaKey { id: NodeId(request.replica_id), directory: partition.replica_directory_id };
+    check_partition(&topic.name, partition.partition)
+        .map_err(|_| ErrorCode::UnknownTopicOrPartition)?;
+
+    let replica = ReplicaKey {
+        id: NodeId(request.replica_id),
+        directory: partition.replica_directory_id,
+    };
+
     let snapshot = &partition.snapshot_id;
     Ok(Request::FetchSnapshot(FetchSnapshotRequest {
         replica,
         epoch: LeaderEpoch(partition.current_leader_epoch),
-        id: SnapshotId { end: Offset(snapshot.end_offset), epoch: LeaderEpoch(snapshot.epoch) },
+        id: SnapshotId {
+            end: Offset(snapshot.end_offset),
+            epoch: LeaderEpoch(snapshot.epoch),
+        },
         position: u64::try_from(partition.position).map_err(|_| ErrorCode::PositionOutOfRange)?,
     }))
 }
@@ -83,49 +99,87 @@ pub fn response_to_wire(context: Context, version: i16, reply: Reply) -> WireRes
         },
         ..Default::default()
     };
-    if let Body::FetchSnapshot { id, size, position, .. } = response.body
+
+    if let Body::FetchSnapshot {
+        id, size, position, ..
+    } = response.body
         && !response.error.is_error()
     {
-        let (end_offset, epoch) = (id.end.get(), id.epoch.get());
-        partition.snapshot_id =
-            fetch_snapshot_response::SnapshotId { end_offset, epoch, ..Default::default() };
+        let end_offset = id.end.get();
+        let epoch = id.epoch.get();
+        partition.snapshot_id = fetch_snapshot_response::SnapshotId {
+            end_offset,
+            epoch,
+            ..Default::default()
+        };
         partition.size = i64::try_from(size).unwrap_or(i64::MAX);
         partition.position = i64::try_from(position).unwrap_or(i64::MAX);
         partition.unaligned_records = Records::from(records);
     }
+
     let topic = fetch_snapshot_response::TopicSnapshot {
         name: Str::from(TOPIC),
         partitions: vec![partition],
         ..Default::default()
     };
     let node_endpoints = context.endpoints_to_wire(&response, version >= KEYS_SINCE);
-    WireResponse { topics: vec![topic], node_endpoints, ..Default::default() }
+    WireResponse {
+        topics: vec![topic],
+        node_endpoints,
+        ..Default::default()
+    }
 }
 
 /// The response to a request that the core did not see.
 pub fn error_response(error: ErrorCode) -> WireResponse {
-    WireResponse { error_code: error.code(), ..Default::default() }
+    WireResponse {
+        error_code: error.code(),
+        ..Default::default()
+    }
 }
 
 /// Converts a response for the core.
-pub fn response_from_wire(context: Context, response: WireResponse) -> Result<Reply, ResponseError> {
+pub fn response_from_wire(
+    context: Context,
+    response: WireResponse,
+) -> Result<Reply, ResponseError> {
     check_top_level(response.error_code)?;
     let topic = take_only(response.topics)?;
     let partition = take_only(topic.partitions)?;
     let current = &partition.current_leader;
-    let (error, epoch, leader) = common_fields(partition.error_code, current.leader_epoch, current.leader_id);
+    let (error, epoch, leader) = common_fields(
+        partition.error_code,
+        current.leader_epoch,
+        current.leader_id,
+    );
     let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
-    let records: Bytes =
-        partition.unaligned_records.into_bytes().ok_or(ResponseError::Invalid("it has no bytes"))?;
+    let records: Bytes = partition
+        .unaligned_records
+        .into_bytes()
+        .ok_or(ResponseError::Invalid("it has no bytes"))?;
+
     let snapshot = &partition.snapshot_id;
     let unsigned = |number: i64| {
         u64::try_from(number).map_err(|_| ResponseError::Invalid("a size or position is negative"))
     };
     let body = Body::FetchSnapshot {
-        id: SnapshotId { end: Offset(snapshot.end_offset), epoch: LeaderEpoch(snapshot.epoch) },
+        id: SnapshotId {
+            end: Offset(snapshot.end_offset),
+            epoch: LeaderEpoch(snapshot.epoch),
+        },
         size: unsigned(partition.size)?,
         position: unsigned(partition.position)?,
         bytes: records.len() as u64,
     };
-    Ok(Reply { response: Response { error, epoch, leader, endpoints, body }, records })
+
+    Ok(Reply {
+        response: Response {
+            error,
+            epoch,
+            leader,
+            endpoints,
+            body,
+        },
+        records,
+    })
 }

@@ -61,33 +61,60 @@ impl Context<'_> {
 
     /// The leader in `response` and its endpoint: that of this listener, otherwise the first one.
     fn leader_endpoint<'r>(&self, response: &'r Response) -> Option<(NodeId, &'r Endpoint)> {
-        let named = response.endpoints.iter().find(|endpoint| endpoint.name == self.listener);
+        let named = response
+            .endpoints
+            .iter()
+            .find(|endpoint| endpoint.name == self.listener);
         Some((response.leader?, named.or(response.endpoints.first())?))
     }
 
     /// The leader's endpoint for a response; empty unless the version `has_endpoints`.
-    fn endpoints_to_wire<N: WireNodeEndpoint>(&self, response: &Response, has_endpoints: bool) -> Vec<N> {
+    fn endpoints_to_wire<N: WireNodeEndpoint>(
+        &self,
+        response: &Response,
+        has_endpoints: bool,
+    ) -> Vec<N> {
         let leader = self.leader_endpoint(response).filter(|_| has_endpoints);
-        leader.map(|(node, endpoint)| N::from_endpoint(node, endpoint)).into_iter().collect()
+        leader
+            .map(|(node, endpoint)| N::from_endpoint(node, endpoint))
+            .into_iter()
+            .collect()
     }
 
     /// The endpoints of `leader` in a response.
-    fn endpoints_from_wire<N: WireNodeEndpoint>(&self, leader: Option<NodeId>, nodes: &[N]) -> Vec<Endpoint> {
-        let of_leader = nodes.iter().filter_map(N::address).filter(|(node, ..)| leader == Some(*node));
-        of_leader.map(|(_, host, port)| self.endpoint(host, port)).collect()
+    fn endpoints_from_wire<N: WireNodeEndpoint>(
+        &self,
+        leader: Option<NodeId>,
+        nodes: &[N],
+    ) -> Vec<Endpoint> {
+        let of_leader = nodes
+            .iter()
+            .filter_map(N::address)
+            .filter(|(node, ..)| leader == Some(*node));
+        of_leader
+            .map(|(_, host, port)| self.endpoint(host, port))
+            .collect()
     }
 
     fn endpoint(&self, host: &Str, port: u16) -> Endpoint {
-        Endpoint { name: self.listener.to_owned(), host: host.to_string(), port }
+        Endpoint {
+            name: self.listener.to_owned(),
+            host: host.to_string(),
+            port,
+        }
     }
 }
 
 /// The error for a response about several partitions or none.
-const NOT_ONE_PARTITION: ResponseError = ResponseError::Invalid("it does not have exactly one partition");
+const NOT_ONE_PARTITION: ResponseError =
+    ResponseError::Invalid("it does not have exactly one partition");
 
 /// Takes the only item out of `items`. Fails if there is not exactly one.
 fn take_only<T>(mut items: Vec<T>) -> Result<T, ResponseError> {
-    items.pop().filter(|_| items.is_empty()).ok_or(NOT_ONE_PARTITION)
+    items
+        .pop()
+        .filter(|_| items.is_empty())
+        .ok_or(NOT_ONE_PARTITION)
 }
 
 /// The only item of `items`. `None` if there is not exactly one.
@@ -100,12 +127,19 @@ fn only<T>(items: &[T]) -> Option<&T> {
 
 /// Checks that a request is for the metadata partition.
 fn check_partition(topic: &str, partition: i32) -> Result<(), ErrorCode> {
-    if topic == TOPIC && partition == PARTITION { Ok(()) } else { Err(ErrorCode::InvalidRequest) }
+    if topic == TOPIC && partition == PARTITION {
+        Ok(())
+    } else {
+        Err(ErrorCode::InvalidRequest)
+    }
 }
 
 /// A replica's key. `None` if the id is negative.
 fn key(id: i32, directory: Uuid) -> Option<ReplicaKey> {
-    (id >= 0).then_some(ReplicaKey { id: NodeId(id), directory })
+    (id >= 0).then_some(ReplicaKey {
+        id: NodeId(id),
+        directory,
+    })
 }
 
 /// A leader id. -1 means that there is no leader.
@@ -131,7 +165,11 @@ fn check_top_level(error: i16) -> Result<(), ResponseError> {
 }
 
 /// The fields that all responses have.
-fn common_fields(error: i16, epoch: i32, leader_id: i32) -> (ErrorCode, LeaderEpoch, Option<NodeId>) {
+fn common_fields(
+    error: i16,
+    epoch: i32,
+    leader_id: i32,
+) -> (ErrorCode, LeaderEpoch, Option<NodeId>) {
     (error_code(error), LeaderEpoch(epoch), leader(leader_id))
 }
 

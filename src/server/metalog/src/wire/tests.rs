@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use milena_quorum::{
-    BeginQuorumEpochRequest, Body, Change, ChangeVotersRequest, EndQuorumEpochRequest, FetchOutcome,
-    FetchRequest, FetchSnapshotRequest, LogEnd, Request, SnapshotId, VoteRequest, Voter,
+    BeginQuorumEpochRequest, Body, Change, ChangeVotersRequest, EndQuorumEpochRequest,
+    FetchOutcome, FetchRequest, FetchSnapshotRequest, LogEnd, Request, SnapshotId, VoteRequest,
+    Voter,
 };
 use milena_types::{HighWatermark, Offset};
 use milena_wire::Message;
@@ -12,8 +13,14 @@ use proptest::prelude::*;
 use super::*;
 use crate::peers::Reply;
 
-const HERE: Context = Context { cluster_id: "AAAAAAAAAAAAAAAAAAAABQ", listener: "CONTROLLER" };
-const ELSEWHERE: Context = Context { cluster_id: "AAAAAAAAAAAAAAAAAAAABg", ..HERE };
+const HERE: Context = Context {
+    cluster_id: "AAAAAAAAAAAAAAAAAAAABQ",
+    listener: "CONTROLLER",
+};
+const ELSEWHERE: Context = Context {
+    cluster_id: "AAAAAAAAAAAAAAAAAAAABg",
+    ..HERE
+};
 
 /// Encodes and decodes a message.
 fn sent<M: Message>(message: &M, version: i16) -> M {
@@ -22,21 +29,33 @@ fn sent<M: Message>(message: &M, version: i16) -> M {
 }
 
 fn replica(id: i32) -> ReplicaKey {
-    ReplicaKey { id: NodeId(id), directory: Uuid::from_entropy(id as u64 + 1, 7) }
+    ReplicaKey {
+        id: NodeId(id),
+        directory: Uuid::from_entropy(id as u64 + 1, 7),
+    }
 }
 
 /// The key in versions without directory ids.
 fn without_directory(key: ReplicaKey) -> ReplicaKey {
-    ReplicaKey { directory: Uuid::ZERO, ..key }
+    ReplicaKey {
+        directory: Uuid::ZERO,
+        ..key
+    }
 }
 
 fn endpoint(host: &str, port: u16) -> Endpoint {
-    Endpoint { name: "CONTROLLER".to_owned(), host: host.to_owned(), port }
+    Endpoint {
+        name: "CONTROLLER".to_owned(),
+        host: host.to_owned(),
+        port,
+    }
 }
 
 fn log() -> impl Strategy<Value = LogEnd> {
-    (0i64..1 << 40, 0i32..1000)
-        .prop_map(|(end, epoch)| LogEnd { end: Offset(end), epoch: LeaderEpoch(epoch) })
+    (0i64..1 << 40, 0i32..1000).prop_map(|(end, epoch)| LogEnd {
+        end: Offset(end),
+        epoch: LeaderEpoch(epoch),
+    })
 }
 
 fn answer(body: Body) -> impl Strategy<Value = Response> {
@@ -46,12 +65,16 @@ fn answer(body: Body) -> impl Strategy<Value = Response> {
         ErrorCode::UnknownLeaderEpoch,
         ErrorCode::NotLeaderOrFollower,
     ]);
+
     (error, 0i32..1000, prop::option::of(1i32..9), any::<u16>()).prop_map(
         move |(error, epoch, leader, port)| Response {
             error,
             epoch: LeaderEpoch(epoch),
             leader: leader.map(NodeId),
-            endpoints: leader.map(|_| endpoint("kafka.example", port)).into_iter().collect(),
+            endpoints: leader
+                .map(|_| endpoint("kafka.example", port))
+                .into_iter()
+                .collect(),
             body: body.clone(),
         },
     )
@@ -259,19 +282,27 @@ fn other_topics_and_partitions_are_rejected() {
         voter: None,
         candidate: replica(1),
         epoch: LeaderEpoch(1),
-        log: LogEnd { end: Offset(0), epoch: LeaderEpoch(0) },
+        log: LogEnd {
+            end: Offset(0),
+            epoch: LeaderEpoch(0),
+        },
         pre_vote: false,
     };
     let good = vote::request_to_wire(HERE, 1, &vote);
     assert!(vote::request_from_wire(HERE, &good).is_ok());
-    let (mut topic, mut partition, mut twice, mut none) =
-        (good.clone(), good.clone(), good.clone(), good.clone());
+    let mut topic = good.clone();
+    let mut partition = good.clone();
+    let mut twice = good.clone();
+    let mut none = good.clone();
     topic.topics[0].topic_name = Str::from("orders");
     partition.topics[0].partitions[0].partition_index = 1;
     twice.topics.push(good.topics[0].clone());
     none.topics[0].partitions.clear();
     for bad in [topic, partition, twice, none] {
-        assert_eq!(vote::request_from_wire(HERE, &bad), Err(ErrorCode::InvalidRequest));
+        assert_eq!(
+            vote::request_from_wire(HERE, &bad),
+            Err(ErrorCode::InvalidRequest)
+        );
     }
     let mut without_cluster = good;
     without_cluster.cluster_id = None;
@@ -283,36 +314,83 @@ fn other_topics_and_partitions_are_rejected() {
     let fetch = FetchRequest {
         replica: replica(1),
         epoch: LeaderEpoch(1),
-        log: LogEnd { end: Offset(0), epoch: LeaderEpoch(0) },
+        log: LogEnd {
+            end: Offset(0),
+            epoch: LeaderEpoch(0),
+        },
         high_watermark: None,
         may_wait: true,
     };
-    let limits = fetch::FetchLimits { max_wait_ms: 500, max_bytes: 1 };
+    let limits = fetch::FetchLimits {
+        max_wait_ms: 500,
+        max_bytes: 1,
+    };
     let mut other = fetch::request_to_wire(HERE, 17, &fetch, limits);
     other.topics[0].topic_id = Uuid::from_entropy(1, 2);
-    assert_eq!(fetch::request_from_wire(HERE, 17, &other), Err(ErrorCode::UnknownTopicId));
+    assert_eq!(
+        fetch::request_from_wire(HERE, 17, &other),
+        Err(ErrorCode::UnknownTopicId)
+    );
     let mut negative_wait = fetch::request_to_wire(HERE, 17, &fetch, limits);
     negative_wait.max_wait_ms = -1;
-    assert_eq!(fetch::request_from_wire(HERE, 17, &negative_wait), Err(ErrorCode::InvalidRequest));
+    assert_eq!(
+        fetch::request_from_wire(HERE, 17, &negative_wait),
+        Err(ErrorCode::InvalidRequest)
+    );
 }
 
 #[test]
 fn rejected_and_incomplete_responses_are_errors() {
-    let refused =
-        vote::response_from_wire(HERE, &vote::error_response(ErrorCode::InconsistentClusterId)).unwrap_err();
-    assert_eq!(refused, ResponseError::Rejected(ErrorCode::InconsistentClusterId));
-    assert!(refused.to_string().contains("controller.quorum.bootstrap.servers"), "{refused}");
+    let refused = vote::response_from_wire(
+        HERE,
+        &vote::error_response(ErrorCode::InconsistentClusterId),
+    )
+    .unwrap_err();
+    assert_eq!(
+        refused,
+        ResponseError::Rejected(ErrorCode::InconsistentClusterId)
+    );
+    assert!(
+        refused
+            .to_string()
+            .contains("controller.quorum.bootstrap.servers"),
+        "{refused}"
+    );
     assert!(
         vote::response_from_wire(HERE, &Default::default()).is_err(),
         "a response without a partition is invalid"
     );
+
     let body = Body::Fetch {
         high_watermark: None,
-        outcome: FetchOutcome::Diverging(LogEnd { end: Offset(4), epoch: LeaderEpoch(2) }),
+        outcome: FetchOutcome::Diverging(LogEnd {
+            end: Offset(4),
+            epoch: LeaderEpoch(2),
+        }),
     };
-    let (error, epoch) = (ErrorCode::None, LeaderEpoch(3));
-    let response = Response { error, epoch, leader: None, endpoints: Vec::new(), body };
-    let mut half = fetch::response_to_wire(HERE, 17, Reply { response, records: Bytes::new() }, Offset(0));
+
+    let error = ErrorCode::None;
+    let epoch = LeaderEpoch(3);
+    let response = Response {
+        error,
+        epoch,
+        leader: None,
+        endpoints: Vec::new(),
+        body,
+    };
+
+    let mut half = fetch::response_to_wire(
+        HERE,
+        17,
+        Reply {
+            response,
+            records: Bytes::new(),
+        },
+        Offset(0),
+    );
     half.responses[0].partitions[0].diverging_epoch.end_offset = -1;
-    assert!(matches!(fetch::response_from_wire(HERE, half), Err(ResponseError::Invalid(_))));
+    assert!(matches!(
+        fetch::response_from_wire(HERE, half),
+        Err(ResponseError::Invalid(_))
+    ));
 }

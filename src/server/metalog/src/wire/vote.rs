@@ -8,8 +8,8 @@ use milena_wire::messages::vote_request::{self, VoteRequest as WireRequest};
 use milena_wire::messages::vote_response::{self, VoteResponse as WireResponse};
 
 use super::{
-    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level, common_fields,
-    key, leader_id, only,
+    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level,
+    common_fields, key, leader_id, only,
 };
 use crate::names::TOPIC;
 
@@ -20,20 +20,29 @@ pub const PRE_VOTE_SINCE: i16 = 2;
 
 /// Converts the core's request. Pre-votes need [`PRE_VOTE_SINCE`].
 pub fn request_to_wire(context: Context, version: i16, request: &VoteRequest) -> WireRequest {
-    always!(!request.pre_vote || version >= PRE_VOTE_SINCE, "an older voter would grant a real vote");
+    always!(
+        !request.pre_vote || version >= PRE_VOTE_SINCE,
+        "an older voter would grant a real vote"
+    );
+
     let has_keys = version >= KEYS_SINCE;
     let voter = request.voter.filter(|_| has_keys);
     let partition = vote_request::PartitionData {
         partition_index: PARTITION,
         replica_epoch: request.epoch.get(),
         replica_id: request.candidate.id.get(),
-        replica_directory_id: if has_keys { request.candidate.directory } else { Uuid::ZERO },
+        replica_directory_id: if has_keys {
+            request.candidate.directory
+        } else {
+            Uuid::ZERO
+        },
         voter_directory_id: voter.map(|voter| voter.directory).unwrap_or_default(),
         last_offset_epoch: request.log.epoch.get(),
         last_offset: request.log.end.get(),
         pre_vote: request.pre_vote,
         ..Default::default()
     };
+
     let topic = vote_request::TopicData {
         topic_name: Str::from(TOPIC),
         partitions: vec![partition],
@@ -53,13 +62,20 @@ pub fn request_from_wire(context: Context, request: &WireRequest) -> Result<Requ
     let topic = only(&request.topics).ok_or(ErrorCode::InvalidRequest)?;
     let partition = only(&topic.partitions).ok_or(ErrorCode::InvalidRequest)?;
     check_partition(&topic.topic_name, partition.partition_index)?;
-    let candidate =
-        ReplicaKey { id: NodeId(partition.replica_id), directory: partition.replica_directory_id };
+
+    let candidate = ReplicaKey {
+        id: NodeId(partition.replica_id),
+        directory: partition.replica_directory_id,
+    };
+
     Ok(Request::Vote(VoteRequest {
         voter: key(request.voter_id, partition.voter_directory_id),
         candidate,
         epoch: LeaderEpoch(partition.replica_epoch),
-        log: LogEnd { end: Offset(partition.last_offset), epoch: LeaderEpoch(partition.last_offset_epoch) },
+        log: LogEnd {
+            end: Offset(partition.last_offset),
+            epoch: LeaderEpoch(partition.last_offset_epoch),
+        },
         pre_vote: partition.pre_vote,
     }))
 }
@@ -74,27 +90,50 @@ pub fn response_to_wire(context: Context, version: i16, response: &Response) -> 
         vote_granted: response.body == Body::Vote { granted: true } && !response.error.is_error(),
         ..Default::default()
     };
+
     let topic = vote_response::TopicData {
         topic_name: Str::from(TOPIC),
         partitions: vec![partition],
         ..Default::default()
     };
     let node_endpoints = context.endpoints_to_wire(response, version >= KEYS_SINCE);
-    WireResponse { topics: vec![topic], node_endpoints, ..Default::default() }
+    WireResponse {
+        topics: vec![topic],
+        node_endpoints,
+        ..Default::default()
+    }
 }
 
 /// The response to a request that the core did not see.
 pub fn error_response(error: ErrorCode) -> WireResponse {
-    WireResponse { error_code: error.code(), ..Default::default() }
+    WireResponse {
+        error_code: error.code(),
+        ..Default::default()
+    }
 }
 
 /// Converts a response for the core.
-pub fn response_from_wire(context: Context, response: &WireResponse) -> Result<Response, ResponseError> {
+pub fn response_from_wire(
+    context: Context,
+    response: &WireResponse,
+) -> Result<Response, ResponseError> {
     check_top_level(response.error_code)?;
     let partition = only(&response.topics).and_then(|topic| only(&topic.partitions));
     let partition = partition.ok_or(NOT_ONE_PARTITION)?;
-    let (error, epoch, leader) =
-        common_fields(partition.error_code, partition.leader_epoch, partition.leader_id);
+    let (error, epoch, leader) = common_fields(
+        partition.error_code,
+        partition.leader_epoch,
+        partition.leader_id,
+    );
+
     let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
-    Ok(Response { error, epoch, leader, endpoints, body: Body::Vote { granted: partition.vote_granted } })
+    Ok(Response {
+        error,
+        epoch,
+        leader,
+        endpoints,
+        body: Body::Vote {
+            granted: partition.vote_granted,
+        },
+    })
 }

@@ -1,14 +1,18 @@
 //! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853, KIP-1186). Only UpdateRaftVoter has an epoch
 //! in the request and the leader in the response.
 
-use milena_quorum::{Body, Change, ChangeVotersRequest, Endpoint, ReplicaKey, Request, Response, Voter};
+use milena_quorum::{
+    Body, Change, ChangeVotersRequest, Endpoint, ReplicaKey, Request, Response, Voter,
+};
 use milena_types::{ErrorCode, LeaderEpoch, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::add_raft_voter_request::AddRaftVoterRequest;
 use milena_wire::messages::add_raft_voter_response::AddRaftVoterResponse;
 use milena_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
 use milena_wire::messages::remove_raft_voter_response::RemoveRaftVoterResponse;
-use milena_wire::messages::update_raft_voter_request::{KRaftVersionFeature, UpdateRaftVoterRequest};
+use milena_wire::messages::update_raft_voter_request::{
+    KRaftVersionFeature, UpdateRaftVoterRequest,
+};
 use milena_wire::messages::update_raft_voter_response::{CurrentLeader, UpdateRaftVoterResponse};
 
 use super::endpoints::WireListener;
@@ -26,14 +30,22 @@ pub enum WireRequest {
 }
 
 /// Converts the core's request.
-pub fn request_to_wire(context: Context, request: &ChangeVotersRequest, timeout_ms: i32) -> WireRequest {
+pub fn request_to_wire(
+    context: Context,
+    request: &ChangeVotersRequest,
+    timeout_ms: i32,
+) -> WireRequest {
     match &request.change {
         Change::Add(voter) => WireRequest::Add(AddRaftVoterRequest {
             cluster_id: context.cluster_id(),
             timeout_ms,
             voter_id: voter.key.id.get(),
             voter_directory_id: voter.key.directory,
-            listeners: voter.endpoints.iter().map(WireListener::from_endpoint).collect(),
+            listeners: voter
+                .endpoints
+                .iter()
+                .map(WireListener::from_endpoint)
+                .collect(),
             ack_when_committed: request.ack_when_committed,
             ..Default::default()
         }),
@@ -50,7 +62,11 @@ pub fn request_to_wire(context: Context, request: &ChangeVotersRequest, timeout_
                 current_leader_epoch: request.epoch.map_or(-1, LeaderEpoch::get),
                 voter_id: voter.key.id.get(),
                 voter_directory_id: voter.key.directory,
-                listeners: voter.endpoints.iter().map(WireListener::from_endpoint).collect(),
+                listeners: voter
+                    .endpoints
+                    .iter()
+                    .map(WireListener::from_endpoint)
+                    .collect(),
                 k_raft_version_feature: KRaftVersionFeature {
                     min_supported_version,
                     max_supported_version,
@@ -71,27 +87,44 @@ pub fn add_from_wire(
 ) -> Result<Request, ErrorCode> {
     context.check_cluster(request.cluster_id.as_ref())?;
     let voter = Voter {
-        key: ReplicaKey { id: NodeId(request.voter_id), directory: request.voter_directory_id },
+        key: ReplicaKey {
+            id: NodeId(request.voter_id),
+            directory: request.voter_directory_id,
+        },
         endpoints: listeners(request),
         kraft_versions,
     };
     let change = Change::Add(voter);
     let ack_when_committed = request.ack_when_committed;
-    Ok(Request::ChangeVoters(ChangeVotersRequest { change, epoch: None, ack_when_committed }))
+    Ok(Request::ChangeVoters(ChangeVotersRequest {
+        change,
+        epoch: None,
+        ack_when_committed,
+    }))
 }
 
 /// The endpoints of the new voter.
 pub fn listeners(request: &AddRaftVoterRequest) -> Vec<Endpoint> {
-    request.listeners.iter().map(WireListener::to_endpoint).collect()
+    request
+        .listeners
+        .iter()
+        .map(WireListener::to_endpoint)
+        .collect()
 }
 
 /// The error message for operators. Empty without an error.
 pub fn error_message(error: ErrorCode) -> &'static str {
     match error {
         ErrorCode::None => "",
-        ErrorCode::NotLeaderOrFollower | ErrorCode::NotController => "This node does not lead the quorum.",
-        ErrorCode::DuplicateVoter => "The voter set already has a voter with that id; remove it first.",
-        ErrorCode::VoterNotFound => "No voter has that id and directory id, or it is the only voter.",
+        ErrorCode::NotLeaderOrFollower | ErrorCode::NotController => {
+            "This node does not lead the quorum."
+        }
+        ErrorCode::DuplicateVoter => {
+            "The voter set already has a voter with that id; remove it first."
+        }
+        ErrorCode::VoterNotFound => {
+            "No voter has that id and directory id, or it is the only voter."
+        }
         ErrorCode::RequestTimedOut => {
             "Not now: the voter does not answer or has not caught up with the leader, the remaining voters would have no \
              majority that answers, or an earlier change is not committed. A change that takes long may still succeed: check \
@@ -110,42 +143,77 @@ pub fn error_message(error: ErrorCode) -> &'static str {
 }
 
 /// Converts RemoveRaftVoter for the core.
-pub fn remove_from_wire(context: Context, request: &RemoveRaftVoterRequest) -> Result<Request, ErrorCode> {
+pub fn remove_from_wire(
+    context: Context,
+    request: &RemoveRaftVoterRequest,
+) -> Result<Request, ErrorCode> {
     context.check_cluster(request.cluster_id.as_ref())?;
-    let key = ReplicaKey { id: NodeId(request.voter_id), directory: request.voter_directory_id };
+    let key = ReplicaKey {
+        id: NodeId(request.voter_id),
+        directory: request.voter_directory_id,
+    };
     let change = Change::Remove(key);
-    Ok(Request::ChangeVoters(ChangeVotersRequest { change, epoch: None, ack_when_committed: true }))
+    Ok(Request::ChangeVoters(ChangeVotersRequest {
+        change,
+        epoch: None,
+        ack_when_committed: true,
+    }))
 }
 
 /// Converts UpdateRaftVoter for the core.
-pub fn update_from_wire(context: Context, request: &UpdateRaftVoterRequest) -> Result<Request, ErrorCode> {
+pub fn update_from_wire(
+    context: Context,
+    request: &UpdateRaftVoterRequest,
+) -> Result<Request, ErrorCode> {
     context.check_cluster(request.cluster_id.as_ref())?;
     let feature = &request.k_raft_version_feature;
     let voter = Voter {
-        key: ReplicaKey { id: NodeId(request.voter_id), directory: request.voter_directory_id },
-        endpoints: request.listeners.iter().map(WireListener::to_endpoint).collect(),
+        key: ReplicaKey {
+            id: NodeId(request.voter_id),
+            directory: request.voter_directory_id,
+        },
+        endpoints: request
+            .listeners
+            .iter()
+            .map(WireListener::to_endpoint)
+            .collect(),
         kraft_versions: (feature.min_supported_version, feature.max_supported_version),
     };
+
     let epoch = Some(LeaderEpoch(request.current_leader_epoch));
     let change = Change::Update(voter);
-    Ok(Request::ChangeVoters(ChangeVotersRequest { change, epoch, ack_when_committed: false }))
+    Ok(Request::ChangeVoters(ChangeVotersRequest {
+        change,
+        epoch,
+        ack_when_committed: false,
+    }))
 }
 
 /// The response to AddRaftVoter. `message` is used only with an error.
 pub fn add_response(error: ErrorCode, message: &str) -> AddRaftVoterResponse {
     let error_message = error.is_error().then(|| Str::copy_from(message));
-    AddRaftVoterResponse { error_code: error.code(), error_message, ..Default::default() }
+    AddRaftVoterResponse {
+        error_code: error.code(),
+        error_message,
+        ..Default::default()
+    }
 }
 
 /// The response to RemoveRaftVoter. `message` is used only with an error.
 pub fn remove_response(error: ErrorCode, message: &str) -> RemoveRaftVoterResponse {
     let error_message = error.is_error().then(|| Str::copy_from(message));
-    RemoveRaftVoterResponse { error_code: error.code(), error_message, ..Default::default() }
+    RemoveRaftVoterResponse {
+        error_code: error.code(),
+        error_message,
+        ..Default::default()
+    }
 }
 
 /// Converts the core's response to UpdateRaftVoter.
 pub fn update_response_to_wire(context: Context, response: &Response) -> UpdateRaftVoterResponse {
-    let endpoint = context.leader_endpoint(response).map(|(_, endpoint)| endpoint);
+    let endpoint = context
+        .leader_endpoint(response)
+        .map(|(_, endpoint)| endpoint);
     let current_leader = CurrentLeader {
         leader_id: leader_id(response.leader),
         leader_epoch: response.epoch.get(),
@@ -153,19 +221,33 @@ pub fn update_response_to_wire(context: Context, response: &Response) -> UpdateR
         port: endpoint.map_or(-1, |endpoint| i32::from(endpoint.port)),
         ..Default::default()
     };
-    UpdateRaftVoterResponse { error_code: response.error.code(), current_leader, ..Default::default() }
+
+    UpdateRaftVoterResponse {
+        error_code: response.error.code(),
+        current_leader,
+        ..Default::default()
+    }
 }
 
 /// The response to an UpdateRaftVoter that the core did not see.
 pub fn update_error_response(error: ErrorCode) -> UpdateRaftVoterResponse {
-    UpdateRaftVoterResponse { error_code: error.code(), ..Default::default() }
+    UpdateRaftVoterResponse {
+        error_code: error.code(),
+        ..Default::default()
+    }
 }
 
 /// Converts the response to AddRaftVoter or RemoveRaftVoter, which has no epoch and no leader. `epoch` is
 /// that of the request.
 pub fn response_from_wire(error: i16, epoch: LeaderEpoch) -> Response {
     let error = error_code(error);
-    Response { error, epoch, leader: None, endpoints: Vec::new(), body: Body::ChangeVoters }
+    Response {
+        error,
+        epoch,
+        leader: None,
+        endpoints: Vec::new(),
+        body: Body::ChangeVoters,
+    }
 }
 
 /// Converts the response to UpdateRaftVoter.
@@ -173,7 +255,9 @@ pub fn update_response_from_wire(context: Context, response: &UpdateRaftVoterRes
     let current = &response.current_leader;
     let leader = leader(current.leader_id);
     let port = u16::try_from(current.port).ok();
-    let endpoints = port.filter(|_| leader.is_some()).map(|port| context.endpoint(&current.host, port));
+    let endpoints = port
+        .filter(|_| leader.is_some())
+        .map(|port| context.endpoint(&current.host, port));
     Response {
         error: error_code(response.error_code),
         epoch: LeaderEpoch(current.leader_epoch),

@@ -4,8 +4,8 @@ pub mod state;
 
 use milena_log::{Committer, LogConfig, RecoveryPoints};
 use milena_metalog::{
-    Endpoint, MetaEvent, MetaFormat, MetaLog, MetaLogConfig, MetaLogError, MetaSubscription, ReplicaKey,
-    Voter, format,
+    Endpoint, MetaEvent, MetaFormat, MetaLog, MetaLogConfig, MetaLogError, MetaSubscription,
+    ReplicaKey, Voter, format,
 };
 use milena_runtime::Lane;
 use milena_types::{NodeId, Offset, Uuid};
@@ -22,8 +22,15 @@ pub fn directory() -> Uuid {
 
 pub fn voter(id: i32) -> Voter {
     Voter {
-        key: ReplicaKey { id: NodeId(id), directory: directory() },
-        endpoints: vec![Endpoint { name: "CONTROLLER".into(), host: "127.0.0.1".into(), port: 29093 }],
+        key: ReplicaKey {
+            id: NodeId(id),
+            directory: directory(),
+        },
+        endpoints: vec![Endpoint {
+            name: "CONTROLLER".into(),
+            host: "127.0.0.1".into(),
+            port: 29093,
+        }],
         kraft_versions: (0, 1),
     }
 }
@@ -31,7 +38,10 @@ pub fn voter(id: i32) -> Voter {
 /// A configuration with small limits, so that tests reach them.
 pub fn config() -> MetaLogConfig {
     MetaLogConfig {
-        log: LogConfig { segment_bytes: 4096, ..LogConfig::default() },
+        log: LogConfig {
+            segment_bytes: 4096,
+            ..LogConfig::default()
+        },
         batch_bytes_max: 2048,
         uncommitted_bytes_max: 4096,
         read_bytes_max: 700,
@@ -53,10 +63,14 @@ pub async fn format_with(disk: &CrashDisk, voters: Vec<Voter>) -> Result<(), Met
 pub async fn start_with(disk: &CrashDisk, config: MetaLogConfig) -> Result<MetaLog, MetaLogError> {
     let rt = disk.runtime();
     let disk = disk.mount();
-    let points = RecoveryPoints::load(&rt, &disk).await.map_err(|error| MetaLogError::QuorumState {
-        path: "recovery points".into(),
-        reason: error.to_string(),
-    })?;
+    let points =
+        RecoveryPoints::load(&rt, &disk)
+            .await
+            .map_err(|error| MetaLogError::QuorumState {
+                path: "recovery points".into(),
+                reason: error.to_string(),
+            })?;
+
     let committer = Committer::start(&rt, Lane::Control, disk.clone());
     MetaLog::start(&rt, &disk, &points, committer, config).await
 }
@@ -101,7 +115,11 @@ pub async fn replay(subscription: &mut MetaSubscription, last: Offset) -> Vec<(O
     let mut records = Vec::new();
     while subscription.position() <= last {
         match subscription.next().await.expect("the log goes on") {
-            MetaEvent::Committed { base_offset, records: batch, .. } => {
+            MetaEvent::Committed {
+                base_offset,
+                records: batch,
+                ..
+            } => {
                 for (i, record) in batch.iter().enumerate() {
                     records.push((base_offset.plus(i as i64), name(record)));
                 }
@@ -110,5 +128,6 @@ pub async fn replay(subscription: &mut MetaSubscription, last: Offset) -> Vec<(O
             MetaEvent::Snapshot { .. } => panic!("no snapshot was taken"),
         }
     }
+
     records
 }

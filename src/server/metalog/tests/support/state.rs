@@ -42,37 +42,56 @@ pub fn put(key: &str, value: u64) -> MetadataRecord {
 }
 
 fn got(record: &MetadataRecord) -> (String, u64) {
-    let MetadataRecord::Config(record) = record else { panic!("{record:?}") };
-    (record.name.to_string(), record.value.as_ref().unwrap().parse().unwrap())
+    let MetadataRecord::Config(record) = record else {
+        panic!("{record:?}")
+    };
+
+    (
+        record.name.to_string(),
+        record.value.as_ref().unwrap().parse().unwrap(),
+    )
 }
 
 impl Truth {
     fn batch(&self, base: Offset, last: Offset, facts: Vec<(String, u64)>) {
         let mut known = self.0.lock().unwrap();
         let before = known.batches.insert(base, (last, facts.clone()));
-        assert!(before.is_none_or(|before| before == (last, facts)), "two different batches at {base}");
+        assert!(
+            before.is_none_or(|before| before == (last, facts)),
+            "two different batches at {base}"
+        );
     }
 
     /// The state of the whole log below `end`.
     pub fn state_at(&self, end: Offset) -> Facts {
         let known = self.0.lock().unwrap();
-        let (mut next, mut state) = (Offset(0), Facts::new());
+        let mut next = Offset(0);
+        let mut state = Facts::new();
         for (base, (last, facts)) in known.batches.range(..end) {
             assert_eq!(*base, next, "no reader has read the log there");
             state.extend(facts.iter().cloned());
             next = last.next();
         }
+
         assert_eq!(next, end, "a snapshot ends within a batch");
         state
     }
 
     fn snapshot(&self, end: Offset, state: &Facts) {
-        assert_eq!(*state, self.state_at(end), "the snapshot below {end} differs from the log");
+        assert_eq!(
+            *state,
+            self.state_at(end),
+            "the snapshot below {end} differs from the log"
+        );
         self.0.lock().unwrap().compared += 1;
     }
 
     pub fn acknowledge(&self, key: &str, value: u64) {
-        self.0.lock().unwrap().acknowledged.insert(key.to_owned(), value);
+        self.0
+            .lock()
+            .unwrap()
+            .acknowledged
+            .insert(key.to_owned(), value);
     }
 
     pub fn compared(&self) -> u64 {
@@ -95,12 +114,19 @@ impl Reader {
                 *own = (id.end, records.iter().map(got).collect());
                 truth.snapshot(id.end, &own.1);
             }
-            MetaEvent::Committed { base_offset, last_offset, records, append_time, .. } => {
+            MetaEvent::Committed {
+                base_offset,
+                last_offset,
+                records,
+                append_time,
+                ..
+            } => {
                 let facts: Vec<(String, u64)> = records.iter().map(got).collect();
                 assert_eq!(base_offset, own.0, "a reader skipped records");
                 truth.batch(base_offset, last_offset, facts.clone());
                 own.0 = last_offset.next();
                 own.1.extend(facts);
+
                 if metalog.is_snapshot_due() {
                     let state = own.1.clone();
                     metalog.offer_snapshot(own.0, append_time, move || {
@@ -125,9 +151,16 @@ impl Reader {
 
 /// A configuration with a snapshot every few hundred bytes, of which few are retained.
 pub fn frequent_snapshots() -> MetaLogConfig {
-    let snapshots =
-        SnapshotConfig { bytes_between: 300, interval: None, retention_bytes: Some(700), retention_ms: None };
-    let mut config = MetaLogConfig { snapshots, ..config() };
+    let snapshots = SnapshotConfig {
+        bytes_between: 300,
+        interval: None,
+        retention_bytes: Some(700),
+        retention_ms: None,
+    };
+    let mut config = MetaLogConfig {
+        snapshots,
+        ..config()
+    };
     config.log.segment_bytes = 600;
     config
 }

@@ -46,15 +46,28 @@ fn shrink(size: &mut i64, value: &Value) {
 
 impl Collect {
     pub(super) fn init(self) -> Value {
-        let values =
-            if matches!(self, Self::Set | Self::Histogram) { Value::map([]) } else { Value::array([]) };
+        let values = if matches!(self, Self::Set | Self::Histogram) {
+            Value::map([])
+        } else {
+            Value::array([])
+        };
         Value::structure([Value::BigInt(0), values])
     }
 
-    pub(super) fn add(self, state: &mut Value, value: &Value, offset: i64) -> Result<(), EvalError> {
+    pub(super) fn add(
+        self,
+        state: &mut Value,
+        value: &Value,
+        offset: i64,
+    ) -> Result<(), EvalError> {
         match self {
-            Self::ByOffset { ignores_nulls: true, .. } if value.is_null() => Ok(()),
-            Self::ByOffset { .. } => self.insert(state, &Value::structure([offset.into(), value.clone()]), 1),
+            Self::ByOffset {
+                ignores_nulls: true,
+                ..
+            } if value.is_null() => Ok(()),
+            Self::ByOffset { .. } => {
+                self.insert(state, &Value::structure([offset.into(), value.clone()]), 1)
+            }
             _ => self.insert(state, value, 1),
         }
     }
@@ -63,16 +76,28 @@ impl Collect {
     fn insert(self, state: &mut Value, entry: &Value, times: i64) -> Result<(), EvalError> {
         match (self, fields_mut(state)) {
             (_, [Value::BigInt(size), Value::Array(entries)]) => {
-                let Some((index, limit)) = self.place(entries, entry) else { return Ok(()) };
+                let Some((index, limit)) = self.place(entries, entry) else {
+                    return Ok(());
+                };
+
                 grow(size, entry)?;
                 let entries = Arc::make_mut(entries);
                 entries.insert(index, entry.clone());
+
                 if entries.len() > limit {
-                    let is_latest = matches!(self, Self::ByOffset { is_latest: true, .. });
+                    let is_latest = matches!(
+                        self,
+                        Self::ByOffset {
+                            is_latest: true,
+                            ..
+                        }
+                    );
                     shrink(size, &entries.remove(if is_latest { 0 } else { limit }));
                 }
             }
-            (Self::Set, [Value::BigInt(size), Value::Map(places)]) if !places.contains_key(entry) => {
+            (Self::Set, [Value::BigInt(size), Value::Map(places)])
+                if !places.contains_key(entry) =>
+            {
                 grow(size, entry)?;
                 let place = Value::BigInt(places.len() as i64);
                 Arc::make_mut(places).insert(entry.clone(), place);
@@ -88,20 +113,28 @@ impl Collect {
             }
             _ => {}
         }
+
         Ok(())
     }
 
     /// Where an entry belongs in the array, if anywhere, and how long the array may be.
     fn place(self, entries: &[Value], entry: &Value) -> Option<(usize, usize)> {
         match self {
-            Self::Top { count, is_distinct, order } => {
-                let index = entries.partition_point(|other| order(sort_key(other), sort_key(entry)).is_ge());
+            Self::Top {
+                count,
+                is_distinct,
+                order,
+            } => {
+                let index = entries
+                    .partition_point(|other| order(sort_key(other), sort_key(entry)).is_ge());
                 let is_repeated = is_distinct && entries[..index].last() == Some(entry);
-                (index < count && !is_repeated && !sort_key(entry).is_null()).then_some((index, count))
+                (index < count && !is_repeated && !sort_key(entry).is_null())
+                    .then_some((index, count))
             }
-            Self::ByOffset { is_latest, count, .. } => {
-                Some((entries.len(), count.unwrap_or(1))).filter(|(index, count)| is_latest || index < count)
-            }
+            Self::ByOffset {
+                is_latest, count, ..
+            } => Some((entries.len(), count.unwrap_or(1)))
+                .filter(|(index, count)| is_latest || index < count),
             _ => Some((entries.len(), usize::MAX)),
         }
     }
@@ -111,8 +144,11 @@ impl Collect {
         match fields(state) {
             [_, Value::Array(entries)] => entries.iter().map(|entry| (entry, 1)).collect(),
             [_, Value::Map(entries)] => {
-                let mut entries =
-                    Vec::from_iter(entries.iter().map(|(entry, n)| (entry, n.as_i64().unwrap_or(0))));
+                let mut entries = Vec::from_iter(
+                    entries
+                        .iter()
+                        .map(|(entry, n)| (entry, n.as_i64().unwrap_or(0))),
+                );
                 if matches!(self, Self::Set) {
                     entries.sort_by_key(|(_, place)| *place);
                 }
@@ -123,10 +159,12 @@ impl Collect {
     }
 
     pub(super) fn merged(self, earlier: &Value, later: &Value) -> Result<Value, EvalError> {
-        let (mut entries, mut state) = ([self.entries(earlier), self.entries(later)].concat(), self.init());
+        let mut entries = [self.entries(earlier), self.entries(later)].concat();
+        let mut state = self.init();
         if matches!(self, Self::ByOffset { .. }) {
             entries.sort_by_key(|(entry, _)| sort_key(entry));
         }
+
         entries
             .into_iter()
             .try_for_each(|(entry, times)| self.insert(&mut state, entry, times))

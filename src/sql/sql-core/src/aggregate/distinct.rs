@@ -18,8 +18,16 @@ const REGISTERS: usize = 1 << INDEX_BITS;
 pub(super) fn add(state: &mut Value, value: &Value) {
     let mut key = Vec::with_capacity(64);
     value.encode_key(&mut key);
-    let word = |chunk: &[u8]| chunk.iter().fold(1, |word: u64, byte| word << 8 | u64::from(*byte));
-    add_hash(state, key.chunks(7).fold(0, |hash, chunk| mix_bits(hash ^ word(chunk))));
+    let word = |chunk: &[u8]| {
+        chunk
+            .iter()
+            .fold(1, |word: u64, byte| word << 8 | u64::from(*byte))
+    };
+    add_hash(
+        state,
+        key.chunks(7)
+            .fold(0, |hash, chunk| mix_bits(hash ^ word(chunk))),
+    );
 }
 
 fn add_hash(state: &mut Value, hash: u64) {
@@ -27,6 +35,7 @@ fn add_hash(state: &mut Value, hash: u64) {
         let rank = (hash << INDEX_BITS | 1 << (INDEX_BITS - 1)).leading_zeros() as u8 + 1;
         return raise(state, (hash >> (64 - INDEX_BITS)) as usize, rank);
     };
+
     Arc::make_mut(hashes).insert(Value::BigInt(hash as i64), Value::Null);
     if hashes.len() > MAX_EXACT {
         let exact = std::mem::replace(state, Value::Bytes(vec![0; REGISTERS].into()));
@@ -36,7 +45,9 @@ fn add_hash(state: &mut Value, hash: u64) {
 
 fn raise(state: &mut Value, index: usize, rank: u8) {
     if let Value::Bytes(registers) = state
-        && registers.get(index).is_some_and(|register| *register < rank)
+        && registers
+            .get(index)
+            .is_some_and(|register| *register < rank)
     {
         // This copies only if the state is shared.
         let mut changed = BytesMut::from(std::mem::take(registers));
@@ -47,16 +58,18 @@ fn raise(state: &mut Value, index: usize, rank: u8) {
 
 pub(super) fn merge(state: &mut Value, other: &Value) {
     match (&*state, other) {
-        (_, Value::Map(hashes)) => {
-            hashes.keys().filter_map(Value::as_i64).for_each(|hash| add_hash(state, hash as u64))
-        }
+        (_, Value::Map(hashes)) => hashes
+            .keys()
+            .filter_map(Value::as_i64)
+            .for_each(|hash| add_hash(state, hash as u64)),
         (Value::Map(_), Value::Bytes(_)) => {
             let exact = std::mem::replace(state, other.clone());
             merge(state, &exact);
         }
-        (_, Value::Bytes(ranks)) => {
-            ranks.iter().enumerate().for_each(|(index, rank)| raise(state, index, *rank))
-        }
+        (_, Value::Bytes(ranks)) => ranks
+            .iter()
+            .enumerate()
+            .for_each(|(index, rank)| raise(state, index, *rank)),
         _ => {}
     }
 }
@@ -73,12 +86,17 @@ pub(super) fn count(state: &Value) -> i64 {
 fn estimate(registers: &[u8]) -> f64 {
     let size = registers.len() as f64;
     let empty = registers.iter().filter(|rank| **rank == 0).count() as f64 / size;
-    let (mut power, mut series) = (empty, empty);
+    let mut power = empty;
+    let mut series = empty;
     for step in 0..32 {
         power *= power;
         series += power * f64::from(1u32 << step);
     }
-    let filled: f64 =
-        registers.iter().filter(|rank| **rank > 0).map(|rank| 1.0 / (1u64 << rank.min(&63)) as f64).sum();
+
+    let filled: f64 = registers
+        .iter()
+        .filter(|rank| **rank > 0)
+        .map(|rank| 1.0 / (1u64 << rank.min(&63)) as f64)
+        .sum();
     size * size / (2.0 * std::f64::consts::LN_2 * (size * series + filled))
 }

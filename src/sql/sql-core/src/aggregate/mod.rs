@@ -39,11 +39,19 @@ pub struct Aggregate {
 
 /// The fields of a state that is a struct.
 fn fields(state: &Value) -> &[Value] {
-    if let Value::Struct(fields) = state { fields } else { &[] }
+    if let Value::Struct(fields) = state {
+        fields
+    } else {
+        &[]
+    }
 }
 
 fn fields_mut(state: &mut Value) -> &mut [Value] {
-    if let Value::Struct(fields) = state { std::sync::Arc::make_mut(fields) } else { &mut [] }
+    if let Value::Struct(fields) = state {
+        std::sync::Arc::make_mut(fields)
+    } else {
+        &mut []
+    }
 }
 
 impl Aggregate {
@@ -73,7 +81,9 @@ impl Aggregate {
             (Fold::Min | Fold::Max, _) => Value::Null,
             (Fold::CountDistinct, _) => Value::map([]),
             (Fold::Average, _) => Value::structure([Value::Double(0.0), Value::BigInt(0)]),
-            (Fold::Variance | Fold::Deviation | Fold::Correlation, _) => Moments::default().to_state(),
+            (Fold::Variance | Fold::Deviation | Fold::Correlation, _) => {
+                Moments::default().to_state()
+            }
             (Fold::Collect(collect), _) => collect.init(),
         }
     }
@@ -103,13 +113,21 @@ impl Aggregate {
     /// As [`Aggregate::add`]; also unless [`Aggregate::can_undo`].
     pub fn undo(&self, state: &mut Value, row: &[Value], env: &Env) -> Result<(), EvalError> {
         if !self.can_undo() {
-            return Err(EvalError::new("This aggregate function cannot take a row out."));
+            return Err(EvalError::new(
+                "This aggregate function cannot take a row out.",
+            ));
         }
         self.change(state, &*self.input.borrow(row, env)?, -1, env.offset)
     }
 
     /// Adds the value if `weight` is 1, and takes it out if it is -1.
-    fn change(&self, state: &mut Value, value: &Value, weight: i64, offset: i64) -> Result<(), EvalError> {
+    fn change(
+        &self,
+        state: &mut Value,
+        value: &Value,
+        weight: i64,
+        offset: i64,
+    ) -> Result<(), EvalError> {
         match self.fold {
             Fold::Collect(collect) if weight > 0 => collect.add(state, value, offset)?,
             Fold::Collect(_) => collect::undo(state, value),
@@ -122,25 +140,41 @@ impl Aggregate {
                 *state = value.clone()
             }
             Fold::Min | Fold::Max => {}
-            Fold::Average => add_to_average(state, value.as_f64().unwrap_or(0.0) * weight as f64, weight),
+            Fold::Average => {
+                add_to_average(state, value.as_f64().unwrap_or(0.0) * weight as f64, weight)
+            }
             Fold::Variance | Fold::Deviation | Fold::Correlation => {
-                let (x, y) = if let [x, y] = fields(value) { (x, y) } else { (value, value) };
+                let (x, y) = if let [x, y] = fields(value) {
+                    (x, y)
+                } else {
+                    (value, value)
+                };
+
                 if let Some((x, y)) = x.as_f64().zip(y.as_f64()) {
-                    *state = Moments::of(state).merged(Moments::single(x, y, weight)).to_state();
+                    *state = Moments::of(state)
+                        .merged(Moments::single(x, y, weight))
+                        .to_state();
                 }
             }
         }
+
         Ok(())
     }
 
     fn sum(&self, sum: &Value, value: &Value, weight: i64) -> Result<Value, EvalError> {
-        let op = if weight > 0 { Arithmetic::Add } else { Arithmetic::Subtract };
-        let integers = || arithmetic::integers(op, sum.as_i64().unwrap_or(0), value.as_i64().unwrap_or(0));
+        let op = if weight > 0 {
+            Arithmetic::Add
+        } else {
+            Arithmetic::Subtract
+        };
+        let integers =
+            || arithmetic::integers(op, sum.as_i64().unwrap_or(0), value.as_i64().unwrap_or(0));
+
         match (&self.ty, value) {
             (_, Value::Null) => Ok(sum.clone()),
-            (_, Value::Array(all)) => {
-                all.iter().try_fold(sum.clone(), |sum, each| self.sum(&sum, each, weight))
-            }
+            (_, Value::Array(all)) => all
+                .iter()
+                .try_fold(sum.clone(), |sum, each| self.sum(&sum, each, weight)),
             (SqlType::Int, _) => Ok(Value::Int(integers()? as i32)),
             (SqlType::BigInt, _) => integers().map(Value::BigInt),
             (SqlType::Decimal { precision, scale }, _) => {
@@ -169,6 +203,7 @@ impl Aggregate {
             }
             Fold::Collect(collect) => *state = collect.merged(state, later)?,
         }
+
         Ok(())
     }
 

@@ -18,17 +18,39 @@ impl Moments {
     /// One pair; with the weight -1, merging takes it out.
     pub fn single(x: f64, y: f64, weight: i64) -> Self {
         let count = weight as f64;
-        Self { count, sum_x: x * count, sum_y: y * count, ..Self::default() }
+        Self {
+            count,
+            sum_x: x * count,
+            sum_y: y * count,
+            ..Self::default()
+        }
     }
 
     pub fn of(state: &Value) -> Self {
-        let [count, sum_x, sum_y, xx, yy, xy] =
-            std::array::from_fn(|index| fields(state).get(index).and_then(Value::as_f64).unwrap_or(0.0));
-        Self { count, sum_x, sum_y, xx, yy, xy }
+        let [count, sum_x, sum_y, xx, yy, xy] = std::array::from_fn(|index| {
+            fields(state)
+                .get(index)
+                .and_then(Value::as_f64)
+                .unwrap_or(0.0)
+        });
+
+        Self {
+            count,
+            sum_x,
+            sum_y,
+            xx,
+            yy,
+            xy,
+        }
     }
 
     pub fn to_state(self) -> Value {
-        Value::structure([self.count, self.sum_x, self.sum_y, self.xx, self.yy, self.xy].map(Value::Double))
+        Value::structure(
+            [
+                self.count, self.sum_x, self.sum_y, self.xx, self.yy, self.xy,
+            ]
+            .map(Value::Double),
+        )
     }
 
     pub fn merged(self, other: Self) -> Self {
@@ -38,6 +60,7 @@ impl Moments {
         } else if self.count == 0.0 || other.count == 0.0 {
             return if self.count == 0.0 { other } else { self };
         }
+
         // The distances between the two means, times both counts.
         let x = other.sum_x * self.count - self.sum_x * other.count;
         let y = other.sum_y * self.count - self.sum_y * other.count;
@@ -54,11 +77,19 @@ impl Moments {
 
     /// Of a sample; 0 for fewer than two values. Taking values out can leave a rounding error below zero.
     pub fn variance(self) -> f64 {
-        if self.count < 2.0 || self.xx < 0.0 { 0.0 } else { self.xx / (self.count - 1.0) }
+        if self.count < 2.0 || self.xx < 0.0 {
+            0.0
+        } else {
+            self.xx / (self.count - 1.0)
+        }
     }
 
     /// NaN for fewer than two pairs, and if one side is constant.
     pub fn correlation(self) -> f64 {
-        if self.count < 2.0 { f64::NAN } else { self.xy / (self.xx * self.yy).sqrt() }
+        if self.count < 2.0 {
+            f64::NAN
+        } else {
+            self.xy / (self.xx * self.yy).sqrt()
+        }
     }
 }

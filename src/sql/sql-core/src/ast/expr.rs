@@ -24,7 +24,10 @@ impl PartialEq for Expr {
 
 /// The forms of an expression.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the syntax on each variant explains its fields")]
+#[expect(
+    missing_docs,
+    reason = "the syntax on each variant explains its fields"
+)]
 pub enum ExprKind {
     /// NULL, a boolean, a number or a string.
     Literal(Value),
@@ -35,9 +38,17 @@ pub enum ExprKind {
     /// `-operand`
     Negate(Box<Expr>),
     /// `left + right` and so on.
-    Arithmetic { op: Arithmetic, left: Box<Expr>, right: Box<Expr> },
+    Arithmetic {
+        op: Arithmetic,
+        left: Box<Expr>,
+        right: Box<Expr>,
+    },
     /// `left = right` and so on.
-    Compare { op: Comparison, left: Box<Expr>, right: Box<Expr> },
+    Compare {
+        op: Comparison,
+        left: Box<Expr>,
+        right: Box<Expr>,
+    },
     /// `a AND b AND …`
     And(Vec<Expr>),
     /// `a OR b OR …`
@@ -47,13 +58,25 @@ pub enum ExprKind {
     /// `operand IS NULL`
     IsNull(Box<Expr>),
     /// `value BETWEEN low AND high`
-    Between { value: Box<Expr>, low: Box<Expr>, high: Box<Expr> },
+    Between {
+        value: Box<Expr>,
+        low: Box<Expr>,
+        high: Box<Expr>,
+    },
     /// `value IN (list)`
     In { value: Box<Expr>, list: Vec<Expr> },
     /// `value LIKE pattern [ESCAPE 'escape']`
-    Like { value: Box<Expr>, pattern: Box<Expr>, escape: Option<char> },
+    Like {
+        value: Box<Expr>,
+        pattern: Box<Expr>,
+        escape: Option<char>,
+    },
     /// `CASE [operand] WHEN … THEN … [ELSE otherwise] END`
-    Case { operand: Option<Box<Expr>>, branches: Vec<(Expr, Expr)>, otherwise: Option<Box<Expr>> },
+    Case {
+        operand: Option<Box<Expr>>,
+        branches: Vec<(Expr, Expr)>,
+        otherwise: Option<Box<Expr>>,
+    },
     /// `CAST(value AS ty)`, or `ty 'text'`.
     Cast { value: Box<Expr>, ty: SqlType },
     /// `base[index]`
@@ -69,7 +92,10 @@ pub enum ExprKind {
     /// `name(arguments)` with the name in upper case. `COUNT(*)` has no arguments.
     Call { name: String, arguments: Vec<Expr> },
     /// `(parameters) => body`, only as an argument.
-    Lambda { parameters: Vec<String>, body: Box<Expr> },
+    Lambda {
+        parameters: Vec<String>,
+        body: Box<Expr>,
+    },
     /// `DAYS` and so on, only as an argument.
     Unit(TimeUnit),
     /// `INTERVAL amount unit`, only beside `+` or `-`.
@@ -130,8 +156,13 @@ pub enum TimeUnit {
 }
 
 impl TimeUnit {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Milliseconds, Self::Seconds, Self::Minutes, Self::Hours, Self::Days];
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Milliseconds,
+        Self::Seconds,
+        Self::Minutes,
+        Self::Hours,
+        Self::Days,
+    ];
 
     /// Its length.
     pub fn millis(self) -> i64 {
@@ -158,7 +189,11 @@ impl TimeUnit {
     /// The unit that a word names, in the singular or plural and in any case.
     pub fn parse(word: &str) -> Option<Self> {
         let singular = word.strip_suffix(['s', 'S']).unwrap_or(word);
-        Self::ALL.into_iter().find(|unit| unit.name().trim_end_matches('S').eq_ignore_ascii_case(singular))
+        Self::ALL.into_iter().find(|unit| {
+            unit.name()
+                .trim_end_matches('S')
+                .eq_ignore_ascii_case(singular)
+        })
     }
 }
 
@@ -180,21 +215,37 @@ macro_rules! operands {
             | ExprKind::AtTimeZone { value, .. } => vec![value],
             ExprKind::Arithmetic { left, right, .. }
             | ExprKind::Compare { left, right, .. }
-            | ExprKind::Like { value: left, pattern: right, .. }
-            | ExprKind::Subscript { base: left, index: right } => vec![left, right],
+            | ExprKind::Like {
+                value: left,
+                pattern: right,
+                ..
+            }
+            | ExprKind::Subscript {
+                base: left,
+                index: right,
+            } => vec![left, right],
             ExprKind::Between { value, low, high } => vec![value, low, high],
             ExprKind::And(list)
             | ExprKind::Or(list)
             | ExprKind::Array(list)
-            | ExprKind::Call { arguments: list, .. } => list.into_iter().collect(),
+            | ExprKind::Call {
+                arguments: list, ..
+            } => list.into_iter().collect(),
             ExprKind::In { value, list } => {
                 let mut all: Vec<Operand<'_>> = vec![value];
                 all.extend(list);
                 all
             }
-            ExprKind::Map(entries) => entries.into_iter().flat_map(|(key, value)| [key, value]).collect(),
+            ExprKind::Map(entries) => entries
+                .into_iter()
+                .flat_map(|(key, value)| [key, value])
+                .collect(),
             ExprKind::Struct(fields) => fields.into_iter().map(|(_, value)| value).collect(),
-            ExprKind::Case { operand, branches, otherwise } => {
+            ExprKind::Case {
+                operand,
+                branches,
+                otherwise,
+            } => {
                 let mut all: Vec<Operand<'_>> = Vec::new();
                 if let Some(operand) = operand {
                     all.push(operand);
@@ -212,8 +263,14 @@ macro_rules! operands {
 impl Expr {
     /// A reference to a column, without a position.
     pub fn column(qualifier: Option<&str>, name: &str) -> Self {
-        let kind = ExprKind::Column { qualifier: qualifier.map(Name::exact), name: Name::exact(name) };
-        Self { kind, at: Position::default() }
+        let kind = ExprKind::Column {
+            qualifier: qualifier.map(Name::exact),
+            name: Name::exact(name),
+        };
+        Self {
+            kind,
+            at: Position::default(),
+        }
     }
 
     /// Its direct operands, from left to right.
@@ -233,14 +290,22 @@ impl Expr {
         if test(self) {
             return vec![self];
         }
-        self.children().into_iter().flat_map(|child| child.find(test)).collect()
+
+        self.children()
+            .into_iter()
+            .flat_map(|child| child.find(test))
+            .collect()
     }
 
     /// The columns that it names, with their qualifiers, from left to right and with repeats.
     pub fn columns(&self) -> Vec<(Option<&Name>, &Name)> {
         match &self.kind {
             ExprKind::Column { qualifier, name } => vec![(qualifier.as_ref(), name)],
-            _ => self.children().into_iter().flat_map(Self::columns).collect(),
+            _ => self
+                .children()
+                .into_iter()
+                .flat_map(Self::columns)
+                .collect(),
         }
     }
 

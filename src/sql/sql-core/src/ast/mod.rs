@@ -6,10 +6,12 @@ mod query;
 mod statement;
 
 pub use expr::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
-pub use query::{Emit, Join, JoinKind, OrderItem, Query, Relation, SelectItem, Window, WindowKind, Within};
+pub use query::{
+    Emit, Join, JoinKind, OrderItem, Query, Relation, SelectItem, Window, WindowKind, Within,
+};
 pub use statement::{
-    ColumnDefinition, ColumnRole, ConnectorKind, CreateAs, CreateSource, Properties, Property, Row, Show,
-    SourceKind, Statement,
+    ColumnDefinition, ColumnRole, ConnectorKind, CreateAs, CreateSource, Properties, Property, Row,
+    Show, SourceKind, Statement,
 };
 
 use crate::Position;
@@ -31,7 +33,12 @@ pub struct Name {
 impl Name {
     /// A name that means exactly `text`, without a position.
     pub fn exact(text: &str) -> Self {
-        Self { text: text.to_owned(), written: text.to_owned(), quoted: true, at: Position::default() }
+        Self {
+            text: text.to_owned(),
+            written: text.to_owned(),
+            quoted: true,
+            at: Position::default(),
+        }
     }
 }
 

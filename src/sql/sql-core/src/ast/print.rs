@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::fmt::{self, Display, Formatter, from_fn};
 
 use super::{
-    Arithmetic, ColumnDefinition, ColumnRole, Comparison, ConnectorKind, CreateAs, CreateSource, Emit, Expr,
-    ExprKind, Join, JoinKind, Name, OrderItem, Property, Query, Relation, Row, SelectItem, Show, SourceKind,
-    Statement, TimeUnit, Window, WindowKind,
+    Arithmetic, ColumnDefinition, ColumnRole, Comparison, ConnectorKind, CreateAs, CreateSource,
+    Emit, Expr, ExprKind, Join, JoinKind, Name, OrderItem, Property, Query, Relation, Row,
+    SelectItem, Show, SourceKind, Statement, TimeUnit, Window, WindowKind,
 };
 use crate::Value;
 use crate::quoting::{quote_if_needed, quote_string};
@@ -30,12 +30,21 @@ fn when(condition: bool, text: &str) -> &str {
 
 /// `prefix` and the item, if there is one.
 fn optional(prefix: &str, item: Option<impl Display>) -> impl Display {
-    from_fn(move |f| item.as_ref().map_or(Ok(()), |item| write!(f, "{prefix}{item}")))
+    from_fn(move |f| {
+        item.as_ref()
+            .map_or(Ok(()), |item| write!(f, "{prefix}{item}"))
+    })
 }
 
 /// The items between `open` and `close`, if there are any.
 fn enclosed<T: Display>(open: &str, items: &[T], close: &str) -> impl Display {
-    from_fn(move |f| if items.is_empty() { Ok(()) } else { write!(f, "{open}{}{close}", list(items)) })
+    from_fn(move |f| {
+        if items.is_empty() {
+            Ok(())
+        } else {
+            write!(f, "{open}{}{close}", list(items))
+        }
+    })
 }
 
 fn with(properties: &[Property]) -> impl Display {
@@ -43,8 +52,10 @@ fn with(properties: &[Property]) -> impl Display {
 }
 
 fn duration(millis: i64) -> String {
-    let unit =
-        TimeUnit::ALL.into_iter().rfind(|unit| millis % unit.millis() == 0).unwrap_or(TimeUnit::Milliseconds);
+    let unit = TimeUnit::ALL
+        .into_iter()
+        .rfind(|unit| millis % unit.millis() == 0)
+        .unwrap_or(TimeUnit::Milliseconds);
     format!("{} {}", millis / unit.millis(), unit.name())
 }
 
@@ -90,13 +101,20 @@ impl Display for Expr {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match &self.kind {
             ExprKind::Literal(value) => f.write_str(&literal(value)),
-            ExprKind::Column { qualifier: Some(qualifier), name } => write!(f, "{qualifier}.{name}"),
-            ExprKind::Column { qualifier: None, name } => name.fmt(f),
+            ExprKind::Column {
+                qualifier: Some(qualifier),
+                name,
+            } => write!(f, "{qualifier}.{name}"),
+            ExprKind::Column {
+                qualifier: None,
+                name,
+            } => name.fmt(f),
             ExprKind::Parameter(name) => f.write_str(&quote_if_needed(name)),
             ExprKind::Negate(operand) => {
                 // Before a number, the sign would join the literal or start a comment.
                 let operand = operand.to_string();
-                let is_number = operand.starts_with(|first: char| first.is_ascii_digit() || first == '-');
+                let is_number =
+                    operand.starts_with(|first: char| first.is_ascii_digit() || first == '-');
                 write!(f, "(-{}{operand})", when(is_number, "+"))
             }
             ExprKind::Arithmetic { op, left, right } => write!(f, "({left} {op} {right})"),
@@ -105,17 +123,31 @@ impl Display for Expr {
             ExprKind::Or(parts) => write!(f, "({})", joined(parts.iter(), " OR ")),
             ExprKind::Not(operand) => write!(f, "(NOT {operand})"),
             ExprKind::IsNull(operand) => write!(f, "({operand} IS NULL)"),
-            ExprKind::Between { value, low, high } => write!(f, "({value} BETWEEN {low} AND {high})"),
-            ExprKind::In { value, list: items } => write!(f, "({value} IN ({}))", list(items)),
-            ExprKind::Like { value, pattern, escape } => {
-                let escape = escape.map(|escape| quote_string(&escape.to_string()));
-                write!(f, "({value} LIKE {pattern}{})", optional(" ESCAPE ", escape))
+            ExprKind::Between { value, low, high } => {
+                write!(f, "({value} BETWEEN {low} AND {high})")
             }
-            ExprKind::Case { operand, branches, otherwise } => {
+            ExprKind::In { value, list: items } => write!(f, "({value} IN ({}))", list(items)),
+            ExprKind::Like {
+                value,
+                pattern,
+                escape,
+            } => {
+                let escape = escape.map(|escape| quote_string(&escape.to_string()));
+                write!(
+                    f,
+                    "({value} LIKE {pattern}{})",
+                    optional(" ESCAPE ", escape)
+                )
+            }
+            ExprKind::Case {
+                operand,
+                branches,
+                otherwise,
+            } => {
                 write!(f, "CASE{}", optional(" ", operand.as_ref()))?;
-                branches
-                    .iter()
-                    .try_for_each(|(condition, result)| write!(f, " WHEN {condition} THEN {result}"))?;
+                branches.iter().try_for_each(|(condition, result)| {
+                    write!(f, " WHEN {condition} THEN {result}")
+                })?;
                 write!(f, "{} END", optional(" ELSE ", otherwise.as_ref()))
             }
             ExprKind::Cast { value, ty } => write!(f, "CAST({value} AS {ty:#})"),
@@ -126,14 +158,22 @@ impl Display for Expr {
                 write!(
                     f,
                     "MAP({})",
-                    joined(entries.iter().map(|(key, value)| format!("{key}:={value}")), ", ")
+                    joined(
+                        entries.iter().map(|(key, value)| format!("{key}:={value}")),
+                        ", "
+                    )
                 )
             }
             ExprKind::Struct(fields) => {
                 write!(
                     f,
                     "STRUCT({})",
-                    joined(fields.iter().map(|(name, value)| format!("{name}:={value}")), ", ")
+                    joined(
+                        fields
+                            .iter()
+                            .map(|(name, value)| format!("{name}:={value}")),
+                        ", "
+                    )
                 )
             }
             ExprKind::Call { name, arguments } => {
@@ -141,7 +181,11 @@ impl Display for Expr {
                 write!(f, "{}({star}{})", quote_if_needed(name), list(arguments))
             }
             ExprKind::Lambda { parameters, body } => {
-                write!(f, "({}) => {body}", joined(parameters.iter().map(|name| quote_if_needed(name)), ", "))
+                write!(
+                    f,
+                    "({}) => {body}",
+                    joined(parameters.iter().map(|name| quote_if_needed(name)), ", ")
+                )
             }
             ExprKind::Unit(unit) => f.write_str(unit.name()),
             ExprKind::Interval { amount, unit } => write!(f, "INTERVAL {amount} {}", unit.name()),
@@ -156,8 +200,13 @@ impl Display for SelectItem {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Expr { expr, alias } => write!(f, "{expr}{}", optional(" AS ", alias.as_ref())),
-            Self::All { qualifier: Some(qualifier), .. } => write!(f, "{qualifier}.*"),
-            Self::All { qualifier: None, .. } => f.write_str("*"),
+            Self::All {
+                qualifier: Some(qualifier),
+                ..
+            } => write!(f, "{qualifier}.*"),
+            Self::All {
+                qualifier: None, ..
+            } => f.write_str("*"),
             Self::Fields(expr) => write!(f, "{expr}->*"),
         }
     }
@@ -179,6 +228,7 @@ impl Display for Join {
             }
             optional(" GRACE PERIOD ", within.grace_ms.map(duration)).fmt(f)?;
         }
+
         write!(f, " ON {}", self.on)
     }
 }
@@ -187,26 +237,47 @@ impl Display for Window {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self.kind {
             WindowKind::Tumbling { size_ms } => write!(f, "TUMBLING (SIZE {}", duration(size_ms))?,
-            WindowKind::Hopping { size_ms, advance_ms } => {
-                write!(f, "HOPPING (SIZE {}, ADVANCE BY {}", duration(size_ms), duration(advance_ms))?;
+            WindowKind::Hopping {
+                size_ms,
+                advance_ms,
+            } => {
+                write!(
+                    f,
+                    "HOPPING (SIZE {}, ADVANCE BY {}",
+                    duration(size_ms),
+                    duration(advance_ms)
+                )?;
             }
             WindowKind::Session { gap_ms } => write!(f, "SESSION ({}", duration(gap_ms))?,
         }
+
         let retention = optional(", RETENTION ", self.retention_ms.map(duration));
-        write!(f, "{retention}{})", optional(", GRACE PERIOD ", self.grace_ms.map(duration)))
+        write!(
+            f,
+            "{retention}{})",
+            optional(", GRACE PERIOD ", self.grace_ms.map(duration))
+        )
     }
 }
 
 impl Display for OrderItem {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{}", self.expr, when(self.descending, " DESC"), when(self.nulls_first, " NULLS FIRST"))
+        write!(
+            f,
+            "{}{}{}",
+            self.expr,
+            when(self.descending, " DESC"),
+            when(self.nulls_first, " NULLS FIRST")
+        )
     }
 }
 
 impl Display for Query {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "SELECT {} FROM {}", list(&self.select), self.from)?;
-        self.joins.iter().try_for_each(|join| write!(f, " {join}"))?;
+        self.joins
+            .iter()
+            .try_for_each(|join| write!(f, " {join}"))?;
         optional(" WINDOW ", self.window).fmt(f)?;
         optional(" WHERE ", self.filter.as_ref()).fmt(f)?;
         enclosed(" GROUP BY ", &self.group_by, "").fmt(f)?;
@@ -250,6 +321,7 @@ impl Display for CreateSource {
             when(self.read_only, "SOURCE "),
             self.kind
         )?;
+
         let columns = enclosed(" (", &self.columns, ")");
         write!(
             f,
@@ -264,8 +336,8 @@ impl Display for CreateSource {
 /// What follows `CREATE`.
 impl Display for CreateAs {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (replace, condition) =
-            (when(self.or_replace, "OR REPLACE "), when(self.if_not_exists, "IF NOT EXISTS "));
+        let replace = when(self.or_replace, "OR REPLACE ");
+        let condition = when(self.if_not_exists, "IF NOT EXISTS ");
         write!(
             f,
             "{replace}{} {condition}{}{} AS {}",
@@ -283,7 +355,12 @@ impl Display for Show {
         match *self {
             Self::Sources { kind, extended } => write!(f, "{kind}S{}", when(extended, " EXTENDED")),
             Self::Topics { all, extended } => {
-                write!(f, "{}TOPICS{}", when(all, "ALL "), when(extended, " EXTENDED"))
+                write!(
+                    f,
+                    "{}TOPICS{}",
+                    when(all, "ALL "),
+                    when(extended, " EXTENDED")
+                )
             }
             Self::Queries { extended } => write!(f, "QUERIES{}", when(extended, " EXTENDED")),
             Self::Connectors(Some(kind)) => write!(f, "{kind} CONNECTORS"),
@@ -298,7 +375,12 @@ impl Display for Show {
 }
 
 fn row(row: &Row, keyword: &str) -> String {
-    format!("{}{} {keyword} ({})", row.target, enclosed(" (", &row.columns, ")"), list(&row.values))
+    format!(
+        "{}{} {keyword} ({})",
+        row.target,
+        enclosed(" (", &row.columns, ")"),
+        list(&row.values)
+    )
 }
 
 fn timeout(millis: &Option<i64>) -> impl Display {
@@ -312,35 +394,77 @@ fn query_id(id: Option<&Name>) -> String {
 /// Without the `;`. The settings of a connector are included, and may hold secrets.
 impl Display for Statement {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (if_there, if_new) =
-            (|on: &bool| when(*on, "IF EXISTS "), |on: &bool| when(*on, "IF NOT EXISTS "));
-        let (absent, quote) = (|exists: &bool| when(!exists, "NOT EXISTS "), quote_string);
+        let if_there = |on: &bool| when(*on, "IF EXISTS ");
+        let if_new = |on: &bool| when(*on, "IF NOT EXISTS ");
+        let absent = |exists: &bool| when(!exists, "NOT EXISTS ");
+        let quote = quote_string;
+
         match self {
             Self::Query(query) => query.fmt(f),
             Self::CreateSource(source) => write!(f, "CREATE {source}"),
             Self::CreateAs(source) => write!(f, "CREATE {source}"),
-            Self::InsertInto { target, properties, query } => {
+            Self::InsertInto {
+                target,
+                properties,
+                query,
+            } => {
                 write!(f, "INSERT INTO {target}{} {query}", with(properties))
             }
             Self::InsertValues(values) => write!(f, "INSERT INTO {}", row(values, "VALUES")),
-            Self::DropSource { kind, name, if_exists, delete_topic } => {
-                write!(f, "DROP {kind} {}{name}{}", if_there(if_exists), when(*delete_topic, " DELETE TOPIC"))
+            Self::DropSource {
+                kind,
+                name,
+                if_exists,
+                delete_topic,
+            } => {
+                write!(
+                    f,
+                    "DROP {kind} {}{name}{}",
+                    if_there(if_exists),
+                    when(*delete_topic, " DELETE TOPIC")
+                )
             }
-            Self::AlterSource { kind, name, columns } => {
-                write!(f, "ALTER {kind} {name} ADD COLUMN {}", joined(columns.iter(), ", ADD COLUMN "))
+            Self::AlterSource {
+                kind,
+                name,
+                columns,
+            } => {
+                write!(
+                    f,
+                    "ALTER {kind} {name} ADD COLUMN {}",
+                    joined(columns.iter(), ", ADD COLUMN ")
+                )
             }
-            Self::CreateConnector { kind, name, if_not_exists, properties } => {
-                write!(f, "CREATE {kind} CONNECTOR {}{name}{}", if_new(if_not_exists), with(properties))
+            Self::CreateConnector {
+                kind,
+                name,
+                if_not_exists,
+                properties,
+            } => {
+                write!(
+                    f,
+                    "CREATE {kind} CONNECTOR {}{name}{}",
+                    if_new(if_not_exists),
+                    with(properties)
+                )
             }
             Self::DropConnector { name, if_exists } => {
                 write!(f, "DROP CONNECTOR {}{name}", if_there(if_exists))
             }
-            Self::CreateType { name, ty, if_not_exists: on } => {
+            Self::CreateType {
+                name,
+                ty,
+                if_not_exists: on,
+            } => {
                 write!(f, "CREATE TYPE {}{name} AS {ty:#}", if_new(on))
             }
-            Self::DropType { name, if_exists } => write!(f, "DROP TYPE {}{name}", if_there(if_exists)),
+            Self::DropType { name, if_exists } => {
+                write!(f, "DROP TYPE {}{name}", if_there(if_exists))
+            }
             Self::Show(show) => write!(f, "SHOW {show}"),
-            Self::Describe { name, extended } => write!(f, "DESCRIBE {name}{}", when(*extended, " EXTENDED")),
+            Self::Describe { name, extended } => {
+                write!(f, "DESCRIBE {name}{}", when(*extended, " EXTENDED"))
+            }
             Self::DescribeAll { kind, extended } => {
                 write!(f, "DESCRIBE {kind}S{}", when(*extended, " EXTENDED"))
             }
@@ -348,19 +472,41 @@ impl Display for Statement {
             Self::DescribeConnector(name) => write!(f, "DESCRIBE CONNECTOR {name}"),
             Self::Explain { statement, .. } => write!(f, "EXPLAIN {statement}"),
             Self::ExplainQuery(id) => write!(f, "EXPLAIN {id}"),
-            Self::Print { topic, from_beginning, interval, limit } => {
-                write!(f, "PRINT {}{}", quote(topic), when(*from_beginning, " FROM BEGINNING"))?;
-                write!(f, "{}{}", optional(" INTERVAL ", *interval), optional(" LIMIT ", *limit))
+            Self::Print {
+                topic,
+                from_beginning,
+                interval,
+                limit,
+            } => {
+                write!(
+                    f,
+                    "PRINT {}{}",
+                    quote(topic),
+                    when(*from_beginning, " FROM BEGINNING")
+                )?;
+                write!(
+                    f,
+                    "{}{}",
+                    optional(" INTERVAL ", *interval),
+                    optional(" LIMIT ", *limit)
+                )
             }
             Self::Terminate(id) => write!(f, "TERMINATE {}", query_id(id.as_ref())),
             Self::Pause(id) => write!(f, "PAUSE {}", query_id(id.as_ref())),
             Self::Resume(id) => write!(f, "RESUME {}", query_id(id.as_ref())),
             Self::Set { name, value } => write!(f, "SET {}={}", quote(name), quote(value)),
             Self::Unset { name } => write!(f, "UNSET {}", quote(name)),
-            Self::AlterSystem { name, value } => write!(f, "ALTER SYSTEM {}={}", quote(name), quote(value)),
+            Self::AlterSystem { name, value } => {
+                write!(f, "ALTER SYSTEM {}={}", quote(name), quote(value))
+            }
             Self::Define { name, value } => write!(f, "DEFINE {name}={}", quote(value)),
             Self::Undefine { name } => write!(f, "UNDEFINE {name}"),
-            Self::AssertTopic { exists, topic, properties, timeout_ms: millis } => {
+            Self::AssertTopic {
+                exists,
+                topic,
+                properties,
+                timeout_ms: millis,
+            } => {
                 write!(
                     f,
                     "ASSERT {}TOPIC {}{}{}",
@@ -370,10 +516,20 @@ impl Display for Statement {
                     timeout(millis)
                 )
             }
-            Self::AssertSchema { exists, subject, id, timeout_ms } => {
-                let (subject, id) =
-                    (optional(" SUBJECT ", subject.as_deref().map(quote)), optional(" ID ", *id));
-                write!(f, "ASSERT {}SCHEMA{subject}{id}{}", absent(exists), timeout(timeout_ms))
+            Self::AssertSchema {
+                exists,
+                subject,
+                id,
+                timeout_ms,
+            } => {
+                let subject = optional(" SUBJECT ", subject.as_deref().map(quote));
+                let id = optional(" ID ", *id);
+                write!(
+                    f,
+                    "ASSERT {}SCHEMA{subject}{id}{}",
+                    absent(exists),
+                    timeout(timeout_ms)
+                )
             }
             Self::AssertValues(values) => write!(f, "ASSERT VALUES {}", row(values, "VALUES")),
             Self::AssertTombstone(key) => write!(f, "ASSERT NULL VALUES {}", row(key, "KEY")),

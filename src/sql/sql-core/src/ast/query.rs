@@ -34,12 +34,18 @@ pub struct Query {
 
 /// An entry of the select list.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the syntax on each variant explains its fields")]
+#[expect(
+    missing_docs,
+    reason = "the syntax on each variant explains its fields"
+)]
 pub enum SelectItem {
     /// `expr [[AS] alias]`
     Expr { expr: Expr, alias: Option<Name> },
     /// `*` or `qualifier.*`
-    All { qualifier: Option<Name>, at: Position },
+    All {
+        qualifier: Option<Name>,
+        at: Position,
+    },
     /// `expr->*`
     Fields(Expr),
 }
@@ -107,7 +113,10 @@ pub struct Window {
 
 /// The shape of windows. All durations are positive, and the advance is at most the size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the syntax on each variant explains its fields")]
+#[expect(
+    missing_docs,
+    reason = "the syntax on each variant explains its fields"
+)]
 pub enum WindowKind {
     /// `TUMBLING (SIZE size)`
     Tumbling { size_ms: i64 },

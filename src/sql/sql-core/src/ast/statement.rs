@@ -5,7 +5,10 @@ use crate::{Position, SqlType, Value};
 
 /// A statement of ksqlDB.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the syntax on each variant explains its fields")]
+#[expect(
+    missing_docs,
+    reason = "the syntax on each variant explains its fields"
+)]
 pub enum Statement {
     /// `SELECT …`
     Query(Box<Query>),
@@ -14,19 +17,41 @@ pub enum Statement {
     /// `CREATE [OR REPLACE] STREAM|TABLE [IF NOT EXISTS] name [WITH (…)] AS query`
     CreateAs(CreateAs),
     /// `INSERT INTO target [WITH (…)] query`
-    InsertInto { target: Name, properties: Properties, query: Box<Query> },
+    InsertInto {
+        target: Name,
+        properties: Properties,
+        query: Box<Query>,
+    },
     /// `INSERT INTO target [(columns)] VALUES (values)`
     InsertValues(Row),
     /// `DROP STREAM|TABLE [IF EXISTS] name [DELETE TOPIC]`
-    DropSource { kind: SourceKind, name: Name, if_exists: bool, delete_topic: bool },
+    DropSource {
+        kind: SourceKind,
+        name: Name,
+        if_exists: bool,
+        delete_topic: bool,
+    },
     /// `ALTER STREAM|TABLE name ADD [COLUMN] name type, …`
-    AlterSource { kind: SourceKind, name: Name, columns: Vec<ColumnDefinition> },
+    AlterSource {
+        kind: SourceKind,
+        name: Name,
+        columns: Vec<ColumnDefinition>,
+    },
     /// `CREATE SOURCE|SINK CONNECTOR [IF NOT EXISTS] name WITH (…)`
-    CreateConnector { kind: ConnectorKind, name: Name, if_not_exists: bool, properties: Properties },
+    CreateConnector {
+        kind: ConnectorKind,
+        name: Name,
+        if_not_exists: bool,
+        properties: Properties,
+    },
     /// `DROP CONNECTOR [IF EXISTS] name`
     DropConnector { name: Name, if_exists: bool },
     /// `CREATE TYPE [IF NOT EXISTS] name AS type`
-    CreateType { name: Name, ty: SqlType, if_not_exists: bool },
+    CreateType {
+        name: Name,
+        ty: SqlType,
+        if_not_exists: bool,
+    },
     /// `DROP TYPE [IF EXISTS] name`
     DropType { name: Name, if_exists: bool },
     /// `SHOW …` or `LIST …`
@@ -40,11 +65,19 @@ pub enum Statement {
     /// `DESCRIBE CONNECTOR name`
     DescribeConnector(Name),
     /// `EXPLAIN statement`, with the text of the inner statement.
-    Explain { statement: Box<Statement>, text: String },
+    Explain {
+        statement: Box<Statement>,
+        text: String,
+    },
     /// `EXPLAIN query_id`
     ExplainQuery(Name),
     /// `PRINT topic [FROM BEGINNING] [INTERVAL|SAMPLE n] [LIMIT n]`; the topic keeps its case.
-    Print { topic: String, from_beginning: bool, interval: Option<u64>, limit: Option<u64> },
+    Print {
+        topic: String,
+        from_beginning: bool,
+        interval: Option<u64>,
+        limit: Option<u64>,
+    },
     /// `TERMINATE query_id`, or `TERMINATE ALL` for `None`.
     Terminate(Option<Name>),
     /// `PAUSE query_id`, or `PAUSE ALL` for `None`.
@@ -62,9 +95,19 @@ pub enum Statement {
     /// `UNDEFINE name`
     Undefine { name: String },
     /// `ASSERT [NOT EXISTS] TOPIC topic [WITH (…)] [TIMEOUT n unit]`
-    AssertTopic { exists: bool, topic: String, properties: Properties, timeout_ms: Option<i64> },
+    AssertTopic {
+        exists: bool,
+        topic: String,
+        properties: Properties,
+        timeout_ms: Option<i64>,
+    },
     /// `ASSERT [NOT EXISTS] SCHEMA [SUBJECT subject] [ID id] [TIMEOUT n unit]`; it has a subject, an id or both.
-    AssertSchema { exists: bool, subject: Option<String>, id: Option<i32>, timeout_ms: Option<i64> },
+    AssertSchema {
+        exists: bool,
+        subject: Option<String>,
+        id: Option<i32>,
+        timeout_ms: Option<i64>,
+    },
     /// `ASSERT VALUES target [(columns)] VALUES (values)`, in test files.
     AssertValues(Row),
     /// `ASSERT NULL VALUES target [(columns)] KEY (values)`, in test files.
@@ -95,7 +138,10 @@ pub enum ConnectorKind {
 
 /// What `SHOW` lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the syntax on each variant explains its fields")]
+#[expect(
+    missing_docs,
+    reason = "the syntax on each variant explains its fields"
+)]
 pub enum Show {
     /// `STREAMS|TABLES [EXTENDED]`
     Sources { kind: SourceKind, extended: bool },

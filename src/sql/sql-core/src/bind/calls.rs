@@ -52,13 +52,18 @@ fn resolve(call: &Expr, kind: FunctionKind) -> Result<(&'static FunctionInfo, &[
     let ExprKind::Call { name, arguments } = &call.kind else {
         return Err(SqlError::new(call.at, "This is not a call of a function."));
     };
+
     let Some(info) = function(name) else {
         let error = SqlError::new(call.at, format!("Unknown function {name}."));
         return Err(match FOREIGN.iter().find(|(theirs, _)| theirs == name) {
-            Some((_, ours)) => SqlError { suggestion: Some((*ours).to_owned()), ..error },
+            Some((_, ours)) => SqlError {
+                suggestion: Some((*ours).to_owned()),
+                ..error
+            },
             None => error.suggest(name, functions().map(|info| info.name)),
         });
     };
+
     let message = match info.kind {
         own if own == kind => return Ok((info, arguments)),
         FunctionKind::Scalar => format!("The scalar function {name} cannot be used here."),
@@ -66,14 +71,19 @@ fn resolve(call: &Expr, kind: FunctionKind) -> Result<(&'static FunctionInfo, &[
             format!("The table function {name} can only be selected, and not inside another.")
         }
         FunctionKind::Aggregate => {
-            format!("The aggregate function {name} needs GROUP BY, and cannot be in WHERE or inside another.")
+            format!(
+                "The aggregate function {name} needs GROUP BY, and cannot be in WHERE or inside another."
+            )
         }
     };
     Err(SqlError::new(call.at, message))
 }
 
 fn mismatch(info: &FunctionInfo, given: &str, at: Position) -> SqlError {
-    let expected = info.variants().into_iter().map(|(parameters, _)| format!("({})", parameters.join(", ")));
+    let expected = info
+        .variants()
+        .into_iter()
+        .map(|(parameters, _)| format!("({})", parameters.join(", ")));
     SqlError {
         expected: expected.collect(),
         ..SqlError::new(at, format!("{} does not take {given}.", info.name))
@@ -82,12 +92,20 @@ fn mismatch(info: &FunctionInfo, given: &str, at: Position) -> SqlError {
 
 /// A signature that fits if string literals are read as times.
 fn with_time_literals(info: &FunctionInfo, arguments: &[Typed]) -> Option<Match> {
-    let is_text = |argument: &Typed| argument.constant().is_some() && argument.ty == SqlType::String;
-    let types =
-        Vec::from_iter(arguments.iter().map(|each| if is_text(each) { &SqlType::Null } else { &each.ty }));
+    let is_text =
+        |argument: &Typed| argument.constant().is_some() && argument.ty == SqlType::String;
+    let types = Vec::from_iter(arguments.iter().map(|each| {
+        if is_text(each) {
+            &SqlType::Null
+        } else {
+            &each.ty
+        }
+    }));
+
     choose(info.signatures, &types).filter(|found| {
         let mut pairs = arguments.iter().zip(&found.parameters);
-        pairs.all(|(argument, (_, ty))| !is_text(argument) || ty.is_time() || *ty == SqlType::String)
+        pairs
+            .all(|(argument, (_, ty))| !is_text(argument) || ty.is_time() || *ty == SqlType::String)
     })
 }
 
@@ -95,25 +113,41 @@ impl Binder<'_> {
     fn arguments(&mut self, info: &FunctionInfo, exprs: &[Expr], at: Position) -> Result<Call> {
         let bound = self.all(exprs)?;
         let types = Vec::from_iter(bound.iter().map(|argument| &argument.ty));
-        let Some(mut found) = choose(info.signatures, &types).or_else(|| with_time_literals(info, &bound))
+        let Some(mut found) =
+            choose(info.signatures, &types).or_else(|| with_time_literals(info, &bound))
         else {
             let types = Vec::from_iter(types.iter().take(20).map(|ty| ty.to_plain_string()));
             return Err(mismatch(info, &format!("({})", types.join(", ")), at));
         };
+
         // As a DOUBLE, a number without a schema would lose digits before the point.
         if matches!(info.name, "ROUND" | "TRUNC") && bound[0].ty == SqlType::Any {
             found.parameters[0] = ("N", SqlType::Any);
             found.result = SqlType::Any;
         }
+
         let mut arguments = Vec::new();
-        for ((argument, expr), (pattern, ty)) in bound.into_iter().zip(exprs).zip(found.parameters) {
+        for ((argument, expr), (pattern, ty)) in bound.into_iter().zip(exprs).zip(found.parameters)
+        {
             // As in ksqlDB, a call that fails is NULL for the call around it.
-            let argument =
-                if matches!(expr.kind, ExprKind::Call { .. }) { argument.or_null() } else { argument };
-            let argument = if pattern == "N" { self.number(argument) } else { argument };
+            let argument = if matches!(expr.kind, ExprKind::Call { .. }) {
+                argument.or_null()
+            } else {
+                argument
+            };
+            let argument = if pattern == "N" {
+                self.number(argument)
+            } else {
+                argument
+            };
             arguments.push(self.coerce(argument, &ty)?);
         }
-        Ok(Call { arguments, result: found.result, at })
+
+        Ok(Call {
+            arguments,
+            result: found.result,
+            at,
+        })
     }
 
     /// Binds a scalar or table function. The node of a table function gives its values as an array.
@@ -122,6 +156,7 @@ impl Binder<'_> {
         if let Body::Lambda(invocation) = info.body {
             return self.invocation(info, invocation, exprs, expr.at);
         }
+
         let mut call = self.arguments(info, exprs, expr.at)?;
         let (kernel, is_strict) = match info.body {
             Body::Strict(body) | Body::Table(body) => (kernel(body), true),
@@ -129,14 +164,25 @@ impl Binder<'_> {
             Body::Prepare(prepare) => (prepare(&mut call)?, true),
             Body::PrepareNullable(prepare) => (prepare(&mut call)?, false),
             Body::Volatile(body) => {
-                let arguments = call.arguments.into_iter().map(|argument| argument.node).collect();
+                let arguments = call
+                    .arguments
+                    .into_iter()
+                    .map(|argument| argument.node)
+                    .collect();
+
                 return Ok(Typed::new(
-                    Node::Call { kernel: kernel(body), arguments, is_strict: true },
+                    Node::Call {
+                        kernel: kernel(body),
+                        arguments,
+                        is_strict: true,
+                    },
                     call.result,
                     call.at,
                 ));
             }
-            Body::Lambda(_) | Body::Aggregate(_) => return Err(mismatch(info, "these arguments", call.at)),
+            Body::Lambda(_) | Body::Aggregate(_) => {
+                return Err(mismatch(info, "these arguments", call.at));
+            }
         };
         Ok(self.apply(kernel, call.arguments, is_strict, call.result, call.at))
     }
@@ -147,8 +193,10 @@ impl Binder<'_> {
         let Body::Aggregate(prepare) = info.body else {
             return Err(mismatch(info, "these arguments", expr.at));
         };
+
         let mut call = self.arguments(info, exprs, expr.at)?;
         let fold = prepare(&mut call)?;
+
         let input = match call.arguments.len() {
             0 => Typed::literal(true.into(), call.at),
             // A value that is no number is left out of a sum. The caller must hear of that.
@@ -163,15 +211,24 @@ impl Binder<'_> {
 
     fn lambda(&mut self, lambda: &Expr, types: &[&SqlType]) -> Result<Typed> {
         let (parameters, body) = match &lambda.kind {
-            ExprKind::Lambda { parameters, body } if parameters.len() == types.len() => (parameters, body),
+            ExprKind::Lambda { parameters, body } if parameters.len() == types.len() => {
+                (parameters, body)
+            }
             _ => {
                 let count = ["1 parameter", "2 parameters", "3 parameters"][types.len() - 1];
                 let message = format!("This must be a lambda with {count}.");
                 return Err(SqlError::new(lambda.at, message));
             }
         };
+
         let outer = self.locals.len();
-        self.locals.extend(parameters.iter().cloned().zip(types.iter().map(|ty| (*ty).clone())));
+        self.locals.extend(
+            parameters
+                .iter()
+                .cloned()
+                .zip(types.iter().map(|ty| (*ty).clone())),
+        );
+
         let body = self.bind(body);
         self.locals.truncate(outer);
         body
@@ -185,12 +242,14 @@ impl Binder<'_> {
         at: Position,
     ) -> Result<Typed> {
         let wrong = || mismatch(info, "these arguments", at);
-        let [collection, rest @ .., last] = exprs else { return Err(wrong()) };
+        let [collection, rest @ .., last] = exprs else {
+            return Err(wrong());
+        };
+
         let mut collection = self.bind(collection)?.or_null();
         if collection.ty == SqlType::Any {
             let single = if which == Invocation::Reduce { 2 } else { 1 };
-            let is_map =
-                matches!(&last.kind, ExprKind::Lambda { parameters, .. } if parameters.len() > single);
+            let is_map = matches!(&last.kind, ExprKind::Lambda { parameters, .. } if parameters.len() > single);
             let ty = if is_map {
                 SqlType::map(SqlType::String, SqlType::Any)
             } else {
@@ -198,12 +257,14 @@ impl Binder<'_> {
             };
             collection = self.coerce(collection, &ty)?;
         }
+
         let own = collection.ty.clone();
         let types: Vec<&SqlType> = match &own {
             SqlType::Array(element) => vec![element],
             SqlType::Map(key, value) => vec![key, value],
             _ => return Err(wrong()),
         };
+
         let (parts, ty) = match (which, rest, types.len()) {
             (Invocation::Filter, [], _) => {
                 let body = self.lambda(last, &types)?;
@@ -214,14 +275,19 @@ impl Binder<'_> {
                 (vec![body], ty)
             })?,
             (Invocation::Transform, [first], 2) => {
-                let (key, value) = (self.lambda(first, &types)?, self.lambda(last, &types)?);
+                let key = self.lambda(first, &types)?;
+                let value = self.lambda(last, &types)?;
                 let ty = SqlType::map(key.ty.clone(), value.ty.clone());
                 (vec![key, value], ty)
             }
             (Invocation::Reduce, [first], _) => self.reduction(first, last, &types)?,
             _ => return Err(wrong()),
         };
-        let parts = std::iter::once(collection).chain(parts).map(|part| part.node).collect();
+
+        let parts = std::iter::once(collection)
+            .chain(parts)
+            .map(|part| part.node)
+            .collect();
         Ok(Typed::new(Node::Invoke(which, parts), ty, at))
     }
 
@@ -236,15 +302,22 @@ impl Binder<'_> {
         if types.contains(&&SqlType::Any) {
             first = self.coerce(first, &SqlType::Any)?;
         }
+
         let ty = first.ty.clone();
         let body = self.lambda(lambda, &[&[&ty], types].concat())?;
+
         // A sum of decimals has one more digit than its state; each value must still fit.
         let is_decimal = |ty: &SqlType| matches!(ty, SqlType::Decimal { .. });
-        if !(is_decimal(&ty) && is_decimal(&body.ty)) && common_type(&ty, &body.ty).as_ref() != Some(&ty) {
-            let message =
-                format!("The lambda gives {:#}, but the first state is {ty:#}; add a CAST.", body.ty);
+        if !(is_decimal(&ty) && is_decimal(&body.ty))
+            && common_type(&ty, &body.ty).as_ref() != Some(&ty)
+        {
+            let message = format!(
+                "The lambda gives {:#}, but the first state is {ty:#}; add a CAST.",
+                body.ty
+            );
             return Err(SqlError::new(first.at, message));
         }
+
         Ok((vec![first, self.coerce(body, &ty)?], ty))
     }
 }

@@ -15,7 +15,10 @@ pub(super) fn digits(ty: &SqlType) -> Option<(u32, u32)> {
 }
 
 fn decimal(whole: u32, scale: u32) -> Option<SqlType> {
-    (whole + scale <= MAX_PRECISION).then_some(SqlType::Decimal { precision: (whole + scale).max(1), scale })
+    (whole + scale <= MAX_PRECISION).then_some(SqlType::Decimal {
+        precision: (whole + scale).max(1),
+        scale,
+    })
 }
 
 /// The type that holds the values of both: INT widens to BIGINT, DECIMAL and DOUBLE, collections widen by their
@@ -31,12 +34,17 @@ pub(super) fn common_with_literal(
     literal: Option<&Value>,
 ) -> Option<SqlType> {
     use SqlType::{Any, Array, BigInt, Double, Int, Map, Null, String, Struct};
-    let with_all = |left: &SqlType, right: &SqlType, parts: Vec<&Value>| match parts.is_empty() {
-        true => common_type(left, right),
-        false => parts
-            .into_iter()
-            .try_fold(left.clone(), |left, part| common_with_literal(&left, right, Some(part))),
+
+    let with_all = |left: &SqlType, right: &SqlType, parts: Vec<&Value>| {
+        if parts.is_empty() {
+            common_type(left, right)
+        } else {
+            parts.into_iter().try_fold(left.clone(), |left, part| {
+                common_with_literal(&left, right, Some(part))
+            })
+        }
     };
+
     Some(match (left, right, literal) {
         _ if left == right => left.clone(),
         (Any, ..) | (_, Any, _) => Any,
@@ -44,33 +52,51 @@ pub(super) fn common_with_literal(
         (Int | BigInt, Int | BigInt, _) => BigInt,
         (Double, other, _) | (other, Double, _) if other.is_number() => Double,
         _ if left.is_number() && right.is_number() => {
-            let (left, right) = (digits(left)?, digits(right)?);
+            let left = digits(left)?;
+            let right = digits(right)?;
             decimal(left.0.max(right.0), left.1.max(right.1))?
         }
         (Array(left), Array(right), _) => SqlType::array(with_all(
             left,
             right,
-            literal.and_then(Value::as_array).into_iter().flatten().collect(),
+            literal
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+                .collect(),
         )?),
         (Map(left_key, left), Map(right_key, right), _) => {
             let (keys, values) = match literal {
                 Some(Value::Map(entries)) => entries.iter().unzip(),
                 _ => (Vec::new(), Vec::new()),
             };
-            SqlType::map(with_all(left_key, right_key, keys)?, with_all(left, right, values)?)
+            SqlType::map(
+                with_all(left_key, right_key, keys)?,
+                with_all(left, right, values)?,
+            )
         }
         (Struct(left), Struct(right), _) => {
             let mut fields = left.to_vec();
             for (index, field) in right.iter().enumerate() {
-                let part = if let Some(Value::Struct(values)) = literal { values.get(index) } else { None };
+                let part = if let Some(Value::Struct(values)) = literal {
+                    values.get(index)
+                } else {
+                    None
+                };
+
                 match find_field(left, index, &field.name) {
-                    Some(own) => fields[own].ty = common_with_literal(&left[own].ty, &field.ty, part)?,
+                    Some(own) => {
+                        fields[own].ty = common_with_literal(&left[own].ty, &field.ty, part)?
+                    }
                     None => fields.push(field.clone()),
                 }
             }
+
             Struct(fields.into())
         }
-        (_, Array(_) | Map(..) | Struct(_), _) | (Array(_) | Map(..) | Struct(_), ..) => return None,
+        (_, Array(_) | Map(..) | Struct(_), _) | (Array(_) | Map(..) | Struct(_), ..) => {
+            return None;
+        }
         (_, String, Some(Value::String(text))) if left.is_number() => {
             common_type(left, &number_type(text.trim())?)?
         }
@@ -80,15 +106,23 @@ pub(super) fn common_with_literal(
 }
 
 fn number_type(text: &str) -> Option<SqlType> {
-    let whole = text.parse().map(Value::Int).or_else(|_| text.parse().map(Value::BigInt));
-    whole.ok().or_else(|| Decimal::parse(text).map(Value::Decimal)).map(|number| number.own_type())
+    let whole = text
+        .parse()
+        .map(Value::Int)
+        .or_else(|_| text.parse().map(Value::BigInt));
+    whole
+        .ok()
+        .or_else(|| Decimal::parse(text).map(Value::Decimal))
+        .map(|number| number.own_type())
 }
 
 /// Whether a column of type `to` takes a value of type `from`. A decimal or a string must then still fit.
 pub(super) fn is_assignable(from: &SqlType, to: &SqlType) -> bool {
     use SqlType::{
-        Any, Array, BigInt, Bytes, Date, Decimal, Double, Int, Map, Null, String, Struct, Time, Timestamp,
+        Any, Array, BigInt, Bytes, Date, Decimal, Double, Int, Map, Null, String, Struct, Time,
+        Timestamp,
     };
+
     match (from, to) {
         (Null | Any, _)
         | (_, Any)
@@ -96,9 +130,12 @@ pub(super) fn is_assignable(from: &SqlType, to: &SqlType) -> bool {
         | (Int | BigInt | Decimal { .. }, Decimal { .. } | Double) => true,
         (String, Date | Time | Timestamp | Bytes) | (Date, Timestamp) => true,
         (Array(from), Array(to)) => is_assignable(from, to),
-        (Map(from_key, from), Map(to_key, to)) => is_assignable(from_key, to_key) && is_assignable(from, to),
+        (Map(from_key, from), Map(to_key, to)) => {
+            is_assignable(from_key, to_key) && is_assignable(from, to)
+        }
         (Struct(from), Struct(to)) => from.iter().enumerate().all(|(index, field)| {
-            find_field(to, index, &field.name).is_some_and(|index| is_assignable(&field.ty, &to[index].ty))
+            find_field(to, index, &field.name)
+                .is_some_and(|index| is_assignable(&field.ty, &to[index].ty))
         }),
         _ => from == to,
     }
@@ -107,16 +144,22 @@ pub(super) fn is_assignable(from: &SqlType, to: &SqlType) -> bool {
 /// The type of an operation on two numbers; `None` if it would have too many digits.
 pub(super) fn arithmetic_type(op: Arithmetic, left: &SqlType, right: &SqlType) -> Option<SqlType> {
     let common = common_type(left, right)?;
-    let SqlType::Decimal { .. } = common else { return Some(common) };
-    let ((left_whole, left_scale), (right_whole, right_scale)) = (digits(left)?, digits(right)?);
+    let SqlType::Decimal { .. } = common else {
+        return Some(common);
+    };
+
+    let (left_whole, left_scale) = digits(left)?;
+    let (right_whole, right_scale) = digits(right)?;
+
     match op {
         Arithmetic::Add | Arithmetic::Subtract => {
             decimal(left_whole.max(right_whole) + 1, left_scale.max(right_scale))
         }
         Arithmetic::Multiply => decimal(left_whole + right_whole + 1, left_scale + right_scale),
-        Arithmetic::Divide => {
-            decimal(left_whole + right_scale, (left_scale + right_whole + right_scale + 1).max(6))
-        }
+        Arithmetic::Divide => decimal(
+            left_whole + right_scale,
+            (left_scale + right_whole + right_scale + 1).max(6),
+        ),
         Arithmetic::Remainder => decimal(left_whole.min(right_whole), left_scale.max(right_scale)),
     }
 }

@@ -12,8 +12,14 @@ fn element(base: &Value, index: &Value) -> Value {
     let found = match (base, index.as_i64()) {
         (Value::Map(entries), _) => entries.get(index),
         (Value::Array(elements), Some(index)) => {
-            let index = if index < 0 { elements.len() as i64 + index } else { index - 1 };
-            usize::try_from(index).ok().and_then(|index| elements.get(index))
+            let index = if index < 0 {
+                elements.len() as i64 + index
+            } else {
+                index - 1
+            };
+            usize::try_from(index)
+                .ok()
+                .and_then(|index| elements.get(index))
         }
         _ => None,
     };
@@ -22,7 +28,10 @@ fn element(base: &Value, index: &Value) -> Value {
 
 impl Binder<'_> {
     /// Parts that have one type, and are NULL where they fail.
-    fn parts<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) -> Result<(Vec<Typed>, SqlType)> {
+    fn parts<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e Expr>,
+    ) -> Result<(Vec<Typed>, SqlType)> {
         let parts = self.all(exprs)?;
         self.unify(parts.into_iter().map(Typed::or_null).collect(), true)
     }
@@ -37,43 +46,75 @@ impl Binder<'_> {
         let (mut parts, key) = self.parts(entries.iter().map(|(key, _)| key))?;
         let (values, value) = self.parts(entries.iter().map(|(_, value)| value))?;
         parts.extend(values);
-        let build =
-            kernel(|a| Ok(Value::map(a.starting_at(0).cloned().zip(a.starting_at(a.len() / 2).cloned()))));
+
+        let build = kernel(|a| {
+            Ok(Value::map(
+                a.starting_at(0)
+                    .cloned()
+                    .zip(a.starting_at(a.len() / 2).cloned()),
+            ))
+        });
         Ok(self.apply(build, parts, false, SqlType::map(key, value), at))
     }
 
     pub(super) fn structure(&mut self, fields: &[(Name, Expr)], at: Position) -> Result<Typed> {
         let values = self.all(fields.iter().map(|(_, value)| value))?;
         let ty = SqlType::structure(
-            fields.iter().zip(&values).map(|((name, _), value)| (&name.text, value.ty.clone())),
+            fields
+                .iter()
+                .zip(&values)
+                .map(|((name, _), value)| (&name.text, value.ty.clone())),
         );
         Ok(self.tuple(values.into_iter().map(Typed::or_null).collect(), ty, at))
     }
 
     /// The values as a struct of type `ty`.
     pub(super) fn tuple(&mut self, values: Vec<Typed>, ty: SqlType, at: Position) -> Typed {
-        self.apply(kernel(|a| Ok(Value::structure(a.starting_at(0).cloned()))), values, false, ty, at)
+        self.apply(
+            kernel(|a| Ok(Value::structure(a.starting_at(0).cloned()))),
+            values,
+            false,
+            ty,
+            at,
+        )
     }
 
     pub(super) fn subscript(&mut self, base: &Expr, index: &Expr, at: Position) -> Result<Typed> {
         let base = self.bind(base)?;
         let (index, ty) = match &base.ty {
-            SqlType::Array(element) => (self.expect(index, &SqlType::BigInt)?, element.as_ref().clone()),
+            SqlType::Array(element) => (
+                self.expect(index, &SqlType::BigInt)?,
+                element.as_ref().clone(),
+            ),
             SqlType::Map(key, value) => (self.expect(index, key)?, value.as_ref().clone()),
             SqlType::Any => (self.bind(index)?, SqlType::Any),
-            ty => return Err(SqlError::new(at, format!("[] needs an ARRAY or a MAP, but this is {ty:#}."))),
+            ty => {
+                return Err(SqlError::new(
+                    at,
+                    format!("[] needs an ARRAY or a MAP, but this is {ty:#}."),
+                ));
+            }
         };
-        Ok(self.apply(kernel(|a| Ok(element(a.get(0), a.get(1)))), vec![base, index], true, ty, at))
+
+        Ok(self.apply(
+            kernel(|a| Ok(element(a.get(0), a.get(1)))),
+            vec![base, index],
+            true,
+            ty,
+            at,
+        ))
     }
 
     pub(super) fn field(&mut self, base: &Expr, field: &Name, at: Position) -> Result<Typed> {
         let base = self.bind(base)?;
         let (read, ty) = match &base.ty {
             SqlType::Struct(fields) => {
-                let names = Vec::from_iter(fields.iter().map(|field| field.name.as_str()).enumerate());
+                let names =
+                    Vec::from_iter(fields.iter().map(|field| field.name.as_str()).enumerate());
                 let [index, ..] = self.scope.named(field, &names)[..] else {
                     return Err(unknown("field", field, names.iter().map(|(_, name)| *name)));
                 };
+
                 let read = kernel(move |a| match a.get(0) {
                     Value::Struct(values) => Ok(values.get(index).cloned().unwrap_or_default()),
                     _ => Ok(Value::Null),
@@ -81,15 +122,25 @@ impl Binder<'_> {
                 (read, fields[index].ty.clone())
             }
             SqlType::Any => {
-                let (name, is_exact) = (Value::from(field.written.as_str()), field.quoted);
+                let name = Value::from(field.written.as_str());
+                let is_exact = field.quoted;
                 let read = kernel(move |a| {
-                    Ok(if is_exact { a.map(0).get(&name) } else { member(a.map(0), &name) }
-                        .cloned()
-                        .unwrap_or_default())
+                    Ok(if is_exact {
+                        a.map(0).get(&name)
+                    } else {
+                        member(a.map(0), &name)
+                    }
+                    .cloned()
+                    .unwrap_or_default())
                 });
                 (read, SqlType::Any)
             }
-            ty => return Err(SqlError::new(at, format!("-> needs a STRUCT, but this is {ty:#}."))),
+            ty => {
+                return Err(SqlError::new(
+                    at,
+                    format!("-> needs a STRUCT, but this is {ty:#}."),
+                ));
+            }
         };
         Ok(self.apply(read, vec![base], true, ty, at))
     }

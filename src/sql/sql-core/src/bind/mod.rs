@@ -44,11 +44,20 @@ struct Binder<'a> {
 
 impl<'a> Binder<'a> {
     fn new(scope: &'a Scope) -> Self {
-        Self { scope, locals: Vec::new(), columns: BTreeSet::new(), folded_bytes: 0 }
+        Self {
+            scope,
+            locals: Vec::new(),
+            columns: BTreeSet::new(),
+            folded_bytes: 0,
+        }
     }
 
     fn finish(self, typed: Typed) -> BoundExpr {
-        BoundExpr { node: typed.node.into(), ty: typed.ty, columns: self.columns.into_iter().collect() }
+        BoundExpr {
+            node: typed.node.into(),
+            ty: typed.ty,
+            columns: self.columns.into_iter().collect(),
+        }
     }
 
     fn bind(&mut self, expr: &Expr) -> Result<Typed> {
@@ -56,12 +65,19 @@ impl<'a> Binder<'a> {
             self.columns.insert(index);
             let is_millis = *ty == SqlType::BigInt
                 && matches!(&expr.kind, ExprKind::Column { name, .. } if TIME_COLUMNS.contains(&name.text.as_str()));
-            return Ok(Typed { is_millis, ..Typed::new(Node::Column(index), ty.clone(), expr.at) });
+            return Ok(Typed {
+                is_millis,
+                ..Typed::new(Node::Column(index), ty.clone(), expr.at)
+            });
         }
+
         let typed = self.compound(expr)?;
         match typed.ty.weight() {
             Some(_) => Ok(typed),
-            None => Err(SqlError::new(expr.at, "The type of this expression is too large or too deep.")),
+            None => Err(SqlError::new(
+                expr.at,
+                "The type of this expression is too large or too deep.",
+            )),
         }
     }
 
@@ -70,24 +86,33 @@ impl<'a> Binder<'a> {
         match &expr.kind {
             ExprKind::Literal(value) => Ok(Typed::literal(value.clone(), at)),
             ExprKind::Parameter(name)
-            | ExprKind::Column { name: crate::ast::Name { text: name, .. }, .. } => self.local(name, at),
+            | ExprKind::Column {
+                name: crate::ast::Name { text: name, .. },
+                ..
+            } => self.local(name, at),
             ExprKind::Negate(operand) => self.negate(operand, at),
             ExprKind::Arithmetic { op, left, right } => self.arithmetic(*op, left, right, at),
             ExprKind::Compare { op, left, right } => self.comparison(*op, left, right, at),
             ExprKind::And(parts) => self.logic(false, parts, at),
             ExprKind::Or(parts) => self.logic(true, parts, at),
-            ExprKind::Not(operand) => {
-                self.condition(operand).map(|it| boolean(Node::Not(it.node.into()), at))
-            }
-            ExprKind::IsNull(operand) => {
-                self.bind(operand).map(|it| boolean(Node::IsNull(it.node.into()), at))
-            }
+            ExprKind::Not(operand) => self
+                .condition(operand)
+                .map(|it| boolean(Node::Not(it.node.into()), at)),
+            ExprKind::IsNull(operand) => self
+                .bind(operand)
+                .map(|it| boolean(Node::IsNull(it.node.into()), at)),
             ExprKind::Between { value, low, high } => self.between(value, low, high, at),
             ExprKind::In { value, list } => self.in_list(value, list, at),
-            ExprKind::Like { value, pattern, escape } => self.like(value, pattern, *escape, at),
-            ExprKind::Case { operand, branches, otherwise } => {
-                self.case(operand.as_deref(), branches, otherwise.as_deref(), at)
-            }
+            ExprKind::Like {
+                value,
+                pattern,
+                escape,
+            } => self.like(value, pattern, *escape, at),
+            ExprKind::Case {
+                operand,
+                branches,
+                otherwise,
+            } => self.case(operand.as_deref(), branches, otherwise.as_deref(), at),
             ExprKind::Cast { value, ty } => self.cast(value, ty, at),
             ExprKind::Subscript { base, index } => self.subscript(base, index, at),
             ExprKind::Field { base, field } => self.field(base, field, at),
@@ -97,12 +122,14 @@ impl<'a> Binder<'a> {
             ExprKind::Call { .. } => self.call(expr, FunctionKind::Scalar),
             ExprKind::AtTimeZone { value, zone } => self.at_time_zone(value, zone, at),
             ExprKind::Unit(unit) => Ok(Typed::literal(unit.millis().into(), at)),
-            ExprKind::Lambda { .. } => {
-                Err(SqlError::new(at, "Only FILTER, REDUCE and TRANSFORM take a lambda."))
-            }
-            ExprKind::Interval { .. } => {
-                Err(SqlError::new(at, "An interval must be added to or subtracted from a time."))
-            }
+            ExprKind::Lambda { .. } => Err(SqlError::new(
+                at,
+                "Only FILTER, REDUCE and TRANSFORM take a lambda.",
+            )),
+            ExprKind::Interval { .. } => Err(SqlError::new(
+                at,
+                "An interval must be added to or subtracted from a time.",
+            )),
         }
     }
 
@@ -112,9 +139,14 @@ impl<'a> Binder<'a> {
 
     fn local(&self, name: &str, at: Position) -> Result<Typed> {
         let index = self.locals.iter().rposition(|(local, _)| local == name);
-        let index =
-            index.ok_or_else(|| SqlError::new(at, format!("The parameter {name} cannot be used here.")))?;
-        Ok(Typed::new(Node::Local(index), self.locals[index].1.clone(), at))
+        let index = index.ok_or_else(|| {
+            SqlError::new(at, format!("The parameter {name} cannot be used here."))
+        })?;
+        Ok(Typed::new(
+            Node::Local(index),
+            self.locals[index].1.clone(),
+            at,
+        ))
     }
 
     /// Binds an operand that must have the type `ty`, or one that widens to it.
@@ -125,7 +157,10 @@ impl<'a> Binder<'a> {
 
     fn check(&mut self, typed: Typed, ty: &SqlType) -> Result<Typed> {
         if typed.ty != SqlType::Any && common_type(ty, &typed.ty).as_ref() != Some(ty) {
-            return Err(SqlError::new(typed.at, format!("Expected {ty:#}, but this is {:#}.", typed.ty)));
+            return Err(SqlError::new(
+                typed.at,
+                format!("Expected {ty:#}, but this is {:#}.", typed.ty),
+            ));
         }
         self.coerce(typed, ty)
     }
@@ -135,7 +170,10 @@ impl<'a> Binder<'a> {
     }
 
     fn logic(&mut self, deciding: bool, parts: &[Expr], at: Position) -> Result<Typed> {
-        let parts = parts.iter().map(|part| Ok(self.condition(part)?.node)).collect::<Result<_>>()?;
+        let parts = parts
+            .iter()
+            .map(|part| Ok(self.condition(part)?.node))
+            .collect::<Result<_>>()?;
         Ok(boolean(Node::Logic { deciding, parts }, at))
     }
 
@@ -148,44 +186,62 @@ impl<'a> Binder<'a> {
         ty: SqlType,
         at: Position,
     ) -> Typed {
-        let is_constant = arguments.iter().all(|argument| argument.constant().is_some());
+        let is_constant = arguments
+            .iter()
+            .all(|argument| argument.constant().is_some());
         let node = Node::Call {
             kernel,
             arguments: arguments.into_iter().map(|each| each.node).collect(),
             is_strict,
         };
+
         if is_constant && self.folded_bytes < MAX_FOLDED_BYTES {
             let env = Env::new(0, 0);
-            let value = node.eval(&[], &mut Frame::limited(&env, MAX_FOLDING_WORK)).map(Cow::into_owned);
+            let value = node
+                .eval(&[], &mut Frame::limited(&env, MAX_FOLDING_WORK))
+                .map(Cow::into_owned);
             self.folded_bytes += value.as_ref().map_or(MAX_FOLDED_BYTES / 16, Value::size);
             if let (Ok(value), true) = (value, self.folded_bytes < MAX_FOLDED_BYTES) {
                 return Typed::new(Node::Constant(value), ty, at);
             }
         }
+
         Typed::new(node, ty, at)
     }
 
     fn conversion(&mut self, value: Typed, to: &SqlType, is_exact: bool, at: Position) -> Typed {
         if value.ty == *to || value.ty == SqlType::Null {
-            return Typed { ty: to.clone(), ..value };
+            return Typed {
+                ty: to.clone(),
+                ..value
+            };
         }
+
         let types = (value.ty.clone(), to.clone());
         let kernel = kernel(move |args| convert(args.get(0), &types.0, &types.1, is_exact));
-        self.apply(kernel, vec![value], true, to.clone(), at).or_null()
+        self.apply(kernel, vec![value], true, to.clone(), at)
+            .or_null()
     }
 
     /// A conversion that the statement implies. A constant that does not convert is a mistake in the statement.
     fn coerce(&mut self, value: Typed, to: &SqlType) -> Result<Typed> {
         let at = value.at;
-        let Some(constant) = value.constant() else { return Ok(self.conversion(value, to, true, at)) };
-        let converted = convert(constant, &value.ty, to, true).map_err(|error| SqlError::new(at, error.0))?;
+        let Some(constant) = value.constant() else {
+            return Ok(self.conversion(value, to, true, at));
+        };
+
+        let converted =
+            convert(constant, &value.ty, to, true).map_err(|error| SqlError::new(at, error.0))?;
         Ok(Typed::new(Node::Constant(converted), to.clone(), at))
     }
 
     fn cast(&mut self, value: &Expr, to: &SqlType, at: Position) -> Result<Typed> {
         let value = self.bind(value)?;
         if !can_cast(&value.ty, to) {
-            return Err(SqlError::new(at, format!("Cannot cast {:#} to {to:#}.", value.ty)));
+            return Err(SqlError::new(
+                at,
+                format!("Cannot cast {:#} to {to:#}.", value.ty),
+            ));
         }
         Ok(self.conversion(value, to, false, at))
     }
@@ -193,14 +249,25 @@ impl<'a> Binder<'a> {
     /// Gives all items one type. With `reads_literals`, a constant is read as the type of the items before it.
     fn unify(&mut self, items: Vec<Typed>, reads_literals: bool) -> Result<(Vec<Typed>, SqlType)> {
         let ty = items.iter().try_fold(SqlType::Null, |ty, item| {
-            common_with_literal(&ty, &item.ty, item.constant().filter(|_| reads_literals)).ok_or_else(|| {
-                SqlError::new(
-                    item.at,
-                    format!("This {:#} does not fit the {ty:#} before it; add a CAST.", item.ty),
-                )
-            })
+            common_with_literal(&ty, &item.ty, item.constant().filter(|_| reads_literals))
+                .ok_or_else(|| {
+                    SqlError::new(
+                        item.at,
+                        format!(
+                            "This {:#} does not fit the {ty:#} before it; add a CAST.",
+                            item.ty
+                        ),
+                    )
+                })
         })?;
-        Ok((items.into_iter().map(|item| self.coerce(item, &ty)).collect::<Result<_>>()?, ty))
+
+        Ok((
+            items
+                .into_iter()
+                .map(|item| self.coerce(item, &ty))
+                .collect::<Result<_>>()?,
+            ty,
+        ))
     }
 
     /// Binds a body that uses a value several times, and evaluates that value once.
@@ -209,14 +276,21 @@ impl<'a> Binder<'a> {
         value: Typed,
         body: impl FnOnce(&mut Self, &Typed) -> Result<Typed>,
     ) -> Result<Typed> {
-        if matches!(value.node, Node::Column(_) | Node::Local(_) | Node::Constant(_)) {
+        if matches!(
+            value.node,
+            Node::Column(_) | Node::Local(_) | Node::Constant(_)
+        ) {
             return body(self, &value);
         }
+
         let local = Typed::new(Node::Local(self.locals.len()), value.ty.clone(), value.at);
         self.locals.push((String::new(), value.ty));
         let body = body(self, &local)?;
         self.locals.pop();
-        Ok(Typed { node: Node::Let([value.node, body.node].into()), ..body })
+        Ok(Typed {
+            node: Node::Let([value.node, body.node].into()),
+            ..body
+        })
     }
 
     fn case(
@@ -234,13 +308,22 @@ impl<'a> Binder<'a> {
                     None => binder.condition(when)?.node,
                 });
             }
+
             let results = binder.all(branches.iter().map(|(_, then)| then).chain(otherwise))?;
             let (results, ty) = binder.unify(results, false)?;
             let mut results = results.into_iter().map(|result| result.node);
             let branches = conditions.into_iter().zip(results.by_ref()).collect();
             let otherwise = results.next().unwrap_or(Node::Constant(Value::Null)).into();
-            Ok(Typed::new(Node::Case { branches, otherwise }, ty, at))
+            Ok(Typed::new(
+                Node::Case {
+                    branches,
+                    otherwise,
+                },
+                ty,
+                at,
+            ))
         };
+
         match operand.map(|operand| self.bind(operand)).transpose()? {
             Some(operand) => self.sharing(operand, |binder, operand| body(binder, Some(operand))),
             None => body(self, None),

@@ -15,8 +15,12 @@ pub struct ColumnNames {
 
 /// `A_2` has the stem `A` and the number 2; `A` has the number 0.
 fn stem_and_number(name: &str) -> (&str, u64) {
-    let numbered = name.rsplit_once('_').filter(|(_, number)| !number.starts_with('+'));
-    numbered.and_then(|(stem, number)| Some((stem, number.parse().ok()?))).unwrap_or((name, 0))
+    let numbered = name
+        .rsplit_once('_')
+        .filter(|(_, number)| !number.starts_with('+'));
+    numbered
+        .and_then(|(stem, number)| Some((stem, number.parse().ok()?)))
+        .unwrap_or((name, 0))
 }
 
 impl ColumnNames {
@@ -52,6 +56,11 @@ impl ColumnNames {
         let (used, next) = self.stems.entry(stem.to_owned()).or_default();
         let number = (*next..).find(|number| !used.contains(number)).unwrap_or(0);
         *next = number + 1;
-        if number == 0 && stem != GENERATED { stem.to_owned() } else { format!("{stem}_{number}") }
+
+        if number == 0 && stem != GENERATED {
+            stem.to_owned()
+        } else {
+            format!("{stem}_{number}")
+        }
     }
 }

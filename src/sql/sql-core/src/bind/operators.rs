@@ -13,9 +13,17 @@ use crate::{EvalError, MAX_PRECISION, Position, SqlError, SqlType, Value};
 
 fn arithmetic_kernel(op: Arithmetic, ty: &SqlType) -> Kernel {
     match *ty {
-        SqlType::Int => kernel(move |a| Ok(Value::Int(arithmetic::integers(op, a.int(0), a.int(1))? as i32))),
-        SqlType::BigInt => kernel(move |a| arithmetic::integers(op, a.int(0), a.int(1)).map(Value::BigInt)),
-        SqlType::Double => kernel(move |a| Ok(arithmetic::doubles(op, a.double(0), a.double(1)).into())),
+        SqlType::Int => kernel(move |a| {
+            Ok(Value::Int(
+                arithmetic::integers(op, a.int(0), a.int(1))? as i32
+            ))
+        }),
+        SqlType::BigInt => {
+            kernel(move |a| arithmetic::integers(op, a.int(0), a.int(1)).map(Value::BigInt))
+        }
+        SqlType::Double => {
+            kernel(move |a| Ok(arithmetic::doubles(op, a.double(0), a.double(1)).into()))
+        }
         SqlType::Decimal { precision, scale } => {
             kernel(move |a| arithmetic::decimals(op, a.get(0), a.get(1), precision, scale))
         }
@@ -28,9 +36,15 @@ impl Binder<'_> {
     pub(super) fn number(&mut self, value: Typed) -> Typed {
         let at = value.at;
         match value.ty {
-            SqlType::Any => {
-                self.apply(kernel(|a| to_number(a.get(0))), vec![value], true, SqlType::Any, at).or_null()
-            }
+            SqlType::Any => self
+                .apply(
+                    kernel(|a| to_number(a.get(0))),
+                    vec![value],
+                    true,
+                    SqlType::Any,
+                    at,
+                )
+                .or_null(),
             _ => value,
         }
     }
@@ -41,13 +55,22 @@ impl Binder<'_> {
         if !ty.is_number() && ty != SqlType::Any {
             return Err(SqlError::new(at, format!("Cannot negate {ty:#}.")));
         }
+
         let operand = self.number(operand);
         if ty == SqlType::Any {
             // Unlike a BIGINT, it does not wrap around.
-            let subtract = kernel(|a| arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), a.get(0)));
+            let subtract =
+                kernel(|a| arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), a.get(0)));
             return Ok(self.apply(subtract, vec![operand], true, ty, at));
         }
-        Ok(self.apply(kernel(|a| Ok(arithmetic::negate(a.get(0)))), vec![operand], true, ty, at))
+
+        Ok(self.apply(
+            kernel(|a| Ok(arithmetic::negate(a.get(0)))),
+            vec![operand],
+            true,
+            ty,
+            at,
+        ))
     }
 
     pub(super) fn arithmetic(
@@ -58,7 +81,9 @@ impl Binder<'_> {
         at: Position,
     ) -> Result<Typed> {
         match (op, &left.kind, &right.kind) {
-            (Arithmetic::Add, _, ExprKind::Interval { amount, unit }) => self.shift(left, *amount, *unit, at),
+            (Arithmetic::Add, _, ExprKind::Interval { amount, unit }) => {
+                self.shift(left, *amount, *unit, at)
+            }
             (Arithmetic::Add, ExprKind::Interval { amount, unit }, _) => {
                 self.shift(right, *amount, *unit, at)
             }
@@ -73,61 +98,103 @@ impl Binder<'_> {
     }
 
     fn compute(&mut self, op: Arithmetic, sides: Vec<Typed>, at: Position) -> Result<Typed> {
-        let (left, right) = (&sides[0].ty, &sides[1].ty);
-        let both =
-            |test: fn(&SqlType) -> bool| [left, right].iter().all(|ty| test(ty) || **ty == SqlType::Any);
+        let left = &sides[0].ty;
+        let right = &sides[1].ty;
+        let both = |test: fn(&SqlType) -> bool| {
+            [left, right]
+                .iter()
+                .all(|ty| test(ty) || **ty == SqlType::Any)
+        };
+
         if both(SqlType::is_number) {
-            let too_long =
-                || SqlError::new(at, format!("The result would have more than {MAX_PRECISION} digits."));
+            let too_long = || {
+                SqlError::new(
+                    at,
+                    format!("The result would have more than {MAX_PRECISION} digits."),
+                )
+            };
             let ty = arithmetic_type(op, left, right).ok_or_else(too_long)?;
             let compute = arithmetic_kernel(op, &ty);
             if ty == SqlType::Any || self.locals.iter().all(|(name, _)| name.is_empty()) {
                 return Ok(self.apply(compute, sides, true, ty, at));
             }
+
             // In ksqlDB, NULL makes the lambda fail, and so the whole collection NULL.
-            let checked = kernel(move |a| match a.starting_at(0).any(Value::is_null) {
-                true => Err(EvalError::new("A lambda computes with NULL; use IFNULL.")),
-                false => compute(a),
+            let checked = kernel(move |a| {
+                if a.starting_at(0).any(Value::is_null) {
+                    Err(EvalError::new("A lambda computes with NULL; use IFNULL."))
+                } else {
+                    compute(a)
+                }
             });
             Ok(self.apply(checked, sides, false, ty, at))
         } else if op == Arithmetic::Add && both(|ty| *ty == SqlType::String) {
-            let sides =
-                sides.into_iter().map(|side| self.coerce(side, &SqlType::String)).collect::<Result<_>>()?;
+            let sides = sides
+                .into_iter()
+                .map(|side| self.coerce(side, &SqlType::String))
+                .collect::<Result<_>>()?;
+
             // As in Java and therefore in ksqlDB, NULL joins as the word null.
-            let join =
-                kernel(|a| Ok([0, 1].map(|index| a.get(index).as_str().unwrap_or("null")).concat().into()));
+            let join = kernel(|a| {
+                Ok([0, 1]
+                    .map(|index| a.get(index).as_str().unwrap_or("null"))
+                    .concat()
+                    .into())
+            });
             Ok(self.apply(join, sides, false, SqlType::String, at))
         } else {
-            Err(SqlError::new(at, format!("Cannot compute {left:#} {op} {right:#}.")))
+            Err(SqlError::new(
+                at,
+                format!("Cannot compute {left:#} {op} {right:#}."),
+            ))
         }
     }
 
     fn shift(&mut self, time: &Expr, amount: i64, unit: TimeUnit, at: Position) -> Result<Typed> {
-        let (time, millis) = (self.bind(time)?, amount.saturating_mul(unit.millis()));
+        let time = self.bind(time)?;
+        let millis = amount.saturating_mul(unit.millis());
         let (ty, shift): (_, fn(i64, i64) -> Option<Value>) = match time.ty {
-            SqlType::BigInt => (SqlType::BigInt, |time, millis| time.checked_add(millis).map(Value::BigInt)),
+            SqlType::BigInt => (SqlType::BigInt, |time, millis| {
+                time.checked_add(millis).map(Value::BigInt)
+            }),
             SqlType::Time => (SqlType::Time, |time, millis| {
                 Some(Value::Time((time + millis % DAY).rem_euclid(DAY) as i32))
             }),
-            SqlType::Date if unit == TimeUnit::Days => {
-                (SqlType::Date, |days, millis| (days + millis / DAY).try_into().ok().map(Value::Date))
-            }
+            SqlType::Date if unit == TimeUnit::Days => (SqlType::Date, |days, millis| {
+                (days + millis / DAY).try_into().ok().map(Value::Date)
+            }),
             SqlType::Date | SqlType::Timestamp | SqlType::Any => {
-                (SqlType::Timestamp, |time, millis| time.checked_add(millis).map(Value::Timestamp))
+                (SqlType::Timestamp, |time, millis| {
+                    time.checked_add(millis).map(Value::Timestamp)
+                })
             }
-            _ => return Err(SqlError::new(at, format!("Cannot move {:#} by an interval.", time.ty))),
+            _ => {
+                return Err(SqlError::new(
+                    at,
+                    format!("Cannot move {:#} by an interval.", time.ty),
+                ));
+            }
         };
-        let (is_millis, time) = (time.is_millis, self.coerce(time, &ty)?);
+
+        let is_millis = time.is_millis;
+        let time = self.coerce(time, &ty)?;
         let kernel = kernel(move |a| {
             shift(a.int(0), millis).ok_or_else(|| EvalError::new("The time is out of range."))
         });
-        Ok(Typed { is_millis, ..self.apply(kernel, vec![time], true, ty, at) })
+        Ok(Typed {
+            is_millis,
+            ..self.apply(kernel, vec![time], true, ty, at)
+        })
     }
 
     pub(super) fn at_time_zone(&mut self, value: &Expr, zone: &str, at: Position) -> Result<Typed> {
         let value = self.expect(value, &SqlType::Timestamp)?;
         let zone = Zone::parse(zone).map_err(|error| SqlError::new(at, error.0))?;
-        let local = kernel(move |a| Ok(Value::Timestamp(a.int(0).saturating_add(zone.offset_at(a.int(0))))));
+        let local = kernel(move |a| {
+            Ok(Value::Timestamp(
+                a.int(0).saturating_add(zone.offset_at(a.int(0))),
+            ))
+        });
         Ok(self.apply(local, vec![value], true, SqlType::Timestamp, at))
     }
 
@@ -138,11 +205,17 @@ impl Binder<'_> {
         right: &Expr,
         at: Position,
     ) -> Result<Typed> {
-        let (left, right) = (self.bind(left)?, self.bind(right)?);
+        let left = self.bind(left)?;
+        let right = self.bind(right)?;
         Ok(boolean(self.compare(op, left, right, at)?, at))
     }
 
-    pub(super) fn compare_with(&mut self, op: Comparison, left: &Typed, right: &Expr) -> Result<Node> {
+    pub(super) fn compare_with(
+        &mut self,
+        op: Comparison,
+        left: &Typed,
+        right: &Expr,
+    ) -> Result<Node> {
         let bound = self.bind(right)?;
         self.compare(op, left.clone(), bound, right.at)
     }
@@ -151,9 +224,17 @@ impl Binder<'_> {
         let knows_null = matches!(op, Comparison::Distinct | Comparison::NotDistinct);
         if !knows_null && (left.ty == SqlType::Null || right.ty == SqlType::Null) {
             let error = SqlError::new(at, "A comparison with NULL is never true.");
-            let meant = if op == Comparison::NotEqual { "IS NOT NULL" } else { "IS NULL" };
-            return Err(SqlError { suggestion: Some(meant.to_owned()), ..error });
+            let meant = if op == Comparison::NotEqual {
+                "IS NOT NULL"
+            } else {
+                "IS NULL"
+            };
+            return Err(SqlError {
+                suggestion: Some(meant.to_owned()),
+                ..error
+            });
         }
+
         let written = (left.ty.clone(), right.ty.clone());
         let right = self.adapt(right, &left)?;
         let left = self.adapt(left, &right)?;
@@ -166,27 +247,44 @@ impl Binder<'_> {
             }
             Some(SqlType::Any) if !is_equality && !left.ty.is_number() && !right.ty.is_number() => {
                 let compare = kernel(move |a| Ok(holds_untyped(op, a.get(0), a.get(1)).into()));
-                return Ok(self.apply(compare, vec![left, right], false, SqlType::Boolean, at).node);
+                return Ok(self
+                    .apply(compare, vec![left, right], false, SqlType::Boolean, at)
+                    .node);
             }
             // Values of all number types compare with each other as they are.
             Some(ty) if ty.is_number() || ty == SqlType::Any => Some([left, right]),
             Some(ty) => Some([self.coerce(left, &ty)?, self.coerce(right, &ty)?]),
             None => None,
         };
+
         let sides = sides.ok_or_else(|| {
-            SqlError::new(at, format!("Cannot compare {:#} {op} {:#}.", written.0, written.1))
+            SqlError::new(
+                at,
+                format!("Cannot compare {:#} {op} {:#}.", written.0, written.1),
+            )
         })?;
         Ok(Node::Compare(op, sides.map(|side| side.node).into()))
     }
 
     /// Converts a side of a comparison to what the other side asks for.
     fn adapt(&mut self, side: Typed, other: &Typed) -> Result<Typed> {
-        let is_exact_double =
-            |value: &Value| value.as_f64().is_some_and(|number| Value::Double(number) == *value);
+        let is_exact_double = |value: &Value| {
+            value
+                .as_f64()
+                .is_some_and(|number| Value::Double(number) == *value)
+        };
+
         match (&side.ty, &other.ty) {
             (SqlType::String | SqlType::Date | SqlType::Timestamp, _) if other.is_millis => {
-                let (at, time) = (side.at, self.coerce(side, &SqlType::Timestamp)?);
-                Ok(self.apply(kernel(|a| Ok(a.int(0).into())), vec![time], true, SqlType::BigInt, at))
+                let at = side.at;
+                let time = self.coerce(side, &SqlType::Timestamp)?;
+                Ok(self.apply(
+                    kernel(|a| Ok(a.int(0).into())),
+                    vec![time],
+                    true,
+                    SqlType::BigInt,
+                    at,
+                ))
             }
             (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
             (SqlType::Date, SqlType::Timestamp) => self.coerce(side, &SqlType::Timestamp),
@@ -201,33 +299,64 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn between(&mut self, value: &Expr, low: &Expr, high: &Expr, at: Position) -> Result<Typed> {
+    pub(super) fn between(
+        &mut self,
+        value: &Expr,
+        low: &Expr,
+        high: &Expr,
+        at: Position,
+    ) -> Result<Typed> {
         let value = self.bind(value)?;
         self.sharing(value, |binder, value| {
             let above = binder.compare_with(Comparison::GreaterOrEqual, value, low)?;
             let below = binder.compare_with(Comparison::LessOrEqual, value, high)?;
-            Ok(boolean(Node::Logic { deciding: false, parts: vec![above, below] }, at))
+            Ok(boolean(
+                Node::Logic {
+                    deciding: false,
+                    parts: vec![above, below],
+                },
+                at,
+            ))
         })
     }
 
     pub(super) fn in_list(&mut self, value: &Expr, list: &[Expr], at: Position) -> Result<Typed> {
         let value = self.bind(value)?;
-        let list =
-            Vec::from_iter(list.iter().filter(|item| !matches!(item.kind, ExprKind::Literal(Value::Null))));
+        let list = Vec::from_iter(
+            list.iter()
+                .filter(|item| !matches!(item.kind, ExprKind::Literal(Value::Null))),
+        );
+
         self.sharing(value, |binder, value| {
-            let items = binder.all(list)?.into_iter().map(|item| binder.adapt(item, value));
+            let items = binder
+                .all(list)?
+                .into_iter()
+                .map(|item| binder.adapt(item, value));
             let mut items = items.collect::<Result<Vec<_>>>()?;
             items.insert(0, value.clone());
             let (mut items, ty) = binder.unify(items, true)?;
             let value = items.remove(0);
-            let constants: Option<Vec<_>> = items.iter().map(|item| item.constant().cloned()).collect();
+
+            let constants: Option<Vec<_>> =
+                items.iter().map(|item| item.constant().cloned()).collect();
             if let Some(constants) = constants.filter(|_| ty != SqlType::Any) {
-                let set = constants.into_iter().filter(|constant| !constant.is_null()).collect();
+                let set = constants
+                    .into_iter()
+                    .filter(|constant| !constant.is_null())
+                    .collect();
                 return Ok(boolean(Node::In(value.node.into(), set), at));
             }
-            let equal =
-                |item: Typed| Node::Compare(Comparison::Equal, [value.node.clone(), item.node].into());
-            Ok(boolean(Node::Logic { deciding: true, parts: items.into_iter().map(equal).collect() }, at))
+
+            let equal = |item: Typed| {
+                Node::Compare(Comparison::Equal, [value.node.clone(), item.node].into())
+            };
+            Ok(boolean(
+                Node::Logic {
+                    deciding: true,
+                    parts: items.into_iter().map(equal).collect(),
+                },
+                at,
+            ))
         })
     }
 
@@ -238,7 +367,11 @@ impl Binder<'_> {
         escape: Option<char>,
         at: Position,
     ) -> Result<Typed> {
-        let arguments = vec![self.expect(value, &SqlType::String)?, self.expect(pattern, &SqlType::String)?];
+        let arguments = vec![
+            self.expect(value, &SqlType::String)?,
+            self.expect(pattern, &SqlType::String)?,
+        ];
+
         let like = Prepared::new(&arguments, 1, move |pattern| Like::new(pattern, escape))?;
         let matches = kernel(move |a| {
             like.with(a, |compiled| {

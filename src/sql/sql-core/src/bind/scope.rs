@@ -25,19 +25,30 @@ pub struct Column {
 impl Column {
     /// A column without a qualifier.
     pub fn new(name: impl Into<String>, ty: SqlType) -> Self {
-        Self { qualifier: None, name: name.into(), ty, pseudo: false }
+        Self {
+            qualifier: None,
+            name: name.into(),
+            ty,
+            pseudo: false,
+        }
     }
 
     /// The same column in a source.
     #[must_use]
     pub fn of(self, qualifier: impl Into<String>) -> Self {
-        Self { qualifier: Some(qualifier.into()), ..self }
+        Self {
+            qualifier: Some(qualifier.into()),
+            ..self
+        }
     }
 
     /// The same as a pseudo column.
     #[must_use]
     pub fn pseudo(self) -> Self {
-        Self { pseudo: true, ..self }
+        Self {
+            pseudo: true,
+            ..self
+        }
     }
 }
 
@@ -60,15 +71,26 @@ impl Scope {
     pub fn new(columns: Vec<Column>) -> Self {
         let mut by_name = BTreeMap::<_, Vec<_>>::new();
         for (index, column) in columns.iter().enumerate() {
-            by_name.entry(column.name.to_ascii_uppercase()).or_default().push(index);
+            by_name
+                .entry(column.name.to_ascii_uppercase())
+                .or_default()
+                .push(index);
         }
-        Self { columns, by_name, ..Self::default() }
+
+        Self {
+            columns,
+            by_name,
+            ..Self::default()
+        }
     }
 
     /// Lets names without quotes match columns and fields in any case. The case as written wins.
     #[must_use]
     pub fn ignoring_case(self) -> Self {
-        Self { ignores_case: true, ..self }
+        Self {
+            ignores_case: true,
+            ..self
+        }
     }
 
     /// Lets `name` without a qualifier mean the column at `index`, if there is one.
@@ -83,14 +105,23 @@ impl Scope {
     /// For rows that hold only the values of these expressions: the keys and aggregates of a group.
     #[must_use]
     pub fn grouped(&self, values: Vec<(Expr, SqlType)>) -> Self {
-        Self { computed: Vec::new(), is_grouped: true, ..self.clone() }.extended(values)
+        Self {
+            computed: Vec::new(),
+            is_grouped: true,
+            ..self.clone()
+        }
+        .extended(values)
     }
 
     /// For rows that hold the values of these expressions after their present values.
     #[must_use]
     pub fn extended(&self, values: Vec<(Expr, SqlType)>) -> Self {
         let mut scope = self.clone();
-        scope.computed.extend(values.into_iter().map(|(expr, ty)| (self.qualify(&expr), ty)));
+        scope.computed.extend(
+            values
+                .into_iter()
+                .map(|(expr, ty)| (self.qualify(&expr), ty)),
+        );
         scope
     }
 
@@ -101,28 +132,44 @@ impl Scope {
 
     /// The items that have this name.
     pub(super) fn named<T: Copy>(&self, name: &Name, items: &[(T, &str)]) -> Vec<T> {
-        let tests: [&dyn Fn(&str) -> bool; 3] =
-            [&|each| self.ignores_case && each == name.written, &|each| each == name.text, &|each| {
-                self.ignores_case && !name.quoted && each.eq_ignore_ascii_case(&name.text)
-            }];
-        let found =
-            tests.map(|test| Vec::from_iter(items.iter().filter(|each| test(each.1)).map(|each| each.0)));
-        found.into_iter().find(|found| !found.is_empty()).unwrap_or_default()
+        let tests: [&dyn Fn(&str) -> bool; 3] = [
+            &|each| self.ignores_case && each == name.written,
+            &|each| each == name.text,
+            &|each| self.ignores_case && !name.quoted && each.eq_ignore_ascii_case(&name.text),
+        ];
+        let found = tests.map(|test| {
+            Vec::from_iter(items.iter().filter(|each| test(each.1)).map(|each| each.0))
+        });
+        found
+            .into_iter()
+            .find(|found| !found.is_empty())
+            .unwrap_or_default()
     }
 
     fn candidates(&self, qualifier: Option<&Name>, name: &Name) -> Vec<usize> {
         if let Some(index) = self.aliases.get(&name.text).filter(|_| qualifier.is_none()) {
             return vec![*index];
         }
-        let indexes = self.by_name.get(&name.text.to_ascii_uppercase()).into_iter().flatten();
+
+        let indexes = self
+            .by_name
+            .get(&name.text.to_ascii_uppercase())
+            .into_iter()
+            .flatten();
         let columns = indexes.map(|index| (*index, &self.columns[*index]));
-        let columns =
-            columns.filter(|(_, column)| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
-        self.named(name, &Vec::from_iter(columns.map(|(index, column)| (index, column.name.as_str()))))
+        let columns = columns
+            .filter(|(_, column)| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
+        self.named(
+            name,
+            &Vec::from_iter(columns.map(|(index, column)| (index, column.name.as_str()))),
+        )
     }
 
     fn is_of(&self, column: &Column, qualifier: &Name) -> bool {
-        column.qualifier.as_deref().is_some_and(|own| !self.named(qualifier, &[((), own)]).is_empty())
+        column
+            .qualifier
+            .as_deref()
+            .is_some_and(|own| !self.named(qualifier, &[((), own)]).is_empty())
     }
 
     /// The index of a column.
@@ -132,8 +179,16 @@ impl Scope {
     pub fn resolve(&self, qualifier: Option<&Name>, name: &Name) -> Result<usize, SqlError> {
         match (self.candidates(qualifier, name).as_slice(), qualifier) {
             ([index], _) => Ok(*index),
-            ([], Some(qualifier)) if !self.columns.iter().any(|column| self.is_of(column, qualifier)) => {
-                let sources = self.columns.iter().filter_map(|column| column.qualifier.as_deref());
+            ([], Some(qualifier))
+                if !self
+                    .columns
+                    .iter()
+                    .any(|column| self.is_of(column, qualifier)) =>
+            {
+                let sources = self
+                    .columns
+                    .iter()
+                    .filter_map(|column| column.qualifier.as_deref());
                 let mut error = unknown("source", qualifier, sources);
                 if !self.candidates(None, qualifier).is_empty() {
                     error.suggestion = Some(format!("{qualifier}->{name}"));
@@ -141,16 +196,26 @@ impl Scope {
                 Err(error)
             }
             ([], _) => {
-                let columns =
-                    self.columns.iter().filter(|each| qualifier.is_none_or(|name| self.is_of(each, name)));
-                Err(unknown("column", name, columns.map(|column| column.name.as_str())))
+                let columns = self
+                    .columns
+                    .iter()
+                    .filter(|each| qualifier.is_none_or(|name| self.is_of(each, name)));
+                Err(unknown(
+                    "column",
+                    name,
+                    columns.map(|column| column.name.as_str()),
+                ))
             }
             (several, _) => {
                 let names = several.iter().map(|index| &self.columns[*index]);
-                let names =
-                    names.map(|column| Expr::column(column.qualifier.as_deref(), &column.name).to_string());
+                let names = names.map(|column| {
+                    Expr::column(column.qualifier.as_deref(), &column.name).to_string()
+                });
                 let error = SqlError::new(name.at, format!("The column {name} is ambiguous."));
-                Err(SqlError { expected: names.collect(), ..error })
+                Err(SqlError {
+                    expected: names.collect(),
+                    ..error
+                })
             }
         }
     }
@@ -165,10 +230,15 @@ impl Scope {
             {
                 let column = &self.columns[index];
                 *qualifier = column.qualifier.as_deref().map(Name::exact);
-                *name = Name { at: name.at, ..Name::exact(&column.name) };
+                *name = Name {
+                    at: name.at,
+                    ..Name::exact(&column.name)
+                };
             }
+
             pending.extend(expr.children_mut());
         }
+
         qualified
     }
 
@@ -179,15 +249,26 @@ impl Scope {
 
     /// The place in the row and the type of a qualified expression, if the row holds its value.
     pub(super) fn lookup(&self, expr: &Expr) -> Result<Option<(usize, &SqlType)>, SqlError> {
-        let first = if self.is_grouped { 0 } else { self.columns.len() };
-        match (&expr.kind, self.computed.iter().position(|(computed, _)| computed == expr)) {
+        let first = if self.is_grouped {
+            0
+        } else {
+            self.columns.len()
+        };
+
+        match (
+            &expr.kind,
+            self.computed
+                .iter()
+                .position(|(computed, _)| computed == expr),
+        ) {
             (ExprKind::Literal(_), _) => Ok(None),
             (_, Some(index)) => Ok(Some((first + index, &self.computed[index].1))),
             (ExprKind::Column { qualifier, name }, None) => {
                 let index = self.resolve(qualifier.as_ref(), name)?;
                 if self.is_grouped {
-                    let message =
-                        format!("The column {name} must be in GROUP BY or inside an aggregate function.");
+                    let message = format!(
+                        "The column {name} must be in GROUP BY or inside an aggregate function."
+                    );
                     return Err(SqlError::new(expr.at, message));
                 }
                 Ok(Some((index, &self.columns[index].ty)))
@@ -203,9 +284,13 @@ impl Scope {
     pub fn bind(&self, expr: &Expr) -> Result<BoundExpr, SqlError> {
         let bound = self.bind_with(expr, Binder::bind)?;
         if bound.ty != SqlType::Null && bound.ty.contains(&|ty| *ty == SqlType::Null) {
-            let message = format!("The type {:#} is incomplete: add a value or a CAST.", bound.ty);
+            let message = format!(
+                "The type {:#} is incomplete: add a value or a CAST.",
+                bound.ty
+            );
             return Err(SqlError::new(expr.at, message));
         }
+
         Ok(bound)
     }
 
@@ -225,7 +310,10 @@ impl Scope {
         self.bind_with(expr, |binder, expr| {
             let value = binder.bind(expr)?;
             if !is_assignable(&value.ty, ty) {
-                return Err(SqlError::new(expr.at, format!("Expected {ty:#}, but this is {:#}.", value.ty)));
+                return Err(SqlError::new(
+                    expr.at,
+                    format!("Expected {ty:#}, but this is {:#}.", value.ty),
+                ));
             }
             binder.coerce(value.failing(), ty)
         })
@@ -246,7 +334,8 @@ impl Scope {
     /// # Errors
     /// As [`Scope::bind`].
     pub fn bind_table_function(&self, call: &Expr) -> Result<TableFunction, SqlError> {
-        self.bind_with(call, |binder, call| binder.call(call, FunctionKind::Table)).map(TableFunction)
+        self.bind_with(call, |binder, call| binder.call(call, FunctionKind::Table))
+            .map(TableFunction)
     }
 
     fn bind_with<'a>(
@@ -261,9 +350,16 @@ impl Scope {
     }
 }
 
-pub(super) fn unknown<'a>(what: &str, name: &Name, known: impl IntoIterator<Item = &'a str>) -> SqlError {
-    let mut error = SqlError::new(name.at, format!("Unknown {what} {name}.")).suggest(&name.text, known);
-    error.suggestion = error.suggestion.map(|known| quote_if_needed(&known).into_owned());
+pub(super) fn unknown<'a>(
+    what: &str,
+    name: &Name,
+    known: impl IntoIterator<Item = &'a str>,
+) -> SqlError {
+    let mut error =
+        SqlError::new(name.at, format!("Unknown {what} {name}.")).suggest(&name.text, known);
+    error.suggestion = error
+        .suggestion
+        .map(|known| quote_if_needed(&known).into_owned());
     error
 }
 
@@ -272,7 +368,10 @@ pub(super) fn unknown<'a>(what: &str, name: &Name, known: impl IntoIterator<Item
 /// # Errors
 /// As [`Scope::bind_as`]; also if the evaluation fails.
 pub fn constant(expr: &Expr, ty: &SqlType, env: &Env) -> Result<Value, SqlError> {
-    Scope::default().bind_as(expr, ty)?.eval(&[], env).map_err(|error| SqlError::new(expr.at, error.0))
+    Scope::default()
+        .bind_as(expr, ty)?
+        .eval(&[], env)
+        .map_err(|error| SqlError::new(expr.at, error.0))
 }
 
 /// A call that gives any number of values for a row.

@@ -13,7 +13,11 @@ use crate::parser::simple_type;
 
 fn fixed_type(name: &str) -> Option<SqlType> {
     // A unit is bound as its milliseconds.
-    if name == "UNIT" { Some(SqlType::BigInt) } else { simple_type(name) }
+    if name == "UNIT" {
+        Some(SqlType::BigInt)
+    } else {
+        simple_type(name)
+    }
 }
 
 /// A signature that fits.
@@ -39,11 +43,16 @@ impl Matcher {
                 return self.accept(element, ty.parts().1);
             }
             ("MAP", [key, value]) if is_dynamic || ty.base_name() == name => {
-                return self.accept(key, ty.parts().0).and_then(|()| self.accept(value, ty.parts().1));
+                return self
+                    .accept(key, ty.parts().0)
+                    .and_then(|()| self.accept(value, ty.parts().1));
             }
             ("T" | "K" | "V", _) => true,
             ("N", _) => ty.is_number() || is_dynamic,
-            ("C", _) => !matches!(ty, SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)),
+            ("C", _) => !matches!(
+                ty,
+                SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)
+            ),
             ("DECIMAL", _) => ty.base_name() == name,
             _ => {
                 let wanted = fixed_type(name)?;
@@ -51,6 +60,7 @@ impl Matcher {
                 return (*ty == wanted || is_dynamic || widens).then_some(());
             }
         };
+
         let bound = self.variables.entry(name).or_insert(SqlType::Null);
         *bound = common_type(bound, ty).filter(|_| fits)?;
         Some(())
@@ -62,18 +72,27 @@ impl Matcher {
             ("MAP", parts) if parts.len() == 2 => {
                 SqlType::map(self.substitute(parts[0]), self.substitute(parts[1]))
             }
-            (name, _) => {
-                fixed_type(name).or_else(|| self.variables.get(name).cloned()).unwrap_or(SqlType::Null)
-            }
+            (name, _) => fixed_type(name)
+                .or_else(|| self.variables.get(name).cloned())
+                .unwrap_or(SqlType::Null),
         }
     }
 }
 
 fn try_signature(signature: &'static str, types: &[&SqlType], converts: bool) -> Option<Match> {
     let (parameters, result) = split_signature(signature);
-    let required = parameters.iter().filter(|parameter| !parameter.ends_with(['?', '.'])).count();
-    let repeats =
-        |pattern: &str| if pattern.ends_with("...") { types.len().saturating_sub(required) } else { 1 };
+    let required = parameters
+        .iter()
+        .filter(|parameter| !parameter.ends_with(['?', '.']))
+        .count();
+
+    let repeats = |pattern: &str| {
+        if pattern.ends_with("...") {
+            types.len().saturating_sub(required)
+        } else {
+            1
+        }
+    };
     let patterns = parameters
         .iter()
         .flat_map(|each| std::iter::repeat_n(each.trim_end_matches(['?', '.']), repeats(each)));
@@ -81,17 +100,36 @@ fn try_signature(signature: &'static str, types: &[&SqlType], converts: bool) ->
     if types.len() < required || patterns.len() < types.len() {
         return None;
     }
-    let mut matcher = Matcher { variables: BTreeMap::new(), converts };
-    patterns.iter().zip(types).try_for_each(|(pattern, ty)| matcher.accept(pattern, ty))?;
-    let parameters = patterns.into_iter().zip(types).map(|(pattern, ty)| match pattern {
-        "ANY" => (pattern, (*ty).clone()),
-        _ => (pattern, matcher.substitute(pattern)),
-    });
-    Some(Match { parameters: parameters.collect(), result: matcher.substitute(result) })
+
+    let mut matcher = Matcher {
+        variables: BTreeMap::new(),
+        converts,
+    };
+    patterns
+        .iter()
+        .zip(types)
+        .try_for_each(|(pattern, ty)| matcher.accept(pattern, ty))?;
+
+    let parameters = patterns
+        .into_iter()
+        .zip(types)
+        .map(|(pattern, ty)| match pattern {
+            "ANY" => (pattern, (*ty).clone()),
+            _ => (pattern, matcher.substitute(pattern)),
+        });
+
+    Some(Match {
+        parameters: parameters.collect(),
+        result: matcher.substitute(result),
+    })
 }
 
 /// The first signature that fits exactly, or else the first that fits after conversions.
 pub(super) fn choose(signatures: &[&'static str], types: &[&SqlType]) -> Option<Match> {
-    let first = |converts| signatures.iter().find_map(|signature| try_signature(signature, types, converts));
+    let first = |converts| {
+        signatures
+            .iter()
+            .find_map(|signature| try_signature(signature, types, converts))
+    };
     first(false).or_else(|| first(true))
 }

@@ -33,12 +33,20 @@ pub(crate) fn doubles(op: Arithmetic, left: f64, right: f64) -> f64 {
 }
 
 /// For decimals and integers, with a result of type `DECIMAL(precision, scale)`.
-pub(crate) fn decimals(op: Arithmetic, left: &Value, right: &Value, precision: u32, scale: u32) -> Outcome {
+pub(crate) fn decimals(
+    op: Arithmetic,
+    left: &Value,
+    right: &Value,
+    precision: u32,
+    scale: u32,
+) -> Outcome {
     let exact = |value: &Value| match value {
         Value::Decimal(number) => number.clone(),
         other => Decimal::from_i64(other.as_i64().unwrap_or(0)),
     };
-    let (left, right) = (exact(left), exact(right));
+
+    let left = exact(left);
+    let right = exact(right);
     let result = match op {
         Arithmetic::Add => left.plus(&right),
         Arithmetic::Subtract => left.plus(&right.negated()),
@@ -62,7 +70,11 @@ pub(crate) fn dynamic(op: Arithmetic, left: &Value, right: &Value) -> Outcome {
         return Ok(doubles(op, left, right).into());
     }
 
-    match (to_number(left), to_number(right), left.as_str().zip(right.as_str())) {
+    match (
+        to_number(left),
+        to_number(right),
+        left.as_str().zip(right.as_str()),
+    ) {
         (Ok(left), Ok(right), _) => dynamic(op, &left, &right),
         (.., Some((left, right))) if op == Arithmetic::Add => Ok([left, right].concat().into()),
         (Err(error), ..) | (_, Err(error), _) => Err(error),
@@ -73,6 +85,7 @@ pub(crate) fn dynamic(op: Arithmetic, left: &Value, right: &Value) -> Outcome {
 fn exact_integers(op: Arithmetic, left: &Value, right: &Value) -> Option<i64> {
     let left = left.as_i64()?;
     let right = right.as_i64()?;
+
     match op {
         Arithmetic::Add => left.checked_add(right),
         Arithmetic::Subtract => left.checked_sub(right),
@@ -93,7 +106,8 @@ fn exact_decimals(op: Arithmetic, left: &Value, right: &Value) -> Option<Decimal
         Arithmetic::Divide => return None,
         Arithmetic::Remainder => left.remainder(&right)?,
     };
-    (result.precision() <= MAX_PRECISION && result.scale() < i64::from(MAX_PRECISION)).then_some(result)
+    (result.precision() <= MAX_PRECISION && result.scale() < i64::from(MAX_PRECISION))
+        .then_some(result)
 }
 
 pub(crate) fn negate(number: &Value) -> Value {

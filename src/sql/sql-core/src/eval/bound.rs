@@ -29,16 +29,28 @@ impl BoundExpr {
 
     /// The place in the row, if it only copies a value.
     pub fn as_column(&self) -> Option<usize> {
-        if let Node::Column(index) = *self.node { Some(index) } else { None }
+        if let Node::Column(index) = *self.node {
+            Some(index)
+        } else {
+            None
+        }
     }
 
     /// Its value, if binding has computed it.
     pub fn as_constant(&self) -> Option<&Value> {
-        if let Node::Constant(value) = &*self.node { Some(value) } else { None }
+        if let Node::Constant(value) = &*self.node {
+            Some(value)
+        } else {
+            None
+        }
     }
 
     #[inline]
-    pub(crate) fn borrow<'a>(&'a self, row: &'a [Value], env: &Env) -> Result<Cow<'a, Value>, EvalError> {
+    pub(crate) fn borrow<'a>(
+        &'a self,
+        row: &'a [Value],
+        env: &Env,
+    ) -> Result<Cow<'a, Value>, EvalError> {
         env.check_stop()?;
         self.node.eval(row, &mut Frame::new(env))
     }

@@ -16,12 +16,14 @@ use crate::{Decimal, EvalError, Field, Rounding, SqlType, Value, time_literal};
 /// Whether `CAST` accepts the two types.
 pub(crate) fn can_cast(from: &SqlType, to: &SqlType) -> bool {
     use SqlType::{Any, Array, Bytes, Date, Map, Null, String, Struct, Time, Timestamp};
+
     match (from, to) {
         (Null | Any, _) | (_, Any) | (Date, Timestamp) | (Timestamp, Date | Time) => true,
         (Array(from), Array(to)) => can_cast(from, to),
         (Map(from_key, from), Map(to_key, to)) => can_cast(from_key, to_key) && can_cast(from, to),
         (Struct(from), Struct(to)) => to.iter().enumerate().all(|(index, field)| {
-            find_field(from, index, &field.name).is_none_or(|index| can_cast(&from[index].ty, &field.ty))
+            find_field(from, index, &field.name)
+                .is_none_or(|index| can_cast(&from[index].ty, &field.ty))
         }),
         (String, Array(_) | Map(..) | Struct(_)) | (Bytes, String) => false,
         (String, _) | (_, String) => true,
@@ -39,21 +41,32 @@ pub(crate) fn find_field(fields: &[Field], guess: usize, name: &str) -> Option<u
 
 /// The member of an object without a schema: by its exact name, or else ignoring case.
 pub(crate) fn member<'a>(entries: &'a BTreeMap<Value, Value>, name: &Value) -> Option<&'a Value> {
-    let is_similar =
-        |key: &Value| key.as_str().zip(name.as_str()).is_some_and(|(a, b)| a.eq_ignore_ascii_case(b));
-    entries.get(name).or_else(|| entries.iter().find(|(key, _)| is_similar(key)).map(|(_, value)| value))
+    let is_similar = |key: &Value| {
+        key.as_str()
+            .zip(name.as_str())
+            .is_some_and(|(a, b)| a.eq_ignore_ascii_case(b))
+    };
+    entries.get(name).or_else(|| {
+        entries
+            .iter()
+            .find(|(key, _)| is_similar(key))
+            .map(|(_, value)| value)
+    })
 }
 
 /// A number as it is, or the number that a string holds.
 pub(crate) fn to_number(value: &Value) -> Outcome {
     match value {
-        Value::Int(_) | Value::BigInt(_) | Value::Double(_) | Value::Decimal(_) => Ok(value.clone()),
+        Value::Int(_) | Value::BigInt(_) | Value::Double(_) | Value::Decimal(_) => {
+            Ok(value.clone())
+        }
         Value::String(text) => value
             .number_in_text()
             .ok_or_else(|| EvalError::new(format!("Cannot read {} as a number.", excerpt(text)))),
-        _ => {
-            Err(EvalError::new(format!("A value of type {} is not a number.", value.own_type().base_name())))
-        }
+        _ => Err(EvalError::new(format!(
+            "A value of type {} is not a number.",
+            value.own_type().base_name()
+        ))),
     }
 }
 
@@ -73,13 +86,17 @@ pub(crate) fn convert(value: &Value, from: &SqlType, to: &SqlType, is_exact: boo
             Some(to_json(value, from).into())
         }
         (_, SqlType::String) => Some(value.to_text(from).into()),
-        (Value::Array(_) | Value::Map(_) | Value::Struct(_), _) => collection(value, from, to, is_exact)?,
+        (Value::Array(_) | Value::Map(_) | Value::Struct(_), _) => {
+            collection(value, from, to, is_exact)?
+        }
         (_, SqlType::Any) => Some(value.clone()),
         (_, SqlType::Decimal { precision, scale }) => match decimal(value) {
             Some(number) => {
                 let fitted = number.fit(*precision, *scale)?;
                 if is_exact && fitted != number {
-                    return Err(EvalError::new(format!("{number} does not fit into {to} without rounding.")));
+                    return Err(EvalError::new(format!(
+                        "{number} does not fit into {to} without rounding."
+                    )));
                 }
                 Some(fitted.into())
             }
@@ -89,10 +106,12 @@ pub(crate) fn convert(value: &Value, from: &SqlType, to: &SqlType, is_exact: boo
         (Value::String(text), _) => parse(text.trim(), to, is_exact),
         _ => scalar(value, to),
     };
+
     converted.ok_or_else(|| {
-        let what = value
-            .as_str()
-            .map_or_else(|| format!("a value of type {}", value.own_type().base_name()), excerpt);
+        let what = value.as_str().map_or_else(
+            || format!("a value of type {}", value.own_type().base_name()),
+            excerpt,
+        );
         EvalError::new(format!("Cannot read {what} as {to}."))
     })
 }
@@ -104,7 +123,12 @@ fn untyped_integer(value: &Value, to: &SqlType) -> Option<Value> {
         Value::BigInt(whole) => whole,
         other => i64::try_from(decimal(&other)?.rescale(0, Rounding::Down).unscaled()).ok()?,
     };
-    if *to == SqlType::Int { whole.try_into().ok().map(Value::Int) } else { Some(Value::BigInt(whole)) }
+
+    if *to == SqlType::Int {
+        whole.try_into().ok().map(Value::Int)
+    } else {
+        Some(Value::BigInt(whole))
+    }
 }
 
 fn decimal(value: &Value) -> Option<Decimal> {
@@ -126,11 +150,15 @@ fn scalar(value: &Value, to: &SqlType) -> Option<Value> {
         (_, SqlType::Int) => Value::Int(value.as_i64()? as i32),
         (_, SqlType::BigInt) => Value::BigInt(value.as_i64()?),
         (Value::Date(days), SqlType::Timestamp) => Value::Timestamp(i64::from(*days) * DAY),
-        (Value::Timestamp(millis), SqlType::Date) => Value::Date(millis.div_euclid(DAY).try_into().ok()?),
+        (Value::Timestamp(millis), SqlType::Date) => {
+            Value::Date(millis.div_euclid(DAY).try_into().ok()?)
+        }
         (Value::Timestamp(millis), SqlType::Time) => Value::Time(millis.rem_euclid(DAY) as i32),
         // JSON holds times as numbers.
         (Value::Int(_) | Value::BigInt(_), SqlType::Timestamp) => Value::Timestamp(value.as_i64()?),
-        (Value::Int(_) | Value::BigInt(_), SqlType::Date) => Value::Date(value.as_i64()?.try_into().ok()?),
+        (Value::Int(_) | Value::BigInt(_), SqlType::Date) => {
+            Value::Date(value.as_i64()?.try_into().ok()?)
+        }
         (Value::Int(_) | Value::BigInt(_), SqlType::Time) => {
             Value::Time(value.as_i64().filter(|millis| (0..DAY).contains(millis))? as i32)
         }
@@ -142,14 +170,20 @@ fn scalar(value: &Value, to: &SqlType) -> Option<Value> {
 fn parse(text: &str, to: &SqlType, is_exact: bool) -> Option<Value> {
     let starts = |words: [&str; 2]| {
         !text.is_empty()
-            && words.iter().any(|word| word.get(..text.len()).is_some_and(|w| w.eq_ignore_ascii_case(text)))
+            && words.iter().any(|word| {
+                word.get(..text.len())
+                    .is_some_and(|w| w.eq_ignore_ascii_case(text))
+            })
     };
+
     Some(match to {
         SqlType::Boolean if starts(["true", "yes"]) => true.into(),
         SqlType::Boolean if starts(["false", "no"]) || !is_exact => false.into(),
         SqlType::Int => Value::Int(text.parse().ok()?),
         SqlType::BigInt => Value::BigInt(text.parse().ok()?),
-        SqlType::Double => Value::Double(parse_float(text).filter(|number: &f64| number.is_finite())?),
+        SqlType::Double => {
+            Value::Double(parse_float(text).filter(|number: &f64| number.is_finite())?)
+        }
         SqlType::Bytes => Value::Bytes(decode_base64(text)?.into()),
         SqlType::Date => Value::Date(iso::parse_date(text)? as i32),
         SqlType::Time if text.contains(':') => Value::Time(iso::parse_time(text)? as i32),
@@ -174,33 +208,60 @@ fn collection(
     is_exact: bool,
 ) -> Result<Option<Value>, EvalError> {
     let any = &SqlType::Any;
-    let ((from_key, from_part), (to_key, to_part)) = (from.parts(), to.parts());
+    let (from_key, from_part) = from.parts();
+    let (to_key, to_part) = to.parts();
     let part = |value: &Value, from: &SqlType, to: &SqlType| convert(value, from, to, is_exact);
     Ok(Some(match (value, from, to) {
         _ if from == to => value.clone(),
         (Value::Array(elements), _, SqlType::Array(_) | SqlType::Any) => Value::Array(
-            elements.iter().map(|each| part(each, from_part, to_part)).collect::<Result<Vec<_>, _>>()?.into(),
+            elements
+                .iter()
+                .map(|each| part(each, from_part, to_part))
+                .collect::<Result<Vec<_>, _>>()?
+                .into(),
         ),
         (Value::Map(entries), _, SqlType::Map(..) | SqlType::Any) => {
-            let entry = |(key, value)| Ok((part(key, from_key, to_key)?, part(value, from_part, to_part)?));
-            Value::Map(entries.iter().map(entry).collect::<Result<BTreeMap<_, _>, EvalError>>()?.into())
+            let entry = |(key, value)| {
+                Ok((
+                    part(key, from_key, to_key)?,
+                    part(value, from_part, to_part)?,
+                ))
+            };
+
+            Value::Map(
+                entries
+                    .iter()
+                    .map(entry)
+                    .collect::<Result<BTreeMap<_, _>, EvalError>>()?
+                    .into(),
+            )
         }
         (Value::Map(entries), _, SqlType::Struct(fields)) => {
             let field = |field: &Field| {
-                part(member(entries, &field.name.as_str().into()).unwrap_or(&Value::Null), any, &field.ty)
+                part(
+                    member(entries, &field.name.as_str().into()).unwrap_or(&Value::Null),
+                    any,
+                    &field.ty,
+                )
             };
             Value::Struct(fields.iter().map(field).collect::<Result<_, _>>()?)
         }
         (Value::Struct(values), SqlType::Struct(from), SqlType::Struct(to)) => {
-            let field = |(index, field): (usize, &Field)| match find_field(from, index, &field.name) {
-                Some(index) => part(values.get(index).unwrap_or(&Value::Null), &from[index].ty, &field.ty),
+            let field = |(index, field): (usize, &Field)| match find_field(from, index, &field.name)
+            {
+                Some(index) => part(
+                    values.get(index).unwrap_or(&Value::Null),
+                    &from[index].ty,
+                    &field.ty,
+                ),
                 None => Ok(Value::Null),
             };
             Value::Struct(to.iter().enumerate().map(field).collect::<Result<_, _>>()?)
         }
         (Value::Struct(values), SqlType::Struct(fields), SqlType::Any) => {
-            let entry =
-                |(field, value): (&Field, _)| Ok((field.name.as_str().into(), part(value, &field.ty, any)?));
+            let entry = |(field, value): (&Field, _)| {
+                Ok((field.name.as_str().into(), part(value, &field.ty, any)?))
+            };
             Value::Map(
                 fields
                     .iter()

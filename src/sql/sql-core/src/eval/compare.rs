@@ -45,17 +45,20 @@ pub(crate) fn holds_untyped(op: Comparison, left: &Value, right: &Value) -> bool
 
 #[inline]
 pub(super) fn holds(op: Comparison, left: &Value, right: &Value) -> bool {
-    let is_unordered =
-        |value: &Value| matches!(value, Value::Null) || matches!(value, Value::Double(x) if x.is_nan());
+    let is_unordered = |value: &Value| {
+        matches!(value, Value::Null) || matches!(value, Value::Double(x) if x.is_nan())
+    };
     if is_unordered(left) || is_unordered(right) {
         return matches!(op, Comparison::Distinct | Comparison::NotDistinct)
             && (left == right) == (op == Comparison::NotDistinct);
     }
+
     let order = if left.rank() == right.rank() {
         Some(order_of_one_kind(left, right))
     } else {
         order_of_kinds(left, right)
     };
+
     match op {
         Comparison::Equal | Comparison::NotDistinct => order.is_some_and(Ordering::is_eq),
         Comparison::NotEqual | Comparison::Distinct => order.is_none_or(Ordering::is_ne),

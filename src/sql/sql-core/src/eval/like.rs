@@ -18,11 +18,14 @@ pub(crate) enum Like {
 impl Like {
     pub fn new(pattern: &str, escape: Option<char>) -> Result<Self, EvalError> {
         // The plain texts, and the wildcards between them.
-        let (mut texts, mut text, mut wildcards) = (Vec::new(), String::new(), String::new());
+        let mut texts = Vec::new();
+        let mut text = String::new();
+        let mut wildcards = String::new();
         let mut rest = pattern.chars();
         while let Some(character) = rest.next() {
             if Some(character) == escape {
-                let unfinished = || EvalError::new("A LIKE pattern must not end with its escape character.");
+                let unfinished =
+                    || EvalError::new("A LIKE pattern must not end with its escape character.");
                 text.push(rest.next().ok_or_else(unfinished)?);
             } else if matches!(character, '%' | '_') {
                 texts.push(std::mem::take(&mut text));
@@ -31,15 +34,18 @@ impl Like {
                 text.push(character);
             }
         }
+
         Ok(match (wildcards.as_str(), texts.as_slice()) {
             ("", _) => Self::Equal(text),
             ("%", [prefix]) if text.is_empty() => Self::Prefix(prefix.clone()),
             ("%", [first]) if first.is_empty() => Self::Suffix(text),
-            ("%%", [first, inner]) if first.is_empty() && text.is_empty() => Self::Contains(inner.clone()),
+            ("%%", [first, inner]) if first.is_empty() && text.is_empty() => {
+                Self::Contains(inner.clone())
+            }
             _ => {
                 let parts = texts.iter().zip(wildcards.chars());
-                let parts =
-                    parts.map(|(text, wildcard)| quote(text) + if wildcard == '%' { ".*" } else { "." });
+                let parts = parts
+                    .map(|(text, wildcard)| quote(text) + if wildcard == '%' { ".*" } else { "." });
                 let regex = format!("(?s){}{}", parts.collect::<String>(), quote(&text));
                 Self::Other(compile_pattern(&regex, pattern)?)
             }
@@ -47,7 +53,11 @@ impl Like {
     }
 
     pub fn steps_to_compile(&self) -> usize {
-        if let Self::Other(pattern) = self { pattern.steps_to_compile() } else { 0 }
+        if let Self::Other(pattern) = self {
+            pattern.steps_to_compile()
+        } else {
+            0
+        }
     }
 
     pub fn matches(&self, value: &str, work: &Work<'_>) -> Result<bool, EvalError> {

@@ -38,7 +38,12 @@ pub struct Env {
 impl Env {
     /// `RANDOM` and `UUID` follow the seed, so each environment needs its own.
     pub fn new(now_ms: i64, seed: u64) -> Self {
-        Self { now_ms, offset: 0, random: RefCell::new(SplitMix64::new(mix_bits(seed))), stop: None }
+        Self {
+            now_ms,
+            offset: 0,
+            random: RefCell::new(SplitMix64::new(mix_bits(seed))),
+            stop: None,
+        }
     }
 
     /// Lets `stop` end the evaluations.

@@ -67,7 +67,11 @@ impl<'a> Frame<'a> {
 
     #[inline]
     pub fn limited(env: &'a Env, work_max: usize) -> Self {
-        Self { env, locals: Vec::new(), work: Work::new(env, work_max) }
+        Self {
+            env,
+            locals: Vec::new(),
+            work: Work::new(env, work_max),
+        }
     }
 
     /// Evaluates `body` with further locals.
@@ -83,12 +87,17 @@ impl<'a> Frame<'a> {
 impl Node {
     /// Columns and constants, the most frequent operands, cost neither a call nor a copy.
     #[inline]
-    pub fn eval<'a>(&'a self, row: &'a [Value], frame: &mut Frame<'_>) -> Result<Cow<'a, Value>, EvalError> {
+    pub fn eval<'a>(
+        &'a self,
+        row: &'a [Value],
+        frame: &mut Frame<'_>,
+    ) -> Result<Cow<'a, Value>, EvalError> {
         let value = match self {
             Self::Constant(value) => Cow::Borrowed(value),
             Self::Column(index) => Cow::Borrowed(row.get(*index).unwrap_or(&Value::Null)),
             _ => Cow::Owned(self.compute(row, frame)?),
         };
+
         // Only a lambda repeats nodes.
         if !frame.locals.is_empty() {
             frame.work.spend(value.size())?;
@@ -113,9 +122,12 @@ impl Node {
                 let value = parts[0].eval(row, frame)?;
                 frame.with(&[&value], &parts[1], row)?
             }
-            Self::Compare(op, sides) => {
-                holds(*op, &*sides[0].eval(row, frame)?, &*sides[1].eval(row, frame)?).into()
-            }
+            Self::Compare(op, sides) => holds(
+                *op,
+                &*sides[0].eval(row, frame)?,
+                &*sides[1].eval(row, frame)?,
+            )
+            .into(),
             Self::Logic { deciding, parts } => {
                 let mut result = Some(!deciding);
                 for part in parts {
@@ -125,12 +137,16 @@ impl Node {
                         None => result = None,
                     }
                 }
+
                 result.into()
             }
             Self::Not(operand) => operand.truth(row, frame)?.map(|truth| !truth).into(),
             Self::IsNull(operand) => operand.eval(row, frame)?.is_null().into(),
             Self::In(value, set) => set.contains(&*value.eval(row, frame)?).into(),
-            Self::Case { branches, otherwise } => {
+            Self::Case {
+                branches,
+                otherwise,
+            } => {
                 for (condition, result) in branches {
                     if condition.truth(row, frame)? == Some(true) {
                         return result.eval(row, frame).map(Cow::into_owned);
@@ -143,7 +159,11 @@ impl Node {
                 Err(error) if frame.work.is_used_up() => return Err(error),
                 Err(_) => frame.work.spend(1024).map(|()| Value::Null)?,
             },
-            Self::Call { kernel, arguments, is_strict } => call(kernel, arguments, *is_strict, row, frame)?,
+            Self::Call {
+                kernel,
+                arguments,
+                is_strict,
+            } => call(kernel, arguments, *is_strict, row, frame)?,
             Self::Invoke(invocation, parts) => invoke(*invocation, parts, row, frame)?,
         })
     }
@@ -160,17 +180,35 @@ fn call(
         if is_strict && values.iter().any(|value| value.is_null()) {
             return Ok(Value::Null);
         }
+
         frame.env.check_stop()?;
-        kernel(&Args { values, env: frame.env, work: &frame.work })
+        kernel(&Args {
+            values,
+            env: frame.env,
+            work: &frame.work,
+        })
     };
+
     let result = match arguments {
         [a] => apply(&[a.eval(row, frame)?], frame),
         [a, b] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?], frame),
-        [a, b, c] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?, c.eval(row, frame)?], frame),
-        _ => {
-            apply(&arguments.iter().map(|each| each.eval(row, frame)).collect::<Result<Vec<_>, _>>()?, frame)
-        }
+        [a, b, c] => apply(
+            &[
+                a.eval(row, frame)?,
+                b.eval(row, frame)?,
+                c.eval(row, frame)?,
+            ],
+            frame,
+        ),
+        _ => apply(
+            &arguments
+                .iter()
+                .map(|each| each.eval(row, frame))
+                .collect::<Result<Vec<_>, _>>()?,
+            frame,
+        ),
     }?;
+
     match result {
         Value::String(_) | Value::Bytes(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
             frame.work.spend(result.checked_size()?).map(|()| result)
@@ -180,7 +218,10 @@ fn call(
 }
 
 fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Frame<'_>) -> Outcome {
-    let [collection, rest @ ..] = parts else { return Ok(Value::Null) };
+    let [collection, rest @ ..] = parts else {
+        return Ok(Value::Null);
+    };
+
     let collection = collection.eval(row, frame)?;
     let is_true = |value: Value| matches!(value, Value::Boolean(true));
     let result = match (invocation, &*collection, rest) {
@@ -188,12 +229,12 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
             let state = first.eval(row, frame)?.into_owned();
             match &*collection {
                 _ if state.is_null() => state,
-                Value::Array(all) => {
-                    all.iter().try_fold(state, |state, each| frame.with(&[&state, each], body, row))?
-                }
-                Value::Map(all) => all
+                Value::Array(all) => all
                     .iter()
-                    .try_fold(state, |state, (key, value)| frame.with(&[&state, key, value], body, row))?,
+                    .try_fold(state, |state, each| frame.with(&[&state, each], body, row))?,
+                Value::Map(all) => all.iter().try_fold(state, |state, (key, value)| {
+                    frame.with(&[&state, key, value], body, row)
+                })?,
                 _ => state,
             }
         }
@@ -206,6 +247,7 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
                     _ => kept.push(value),
                 }
             }
+
             Value::Array(kept.into())
         }
         (_, Value::Map(entries), [first, second @ ..]) => {
@@ -213,13 +255,17 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
             for (key, value) in entries.iter() {
                 let result = frame.with(&[key, value], first, row)?;
                 if let [second] = second {
-                    if kept.insert(result, frame.with(&[key, value], second, row)?).is_some() {
+                    if kept
+                        .insert(result, frame.with(&[key, value], second, row)?)
+                        .is_some()
+                    {
                         return Err(EvalError::new("TRANSFORM gives two entries the same key."));
                     }
                 } else if is_true(result) {
                     kept.insert(key.clone(), value.clone());
                 }
             }
+
             Value::Map(kept.into())
         }
         _ => Value::Null,

@@ -20,7 +20,10 @@ pub(crate) struct Search<'a> {
 
 impl<'a> Search<'a> {
     pub fn new(pattern: &'a Pattern, text: &'a str, work: &'a Work<'a>) -> Self {
-        Search { matcher: pattern.matcher(text).limited_to(work.left()), work }
+        Search {
+            matcher: pattern.matcher(text).limited_to(work.left()),
+            work,
+        }
     }
 
     pub fn matches(&mut self) -> Result<bool, EvalError> {
@@ -28,14 +31,26 @@ impl<'a> Search<'a> {
     }
 
     pub fn find(&mut self, wants_groups: bool) -> Result<Option<Match<'a>>, EvalError> {
-        self.run(if wants_groups { Matcher::find_with_groups } else { Matcher::find })
+        self.run(if wants_groups {
+            Matcher::find_with_groups
+        } else {
+            Matcher::find
+        })
     }
 
-    fn run<T>(&mut self, step: fn(&mut Matcher<'a>) -> Result<T, TooMuchWork>) -> Result<T, EvalError> {
+    fn run<T>(
+        &mut self,
+        step: fn(&mut Matcher<'a>) -> Result<T, TooMuchWork>,
+    ) -> Result<T, EvalError> {
         let before = self.matcher.steps();
         match step(&mut self.matcher) {
-            Ok(found) => self.work.spend(self.matcher.steps() - before).map(|()| found),
-            Err(error) => Err(self.work.give_up(format!("The expression is given up: {error}."))),
+            Ok(found) => self
+                .work
+                .spend(self.matcher.steps() - before)
+                .map(|()| found),
+            Err(error) => Err(self
+                .work
+                .give_up(format!("The expression is given up: {error}."))),
         }
     }
 }

@@ -34,7 +34,11 @@ pub(crate) struct Work<'a> {
 impl<'a> Work<'a> {
     #[inline]
     pub fn new(env: &'a Env, limit: usize) -> Self {
-        Self { env, limit, spent: Cell::new(0) }
+        Self {
+            env,
+            limit,
+            spent: Cell::new(0),
+        }
     }
 
     #[inline]
@@ -52,7 +56,11 @@ impl<'a> Work<'a> {
     /// Fails if a result of this size would be refused. For functions that make much out of little.
     pub fn check_room(&self, bytes: usize) -> Result<(), EvalError> {
         check_size(bytes)?;
-        if bytes > self.left() { self.spend(bytes) } else { Ok(()) }
+        if bytes > self.left() {
+            self.spend(bytes)
+        } else {
+            Ok(())
+        }
     }
 
     pub fn left(&self) -> usize {

@@ -41,25 +41,44 @@ catalogue! { "AGGREGATE":
 fn count(call: &mut Call) -> Result<usize, SqlError> {
     match call.take_constant()?.as_i64() {
         Some(count @ 1..=MAX_COUNT) => Ok(count as usize),
-        _ => Err(SqlError::new(call.at, format!("The number of values must be from 1 to {MAX_COUNT}."))),
+        _ => Err(SqlError::new(
+            call.at,
+            format!("The number of values must be from 1 to {MAX_COUNT}."),
+        )),
     }
 }
 
 fn by_offset(call: &mut Call, is_latest: bool) -> Result<Fold, SqlError> {
-    let has_flag = call.arguments.len() > 1 && *call.ty(call.arguments.len() - 1) == SqlType::Boolean;
+    let has_flag =
+        call.arguments.len() > 1 && *call.ty(call.arguments.len() - 1) == SqlType::Boolean;
     let ignores_nulls = !has_flag || call.take_constant()? == Value::Boolean(true);
-    let count = if call.arguments.len() > 1 { Some(count(call)?) } else { None };
-    Ok(Fold::Collect(Collect::ByOffset { is_latest, count, ignores_nulls }))
+    let count = if call.arguments.len() > 1 {
+        Some(count(call)?)
+    } else {
+        None
+    };
+    Ok(Fold::Collect(Collect::ByOffset {
+        is_latest,
+        count,
+        ignores_nulls,
+    }))
 }
 
 fn top(call: &mut Call, is_distinct: bool) -> Result<Fold, SqlError> {
     let count = count(call)?;
     if call.arguments.len() > 1 {
         let name = |index: usize| {
-            index.checked_sub(1).map_or_else(|| "sort_col".to_owned(), |other| format!("col{other}"))
+            index
+                .checked_sub(1)
+                .map_or_else(|| "sort_col".to_owned(), |other| format!("col{other}"))
         };
         let fields = (0..call.arguments.len()).map(|index| (name(index), call.ty(index).clone()));
         call.result = SqlType::array(SqlType::structure(fields));
     }
-    Ok(Fold::Collect(Collect::Top { count, is_distinct, order: order_of(call.ty(0)) }))
+
+    Ok(Fold::Collect(Collect::Top {
+        count,
+        is_distinct,
+        order: order_of(call.ty(0)),
+    }))
 }

@@ -41,12 +41,21 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 
 impl Encoding {
     fn named(name: &str) -> Result<Self, EvalError> {
-        let all =
-            [("hex", Self::Hex), ("utf8", Self::Utf8), ("ascii", Self::Ascii), ("base64", Self::Base64)];
-        let found =
-            all.into_iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, encoding)| encoding);
+        let all = [
+            ("hex", Self::Hex),
+            ("utf8", Self::Utf8),
+            ("ascii", Self::Ascii),
+            ("base64", Self::Base64),
+        ];
+        let found = all
+            .into_iter()
+            .find(|(own, _)| own.eq_ignore_ascii_case(name))
+            .map(|(_, encoding)| encoding);
         found.ok_or_else(|| {
-            EvalError::new(format!("The encoding {} is not hex, utf8, ascii or base64.", excerpt(name)))
+            EvalError::new(format!(
+                "The encoding {} is not hex, utf8, ascii or base64.",
+                excerpt(name)
+            ))
         })
     }
 
@@ -55,13 +64,20 @@ impl Encoding {
             Some(char::from(pair[0]).to_digit(16)? * 16 + char::from(*pair.get(1)?).to_digit(16)?)
         };
         let bytes = match self {
-            Self::Hex => text.as_bytes().chunks(2).map(|pair| byte(pair).map(|byte| byte as u8)).collect(),
+            Self::Hex => text
+                .as_bytes()
+                .chunks(2)
+                .map(|pair| byte(pair).map(|byte| byte as u8))
+                .collect(),
             Self::Utf8 => Some(text.into()),
-            Self::Ascii => {
-                Some(text.chars().map(|each| if each.is_ascii() { each as u8 } else { b'?' }).collect())
-            }
+            Self::Ascii => Some(
+                text.chars()
+                    .map(|each| if each.is_ascii() { each as u8 } else { b'?' })
+                    .collect(),
+            ),
             Self::Base64 => decode_base64(text),
         };
+
         let name = if self == Self::Hex { "hex" } else { "base64" };
         bytes.ok_or_else(|| EvalError::new(format!("{} is not valid {name}.", excerpt(text))))
     }
@@ -72,7 +88,13 @@ impl Encoding {
             Self::Utf8 => String::from_utf8_lossy(bytes).into_owned(),
             Self::Ascii => bytes
                 .iter()
-                .map(|byte| if byte.is_ascii() { char::from(*byte) } else { '\u{fffd}' })
+                .map(|byte| {
+                    if byte.is_ascii() {
+                        char::from(*byte)
+                    } else {
+                        '\u{fffd}'
+                    }
+                })
                 .collect(),
             Self::Base64 => STANDARD.encode(bytes),
         }
@@ -82,36 +104,53 @@ impl Encoding {
 fn from_bytes(a: &Args<'_>) -> Outcome {
     let encoding = Encoding::named(a.text(1))?;
     let text = encoding.encode(a.bytes(0));
-    Ok(if encoding == Encoding::Hex { text.to_ascii_uppercase() } else { text }.into())
+    Ok(if encoding == Encoding::Hex {
+        text.to_ascii_uppercase()
+    } else {
+        text
+    }
+    .into())
 }
 
 fn encode(a: &Args<'_>) -> Outcome {
-    let (mut text, from, to) =
-        (a.text(0).to_owned(), Encoding::named(a.text(1))?, Encoding::named(a.text(2))?);
+    let mut text = a.text(0).to_owned();
+    let from = Encoding::named(a.text(1))?;
+    let to = Encoding::named(a.text(2))?;
     if from == to {
         return Err(EvalError::new("The two encodings must differ."));
     }
+
     // Hex may be written as 0x1F or X'1F'; only the first form may have an odd number of digits.
     if from == Encoding::Hex {
         if let Some(digits) = text.strip_prefix("0x") {
             text = "0".repeat(digits.len() % 2) + digits;
-        } else if let Some(digits) =
-            text.strip_prefix(['x', 'X']).and_then(|rest| rest.strip_prefix('\'')?.strip_suffix('\''))
+        } else if let Some(digits) = text
+            .strip_prefix(['x', 'X'])
+            .and_then(|rest| rest.strip_prefix('\'')?.strip_suffix('\''))
         {
             text = digits.to_owned();
         }
     }
+
     Ok(to.encode(&from.decode(&text)?).into())
 }
 
 fn big_endian<const N: usize>(a: &Args<'_>) -> Result<[u8; N], EvalError> {
-    let wrong_size =
-        |_| EvalError::new(format!("The number needs {N} bytes, but there are {}.", a.bytes(0).len()));
+    let wrong_size = |_| {
+        EvalError::new(format!(
+            "The number needs {N} bytes, but there are {}.",
+            a.bytes(0).len()
+        ))
+    };
+
     let mut bytes: [u8; N] = a.bytes(0).try_into().map_err(wrong_size)?;
     if a.text(1).eq_ignore_ascii_case("LITTLE_ENDIAN") {
         bytes.reverse();
     } else if a.len() > 1 && !a.text(1).eq_ignore_ascii_case("BIG_ENDIAN") {
-        return Err(EvalError::new("The byte order is BIG_ENDIAN or LITTLE_ENDIAN."));
+        return Err(EvalError::new(
+            "The byte order is BIG_ENDIAN or LITTLE_ENDIAN.",
+        ));
     }
+
     Ok(bytes)
 }

@@ -13,15 +13,24 @@ pub(crate) struct Call {
 
 impl Call {
     pub fn ty(&self, index: usize) -> &SqlType {
-        self.arguments.get(index).map_or(&SqlType::Null, |argument| &argument.ty)
+        self.arguments
+            .get(index)
+            .map_or(&SqlType::Null, |argument| &argument.ty)
     }
 
     /// Removes the last argument, which must be a constant.
     pub fn take_constant(&mut self) -> Result<Value, SqlError> {
         let last = self.arguments.pop();
-        let value = last.as_ref().and_then(Typed::constant).filter(|value| !value.is_null()).cloned();
+        let value = last
+            .as_ref()
+            .and_then(Typed::constant)
+            .filter(|value| !value.is_null())
+            .cloned();
         value.ok_or_else(|| {
-            SqlError::new(last.map_or(self.at, |last| last.at), "This argument must be a literal.")
+            SqlError::new(
+                last.map_or(self.at, |last| last.at),
+                "This argument must be a literal.",
+            )
         })
     }
 }
@@ -41,8 +50,13 @@ impl<T> Prepared<T> {
         index: usize,
         compile: impl Fn(&str) -> Result<T, EvalError> + Send + Sync + 'static,
     ) -> Result<Self, SqlError> {
-        match arguments.get(index).and_then(|argument| Some((argument.constant()?.as_str()?, argument.at))) {
-            Some((text, at)) => compile(text).map(Self::Once).map_err(|error| SqlError::new(at, error.0)),
+        match arguments
+            .get(index)
+            .and_then(|argument| Some((argument.constant()?.as_str()?, argument.at)))
+        {
+            Some((text, at)) => compile(text)
+                .map(Self::Once)
+                .map_err(|error| SqlError::new(at, error.0)),
             None => Ok(Self::EachRow(index, Box::new(compile))),
         }
     }
@@ -71,7 +85,12 @@ pub(crate) struct Typed {
 
 impl Typed {
     pub fn new(node: Node, ty: SqlType, at: Position) -> Self {
-        Self { node, ty, at, is_millis: false }
+        Self {
+            node,
+            ty,
+            at,
+            is_millis: false,
+        }
     }
 
     pub fn literal(value: Value, at: Position) -> Self {
@@ -80,19 +99,33 @@ impl Typed {
     }
 
     pub fn constant(&self) -> Option<&Value> {
-        if let Node::Constant(value) = &self.node { Some(value) } else { None }
+        if let Node::Constant(value) = &self.node {
+            Some(value)
+        } else {
+            None
+        }
     }
 
     /// Undoes [`Typed::or_null`].
     pub fn failing(self) -> Self {
-        if let Node::OrNull(inner) = self.node { Self { node: *inner, ..self } } else { self }
+        if let Node::OrNull(inner) = self.node {
+            Self {
+                node: *inner,
+                ..self
+            }
+        } else {
+            self
+        }
     }
 
     /// NULL where it would fail.
     pub fn or_null(self) -> Self {
         match self.node {
             Node::Constant(_) | Node::Column(_) | Node::Local(_) | Node::OrNull(_) => self,
-            node => Self { node: Node::OrNull(node.into()), ..self },
+            node => Self {
+                node: Node::OrNull(node.into()),
+                ..self
+            },
         }
     }
 }

@@ -44,13 +44,15 @@ fn child<'j, 'a>(json: &'j Json<'a>, step: &str) -> Option<&'j Json<'a>> {
 
 /// A string without its quotes, and anything else as JSON.
 fn unquoted(json: &Json<'_>) -> String {
-    json.as_str().map_or_else(|| json.to_string(), str::to_owned)
+    json.as_str()
+        .map_or_else(|| json.to_string(), str::to_owned)
 }
 
 /// The step at the front of a path, and the rest: `.name`, `[0]` or `["any name"]`.
 fn step(path: &str) -> Option<(String, &str)> {
     if let Some(quoted) = path.strip_prefix("[\"") {
-        let (mut name, mut rest) = (String::new(), quoted.chars());
+        let mut name = String::new();
+        let mut rest = quoted.chars();
         loop {
             match rest.next()? {
                 '"' => return Some((name, rest.as_str().strip_prefix(']')?)),
@@ -59,10 +61,19 @@ fn step(path: &str) -> Option<(String, &str)> {
             }
         }
     }
+
     let inner = path.strip_prefix(['.', '['])?;
     let is_part = |character: char| character.is_alphanumeric() || "_:@-".contains(character);
-    let (name, rest) = inner.split_at(inner.find(|character| !is_part(character)).unwrap_or(inner.len()));
-    let rest = if path.starts_with('[') { rest.strip_prefix(']')? } else { rest };
+    let (name, rest) = inner.split_at(
+        inner
+            .find(|character| !is_part(character))
+            .unwrap_or(inner.len()),
+    );
+    let rest = if path.starts_with('[') {
+        rest.strip_prefix(']')?
+    } else {
+        rest
+    };
     (!name.is_empty()).then(|| (name.to_owned(), rest))
 }
 
@@ -73,12 +84,15 @@ fn parse_path(path: &str) -> Result<Vec<String>, EvalError> {
             excerpt(path)
         ))
     };
-    let (mut steps, mut rest) = (Vec::new(), path.strip_prefix('$').ok_or_else(invalid)?);
+
+    let mut steps = Vec::new();
+    let mut rest = path.strip_prefix('$').ok_or_else(invalid)?;
     while !rest.is_empty() {
         let (name, after) = step(rest).ok_or_else(invalid)?;
         steps.push(name);
         rest = after;
     }
+
     Ok(steps)
 }
 
@@ -87,24 +101,39 @@ fn extract(call: &mut Call) -> Result<Kernel, SqlError> {
     Ok(kernel(move |a| {
         let root = parse(a.text(0))?;
         path.with(a, |steps| {
-            Ok(steps.iter().try_fold(&root, |json, step| child(json, step)).map(unquoted).into())
+            Ok(steps
+                .iter()
+                .try_fold(&root, |json, step| child(json, step))
+                .map(unquoted)
+                .into())
         })
     }))
 }
 
 fn elements(a: &Args<'_>, body: fn(&[Json<'_>]) -> Outcome) -> Outcome {
-    if let Json::Array(elements) = parse(a.text(0))? { body(&elements) } else { Ok(Value::Null) }
+    if let Json::Array(elements) = parse(a.text(0))? {
+        body(&elements)
+    } else {
+        Ok(Value::Null)
+    }
 }
 
 fn contains(a: &Args<'_>) -> Outcome {
-    let Ok(Json::Array(elements)) = parse(a.text(0)) else { return Ok(false.into()) };
+    let Ok(Json::Array(elements)) = parse(a.text(0)) else {
+        return Ok(false.into());
+    };
+
     let is_equal = |element: &Json<'_>| match (element, a.get(1)) {
         (Json::String(text), Value::String(wanted)) => **text == **wanted,
         (Json::Number(digits), Value::Double(wanted)) => {
             digits.contains(['.', 'e', 'E']) && digits.parse() == Ok(*wanted)
         }
-        (Json::Number(digits), Value::Decimal(wanted)) => Decimal::parse(digits).as_ref() == Some(wanted),
-        (Json::Number(digits), wanted @ (Value::Int(_) | Value::BigInt(_))) => *digits == wanted.to_string(),
+        (Json::Number(digits), Value::Decimal(wanted)) => {
+            Decimal::parse(digits).as_ref() == Some(wanted)
+        }
+        (Json::Number(digits), wanted @ (Value::Int(_) | Value::BigInt(_))) => {
+            *digits == wanted.to_string()
+        }
         (Json::Boolean(flag), Value::Boolean(wanted)) => flag == wanted,
         (Json::Null, Value::Null) => true,
         _ => false,
@@ -114,9 +143,14 @@ fn contains(a: &Args<'_>) -> Outcome {
 
 fn concat(a: &Args<'_>) -> Outcome {
     check_size((0..a.len()).map(|index| a.text(index).len()).sum())?;
-    let all = (0..a.len()).map(|index| parse(a.text(index))).collect::<Result<Vec<_>, _>>()?;
+    let all = (0..a.len())
+        .map(|index| parse(a.text(index)))
+        .collect::<Result<Vec<_>, _>>()?;
     let are_objects = all.iter().all(|json| matches!(json, Json::Object(_)));
-    let (is_single, mut members, mut elements) = (all.len() == 1, Vec::new(), Vec::new());
+    let is_single = all.len() == 1;
+
+    let mut members = Vec::new();
+    let mut elements = Vec::new();
     for json in all {
         match json {
             _ if is_single => return Ok(json.to_string().into()),
@@ -125,17 +159,30 @@ fn concat(a: &Args<'_>) -> Outcome {
             other => elements.push(other),
         }
     }
-    Ok(if are_objects { Json::object(members) } else { Json::Array(elements) }.to_string().into())
+
+    Ok(if are_objects {
+        Json::object(members)
+    } else {
+        Json::Array(elements)
+    }
+    .to_string()
+    .into())
 }
 
 fn keys(a: &Args<'_>) -> Outcome {
-    let Json::Object(members) = parse(a.text(0))? else { return Ok(Value::Null) };
+    let Json::Object(members) = parse(a.text(0))? else {
+        return Ok(Value::Null);
+    };
     bounded_array(members.iter().map(|(name, _)| Value::string(&**name)))
 }
 
 fn records(a: &Args<'_>) -> Outcome {
-    let Json::Object(members) = parse(a.text(0))? else { return Ok(Value::Null) };
-    Ok(Value::map(members.iter().map(|(name, value)| (Value::string(&**name), unquoted(value).into()))))
+    let Json::Object(members) = parse(a.text(0))? else {
+        return Ok(Value::Null);
+    };
+    Ok(Value::map(members.iter().map(|(name, value)| {
+        (Value::string(&**name), unquoted(value).into())
+    })))
 }
 
 fn to_json_string(call: &mut Call) -> Result<Kernel, SqlError> {

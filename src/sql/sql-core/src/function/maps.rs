@@ -15,15 +15,24 @@ catalogue! { "MAP":
 }
 
 fn as_map(a: &Args<'_>) -> Outcome {
-    let values = a.array(1).iter().cloned().chain(std::iter::repeat(Value::Null));
+    let values = a
+        .array(1)
+        .iter()
+        .cloned()
+        .chain(std::iter::repeat(Value::Null));
     Ok(Value::map(a.array(0).iter().cloned().zip(values)))
 }
 
 fn entries(call: &mut Call) -> Result<Kernel, SqlError> {
     let (key, value) = call.ty(0).parts();
-    call.result = SqlType::array(SqlType::structure([("K", key.clone()), ("V", value.clone())]));
+    call.result = SqlType::array(SqlType::structure([
+        ("K", key.clone()),
+        ("V", value.clone()),
+    ]));
     Ok(kernel(|a| {
-        Ok(Value::array(a.map(0).iter().map(|(key, value)| Value::structure([key.clone(), value.clone()]))))
+        Ok(Value::array(a.map(0).iter().map(|(key, value)| {
+            Value::structure([key.clone(), value.clone()])
+        })))
     }))
 }
 
@@ -31,5 +40,11 @@ fn union(a: &Args<'_>) -> Outcome {
     if a.get(0).is_null() && a.get(1).is_null() {
         return Ok(Value::Null);
     }
-    Ok(Value::map(a.map(0).iter().chain(a.map(1)).map(|(key, value)| (key.clone(), value.clone()))))
+
+    Ok(Value::map(
+        a.map(0)
+            .iter()
+            .chain(a.map(1))
+            .map(|(key, value)| (key.clone(), value.clone())),
+    ))
 }

@@ -62,12 +62,18 @@ catalogue! { "MATHEMATICAL":
 /// The greatest of `values` that is not NULL.
 pub(super) fn greatest<'a>(values: impl Iterator<Item = &'a Value>, order: Order) -> Value {
     let known = values.filter(|value| !value.is_null());
-    known.max_by(|left, right| order(left, right)).cloned().unwrap_or_default()
+    known
+        .max_by(|left, right| order(left, right))
+        .cloned()
+        .unwrap_or_default()
 }
 
 /// The least of `values`. NULL comes last in every order.
 pub(super) fn least<'a>(values: impl Iterator<Item = &'a Value>, order: Order) -> Value {
-    values.min_by(|left, right| order(left, right)).cloned().unwrap_or_default()
+    values
+        .min_by(|left, right| order(left, right))
+        .cloned()
+        .unwrap_or_default()
 }
 
 fn abs(a: &Args<'_>) -> Outcome {
@@ -90,7 +96,12 @@ fn whole(call: &Call, double: fn(f64) -> f64, rounding: Rounding) -> Kernel {
     let ty = call.result.clone();
     kernel(move |a| match a.get(0) {
         Value::Double(number) => Ok(double(*number).into()),
-        Value::Decimal(number) => fitted(&number.rescale(0, rounding).rescale(number.scale(), rounding), &ty),
+        Value::Decimal(number) => fitted(
+            &number
+                .rescale(0, rounding)
+                .rescale(number.scale(), rounding),
+            &ty,
+        ),
         number => Ok(number.clone()),
     })
 }
@@ -105,7 +116,9 @@ fn log(a: &Args<'_>) -> Outcome {
 
 /// Rounds a number without a schema. A decimal has no more digits after the point than were asked for.
 fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
-    let exact = number.as_exact().or_else(|| Decimal::from_f64(number.as_f64()?));
+    let exact = number
+        .as_exact()
+        .or_else(|| Decimal::from_f64(number.as_f64()?));
     let exact = exact.ok_or_else(|| EvalError::new("Cannot round NaN or infinity."))?;
     let scale = places.clamp(0, exact.scale());
     let rounded = exact.round(places, rounding).rescale(scale, rounding);
@@ -118,20 +131,29 @@ fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
 
 fn round(call: &mut Call, rounding: Rounding) -> Kernel {
     if call.result == SqlType::Any {
-        return kernel(move |a| round_untyped(a.get(0), if a.len() == 1 { 0 } else { a.int(1) }, rounding));
+        return kernel(move |a| {
+            round_untyped(a.get(0), if a.len() == 1 { 0 } else { a.int(1) }, rounding)
+        });
     }
+
     if let (SqlType::Decimal { precision, scale }, 1) = (&call.result, call.arguments.len()) {
-        call.result = SqlType::Decimal { precision: precision.saturating_sub(*scale).max(1), scale: 0 };
+        call.result = SqlType::Decimal {
+            precision: precision.saturating_sub(*scale).max(1),
+            scale: 0,
+        };
     }
+
     let ty = call.result.clone();
     kernel(move |a| {
         Ok(match (a.get(0), a.len()) {
             (Value::Decimal(number), 1) => fitted(&number.rescale(0, rounding), &ty)?,
             (Value::Decimal(number), _) => fitted(&number.round(a.int(1), rounding), &ty)?,
-            (Value::Double(number), 1) if rounding == Rounding::Down => Value::BigInt(*number as i64),
-            (Value::Double(number), 1) => {
-                Value::BigInt((number.floor() + f64::from(u8::from(number - number.floor() >= 0.5))) as i64)
+            (Value::Double(number), 1) if rounding == Rounding::Down => {
+                Value::BigInt(*number as i64)
             }
+            (Value::Double(number), 1) => Value::BigInt(
+                (number.floor() + f64::from(u8::from(number - number.floor() >= 0.5))) as i64,
+            ),
             (Value::Double(number), _) => {
                 let exact = Decimal::from_f64(*number)
                     .ok_or_else(|| EvalError::new("Cannot round NaN or infinity."))?;
@@ -147,13 +169,17 @@ fn geo_distance(a: &Args<'_>) -> Outcome {
     if a.starting_at(0).take(4).any(Value::is_null) {
         return Ok(Value::Null);
     }
+
     let [from_latitude, from_longitude, to_latitude, to_longitude] =
         [0, 1, 2, 3].map(|index| a.double(index));
     if from_latitude.abs().max(to_latitude.abs()) > 90.0
         || from_longitude.abs().max(to_longitude.abs()) > 180.0
     {
-        return Err(EvalError::new("A latitude is from -90 to 90, and a longitude from -180 to 180."));
+        return Err(EvalError::new(
+            "A latitude is from -90 to 90, and a longitude from -180 to 180.",
+        ));
     }
+
     let radius = match a.text(4).trim().to_ascii_lowercase().as_str() {
         "" | "km" | "kilometer" | "kilometers" | "kilometre" | "kilometres" => 6371.0,
         "mi" | "mile" | "miles" => 3959.0,
@@ -163,5 +189,10 @@ fn geo_distance(a: &Args<'_>) -> Outcome {
     let east = haversine(to_longitude - from_longitude)
         * from_latitude.to_radians().cos()
         * to_latitude.to_radians().cos();
-    Ok((2.0 * (haversine(to_latitude - from_latitude) + east).sqrt().asin() * radius).into())
+    Ok((2.0
+        * (haversine(to_latitude - from_latitude) + east)
+            .sqrt()
+            .asin()
+        * radius)
+        .into())
 }

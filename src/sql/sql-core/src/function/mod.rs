@@ -91,12 +91,23 @@ impl FunctionInfo {
             Body::Table(_) => FunctionKind::Table,
             _ => FunctionKind::Scalar,
         };
-        Self { name, kind, category, description, signatures, body }
+
+        Self {
+            name,
+            kind,
+            category,
+            description,
+            signatures,
+            body,
+        }
     }
 
     /// The types of the parameters and of the result, for each signature.
     pub fn variants(&self) -> Vec<(Vec<&'static str>, &'static str)> {
-        self.signatures.iter().map(|signature| split_signature(signature)).collect()
+        self.signatures
+            .iter()
+            .map(|signature| split_signature(signature))
+            .collect()
     }
 }
 

@@ -12,5 +12,8 @@ catalogue! { "CONDITIONAL":
 }
 
 fn first_present(a: &Args<'_>) -> Outcome {
-    Ok(a.starting_at(0).find(|value| !value.is_null()).cloned().unwrap_or_default())
+    Ok(a.starting_at(0)
+        .find(|value| !value.is_null())
+        .cloned()
+        .unwrap_or_default())
 }

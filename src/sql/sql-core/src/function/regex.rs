@@ -20,8 +20,14 @@ catalogue! { "REGULAR EXPRESSION":
         Prepare(|call| prepare(call, 1, split));
 }
 
-fn prepare(call: &Call, index: usize, body: fn(&Pattern, &Args<'_>) -> Outcome) -> Result<Kernel, SqlError> {
-    let pattern = Prepared::new(&call.arguments, index, |source| compile_pattern(source, source))?;
+fn prepare(
+    call: &Call,
+    index: usize,
+    body: fn(&Pattern, &Args<'_>) -> Outcome,
+) -> Result<Kernel, SqlError> {
+    let pattern = Prepared::new(&call.arguments, index, |source| {
+        compile_pattern(source, source)
+    })?;
     Ok(kernel(move |a| {
         pattern.with(a, |compiled| {
             if pattern.is_compiled_for_each_row() {
@@ -34,17 +40,23 @@ fn prepare(call: &Call, index: usize, body: fn(&Pattern, &Args<'_>) -> Outcome) 
 
 /// The group in the third argument, if the pattern has it.
 fn group(pattern: &Pattern, a: &Args<'_>) -> Option<usize> {
-    usize::try_from(a.int(2)).ok().filter(|group| *group <= pattern.group_count())
+    usize::try_from(a.int(2))
+        .ok()
+        .filter(|group| *group <= pattern.group_count())
 }
 
 fn extract(pattern: &Pattern, a: &Args<'_>) -> Outcome {
-    let Some(group) = group(pattern, a) else { return Ok(Value::Null) };
+    let Some(group) = group(pattern, a) else {
+        return Ok(Value::Null);
+    };
     let found = Search::new(pattern, a.text(1), a.work).find(group > 0)?;
     Ok(found.and_then(|found| found.group(group)).into())
 }
 
 fn extract_all(pattern: &Pattern, a: &Args<'_>) -> Outcome {
-    let Some(group) = group(pattern, a) else { return Ok(Value::Null) };
+    let Some(group) = group(pattern, a) else {
+        return Ok(Value::Null);
+    };
     let mut search = Search::new(pattern, a.text(1), a.work);
     let mut parts = Vec::new();
     let mut size = 0;
@@ -61,14 +73,17 @@ fn extract_all(pattern: &Pattern, a: &Args<'_>) -> Outcome {
 fn replace(pattern: &Pattern, a: &Args<'_>) -> Outcome {
     let text = a.text(0);
     let replacement = pattern.replacement(a.text(2));
-    let wants_groups = replacement.as_ref().is_ok_and(|replacement| replacement.has_groups());
+    let wants_groups = replacement
+        .as_ref()
+        .is_ok_and(|replacement| replacement.has_groups());
     let mut search = Search::new(pattern, text, a.work);
     let mut result = String::new();
     let mut copied = 0;
 
     while let Some(found) = search.find(wants_groups)? {
         // As in Java, a replacement is wrong only when it is needed.
-        let invalid = |error: &PatternError| EvalError::new(format!("Invalid replacement: {error}."));
+        let invalid =
+            |error: &PatternError| EvalError::new(format!("Invalid replacement: {error}."));
         let replacement = replacement.as_ref().map_err(invalid)?;
 
         result.push_str(&text[copied..found.range().start]);

@@ -16,8 +16,8 @@ pub(super) fn nth_occurrence(text: &[u8], wanted: &[u8], skipped: usize) -> Opti
         // If the last two occurrences overlap by half, their distance is the shortest period of `wanted`. No
         // occurrence can follow sooner, and one follows at that distance if the text goes on with the period.
         let is_periodic = distance <= wanted.len() / 2;
-        let goes_on =
-            is_periodic && text[start + wanted.len()..].starts_with(&wanted[wanted.len() - distance..]);
+        let goes_on = is_periodic
+            && text[start + wanted.len()..].starts_with(&wanted[wanted.len() - distance..]);
         if !goes_on {
             distance = 1 + finder.find(&text[start + 1..])?;
         }
@@ -32,15 +32,22 @@ mod tests {
 
     /// All words of `a` and `b` with these lengths.
     fn words(lengths: std::ops::RangeInclusive<usize>) -> Vec<Vec<u8>> {
-        let word = |length, bits: usize| (0..length).map(|place| b"ab"[(bits >> place) & 1]).collect();
-        lengths.flat_map(|length| (0..1 << length).map(move |bits| word(length, bits))).collect()
+        let word = |length, bits: usize| {
+            (0..length)
+                .map(|place| b"ab"[(bits >> place) & 1])
+                .collect()
+        };
+        lengths
+            .flat_map(|length| (0..1 << length).map(move |bits| word(length, bits)))
+            .collect()
     }
 
     #[test]
     fn every_occurrence_is_found() {
         for text in words(9..=9) {
             for wanted in words(1..=4) {
-                let mut starts = (0..text.len()).filter(|start| text[*start..].starts_with(&wanted));
+                let mut starts =
+                    (0..text.len()).filter(|start| text[*start..].starts_with(&wanted));
                 for skipped in 0..=text.len() {
                     assert_eq!(
                         nth_occurrence(&text, &wanted, skipped),

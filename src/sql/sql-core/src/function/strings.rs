@@ -76,18 +76,31 @@ fn length(value: &Value) -> usize {
 
 /// The byte at which a character starts, or the end.
 fn byte_index(text: &str, characters: usize) -> usize {
-    text.char_indices().nth(characters).map_or(text.len(), |(index, _)| index)
+    text.char_indices()
+        .nth(characters)
+        .map_or(text.len(), |(index, _)| index)
 }
 
 fn chr(a: &Args<'_>) -> Outcome {
     let Value::String(escapes) = a.get(0) else {
-        return Ok(u32::try_from(a.int(0)).ok().and_then(char::from_u32).map(String::from).into());
+        return Ok(u32::try_from(a.int(0))
+            .ok()
+            .and_then(char::from_u32)
+            .map(String::from)
+            .into());
     };
+
     let units = escapes.strip_prefix("\\u").and_then(|escapes| {
-        let unit = |digits: &str| u16::from_str_radix(digits, 16).ok().filter(|_| digits.len() == 4);
+        let unit = |digits: &str| {
+            u16::from_str_radix(digits, 16)
+                .ok()
+                .filter(|_| digits.len() == 4)
+        };
         escapes.split("\\u").map(unit).collect::<Option<Vec<_>>>()
     });
-    Ok(units.and_then(|units| String::from_utf16(&units).ok()).into())
+    Ok(units
+        .and_then(|units| String::from_utf16(&units).ok())
+        .into())
 }
 
 /// Joins the arguments from `first` on; one before them is the separator.
@@ -97,26 +110,53 @@ fn concat(call: &Call, first: usize) -> Kernel {
         if first == 1 && a.get(0).is_null() {
             return Ok(Value::Null);
         }
+
         let present = (first..a.len()).filter(|index| !a.get(*index).is_null());
-        let (text, bytes) = if first == 1 { (a.text(0), a.bytes(0)) } else { ("", &[][..]) };
-        check_size(present.clone().map(|index| a.bytes(index).len() + bytes.len()).sum())?;
-        Ok(match is_text {
-            true => Vec::from_iter(present.map(|index| a.text(index))).join(text).into(),
-            false => Value::Bytes(Vec::from_iter(present.map(|index| a.bytes(index))).join(bytes).into()),
+        let (text, bytes) = if first == 1 {
+            (a.text(0), a.bytes(0))
+        } else {
+            ("", &[][..])
+        };
+        check_size(
+            present
+                .clone()
+                .map(|index| a.bytes(index).len() + bytes.len())
+                .sum(),
+        )?;
+
+        Ok(if is_text {
+            Vec::from_iter(present.map(|index| a.text(index)))
+                .join(text)
+                .into()
+        } else {
+            Value::Bytes(
+                Vec::from_iter(present.map(|index| a.bytes(index)))
+                    .join(bytes)
+                    .into(),
+            )
         })
     })
 }
 
 fn field(a: &Args<'_>) -> Outcome {
-    let index = a.starting_at(1).position(|other| other == a.get(0) && !other.is_null());
+    let index = a
+        .starting_at(1)
+        .position(|other| other == a.get(0) && !other.is_null());
     Ok(index.map_or(0, |index| index as i32 + 1).into())
 }
 
 fn initcap(a: &Args<'_>) -> Outcome {
     let is_space = |character: char| character.is_ascii_whitespace() || character == '\u{b}';
-    let (mut out, mut starts_word) = (String::new(), true);
+    let mut out = String::new();
+    let mut starts_word = true;
+
     // ksqlDB drops the spaces before the first word.
-    for character in a.text(0).trim_start_matches(is_space).to_lowercase().chars() {
+    for character in a
+        .text(0)
+        .trim_start_matches(is_space)
+        .to_lowercase()
+        .chars()
+    {
         if starts_word {
             out.extend(character.to_uppercase())
         } else {
@@ -124,22 +164,45 @@ fn initcap(a: &Args<'_>) -> Outcome {
         }
         starts_word = is_space(character);
     }
+
     Ok(out.into())
 }
 
 fn instr(a: &Args<'_>) -> Outcome {
-    let (start, occurrence) =
-        (if a.len() > 2 { a.int(2) } else { 1 }, if a.len() > 3 { a.int(3) } else { 1 });
-    let (all, skipped) = (length(a.get(0)), (start.unsigned_abs() as usize).saturating_sub(1));
+    let start = if a.len() > 2 { a.int(2) } else { 1 };
+    let occurrence = if a.len() > 3 { a.int(3) } else { 1 };
+    let all = length(a.get(0));
+    let skipped = (start.unsigned_abs() as usize).saturating_sub(1);
     if a.starting_at(0).any(Value::is_null) || start == 0 || occurrence < 1 || skipped >= all {
         return Ok(0.into());
     }
-    let directed = |text: &str| if start < 0 { text.chars().rev().collect() } else { text.to_owned() };
-    let (text, wanted) = (directed(a.text(0)), directed(a.text(1)));
+
+    let directed = |text: &str| {
+        if start < 0 {
+            text.chars().rev().collect()
+        } else {
+            text.to_owned()
+        }
+    };
+    let text = directed(a.text(0));
+    let wanted = directed(a.text(1));
     let start_byte = byte_index(&text, skipped);
-    let found = nth_occurrence(&text.as_bytes()[start_byte..], wanted.as_bytes(), occurrence as usize - 1);
-    let before = found.and_then(|index| text.get(..start_byte + index)).map(|before| before.chars().count());
-    let position = before.map(|before| if start < 0 { all - before - length(a.get(1)) } else { before });
+    let found = nth_occurrence(
+        &text.as_bytes()[start_byte..],
+        wanted.as_bytes(),
+        occurrence as usize - 1,
+    );
+
+    let before = found
+        .and_then(|index| text.get(..start_byte + index))
+        .map(|before| before.chars().count());
+    let position = before.map(|before| {
+        if start < 0 {
+            all - before - length(a.get(1))
+        } else {
+            before
+        }
+    });
     Ok(position.map_or(0, |position| position as i32 + 1).into())
 }
 
@@ -150,23 +213,36 @@ fn padded<T: Clone>(
     is_left: bool,
 ) -> Vec<T> {
     let padding = Vec::from_iter(padding.cycle().take(length.saturating_sub(value.len())));
-    let mut joined = if is_left { [padding, value] } else { [value, padding] }.concat();
+    let mut joined = if is_left {
+        [padding, value]
+    } else {
+        [value, padding]
+    }
+    .concat();
     joined.truncate(length);
     joined
 }
 
 fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
-    let Some(length) = usize::try_from(a.int(1)).ok().filter(|_| !a.bytes(2).is_empty()) else {
+    let Some(length) = usize::try_from(a.int(1))
+        .ok()
+        .filter(|_| !a.bytes(2).is_empty())
+    else {
         return Ok(Value::Null);
     };
+
     a.work.check_room(length)?;
     Ok(match a.get(0) {
         Value::Bytes(bytes) => {
             Value::Bytes(padded(bytes.to_vec(), a.bytes(2).iter().copied(), length, is_left).into())
         }
-        _ => {
-            String::from_iter(padded(a.text(0).chars().collect(), a.text(2).chars(), length, is_left)).into()
-        }
+        _ => String::from_iter(padded(
+            a.text(0).chars().collect(),
+            a.text(2).chars(),
+            length,
+            is_left,
+        ))
+        .into(),
     })
 }
 
@@ -175,33 +251,50 @@ fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> 
     if a.starting_at(0).take(first).any(Value::is_null) {
         return Ok(Value::Null);
     }
+
     let mut masks = ['X', 'x', 'n', '-'].map(Some);
     for (mask, given) in masks.iter_mut().zip(a.starting_at(first)) {
         let character = given.as_str().map(str::parse).transpose();
-        *mask = character.map_err(|_| EvalError::new("A mask is one character, or NULL for none."))?;
+        *mask =
+            character.map_err(|_| EvalError::new("A mask is one character, or NULL for none."))?;
     }
-    let count =
-        usize::try_from(a.int(1)).map_err(|_| EvalError::new("The number of characters is negative."))?;
+
+    let count = usize::try_from(a.int(1))
+        .map_err(|_| EvalError::new("The number of characters is negative."))?;
     let all = length(a.get(0));
     let range = range(all, count.min(all));
     let masked = a.text(0).chars().enumerate().map(|(index, character)| {
-        let kinds = [character.is_uppercase(), character.is_lowercase(), character.is_numeric(), true];
-        let mask = kinds.iter().zip(masks).find(|(is_kind, _)| **is_kind).and_then(|(_, mask)| mask);
+        let kinds = [
+            character.is_uppercase(),
+            character.is_lowercase(),
+            character.is_numeric(),
+            true,
+        ];
+        let mask = kinds
+            .iter()
+            .zip(masks)
+            .find(|(is_kind, _)| **is_kind)
+            .and_then(|(_, mask)| mask);
         mask.filter(|_| range.contains(&index)).unwrap_or(character)
     });
     Ok(String::from_iter(masked).into())
 }
 
 fn replace(a: &Args<'_>) -> Outcome {
-    let (text, old, new) = (a.text(0), a.text(1), a.text(2));
+    let text = a.text(0);
+    let old = a.text(1);
+    let new = a.text(2);
     if new.len() > old.len() {
-        a.work.check_room(text.matches(old).count().saturating_mul(new.len()))?;
+        a.work
+            .check_room(text.matches(old).count().saturating_mul(new.len()))?;
     }
     Ok(text.replace(old, new).into())
 }
 
 fn split(a: &Args<'_>) -> Outcome {
-    let (text, delimiter) = (a.text(0), a.bytes(1));
+    let text = a.text(0);
+    let delimiter = a.bytes(1);
+
     match a.get(0) {
         whole if a.bytes(0).is_empty() => Ok(Value::array([whole.clone()])),
         Value::Bytes(bytes) if delimiter.is_empty() => {
@@ -210,9 +303,11 @@ fn split(a: &Args<'_>) -> Outcome {
         Value::Bytes(bytes) => {
             let ends = memmem::find_iter(bytes, delimiter).chain([bytes.len()]);
             let mut start = 0;
-            bounded_array(
-                ends.map(|end| bytes.slice(std::mem::replace(&mut start, end + delimiter.len())..end).into()),
-            )
+            bounded_array(ends.map(|end| {
+                bytes
+                    .slice(std::mem::replace(&mut start, end + delimiter.len())..end)
+                    .into()
+            }))
         }
         _ if delimiter.is_empty() => {
             bounded_array(text.chars().map(|character| character.to_string().into()))
@@ -222,10 +317,12 @@ fn split(a: &Args<'_>) -> Outcome {
 }
 
 fn split_to_map(a: &Args<'_>) -> Outcome {
-    let (between, inside) = (a.text(1), a.text(2));
+    let between = a.text(1);
+    let inside = a.text(2);
     if between.is_empty() || inside.is_empty() || between == inside {
         return Ok(Value::Null);
     }
+
     let entries = a.text(0).split(between).filter_map(|entry| {
         let mut parts = entry.split(inside);
         Some((parts.next()?.into(), parts.next()?.into()))
@@ -234,10 +331,18 @@ fn split_to_map(a: &Args<'_>) -> Outcome {
 }
 
 fn substring(a: &Args<'_>) -> Outcome {
-    let (all, position) = (length(a.get(0)) as i64, a.int(1));
-    let start = if position < 0 { all + position } else { position - 1 }.clamp(0, all);
+    let all = length(a.get(0)) as i64;
+    let position = a.int(1);
+    let start = if position < 0 {
+        all + position
+    } else {
+        position - 1
+    }
+    .clamp(0, all);
     let end = if a.len() == 3 { start + a.int(2) } else { all }.clamp(start, all);
-    let (start, end, text) = (start as usize, end as usize, a.text(0));
+    let start = start as usize;
+    let end = end as usize;
+    let text = a.text(0);
     Ok(match a.get(0) {
         Value::Bytes(bytes) => bytes.slice(start..end).into(),
         _ => text[byte_index(text, start)..byte_index(text, end)].into(),
@@ -248,12 +353,16 @@ fn uuid(a: &Args<'_>) -> Outcome {
     let bits = match (a.len(), a.bytes(0).try_into()) {
         (0, _) => {
             // Version 4, variant 1.
-            let (high, low) = (a.env.random() & !0xf000 | 0x4000, a.env.random() >> 2 | 1 << 63);
+            let high = a.env.random() & !0xf000 | 0x4000;
+            let low = a.env.random() >> 2 | 1 << 63;
             u128::from(high) << 64 | u128::from(low)
         }
         (_, Ok(bytes)) => u128::from_be_bytes(bytes),
         _ => return Ok(Value::Null),
     };
     let digits = format!("{bits:032x}");
-    Ok([0..8, 8..12, 12..16, 16..20, 20..32].map(|range| &digits[range]).join("-").into())
+    Ok([0..8, 8..12, 12..16, 16..20, 20..32]
+        .map(|range| &digits[range])
+        .join("-")
+        .into())
 }

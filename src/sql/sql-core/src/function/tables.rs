@@ -11,12 +11,18 @@ catalogue! { "TABLE":
 fn cube(a: &Args<'_>) -> Outcome {
     let elements = a.array(0);
     let present = elements.iter().filter(|element| !element.is_null()).count();
-    a.work.check_room(a.get(0).size().saturating_mul(1 << present.min(30)))?;
+    a.work
+        .check_room(a.get(0).size().saturating_mul(1 << present.min(30)))?;
+
     let row = |choice: usize| {
         let mut bit = 1 << present;
         Value::array(elements.iter().map(|element| {
             bit >>= u8::from(!element.is_null());
-            if choice & bit == 0 { Value::Null } else { element.clone() }
+            if choice & bit == 0 {
+                Value::Null
+            } else {
+                element.clone()
+            }
         }))
     };
     Ok(Value::array((0..1 << present).map(row)))

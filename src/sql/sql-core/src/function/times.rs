@@ -49,23 +49,30 @@ fn date(days: i64) -> Outcome {
 }
 
 fn shift(a: &Args<'_>, direction: i64) -> Outcome {
-    let (millis, time) = (a.int(0).saturating_mul(a.int(1) * direction), a.int(2));
+    let millis = a.int(0).saturating_mul(a.int(1) * direction);
+    let time = a.int(2);
+
     match a.get(2) {
         Value::Date(_) => date((time * DAY).saturating_add(millis) / DAY),
         Value::Time(_) => Ok(Value::Time((time + millis % DAY).rem_euclid(DAY) as i32)),
-        _ => time.checked_add(millis).map(Value::Timestamp).ok_or_else(out_of_range),
+        _ => time
+            .checked_add(millis)
+            .map(Value::Timestamp)
+            .ok_or_else(out_of_range),
     }
 }
 
 fn convert_zone(call: &mut Call) -> Result<Kernel, SqlError> {
-    let (from, to) =
-        (Prepared::new(&call.arguments, 1, Zone::parse)?, Prepared::new(&call.arguments, 2, Zone::parse)?);
+    let from = Prepared::new(&call.arguments, 1, Zone::parse)?;
+    let to = Prepared::new(&call.arguments, 2, Zone::parse)?;
     let convert = |time: i64, from: &Zone, to: &Zone| {
         time.checked_add(to.offset_at(time) - from.offset_at(time))
             .map(Value::Timestamp)
             .ok_or_else(out_of_range)
     };
-    Ok(kernel(move |a| from.with(a, |from| to.with(a, |to| convert(a.int(0), from, to)))))
+    Ok(kernel(move |a| {
+        from.with(a, |from| to.with(a, |to| convert(a.int(0), from, to)))
+    }))
 }
 
 /// For the arguments value, pattern and optional zone.
@@ -78,15 +85,21 @@ fn with_pattern(
         3 => Prepared::new(&call.arguments, 2, Zone::parse)?,
         _ => Prepared::Once(Zone::utc()),
     };
-    Ok(kernel(move |a| pattern.with(a, |pattern| zone.with(a, |zone| body(pattern, zone, a)))))
+    Ok(kernel(move |a| {
+        pattern.with(a, |pattern| zone.with(a, |zone| body(pattern, zone, a)))
+    }))
 }
 
 fn format_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    Ok(pattern.format(a.int(0).saturating_mul(DAY), zone, &[Unit::Date])?.into())
+    Ok(pattern
+        .format(a.int(0).saturating_mul(DAY), zone, &[Unit::Date])?
+        .into())
 }
 
 fn format_timestamp(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    Ok(pattern.format(a.int(0), zone, &[Unit::Date, Unit::Time, Unit::Zone])?.into())
+    Ok(pattern
+        .format(a.int(0), zone, &[Unit::Date, Unit::Time, Unit::Zone])?
+        .into())
 }
 
 fn parse_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
@@ -100,7 +113,12 @@ fn parse_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
 
 fn parse_time(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
     if pattern.needs(Unit::Date) {
-        return Err(EvalError::new("The pattern of a time cannot have a field of a date."));
+        return Err(EvalError::new(
+            "The pattern of a time cannot have a field of a date.",
+        ));
     }
-    Ok(Value::Time(pattern.parse(a.text(0), zone, false)?.rem_euclid(DAY) as i32))
+
+    Ok(Value::Time(
+        pattern.parse(a.text(0), zone, false)?.rem_euclid(DAY) as i32,
+    ))
 }

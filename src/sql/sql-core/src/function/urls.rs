@@ -19,7 +19,12 @@ catalogue! { "URL":
     URL_EXTRACT_QUERY ["(STRING) -> STRING"] "The part after ?." Strict(|a| Ok(url(a)?.query.map(decode).into()));
 }
 
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*').remove(b' ');
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'*')
+    .remove(b' ');
 
 #[derive(Default)]
 struct Url<'a> {
@@ -31,7 +36,9 @@ struct Url<'a> {
 }
 
 fn has_valid_escapes(text: &str) -> bool {
-    text.split('%').skip(1).all(|rest| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2)
+    text.split('%')
+        .skip(1)
+        .all(|rest| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2)
 }
 
 fn decode(text: &str) -> String {
@@ -40,13 +47,16 @@ fn decode(text: &str) -> String {
 
 fn decode_parameter(a: &Args<'_>) -> Outcome {
     if !has_valid_escapes(a.text(0)) {
-        return Err(EvalError::new("A % must have two hexadecimal digits after it."));
+        return Err(EvalError::new(
+            "A % must have two hexadecimal digits after it.",
+        ));
     }
     Ok(decode(&a.text(0).replace('+', " ")).into())
 }
 
 fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
-    text.split_once(mark).map_or((text, None), |(before, after)| (before, Some(after)))
+    text.split_once(mark)
+        .map_or((text, None), |(before, after)| (before, Some(after)))
 }
 
 /// The error does not show the URL, which may hold a password.
@@ -55,7 +65,8 @@ fn url<'a>(a: &Args<'a>) -> Result<Url<'a>, EvalError> {
 }
 
 fn parse(text: &str) -> Option<Url<'_>> {
-    let is_illegal = |each: char| each.is_whitespace() || each.is_control() || "\"<>\\^`{|}".contains(each);
+    let is_illegal =
+        |each: char| each.is_whitespace() || each.is_control() || "\"<>\\^`{|}".contains(each);
     let (mut rest, fragment) = split_off(text, '#');
     if text.contains(is_illegal)
         || !has_valid_escapes(text)
@@ -63,23 +74,42 @@ fn parse(text: &str) -> Option<Url<'_>> {
     {
         return None;
     }
-    let mut url = Url { fragment, ..Url::default() };
-    if let Some((scheme, after)) = rest.split_once(':').filter(|(scheme, _)| !scheme.contains(['/', '?'])) {
+
+    let mut url = Url {
+        fragment,
+        ..Url::default()
+    };
+
+    if let Some((scheme, after)) = rest
+        .split_once(':')
+        .filter(|(scheme, _)| !scheme.contains(['/', '?']))
+    {
         let is_name = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme.chars().all(|each| each.is_ascii_alphanumeric() || "+-.".contains(each));
-        (url.scheme, rest) =
-            (Some(scheme), Some(after).filter(|after| is_name && !matches!(*after, "" | "//"))?);
+            && scheme
+                .chars()
+                .all(|each| each.is_ascii_alphanumeric() || "+-.".contains(each));
+        (url.scheme, rest) = (
+            Some(scheme),
+            Some(after).filter(|after| is_name && !matches!(*after, "" | "//"))?,
+        );
+
         // As in mailto:name, there are no further parts.
         if !rest.starts_with('/') {
             return Some(url);
         }
     }
+
     (rest, url.query) = split_off(rest, '?');
     if let Some(after) = rest.strip_prefix("//") {
         let (authority, path) = after.split_at(after.find('/').unwrap_or(after.len()));
-        (url.authority, rest) = (Some(authority), path);
+        url.authority = Some(authority);
+        rest = path;
     }
-    (!rest.contains(['[', ']'])).then_some(Url { path: Some(rest), ..url })
+
+    (!rest.contains(['[', ']'])).then_some(Url {
+        path: Some(rest),
+        ..url
+    })
 }
 
 impl<'a> Url<'a> {
@@ -92,23 +122,43 @@ impl<'a> Url<'a> {
             address.find(':').unwrap_or(address.len())
         };
         let (host, port) = address.split_at(end);
+
         let is_label = |label: &str| {
             label.trim_matches('-') == label
                 && !label.is_empty()
-                && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+                && label
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
         };
+
         let port = match port {
             "" | ":" => None,
-            _ => Some(port.strip_prefix(':').filter(|port| !port.starts_with(['+', '-']))?.parse().ok()?),
+            _ => Some(
+                port.strip_prefix(':')
+                    .filter(|port| !port.starts_with(['+', '-']))?
+                    .parse()
+                    .ok()?,
+            ),
         };
-        (host.starts_with('[') || host.strip_suffix('.').unwrap_or(host).split('.').all(is_label))
-            .then_some((host, port))
+
+        (host.starts_with('[')
+            || host
+                .strip_suffix('.')
+                .unwrap_or(host)
+                .split('.')
+                .all(is_label))
+        .then_some((host, port))
     }
 }
 
 fn parameter(a: &Args<'_>) -> Outcome {
-    let Some(query) = url(a)?.query.map(decode) else { return Ok(Value::Null) };
-    let found =
-        query.split('&').map(|parameter| split_off(parameter, '=')).find(|(name, _)| *name == a.text(1));
+    let Some(query) = url(a)?.query.map(decode) else {
+        return Ok(Value::Null);
+    };
+
+    let found = query
+        .split('&')
+        .map(|parameter| split_off(parameter, '='))
+        .find(|(name, _)| *name == a.text(1));
     Ok(found.map(|(_, value)| value.unwrap_or_default()).into())
 }

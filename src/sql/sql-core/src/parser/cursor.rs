@@ -43,6 +43,7 @@ impl<'a> Parser<'a> {
             at: end,
             span: source.len()..source.len(),
         });
+
         let (expected, heights, parameters) = Default::default();
         Self {
             source,
@@ -61,14 +62,27 @@ impl<'a> Parser<'a> {
     /// Applies a rule that must use all tokens.
     pub fn whole<T>(mut self, rule: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         // What follows a curly quote is misread, so this is the cause of any other error.
-        for token in self.tokens.iter().filter(|token| token.kind == Kind::Unknown) {
-            if let Some(message) = token.text.chars().next().and_then(super::lexer::typographic_mistake) {
+        for token in self
+            .tokens
+            .iter()
+            .filter(|token| token.kind == Kind::Unknown)
+        {
+            if let Some(message) = token
+                .text
+                .chars()
+                .next()
+                .and_then(super::lexer::typographic_mistake)
+            {
                 return Err(SqlError::new(token.at, message));
             }
         }
 
         let result = rule(&mut self)?;
-        if self.eat(";") || self.is_at_end(0) { Ok(result) } else { Err(self.unexpected()) }
+        if self.eat(";") || self.is_at_end(0) {
+            Ok(result)
+        } else {
+            Err(self.unexpected())
+        }
     }
 
     pub fn ahead(&self, distance: usize) -> &Token {
@@ -114,7 +128,11 @@ impl<'a> Parser<'a> {
     }
 
     pub fn expect(&mut self, text: &'static str) -> Result<()> {
-        if self.eat(text) { Ok(()) } else { Err(self.unexpected()) }
+        if self.eat(text) {
+            Ok(())
+        } else {
+            Err(self.unexpected())
+        }
     }
 
     /// Takes a phrase such as `GROUP BY`: after its first word, the others must follow.
@@ -129,7 +147,10 @@ impl<'a> Parser<'a> {
 
     /// The meaning of the next keyword, if it is among `choices`.
     pub fn choice<T: Copy>(&mut self, choices: &[(&'static str, T)]) -> Option<T> {
-        choices.iter().find(|(keyword, _)| self.eat(keyword)).map(|(_, meaning)| *meaning)
+        choices
+            .iter()
+            .find(|(keyword, _)| self.eat(keyword))
+            .map(|(_, meaning)| *meaning)
     }
 
     /// The error for a token that is not `what`, nor anything that was tried before.
@@ -147,43 +168,70 @@ impl<'a> Parser<'a> {
             Kind::Symbol | Kind::Unknown => format!("Unexpected '{}'.", token.text.escape_debug()),
             _ => format!(
                 "Unexpected {}.",
-                self.source[token.span.clone()].chars().take(60).collect::<String>()
+                self.source[token.span.clone()]
+                    .chars()
+                    .take(60)
+                    .collect::<String>()
             ),
         };
+
         let mut expected: Vec<String> = Vec::new();
         for each in &self.expected {
-            let text =
-                if each.starts_with(char::is_alphabetic) { (*each).to_owned() } else { format!("'{each}'") };
+            let text = if each.starts_with(char::is_alphabetic) {
+                (*each).to_owned()
+            } else {
+                format!("'{each}'")
+            };
             if !expected.contains(&text) {
                 expected.push(text);
             }
         }
-        if token.kind == Kind::Word && is_reserved(&token.text) && self.expected.contains(&"a name") {
+
+        if token.kind == Kind::Word && is_reserved(&token.text) && self.expected.contains(&"a name")
+        {
             message += &format!(" It is a reserved word; as a name, write `{}`.", token.text);
         }
-        SqlError { at: token.at, message, expected, suggestion: self.suggestion() }
+
+        SqlError {
+            at: token.at,
+            message,
+            expected,
+            suggestion: self.suggestion(),
+        }
     }
 
     /// A misspelt keyword is the current token, or the one before if that passed as an alias.
     fn suggestion(&self) -> Option<String> {
-        let keywords = || self.expected.iter().filter(|each| each.starts_with(char::is_uppercase));
+        let keywords = || {
+            self.expected
+                .iter()
+                .filter(|each| each.starts_with(char::is_uppercase))
+        };
         let previous = self.next.checked_sub(1).map(|index| &self.tokens[index]);
         if self.peek().is("=") && previous.is_some_and(|previous| previous.is("=")) {
             return Some("a single '='".to_owned());
         }
+
         let is_alias = |token: &&Token| token.text.len() > 2 && self.peek().kind != Kind::End;
-        let words = [Some(self.peek()), previous.filter(is_alias)].into_iter().flatten();
-        words.filter(|token| token.kind == Kind::Word && !is_reserved(&token.text)).find_map(|token| {
-            let first_word = |phrase: &'static str| phrase.split(' ').next().unwrap_or(phrase);
-            let found = closest(&token.text, keywords().map(|phrase| first_word(phrase)))?;
-            keywords()
-                .find(|phrase| first_word(phrase) == found && found != token.text)
-                .map(|each| (*each).to_owned())
-        })
+        let words = [Some(self.peek()), previous.filter(is_alias)]
+            .into_iter()
+            .flatten();
+        words
+            .filter(|token| token.kind == Kind::Word && !is_reserved(&token.text))
+            .find_map(|token| {
+                let first_word = |phrase: &'static str| phrase.split(' ').next().unwrap_or(phrase);
+                let found = closest(&token.text, keywords().map(|phrase| first_word(phrase)))?;
+                keywords()
+                    .find(|phrase| first_word(phrase) == found && found != token.text)
+                    .map(|each| (*each).to_owned())
+            })
     }
 
     pub fn too_deep(at: Position) -> SqlError {
-        SqlError::new(at, format!("The statement is nested more than {MAX_DEPTH} levels deep."))
+        SqlError::new(
+            at,
+            format!("The statement is nested more than {MAX_DEPTH} levels deep."),
+        )
     }
 
     /// Applies a rule that may call itself.
@@ -192,6 +240,7 @@ impl<'a> Parser<'a> {
         if self.depth > MAX_DEPTH {
             return Err(Self::too_deep(self.at()));
         }
+
         self.depth += 1;
         let result = rule(self);
         self.depth -= 1;
@@ -213,7 +262,11 @@ impl<'a> Parser<'a> {
         close: &'static str,
         item: impl FnMut(&mut Self) -> Result<T>,
     ) -> Result<Vec<T>> {
-        let items = if self.sees(close) { Vec::new() } else { self.list(item)? };
+        let items = if self.sees(close) {
+            Vec::new()
+        } else {
+            self.list(item)?
+        };
         self.expect(close)?;
         Ok(items)
     }
@@ -224,7 +277,11 @@ impl<'a> Parser<'a> {
     }
 
     pub fn name(&mut self) -> Result<Name> {
-        if self.is_name(0) { self.any_name() } else { Err(self.missing("a name")) }
+        if self.is_name(0) {
+            self.any_name()
+        } else {
+            Err(self.missing("a name"))
+        }
     }
 
     /// A name in a place where a reserved word cannot be misread.
@@ -232,48 +289,89 @@ impl<'a> Parser<'a> {
         if !matches!(self.peek().kind, Kind::Word | Kind::Quoted) {
             return Err(self.missing("a name"));
         }
-        let Token { kind, text, at, span } = self.advance();
+
+        let Token {
+            kind,
+            text,
+            at,
+            span,
+        } = self.advance();
         if text.is_empty() {
             return Err(SqlError::new(at, "A name cannot be empty."));
         }
+
         let quoted = kind == Kind::Quoted;
-        let written = if quoted { text.clone() } else { self.source[span].to_owned() };
-        Ok(Name { text, written, quoted, at })
+        let written = if quoted {
+            text.clone()
+        } else {
+            self.source[span].to_owned()
+        };
+        Ok(Name {
+            text,
+            written,
+            quoted,
+            at,
+        })
     }
 
     /// A name that may hold the dots and dashes of a topic or connector, or a string.
     pub fn resource_name(&mut self) -> Result<Name> {
         if self.peek().kind == Kind::String {
             let token = self.advance();
-            return Ok(Name { at: token.at, ..Name::exact(&token.text) });
+            return Ok(Name {
+                at: token.at,
+                ..Name::exact(&token.text)
+            });
         }
-        let is_part =
-            |token: &Token| matches!(token.kind, Kind::Word | Kind::Number) || token.is("-") || token.is(".");
-        let (at, mut span, mut parts) = (self.at(), self.peek().span.start..self.peek().span.start, 0);
+
+        let is_part = |token: &Token| {
+            matches!(token.kind, Kind::Word | Kind::Number) || token.is("-") || token.is(".")
+        };
+        let at = self.at();
+
+        let mut span = self.peek().span.start..self.peek().span.start;
+        let mut parts = 0;
         while is_part(self.ahead(parts)) && self.ahead(parts).span.start == span.end {
             span.end = self.ahead(parts).span.end;
             parts += 1;
         }
+
         if parts < 2 {
             return self.name();
         }
+
         self.next += parts - 1;
         self.advance();
         let written = self.source[span].to_owned();
-        Ok(Name { text: written.to_ascii_uppercase(), written, quoted: false, at })
+        Ok(Name {
+            text: written.to_ascii_uppercase(),
+            written,
+            quoted: false,
+            at,
+        })
     }
 
     pub fn string(&mut self) -> Result<String> {
-        if self.peek().kind == Kind::String { Ok(self.advance().text) } else { Err(self.missing("a string")) }
+        if self.peek().kind == Kind::String {
+            Ok(self.advance().text)
+        } else {
+            Err(self.missing("a string"))
+        }
     }
 
     /// A whole number that is not negative.
     pub fn count<T: std::str::FromStr>(&mut self) -> Result<T> {
-        if self.peek().kind != Kind::Number || !self.peek().text.bytes().all(|digit| digit.is_ascii_digit()) {
+        if self.peek().kind != Kind::Number
+            || !self.peek().text.bytes().all(|digit| digit.is_ascii_digit())
+        {
             return Err(self.missing("a whole number"));
         }
+
         let token = self.advance();
-        token.text.parse().map_err(|_| SqlError::new(token.at, "This number is too large."))
+        token
+            .text
+            .parse()
+            .map_err(|_| SqlError::new(token.at, "This number is too large."))
     }
 
     pub fn unit(&mut self) -> Result<TimeUnit> {
@@ -302,20 +400,26 @@ impl<'a> Parser<'a> {
         if is_negative {
             self.advance();
         }
+
         let token = self.peek();
         let value = match token.kind {
             Kind::String => Value::string(token.text.as_str()),
-            Kind::Number => number(&format!("{}{}", if is_negative { "-" } else { "" }, token.text))
-                .ok_or_else(|| {
-                    SqlError::new(
-                        token.at,
-                        format!("This number is too large or has over {MAX_PRECISION} digits."),
-                    )
-                })?,
+            Kind::Number => number(&format!(
+                "{}{}",
+                if is_negative { "-" } else { "" },
+                token.text
+            ))
+            .ok_or_else(|| {
+                SqlError::new(
+                    token.at,
+                    format!("This number is too large or has over {MAX_PRECISION} digits."),
+                )
+            })?,
             _ if token.is("NULL") => Value::Null,
             _ if token.is("TRUE") || token.is("FALSE") => Value::Boolean(token.is("TRUE")),
             _ => return Ok(None),
         };
+
         self.advance();
         Ok(Some(value))
     }
@@ -324,10 +428,20 @@ impl<'a> Parser<'a> {
 /// An exponent makes a DOUBLE and a point a DECIMAL; a whole number gets the smallest type that holds it.
 fn number(text: &str) -> Option<Value> {
     if text.contains('E') {
-        return text.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Double);
+        return text
+            .parse()
+            .ok()
+            .filter(|number: &f64| number.is_finite())
+            .map(Value::Double);
     }
-    let whole = text.parse().map(Value::Int).or_else(|_| text.parse().map(Value::BigInt));
-    whole.ok().or_else(|| Decimal::parse(text).map(Value::Decimal))
+
+    let whole = text
+        .parse()
+        .map(Value::Int)
+        .or_else(|_| text.parse().map(Value::BigInt));
+    whole
+        .ok()
+        .or_else(|| Decimal::parse(text).map(Value::Decimal))
 }
 
 /// Refuses the first name that is there twice.
@@ -337,7 +451,10 @@ pub(super) fn check_unique<'a>(
 ) -> Result<()> {
     let mut seen = std::collections::BTreeSet::new();
     match names.into_iter().find(|(name, _)| !seen.insert(*name)) {
-        Some((name, at)) => Err(SqlError::new(at, format!("The {what} {name} is there twice."))),
+        Some((name, at)) => Err(SqlError::new(
+            at,
+            format!("The {what} {name} is there twice."),
+        )),
         None => Ok(()),
     }
 }

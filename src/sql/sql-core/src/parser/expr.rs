@@ -28,7 +28,14 @@ const OPERATORS: [(&str, u8, Option<Arithmetic>); 6] = [
 ];
 
 /// The functions whose first argument is a unit. Elsewhere `DAYS` may name a column.
-const WITH_UNIT: [&str; 6] = ["DATEADD", "DATESUB", "TIMEADD", "TIMESUB", "TIMESTAMPADD", "TIMESTAMPSUB"];
+const WITH_UNIT: [&str; 6] = [
+    "DATEADD",
+    "DATESUB",
+    "TIMEADD",
+    "TIMESUB",
+    "TIMESTAMPADD",
+    "TIMESTAMPSUB",
+];
 
 /// Each may compile to 1 MiB.
 const MAX_PATTERNS: usize = 256;
@@ -42,13 +49,22 @@ impl Parser<'_> {
         let is_regex = matches!(&kind, ExprKind::Call { name, .. } if name.starts_with("REGEXP_"));
         self.patterns += usize::from(is_regex || matches!(kind, ExprKind::Like { .. }));
         if self.patterns > MAX_PATTERNS {
-            return Err(SqlError::new(at, format!("The statement has more than {MAX_PATTERNS} patterns.")));
+            return Err(SqlError::new(
+                at,
+                format!("The statement has more than {MAX_PATTERNS} patterns."),
+            ));
         }
+
         let expr = Box::new(Expr { kind, at });
         let first_operand = self.heights.len().saturating_sub(expr.children().len());
         let height = self.heights.drain(first_operand..).max().unwrap_or(0) + 1;
         self.heights.push(height);
-        if height > MAX_DEPTH { Err(Self::too_deep(at)) } else { Ok(expr) }
+
+        if height > MAX_DEPTH {
+            Err(Self::too_deep(at))
+        } else {
+            Ok(expr)
+        }
     }
 
     pub fn expression(&mut self) -> Result<Expr> {
@@ -57,7 +73,9 @@ impl Parser<'_> {
 
     fn tree(&mut self) -> Result<Tree> {
         self.nested(|parser| {
-            parser.chain("OR", ExprKind::Or, |parser| parser.chain("AND", ExprKind::And, Self::negation))
+            parser.chain("OR", ExprKind::Or, |parser| {
+                parser.chain("AND", ExprKind::And, Self::negation)
+            })
         })
     }
 
@@ -67,10 +85,12 @@ impl Parser<'_> {
         join: fn(Vec<Expr>) -> ExprKind,
         operand: fn(&mut Self) -> Result<Tree>,
     ) -> Result<Tree> {
-        let (at, first) = (self.at(), operand(self)?);
+        let at = self.at();
+        let first = operand(self)?;
         if !self.peek().is(keyword) {
             return Ok(first);
         }
+
         let mut parts = vec![*first];
         while self.eat_quietly(keyword) {
             parts.push(*operand(self)?);
@@ -83,6 +103,7 @@ impl Parser<'_> {
         while self.peek().is("NOT") {
             places.push(self.advance().at);
         }
+
         let value = self.value(1)?;
         let mut expr = self.predicate(value)?;
         while let Some(at) = places.pop() {
@@ -97,37 +118,74 @@ impl Parser<'_> {
 
     fn predicate(&mut self, value: Tree) -> Result<Tree> {
         let at = self.at();
-        if let Some((_, op)) = COMPARISONS.iter().find(|(symbol, _)| self.eat_quietly(symbol)) {
-            let kind = ExprKind::Compare { op: *op, left: value, right: self.operand()? };
+        if let Some((_, op)) = COMPARISONS
+            .iter()
+            .find(|(symbol, _)| self.eat_quietly(symbol))
+        {
+            let kind = ExprKind::Compare {
+                op: *op,
+                left: value,
+                right: self.operand()?,
+            };
             return self.node(kind, at);
         }
-        if !["IS", "NOT", "BETWEEN", "IN", "LIKE"].iter().any(|keyword| self.peek().is(keyword)) {
+
+        if !["IS", "NOT", "BETWEEN", "IN", "LIKE"]
+            .iter()
+            .any(|keyword| self.peek().is(keyword))
+        {
             return Ok(value);
         }
+
         let (kind, negated) = self.keyword_predicate(value)?;
         let expr = self.node(kind, at)?;
-        if negated { self.node(ExprKind::Not(expr), at) } else { Ok(expr) }
+        if negated {
+            self.node(ExprKind::Not(expr), at)
+        } else {
+            Ok(expr)
+        }
     }
 
     /// The predicate, and whether it is negated.
     fn keyword_predicate(&mut self, value: Tree) -> Result<(ExprKind, bool)> {
-        let (is, negated) = (self.eat_quietly("IS"), self.eat("NOT"));
+        let is = self.eat_quietly("IS");
+        let negated = self.eat("NOT");
         let kind = if is && self.eat("NULL") {
             ExprKind::IsNull(value)
         } else if is && self.phrase("DISTINCT FROM")? {
-            let op = if negated { Comparison::NotDistinct } else { Comparison::Distinct };
-            return Ok((ExprKind::Compare { op, left: value, right: self.operand()? }, false));
+            let op = if negated {
+                Comparison::NotDistinct
+            } else {
+                Comparison::Distinct
+            };
+
+            return Ok((
+                ExprKind::Compare {
+                    op,
+                    left: value,
+                    right: self.operand()?,
+                },
+                false,
+            ));
         } else if !is && self.eat("BETWEEN") {
             let low = self.operand()?;
             self.expect("AND")?;
-            ExprKind::Between { value, low, high: self.operand()? }
+            ExprKind::Between {
+                value,
+                low,
+                high: self.operand()?,
+            }
         } else if !is && self.eat("IN") {
             self.expect("(")?;
             let list = self.list(Self::expression)?;
             self.expect(")")?;
             ExprKind::In { value, list }
         } else if !is && self.eat("LIKE") {
-            ExprKind::Like { value, pattern: self.operand()?, escape: self.escape()? }
+            ExprKind::Like {
+                value,
+                pattern: self.operand()?,
+                escape: self.escape()?,
+            }
         } else {
             return Err(self.unexpected());
         };
@@ -138,8 +196,12 @@ impl Parser<'_> {
         if self.ahead(1).kind != Kind::String || !self.eat_quietly("ESCAPE") {
             return Ok(None);
         }
+
         let at = self.at();
-        self.string()?.parse().map(Some).map_err(|_| SqlError::new(at, "ESCAPE takes exactly one character."))
+        self.string()?
+            .parse()
+            .map(Some)
+            .map_err(|_| SqlError::new(at, "ESCAPE takes exactly one character."))
     }
 
     /// An expression whose operators have at least this strength.
@@ -149,30 +211,47 @@ impl Parser<'_> {
     }
 
     fn operations(&mut self, mut left: Tree, strength: u8) -> Result<Tree> {
-        while let Some((_, own, op)) =
-            OPERATORS.iter().find(|each| each.1 >= strength && self.peek().is(each.0))
+        while let Some((_, own, op)) = OPERATORS
+            .iter()
+            .find(|each| each.1 >= strength && self.peek().is(each.0))
         {
-            let (at, right) = (self.advance().at, self.value(own + 1)?);
+            let at = self.advance().at;
+            let right = self.value(own + 1)?;
             let kind = match op {
-                Some(op) => ExprKind::Arithmetic { op: *op, left, right },
-                None => ExprKind::Call { name: "CONCAT".to_owned(), arguments: vec![*left, *right] },
+                Some(op) => ExprKind::Arithmetic {
+                    op: *op,
+                    left,
+                    right,
+                },
+                None => ExprKind::Call {
+                    name: "CONCAT".to_owned(),
+                    arguments: vec![*left, *right],
+                },
             };
             left = self.node(kind, at)?;
         }
+
         Ok(left)
     }
 
     fn signed(&mut self) -> Result<Tree> {
         let mut places = Vec::new();
+
         // A minus sign before a number belongs to the literal.
         while self.peek().is("+") || self.peek().is("-") && self.ahead(1).kind != Kind::Number {
-            places.extend(Some(self.advance()).filter(|sign| sign.is("-")).map(|sign| sign.at));
+            places.extend(
+                Some(self.advance())
+                    .filter(|sign| sign.is("-"))
+                    .map(|sign| sign.at),
+            );
         }
+
         let primary = self.primary()?;
         let mut expr = self.suffixes(primary)?;
         while let Some(at) = places.pop() {
             expr = self.node(ExprKind::Negate(expr), at)?;
         }
+
         Ok(expr)
     }
 
@@ -184,9 +263,18 @@ impl Parser<'_> {
                 self.expect("]")?;
                 ExprKind::Subscript { base, index }
             } else if !self.ahead(1).is("*") && self.eat_quietly("->") {
-                ExprKind::Field { base, field: self.any_name()? }
-            } else if self.peek().is("AT") && self.ahead(1).is("TIME") && self.phrase("AT TIME ZONE")? {
-                ExprKind::AtTimeZone { value: base, zone: self.string()? }
+                ExprKind::Field {
+                    base,
+                    field: self.any_name()?,
+                }
+            } else if self.peek().is("AT")
+                && self.ahead(1).is("TIME")
+                && self.phrase("AT TIME ZONE")?
+            {
+                ExprKind::AtTimeZone {
+                    value: base,
+                    zone: self.string()?,
+                }
             } else {
                 return Ok(base);
             };
@@ -200,11 +288,16 @@ impl Parser<'_> {
             let inner = self.tree()?;
             return self.expect(")").map(|()| inner);
         }
-        let opens = |parser: &Self, word, symbol| parser.peek().is(word) && parser.ahead(1).is(symbol);
+
+        let opens =
+            |parser: &Self, word, symbol| parser.peek().is(word) && parser.ahead(1).is(symbol);
         let rule: fn(&mut Self) -> Result<ExprKind> = match () {
             () if self.peek().is("CASE") => Self::case,
             () if self.peek().is("CAST") => Self::cast,
-            () if opens(self, "ARRAY", "[") || opens(self, "MAP", "(") || opens(self, "STRUCT", "(") => {
+            () if opens(self, "ARRAY", "[")
+                || opens(self, "MAP", "(")
+                || opens(self, "STRUCT", "(") =>
+            {
                 Self::constructor
             }
             () if self.is_name(0) && self.ahead(1).is("(") => Self::call,
@@ -221,21 +314,34 @@ impl Parser<'_> {
         if !self.is_name(0) {
             return Err(self.missing("an expression"));
         }
-        let (name, at) = (self.name()?, self.at());
+
+        let name = self.name()?;
+        let at = self.at();
         let has_amount = matches!(self.peek().kind, Kind::Number | Kind::String);
         if !name.quoted && name.text == "INTERVAL" && has_amount {
             return self.interval();
         }
+
         if let Some(ty) = simple_type(&name.text).filter(|_| self.peek().kind == Kind::String) {
             let text = ExprKind::Literal(self.string()?.into());
-            return Ok(ExprKind::Cast { value: self.node(text, at)?, ty });
+            return Ok(ExprKind::Cast {
+                value: self.node(text, at)?,
+                ty,
+            });
         }
+
         Ok(if self.eat_quietly(".") {
-            ExprKind::Column { qualifier: Some(name), name: self.any_name()? }
+            ExprKind::Column {
+                qualifier: Some(name),
+                name: self.any_name()?,
+            }
         } else if self.parameters.contains(&name.text) {
             ExprKind::Parameter(name.text)
         } else {
-            ExprKind::Column { qualifier: None, name }
+            ExprKind::Column {
+                qualifier: None,
+                name,
+            }
         })
     }
 
@@ -246,8 +352,12 @@ impl Parser<'_> {
             Some((amount, unit)) => (amount, TimeUnit::parse(unit.trim())),
             None => (token.text.trim(), Some(self.unit()?)),
         };
+
         match (amount.parse::<u32>(), unit) {
-            (Ok(amount), Some(unit)) => Ok(ExprKind::Interval { amount: amount.into(), unit }),
+            (Ok(amount), Some(unit)) => Ok(ExprKind::Interval {
+                amount: amount.into(),
+                unit,
+            }),
             _ => Err(SqlError::new(
                 token.at,
                 "An interval is a whole number and a unit, as in INTERVAL 2 HOURS.",
@@ -257,16 +367,30 @@ impl Parser<'_> {
 
     fn case(&mut self) -> Result<ExprKind> {
         self.advance();
-        let operand = if self.sees("WHEN") { None } else { Some(self.tree()?) };
+        let operand = if self.sees("WHEN") {
+            None
+        } else {
+            Some(self.tree()?)
+        };
         let mut branches = Vec::new();
         self.expect("WHEN")?;
+
         while branches.is_empty() || self.eat("WHEN") {
             let condition = self.expression()?;
             self.expect("THEN")?;
             branches.push((condition, self.expression()?));
         }
-        let otherwise = if self.eat("ELSE") { Some(self.tree()?) } else { None };
-        self.expect("END").map(|()| ExprKind::Case { operand, branches, otherwise })
+
+        let otherwise = if self.eat("ELSE") {
+            Some(self.tree()?)
+        } else {
+            None
+        };
+        self.expect("END").map(|()| ExprKind::Case {
+            operand,
+            branches,
+            otherwise,
+        })
     }
 
     fn cast(&mut self) -> Result<ExprKind> {
@@ -281,13 +405,18 @@ impl Parser<'_> {
     fn constructor(&mut self) -> Result<ExprKind> {
         let (word, _) = (self.advance(), self.advance());
         let assigned = |parser: &mut Self| parser.expect(":=").and_then(|()| parser.expression());
+
         if word.is("ARRAY") {
             self.list_until("]", Self::expression).map(ExprKind::Array)
         } else if word.is("MAP") {
-            self.list_until(")", |parser| Ok((parser.expression()?, assigned(parser)?))).map(ExprKind::Map)
+            self.list_until(")", |parser| Ok((parser.expression()?, assigned(parser)?)))
+                .map(ExprKind::Map)
         } else {
             let fields = self.list_until(")", |parser| Ok((parser.name()?, assigned(parser)?)))?;
-            check_unique("field", fields.iter().map(|(name, _)| (name.text.as_str(), name.at)))?;
+            check_unique(
+                "field",
+                fields.iter().map(|(name, _)| (name.text.as_str(), name.at)),
+            )?;
             Ok(ExprKind::Struct(fields))
         }
     }
@@ -296,19 +425,26 @@ impl Parser<'_> {
         let at = self.at();
         let mut name = self.name()?.text.to_ascii_uppercase();
         self.advance();
+
         // Binding reports other unknown functions. Here the arguments would be blamed before it gets its turn.
         if (self.peek().is("DISTINCT") || self.peek().is("*")) && crate::function(&name).is_none() {
             return Err(SqlError::new(at, format!("Unknown function {name}.")));
         }
+
         if name == "COUNT" && self.eat_quietly("DISTINCT") {
             "COUNT_DISTINCT".clone_into(&mut name);
         } else if name == "COUNT" && self.eat_quietly("*") {
-            return self.expect(")").map(|()| ExprKind::Call { name, arguments: Vec::new() });
+            return self.expect(")").map(|()| ExprKind::Call {
+                name,
+                arguments: Vec::new(),
+            });
         }
+
         let mut wants_unit = WITH_UNIT.contains(&name.as_str());
         let arguments = self.list_until(")", |parser| {
             if std::mem::take(&mut wants_unit) {
-                let (at, unit) = (parser.at(), parser.unit()?);
+                let at = parser.at();
+                let unit = parser.unit()?;
                 parser.node(ExprKind::Unit(unit), at).map(|unit| *unit)
             } else if parser.is_lambda() {
                 parser.lambda()
@@ -332,18 +468,27 @@ impl Parser<'_> {
 
     fn lambda(&mut self) -> Result<Expr> {
         let at = self.at();
-        let names =
-            if self.eat_quietly("(") { self.list_until(")", Self::name)? } else { vec![self.name()?] };
-        check_unique("parameter", names.iter().map(|name| (name.text.as_str(), name.at)))?;
+        let names = if self.eat_quietly("(") {
+            self.list_until(")", Self::name)?
+        } else {
+            vec![self.name()?]
+        };
+        check_unique(
+            "parameter",
+            names.iter().map(|name| (name.text.as_str(), name.at)),
+        )?;
         if names.len() > 3 {
             return Err(SqlError::new(at, "A lambda has at most three parameters."));
         }
+
         self.expect("=>")?;
-        let (parameters, outer) =
-            (Vec::from_iter(names.into_iter().map(|name| name.text)), self.parameters.len());
+        let parameters = Vec::from_iter(names.into_iter().map(|name| name.text));
+        let outer = self.parameters.len();
         self.parameters.extend(parameters.iter().cloned());
+
         let body = self.tree()?;
         self.parameters.truncate(outer);
-        self.node(ExprKind::Lambda { parameters, body }, at).map(|lambda| *lambda)
+        self.node(ExprKind::Lambda { parameters, body }, at)
+            .map(|lambda| *lambda)
     }
 }

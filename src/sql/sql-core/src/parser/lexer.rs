@@ -7,8 +7,8 @@ use crate::{Position, SqlError};
 
 /// Longer symbols come before their prefixes.
 const SYMBOLS: [&str; 23] = [
-    "<>", "!=", "<=", ">=", "||", ":=", "->", "=>", "=", "<", ">", "+", "-", "*", "/", "%", "(", ")", "[",
-    "]", ",", ".", ";",
+    "<>", "!=", "<=", ">=", "||", ":=", "->", "=>", "=", "<", ">", "+", "-", "*", "/", "%", "(",
+    ")", "[", "]", ",", ".", ";",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,11 +67,14 @@ pub(super) fn typographic_mistake(character: char) -> Option<String> {
         '–' | '—' | '−' => ("dash", "- or --"),
         _ => return None,
     };
-    Some(format!("The {name} {character} is not part of SQL; write {plain} in its place."))
+    Some(format!(
+        "The {name} {character} is not part of SQL; write {plain} in its place."
+    ))
 }
 
 fn length_while(text: &str, test: impl Fn(char) -> bool) -> usize {
-    text.find(|character| !test(character)).unwrap_or(text.len())
+    text.find(|character| !test(character))
+        .unwrap_or(text.len())
 }
 
 fn number_length(text: &str) -> usize {
@@ -80,13 +83,19 @@ fn number_length(text: &str) -> usize {
     if text[end..].starts_with('.') {
         end = digits(end + 1);
     }
+
     if text[end..].starts_with(['e', 'E']) {
         let exponent = end + 1 + usize::from(text[end + 1..].starts_with(['+', '-']));
         if digits(exponent) > exponent {
             end = digits(exponent);
         }
     }
-    if text[..end].starts_with('.') && digits(1) == 1 { 0 } else { end }
+
+    if text[..end].starts_with('.') && digits(1) == 1 {
+        0
+    } else {
+        end
+    }
 }
 
 impl<'a> Lexer<'a> {
@@ -95,8 +104,13 @@ impl<'a> Lexer<'a> {
             let message = format!("The script is larger than {} MiB.", MAX_SCRIPT_BYTES >> 20);
             return Err(SqlError::new(Position::default(), message));
         }
+
         let offset = source.len() - source.trim_start_matches('\u{feff}').len();
-        Ok(Self { source, offset, at: Position { line: 1, column: 1 } })
+        Ok(Self {
+            source,
+            offset,
+            at: Position { line: 1, column: 1 },
+        })
     }
 
     /// The tokens of the next statement that is not empty, with its `;` if it has one; none at the end.
@@ -105,10 +119,12 @@ impl<'a> Lexer<'a> {
         loop {
             let token = self.token()?;
             let is_last = token.is(";");
+
             if token.kind == Kind::End {
                 return Ok(tokens);
             } else if tokens.len() == MAX_TOKENS {
-                let message = format!("The statement has more than {MAX_TOKENS} words and symbols.");
+                let message =
+                    format!("The statement has more than {MAX_TOKENS} words and symbols.");
                 return Err(SqlError::new(token.at, message));
             } else if !(is_last && tokens.is_empty()) {
                 tokens.push(token);
@@ -131,10 +147,17 @@ impl<'a> Lexer<'a> {
     fn skip(&mut self, bytes: usize) {
         for character in self.rest()[..bytes].chars() {
             self.at = match character {
-                '\n' => Position { line: self.at.line + 1, column: 1 },
-                _ => Position { column: self.at.column + 1, ..self.at },
+                '\n' => Position {
+                    line: self.at.line + 1,
+                    column: 1,
+                },
+                _ => Position {
+                    column: self.at.column + 1,
+                    ..self.at
+                },
             };
         }
+
         self.offset += bytes;
     }
 
@@ -142,10 +165,15 @@ impl<'a> Lexer<'a> {
         loop {
             self.skip(length_while(self.rest(), is_blank));
             if self.rest().starts_with("--") {
-                self.skip(length_while(self.rest(), |character| !matches!(character, '\n' | '\r')));
+                self.skip(length_while(self.rest(), |character| {
+                    !matches!(character, '\n' | '\r')
+                }));
             } else if let Some(comment) = self.rest().strip_prefix("/*") {
                 let end = comment.find("*/");
-                self.skip(end.ok_or_else(|| SqlError::new(self.at, "This comment has no closing */."))? + 4);
+                self.skip(
+                    end.ok_or_else(|| SqlError::new(self.at, "This comment has no closing */."))?
+                        + 4,
+                );
             } else {
                 return Ok(());
             }
@@ -154,7 +182,8 @@ impl<'a> Lexer<'a> {
 
     /// The content and the length of the quoted text at the front.
     fn quoted(&self, quote: char) -> Result<(String, usize), SqlError> {
-        let (mut content, mut rest) = (String::new(), &self.rest()[1..]);
+        let mut content = String::new();
+        let mut rest = &self.rest()[1..];
         while let Some((part, after)) = rest.split_once(quote) {
             content.push_str(part);
             match after.strip_prefix(quote) {
@@ -163,14 +192,22 @@ impl<'a> Lexer<'a> {
             }
             content.push(quote);
         }
+
         let what = if quote == '\'' { "string" } else { "name" };
         let mut message = format!("This {what} has no closing {quote}.");
-        let line =
-            self.source[..self.offset].rsplit('\n').next().into_iter().chain(self.rest().lines().next());
-        if let Some(curly) = line.flat_map(str::chars).find(|character| "‘’‚“”„".contains(*character))
+        let line = self.source[..self.offset]
+            .rsplit('\n')
+            .next()
+            .into_iter()
+            .chain(self.rest().lines().next());
+
+        if let Some(curly) = line
+            .flat_map(str::chars)
+            .find(|character| "‘’‚“”„".contains(*character))
         {
             message += &format!(" The curly quote {curly} in its line does not count as one.");
         }
+
         Err(SqlError::new(self.at, message))
     }
 
@@ -179,8 +216,12 @@ impl<'a> Lexer<'a> {
         let rest = self.rest();
         let plain = |kind, length: usize| (kind, (rest[..length].to_ascii_uppercase(), length));
         let word = length_while(rest, is_word_part);
-        let number =
-            if rest.starts_with(|c: char| c.is_ascii_digit() || c == '.') { number_length(rest) } else { 0 };
+        let number = if rest.starts_with(|c: char| c.is_ascii_digit() || c == '.') {
+            number_length(rest)
+        } else {
+            0
+        };
+
         let (kind, (text, length)) = match rest.chars().next() {
             None => plain(Kind::End, 0),
             Some('\'') => (Kind::String, self.quoted('\'')?),
@@ -188,14 +229,23 @@ impl<'a> Lexer<'a> {
             Some(_) if number > 0 && number >= word => plain(Kind::Number, number),
             Some(first) if word > 0 && first != '@' => plain(Kind::Word, word),
             Some(first) => {
-                match (variable_name(rest), SYMBOLS.iter().find(|each| rest.starts_with(**each))) {
+                match (
+                    variable_name(rest),
+                    SYMBOLS.iter().find(|each| rest.starts_with(**each)),
+                ) {
                     (Some(name), _) => (Kind::Variable, (name.to_owned(), name.len() + 3)),
                     (_, Some(symbol)) => plain(Kind::Symbol, symbol.len()),
                     _ => plain(Kind::Unknown, first.len_utf8()),
                 }
             }
         };
-        let token = Token { kind, text, at: self.at, span: self.offset..self.offset + length };
+
+        let token = Token {
+            kind,
+            text,
+            at: self.at,
+            span: self.offset..self.offset + length,
+        };
         self.skip(length);
         Ok(token)
     }

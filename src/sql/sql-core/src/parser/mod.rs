@@ -58,14 +58,20 @@ fn text_of<'a>(script: &'a str, tokens: &[Token]) -> Option<&'a str> {
 /// # Errors
 /// The first mistake, or a limit that the script exceeds.
 pub fn parse(script: &str, context: &Context) -> Result<Vec<Parsed>, SqlError> {
-    let (mut variables, mut types) = (Variables::new(&context.variables), context.types.clone());
-    let (mut lexer, mut statements) = (Lexer::new(script)?, Vec::new());
+    let mut variables = Variables::new(&context.variables);
+    let mut types = context.types.clone();
+    let mut lexer = Lexer::new(script)?;
+    let mut statements = Vec::new();
     loop {
         let tokens = lexer.statement()?;
-        let Some(text) = text_of(script, &tokens) else { return Ok(statements) };
+        let Some(text) = text_of(script, &tokens) else {
+            return Ok(statements);
+        };
+
         let at = tokens[0].at;
         let (expanded, tokens) = variables.expand(script, tokens)?;
-        let statement = Parser::new(&expanded, tokens, lexer.position(), &types).whole(Parser::statement)?;
+        let statement =
+            Parser::new(&expanded, tokens, lexer.position(), &types).whole(Parser::statement)?;
         match &statement {
             Statement::Define { name, value } => variables.set(name, Some(value)),
             Statement::Undefine { name } => variables.set(name, None),
@@ -75,7 +81,13 @@ pub fn parse(script: &str, context: &Context) -> Result<Vec<Parsed>, SqlError> {
             Statement::DropType { name, .. } => drop(types.remove(&name.text)),
             _ => {}
         }
-        statements.push(Parsed { statement, text: text.to_owned(), expanded, at });
+
+        statements.push(Parsed {
+            statement,
+            text: text.to_owned(),
+            expanded,
+            at,
+        });
     }
 }
 
@@ -84,7 +96,8 @@ pub fn parse(script: &str, context: &Context) -> Result<Vec<Parsed>, SqlError> {
 /// # Errors
 /// An open quote or comment, or a limit that the script exceeds.
 pub fn split(script: &str) -> Result<Vec<&str>, SqlError> {
-    let (mut lexer, mut texts) = (Lexer::new(script)?, Vec::new());
+    let mut lexer = Lexer::new(script)?;
+    let mut texts = Vec::new();
     while let Some(text) = text_of(script, &lexer.statement()?) {
         texts.push(text);
     }

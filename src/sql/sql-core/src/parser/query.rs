@@ -3,7 +3,8 @@
 use super::cursor::{Parser, Result};
 use crate::SqlError;
 use crate::ast::{
-    Emit, Expr, Join, JoinKind, Name, OrderItem, Query, Relation, SelectItem, Window, WindowKind, Within,
+    Emit, Expr, Join, JoinKind, Name, OrderItem, Query, Relation, SelectItem, Window, WindowKind,
+    Within,
 };
 
 impl Parser<'_> {
@@ -11,14 +12,20 @@ impl Parser<'_> {
         let at = self.at();
         self.expect("SELECT")?;
         if self.peek().is("DISTINCT") {
-            return Err(SqlError::new(self.at(), "SELECT DISTINCT is not supported; use GROUP BY."));
+            return Err(SqlError::new(
+                self.at(),
+                "SELECT DISTINCT is not supported; use GROUP BY.",
+            ));
         }
+
         let select = self.list(Self::select_item)?;
         self.expect("FROM")?;
-        let (from, mut joins) = (self.relation()?, Vec::new());
+        let from = self.relation()?;
+        let mut joins = Vec::new();
         while let Some(join) = self.join()? {
             joins.push(join);
         }
+
         let window = self.clause("WINDOW", Self::window)?;
         let filter = self.clause("WHERE", Self::expression)?;
         let group_by = self.clause("GROUP BY", Self::keys)?.unwrap_or_default();
@@ -29,7 +36,10 @@ impl Parser<'_> {
                 .choice(&[("CHANGES", Emit::Changes), ("FINAL", Emit::Final)])
                 .ok_or_else(|| parser.unexpected())
         })?;
-        let order_by = self.clause("ORDER BY", |parser| parser.list(Self::order_item))?.unwrap_or_default();
+
+        let order_by = self
+            .clause("ORDER BY", |parser| parser.list(Self::order_item))?
+            .unwrap_or_default();
         let limit = self.clause("LIMIT", Self::count)?;
         let query = Query {
             at,
@@ -54,30 +64,46 @@ impl Parser<'_> {
         phrase: &'static str,
         rule: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<Option<T>> {
-        if self.phrase(phrase)? { rule(self).map(Some) } else { Ok(None) }
+        if self.phrase(phrase)? {
+            rule(self).map(Some)
+        } else {
+            Ok(None)
+        }
     }
 
     fn select_item(&mut self) -> Result<SelectItem> {
         let at = self.at();
         if self.eat("*") {
-            return Ok(SelectItem::All { qualifier: None, at });
+            return Ok(SelectItem::All {
+                qualifier: None,
+                at,
+            });
         }
+
         if self.ahead(1).is(".") && self.ahead(2).is("*") {
             let qualifier = Some(self.name()?);
             self.advance();
             self.advance();
             return Ok(SelectItem::All { qualifier, at });
         }
+
         let expr = self.expression()?;
         if self.eat_quietly("->") {
             return self.expect("*").map(|()| SelectItem::Fields(expr));
         }
-        Ok(SelectItem::Expr { expr, alias: self.alias()? })
+
+        Ok(SelectItem::Expr {
+            expr,
+            alias: self.alias()?,
+        })
     }
 
     fn alias(&mut self) -> Result<Option<Name>> {
-        let starts_clause = self.peek().is("EMIT") && !self.ahead(1).is(",") && !self.ahead(1).is("FROM")
+        let starts_clause = self.peek().is("EMIT")
+            && !self.ahead(1).is(",")
+            && !self.ahead(1).is("FROM")
             || (self.peek().is("PARTITION") || self.peek().is("ORDER")) && self.ahead(1).is("BY");
+
         if self.eat_quietly("AS") || self.is_name(0) && !starts_clause {
             self.name().map(Some)
         } else {
@@ -92,7 +118,11 @@ impl Parser<'_> {
                 "Subqueries are not supported; create a stream or table first.",
             ));
         }
-        Ok(Relation { name: self.resource_name()?, alias: self.alias()? })
+
+        Ok(Relation {
+            name: self.resource_name()?,
+            alias: self.alias()?,
+        })
     }
 
     fn join(&mut self) -> Result<Option<Join>> {
@@ -111,10 +141,19 @@ impl Parser<'_> {
         if kind != JoinKind::Inner {
             self.eat("OUTER");
         }
+
         self.expect("JOIN")?;
-        let (right, within) = (self.relation()?, self.clause("WITHIN", Self::within)?);
+        let right = self.relation()?;
+        let within = self.clause("WITHIN", Self::within)?;
         self.expect("ON")?;
-        Ok(Some(Join { at, kind, right, within, on: self.expression()? }))
+
+        Ok(Some(Join {
+            at,
+            kind,
+            right,
+            within,
+            on: self.expression()?,
+        }))
     }
 
     fn within(&mut self) -> Result<Within> {
@@ -126,7 +165,12 @@ impl Parser<'_> {
             after_ms = self.duration()?;
             self.expect(")")?;
         }
-        Ok(Within { before_ms, after_ms, grace_ms: self.clause("GRACE PERIOD", Self::duration)? })
+
+        Ok(Within {
+            before_ms,
+            after_ms,
+            grace_ms: self.clause("GRACE PERIOD", Self::duration)?,
+        })
     }
 
     fn window(&mut self) -> Result<Window> {
@@ -134,23 +178,35 @@ impl Parser<'_> {
         if self.is_name(0) && self.is_name(1) && self.ahead(2).is("(") {
             self.advance();
         }
+
         let at = self.at();
         let kind = if self.phrase("TUMBLING")? {
             self.expect("(")?;
             self.expect("SIZE")?;
-            WindowKind::Tumbling { size_ms: self.duration()? }
+            WindowKind::Tumbling {
+                size_ms: self.duration()?,
+            }
         } else if self.phrase("HOPPING")? {
             self.expect("(")?;
             self.expect("SIZE")?;
             let size_ms = self.duration()?;
-            [",", "ADVANCE", "BY"].into_iter().try_for_each(|text| self.expect(text))?;
-            WindowKind::Hopping { size_ms, advance_ms: self.duration()? }
+            [",", "ADVANCE", "BY"]
+                .into_iter()
+                .try_for_each(|text| self.expect(text))?;
+            WindowKind::Hopping {
+                size_ms,
+                advance_ms: self.duration()?,
+            }
         } else {
             self.expect("SESSION")?;
             self.expect("(")?;
-            WindowKind::Session { gap_ms: self.duration()? }
+            WindowKind::Session {
+                gap_ms: self.duration()?,
+            }
         };
-        let (mut retention_ms, mut grace_ms) = (None, None);
+
+        let mut retention_ms = None;
+        let mut grace_ms = None;
         while (retention_ms.is_none() || grace_ms.is_none()) && self.eat(",") {
             if retention_ms.is_none() && self.phrase("RETENTION")? {
                 retention_ms = Some(self.duration()?);
@@ -160,15 +216,25 @@ impl Parser<'_> {
                 return Err(self.unexpected());
             }
         }
+
         self.expect(")")?;
         match kind {
             WindowKind::Tumbling { size_ms: 0 } | WindowKind::Session { gap_ms: 0 } => {
                 Err(SqlError::new(at, "The size of a window must be positive."))
             }
-            WindowKind::Hopping { size_ms, advance_ms } if !(1..=size_ms).contains(&advance_ms) => {
-                Err(SqlError::new(at, "ADVANCE BY must be positive and at most the size of the window."))
-            }
-            _ => Ok(Window { at, kind, retention_ms, grace_ms }),
+            WindowKind::Hopping {
+                size_ms,
+                advance_ms,
+            } if !(1..=size_ms).contains(&advance_ms) => Err(SqlError::new(
+                at,
+                "ADVANCE BY must be positive and at most the size of the window.",
+            )),
+            _ => Ok(Window {
+                at,
+                kind,
+                retention_ms,
+                grace_ms,
+            }),
         }
     }
 
@@ -183,7 +249,8 @@ impl Parser<'_> {
 
     /// Whether a parenthesis opens here that has a comma directly inside.
     fn is_parenthesized_list(&self) -> bool {
-        let (mut distance, mut open) = (1, usize::from(self.peek().is("(")));
+        let mut distance = 1;
+        let mut open = usize::from(self.peek().is("("));
         while open > 0 && !self.is_at_end(distance) {
             match self.ahead(distance) {
                 token if token.is("(") || token.is("[") => open += 1,
@@ -193,15 +260,24 @@ impl Parser<'_> {
             }
             distance += 1;
         }
+
         false
     }
 
     fn order_item(&mut self) -> Result<OrderItem> {
         let expr = self.expression()?;
-        let descending = self.choice(&[("ASC", false), ("DESC", true)]).unwrap_or(false);
+        let descending = self
+            .choice(&[("ASC", false), ("DESC", true)])
+            .unwrap_or(false);
         let nulls_first = self.clause("NULLS", |parser| {
-            parser.choice(&[("FIRST", true), ("LAST", false)]).ok_or_else(|| parser.unexpected())
+            parser
+                .choice(&[("FIRST", true), ("LAST", false)])
+                .ok_or_else(|| parser.unexpected())
         })?;
-        Ok(OrderItem { expr, descending, nulls_first: nulls_first.unwrap_or(false) })
+        Ok(OrderItem {
+            expr,
+            descending,
+            nulls_first: nulls_first.unwrap_or(false),
+        })
     }
 }

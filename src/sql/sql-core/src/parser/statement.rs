@@ -5,15 +5,20 @@ use super::lexer::Kind;
 use super::types::simple_type;
 use crate::SqlError;
 use crate::ast::{
-    ColumnDefinition, ColumnRole, ConnectorKind, CreateAs, CreateSource, Name, Properties, Property, Row,
-    Show, SourceKind, Statement,
+    ColumnDefinition, ColumnRole, ConnectorKind, CreateAs, CreateSource, Name, Properties,
+    Property, Row, Show, SourceKind, Statement,
 };
 
-const SOURCE_KINDS: [(&str, SourceKind); 2] = [("STREAM", SourceKind::Stream), ("TABLE", SourceKind::Table)];
-const SOURCE_LISTS: [(&str, SourceKind); 2] =
-    [("STREAMS", SourceKind::Stream), ("TABLES", SourceKind::Table)];
-const DIRECTIONS: [(&str, ConnectorKind); 2] =
-    [("SOURCE", ConnectorKind::Source), ("SINK", ConnectorKind::Sink)];
+const SOURCE_KINDS: [(&str, SourceKind); 2] =
+    [("STREAM", SourceKind::Stream), ("TABLE", SourceKind::Table)];
+const SOURCE_LISTS: [(&str, SourceKind); 2] = [
+    ("STREAMS", SourceKind::Stream),
+    ("TABLES", SourceKind::Table),
+];
+const DIRECTIONS: [(&str, ConnectorKind); 2] = [
+    ("SOURCE", ConnectorKind::Source),
+    ("SINK", ConnectorKind::Sink),
+];
 
 type Rule<'a> = fn(&mut Parser<'a>) -> Result<Statement>;
 
@@ -22,6 +27,7 @@ impl<'a> Parser<'a> {
         if self.sees("SELECT") {
             return self.query().map(Statement::Query);
         }
+
         let rules: [(&str, Rule<'a>); 18] = [
             ("CREATE", Self::create),
             ("INSERT", Self::insert),
@@ -32,18 +38,39 @@ impl<'a> Parser<'a> {
             ("DESCRIBE", Self::describe),
             ("EXPLAIN", Self::explain),
             ("PRINT", Self::print),
-            ("TERMINATE", |parser| parser.query_id().map(Statement::Terminate)),
+            ("TERMINATE", |parser| {
+                parser.query_id().map(Statement::Terminate)
+            }),
             ("PAUSE", |parser| parser.query_id().map(Statement::Pause)),
             ("RESUME", |parser| parser.query_id().map(Statement::Resume)),
-            ("SET", |parser| Ok(Statement::Set { name: parser.string()?, value: parser.assigned()? })),
-            ("UNSET", |parser| Ok(Statement::Unset { name: parser.string()? })),
-            ("DEFINE", |parser| {
-                Ok(Statement::Define { name: parser.variable()?, value: parser.assigned()? })
+            ("SET", |parser| {
+                Ok(Statement::Set {
+                    name: parser.string()?,
+                    value: parser.assigned()?,
+                })
             }),
-            ("UNDEFINE", |parser| Ok(Statement::Undefine { name: parser.variable()? })),
+            ("UNSET", |parser| {
+                Ok(Statement::Unset {
+                    name: parser.string()?,
+                })
+            }),
+            ("DEFINE", |parser| {
+                Ok(Statement::Define {
+                    name: parser.variable()?,
+                    value: parser.assigned()?,
+                })
+            }),
+            ("UNDEFINE", |parser| {
+                Ok(Statement::Undefine {
+                    name: parser.variable()?,
+                })
+            }),
             ("ASSERT", Self::assert),
             ("RUN", |parser| {
-                parser.expect("SCRIPT").and_then(|()| parser.string()).map(Statement::RunScript)
+                parser
+                    .expect("SCRIPT")
+                    .and_then(|()| parser.string())
+                    .map(Statement::RunScript)
             }),
         ];
         self.choice(&rules).ok_or_else(|| self.unexpected())?(self)
@@ -63,7 +90,11 @@ impl<'a> Parser<'a> {
     }
 
     fn query_id(&mut self) -> Result<Option<Name>> {
-        if self.eat("ALL") { Ok(None) } else { self.resource_name().map(Some) }
+        if self.eat("ALL") {
+            Ok(None)
+        } else {
+            self.resource_name().map(Some)
+        }
     }
 
     fn source_kind(&mut self) -> Result<SourceKind> {
@@ -80,15 +111,23 @@ impl<'a> Parser<'a> {
         if !or_replace && self.eat("TYPE") {
             return self.create_type();
         }
-        let direction = self.choice(if or_replace { &DIRECTIONS[..1] } else { &DIRECTIONS });
+
+        let direction = self.choice(if or_replace {
+            &DIRECTIONS[..1]
+        } else {
+            &DIRECTIONS
+        });
+
         if let Some(kind) = direction
             && (kind == ConnectorKind::Sink || !or_replace && self.sees("CONNECTOR"))
         {
             self.expect("CONNECTOR")?;
-            let (if_not_exists, name) = (self.condition("IF NOT EXISTS")?, self.resource_name()?);
+            let if_not_exists = self.condition("IF NOT EXISTS")?;
+            let name = self.resource_name()?;
             if !self.sees("WITH") {
                 return Err(self.unexpected());
             }
+
             return Ok(Statement::CreateConnector {
                 kind,
                 name,
@@ -96,9 +135,14 @@ impl<'a> Parser<'a> {
                 properties: self.properties()?,
             });
         }
-        let (kind, if_not_exists, name) =
-            (self.source_kind()?, self.condition("IF NOT EXISTS")?, self.name()?);
-        let (read_only, columns, properties) = (direction.is_some(), self.columns()?, self.properties()?);
+
+        let kind = self.source_kind()?;
+        let if_not_exists = self.condition("IF NOT EXISTS")?;
+        let name = self.name()?;
+        let read_only = direction.is_some();
+        let columns = self.columns()?;
+        let properties = self.properties()?;
+
         if !read_only && columns.is_empty() && self.eat("AS") {
             let query = self.query()?;
             return Ok(Statement::CreateAs(CreateAs {
@@ -110,30 +154,59 @@ impl<'a> Parser<'a> {
                 query,
             }));
         }
-        let source = CreateSource { kind, name, or_replace, if_not_exists, read_only, columns, properties };
+
+        let source = CreateSource {
+            kind,
+            name,
+            or_replace,
+            if_not_exists,
+            read_only,
+            columns,
+            properties,
+        };
         Ok(Statement::CreateSource(source))
     }
 
     fn create_type(&mut self) -> Result<Statement> {
-        let (if_not_exists, name) = (self.condition("IF NOT EXISTS")?, self.name()?);
+        let if_not_exists = self.condition("IF NOT EXISTS")?;
+        let name = self.name()?;
         if simple_type(&name.text).is_some()
             || ["ARRAY", "MAP", "STRUCT", "DECIMAL"].contains(&name.text.as_str())
         {
-            return Err(SqlError::new(name.at, format!("{} is a built-in type.", name.text)));
+            return Err(SqlError::new(
+                name.at,
+                format!("{} is a built-in type.", name.text),
+            ));
         }
+
         self.expect("AS")?;
-        Ok(Statement::CreateType { name, ty: self.sql_type()?, if_not_exists })
+        Ok(Statement::CreateType {
+            name,
+            ty: self.sql_type()?,
+            if_not_exists,
+        })
     }
 
     fn columns(&mut self) -> Result<Vec<ColumnDefinition>> {
         if !self.eat("(") {
             return Ok(Vec::new());
         }
+
         let columns = self.list(|parser| {
-            Ok(ColumnDefinition { name: parser.name()?, ty: parser.sql_type()?, role: parser.column_role()? })
+            Ok(ColumnDefinition {
+                name: parser.name()?,
+                ty: parser.sql_type()?,
+                role: parser.column_role()?,
+            })
         })?;
+
         self.expect(")")?;
-        check_unique("column", columns.iter().map(|column| (column.name.text.as_str(), column.name.at)))?;
+        check_unique(
+            "column",
+            columns
+                .iter()
+                .map(|column| (column.name.text.as_str(), column.name.at)),
+        )?;
         Ok(columns)
     }
 
@@ -158,19 +231,36 @@ impl<'a> Parser<'a> {
         if !self.eat("WITH") {
             return Ok(Vec::new());
         }
+
         self.expect("(")?;
         let properties = self.list(|parser| {
             let at = parser.at();
-            let name =
-                if parser.peek().kind == Kind::String { parser.string()? } else { parser.any_name()?.text };
+            let name = if parser.peek().kind == Kind::String {
+                parser.string()?
+            } else {
+                parser.any_name()?.text
+            };
             parser.expect("=")?;
+
             // The word is not repeated, since it may be a password in the wrong quotes.
-            let wrong =
-                SqlError::new(parser.at(), "A property is a string in single quotes, a number or a boolean.");
-            Ok(Property { name, value: parser.literal()?.ok_or(wrong)?, at })
+            let wrong = SqlError::new(
+                parser.at(),
+                "A property is a string in single quotes, a number or a boolean.",
+            );
+            Ok(Property {
+                name,
+                value: parser.literal()?.ok_or(wrong)?,
+                at,
+            })
         })?;
+
         self.expect(")")?;
-        check_unique("property", properties.iter().map(|property| (property.name.as_str(), property.at)))?;
+        check_unique(
+            "property",
+            properties
+                .iter()
+                .map(|property| (property.name.as_str(), property.at)),
+        )?;
         Ok(properties)
     }
 
@@ -180,30 +270,55 @@ impl<'a> Parser<'a> {
         if self.sees("(") || self.sees("VALUES") {
             return self.row(target, "VALUES").map(Statement::InsertValues);
         }
-        Ok(Statement::InsertInto { target, properties: self.properties()?, query: self.query()? })
+
+        Ok(Statement::InsertInto {
+            target,
+            properties: self.properties()?,
+            query: self.query()?,
+        })
     }
 
     fn row(&mut self, target: Name, keyword: &'static str) -> Result<Row> {
-        let columns = if self.eat("(") { self.list_until(")", Self::name)? } else { Vec::new() };
-        check_unique("column", columns.iter().map(|name| (name.text.as_str(), name.at)))?;
+        let columns = if self.eat("(") {
+            self.list_until(")", Self::name)?
+        } else {
+            Vec::new()
+        };
+        check_unique(
+            "column",
+            columns.iter().map(|name| (name.text.as_str(), name.at)),
+        )?;
         self.expect(keyword)?;
         let at = self.at();
         self.expect("(")?;
+
         let values = self.list_until(")", Self::expression)?;
         if !columns.is_empty() && columns.len() != values.len() {
-            let (named, given) = (columns.len(), values.len());
+            let named = columns.len();
+            let given = values.len();
             return Err(SqlError::new(
                 at,
                 format!("The numbers of columns ({named}) and values ({given}) differ."),
             ));
         }
-        Ok(Row { target, columns, values })
+
+        Ok(Row {
+            target,
+            columns,
+            values,
+        })
     }
 
     fn drop(&mut self) -> Result<Statement> {
         if let Some(kind) = self.choice(&SOURCE_KINDS) {
-            let (if_exists, name) = (self.condition("IF EXISTS")?, self.name()?);
-            Ok(Statement::DropSource { kind, name, if_exists, delete_topic: self.phrase("DELETE TOPIC")? })
+            let if_exists = self.condition("IF EXISTS")?;
+            let name = self.name()?;
+            Ok(Statement::DropSource {
+                kind,
+                name,
+                if_exists,
+                delete_topic: self.phrase("DELETE TOPIC")?,
+            })
         } else if self.eat("CONNECTOR") {
             Ok(Statement::DropConnector {
                 if_exists: self.condition("IF EXISTS")?,
@@ -211,22 +326,44 @@ impl<'a> Parser<'a> {
             })
         } else {
             self.expect("TYPE")?;
-            Ok(Statement::DropType { if_exists: self.condition("IF EXISTS")?, name: self.name()? })
+            Ok(Statement::DropType {
+                if_exists: self.condition("IF EXISTS")?,
+                name: self.name()?,
+            })
         }
     }
 
     fn alter(&mut self) -> Result<Statement> {
         if self.eat("SYSTEM") {
-            return Ok(Statement::AlterSystem { name: self.string()?, value: self.assigned()? });
+            return Ok(Statement::AlterSystem {
+                name: self.string()?,
+                value: self.assigned()?,
+            });
         }
-        let (kind, name) = (self.source_kind()?, self.name()?);
+
+        let kind = self.source_kind()?;
+        let name = self.name()?;
         let columns = self.list(|parser| {
             parser.expect("ADD")?;
             parser.eat("COLUMN");
-            Ok(ColumnDefinition { name: parser.name()?, ty: parser.sql_type()?, role: ColumnRole::Value })
+            Ok(ColumnDefinition {
+                name: parser.name()?,
+                ty: parser.sql_type()?,
+                role: ColumnRole::Value,
+            })
         })?;
-        check_unique("column", columns.iter().map(|column| (column.name.text.as_str(), column.name.at)))?;
-        Ok(Statement::AlterSource { kind, name, columns })
+
+        check_unique(
+            "column",
+            columns
+                .iter()
+                .map(|column| (column.name.text.as_str(), column.name.at)),
+        )?;
+        Ok(Statement::AlterSource {
+            kind,
+            name,
+            columns,
+        })
     }
 
     fn show(&mut self) -> Result<Show> {
@@ -237,36 +374,56 @@ impl<'a> Parser<'a> {
             ("PROPERTIES", Show::Properties),
             ("CONNECTORS", Show::Connectors(None)),
         ];
+
         if let Some(kind) = self.choice(&SOURCE_LISTS) {
-            Ok(Show::Sources { kind, extended: self.eat("EXTENDED") })
+            Ok(Show::Sources {
+                kind,
+                extended: self.eat("EXTENDED"),
+            })
         } else if self.eat("TOPICS") {
-            Ok(Show::Topics { all: false, extended: self.eat("EXTENDED") })
+            Ok(Show::Topics {
+                all: false,
+                extended: self.eat("EXTENDED"),
+            })
         } else if self.phrase("ALL TOPICS")? {
-            Ok(Show::Topics { all: true, extended: self.eat("EXTENDED") })
+            Ok(Show::Topics {
+                all: true,
+                extended: self.eat("EXTENDED"),
+            })
         } else if self.eat("QUERIES") {
-            Ok(Show::Queries { extended: self.eat("EXTENDED") })
+            Ok(Show::Queries {
+                extended: self.eat("EXTENDED"),
+            })
         } else if let Some(show) = self.choice(&simple) {
             Ok(show)
         } else if self.phrase("CONNECTOR PLUGINS")? {
             Ok(Show::ConnectorPlugins)
         } else {
             let kind = self.choice(&DIRECTIONS).ok_or_else(|| self.unexpected())?;
-            self.expect("CONNECTORS").map(|()| Show::Connectors(Some(kind)))
+            self.expect("CONNECTORS")
+                .map(|()| Show::Connectors(Some(kind)))
         }
     }
 
     fn describe(&mut self) -> Result<Statement> {
         let has_name = !self.is_at_end(1) && !self.ahead(1).is("EXTENDED");
         if let Some(kind) = self.choice(&SOURCE_LISTS) {
-            Ok(Statement::DescribeAll { kind, extended: self.eat("EXTENDED") })
+            Ok(Statement::DescribeAll {
+                kind,
+                extended: self.eat("EXTENDED"),
+            })
         } else if has_name && self.eat("FUNCTION") {
             self.any_name().map(Statement::DescribeFunction)
         } else if has_name && self.eat("CONNECTOR") {
             self.resource_name().map(Statement::DescribeConnector)
         } else {
             // Older scripts have EXTENDED before the name.
-            let (before, name) = (has_name && self.eat("EXTENDED"), self.resource_name()?);
-            Ok(Statement::Describe { name, extended: before || self.eat("EXTENDED") })
+            let before = has_name && self.eat("EXTENDED");
+            let name = self.resource_name()?;
+            Ok(Statement::Describe {
+                name,
+                extended: before || self.eat("EXTENDED"),
+            })
         }
     }
 
@@ -277,32 +434,56 @@ impl<'a> Parser<'a> {
         if self.peek().is("EXPLAIN") {
             return Err(SqlError::new(self.at(), "EXPLAIN cannot be explained."));
         }
+
         let text = self.source[self.peek().span.start..].to_owned();
-        Ok(Statement::Explain { statement: self.statement()?.into(), text })
+        Ok(Statement::Explain {
+            statement: self.statement()?.into(),
+            text,
+        })
     }
 
     fn print(&mut self) -> Result<Statement> {
-        let (topic, from_beginning) = (self.resource_name()?.written, self.phrase("FROM BEGINNING")?);
+        let topic = self.resource_name()?.written;
+        let from_beginning = self.phrase("FROM BEGINNING")?;
         let at = self.at();
-        let interval = if self.eat("INTERVAL") || self.eat("SAMPLE") { Some(self.count()?) } else { None };
+        let interval = if self.eat("INTERVAL") || self.eat("SAMPLE") {
+            Some(self.count()?)
+        } else {
+            None
+        };
         if interval == Some(0) {
             return Err(SqlError::new(at, "The interval must be positive."));
         }
-        Ok(Statement::Print { topic, from_beginning, interval, limit: self.clause("LIMIT", Self::count)? })
+
+        Ok(Statement::Print {
+            topic,
+            from_beginning,
+            interval,
+            limit: self.clause("LIMIT", Self::count)?,
+        })
     }
 
     fn assert(&mut self) -> Result<Statement> {
         let exists = !self.phrase("NOT EXISTS")?;
         if self.eat("TOPIC") {
-            let (topic, properties) = (self.resource_name()?.written, self.properties()?);
+            let topic = self.resource_name()?.written;
+            let properties = self.properties()?;
             let timeout_ms = self.clause("TIMEOUT", Self::duration)?;
-            Ok(Statement::AssertTopic { exists, topic, properties, timeout_ms })
+            Ok(Statement::AssertTopic {
+                exists,
+                topic,
+                properties,
+                timeout_ms,
+            })
         } else if self.eat("SCHEMA") {
-            let subject = self.clause("SUBJECT", Self::resource_name)?.map(|name| name.written);
+            let subject = self
+                .clause("SUBJECT", Self::resource_name)?
+                .map(|name| name.written);
             let id = self.clause("ID", Self::count)?;
             if subject.is_none() && id.is_none() {
                 return Err(self.unexpected());
             }
+
             Ok(Statement::AssertSchema {
                 exists,
                 subject,
@@ -312,9 +493,13 @@ impl<'a> Parser<'a> {
         } else if !exists {
             Err(self.unexpected())
         } else if self.eat("VALUES") {
-            self.name().and_then(|target| self.row(target, "VALUES")).map(Statement::AssertValues)
+            self.name()
+                .and_then(|target| self.row(target, "VALUES"))
+                .map(Statement::AssertValues)
         } else if self.phrase("NULL VALUES")? {
-            self.name().and_then(|target| self.row(target, "KEY")).map(Statement::AssertTombstone)
+            self.name()
+                .and_then(|target| self.row(target, "KEY"))
+                .map(Statement::AssertTombstone)
         } else {
             Ok(Statement::AssertSource(CreateSource {
                 kind: self.source_kind()?,

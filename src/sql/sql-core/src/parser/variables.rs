@@ -17,8 +17,14 @@ pub(super) struct Variables {
 
 impl Variables {
     pub fn new(values: &BTreeMap<String, String>) -> Self {
-        let values = values.iter().map(|(name, value)| (name.to_ascii_uppercase(), value.clone())).collect();
-        Self { values, room: MAX_SCRIPT_BYTES }
+        let values = values
+            .iter()
+            .map(|(name, value)| (name.to_ascii_uppercase(), value.clone()))
+            .collect();
+        Self {
+            values,
+            room: MAX_SCRIPT_BYTES,
+        }
     }
 
     pub fn set(&mut self, name: &str, value: Option<&String>) {
@@ -29,29 +35,48 @@ impl Variables {
     }
 
     fn get(&mut self, name: &str, at: Position) -> Result<Option<&str>, SqlError> {
-        let Some(value) = self.values.get(&name.to_ascii_uppercase()) else { return Ok(None) };
+        let Some(value) = self.values.get(&name.to_ascii_uppercase()) else {
+            return Ok(None);
+        };
+
         self.room = self.room.checked_sub(value.len()).ok_or_else(|| {
             SqlError::new(
                 at,
-                format!("Variables add more than {} MiB to the script.", MAX_SCRIPT_BYTES >> 20),
+                format!(
+                    "Variables add more than {} MiB to the script.",
+                    MAX_SCRIPT_BYTES >> 20
+                ),
             )
         })?;
+
         Ok(Some(value))
     }
 
     /// The statement's text after the replacement, and tokens whose spans lie in that text.
-    pub fn expand(&mut self, source: &str, tokens: Vec<Token>) -> Result<(String, Vec<Token>), SqlError> {
-        let (mut text, mut expanded) = (String::new(), Vec::with_capacity(tokens.len()));
+    pub fn expand(
+        &mut self,
+        source: &str,
+        tokens: Vec<Token>,
+    ) -> Result<(String, Vec<Token>), SqlError> {
+        let mut text = String::new();
+        let mut expanded = Vec::with_capacity(tokens.len());
         let mut copied = tokens.first().map_or(0, |first| first.span.start);
         for mut token in tokens {
             text.push_str(&source[copied..token.span.start]);
             copied = token.span.end;
             let start = text.len();
+
             match token.kind {
                 Kind::Variable => {
                     let (value, parts) = self.bare(&token)?;
+
                     // Two minus signs in a row would start a comment.
-                    text.push_str(if text.ends_with('-') && value.starts_with('-') { " " } else { "" });
+                    text.push_str(if text.ends_with('-') && value.starts_with('-') {
+                        " "
+                    } else {
+                        ""
+                    });
+
                     let start = text.len();
                     text.push_str(&value);
                     let placed = |part: Token| Token {
@@ -68,41 +93,62 @@ impl Variables {
                 }
                 _ => text.push_str(&source[token.span.clone()]),
             }
-            expanded.push(Token { span: start..text.len(), ..token });
+
+            expanded.push(Token {
+                span: start..text.len(),
+                ..token
+            });
         }
+
         Ok((text, expanded))
     }
 
     /// Unknown names stay as they are, since the settings of connectors use the same syntax.
     fn in_string(&mut self, token: &Token) -> Result<String, SqlError> {
-        let (mut out, mut rest) = (String::new(), token.text.as_str());
+        let mut out = String::new();
+        let mut rest = token.text.as_str();
         while let Some(start) = rest.find("${") {
             out.push_str(&rest[..start]);
             rest = &rest[start..];
             let name = variable_name(rest).unwrap_or_default();
-            let (value, length) = self.get(name, token.at)?.map_or(("$", 1), |value| (value, name.len() + 3));
+            let (value, length) = self
+                .get(name, token.at)?
+                .map_or(("$", 1), |value| (value, name.len() + 3));
             out.push_str(value);
             rest = rest.get(length..).unwrap_or_default();
         }
+
         Ok(out + rest)
     }
 
     fn bare(&mut self, token: &Token) -> Result<(String, Vec<Token>), SqlError> {
         let name = &token.text;
-        let Some(value) = self.get(name, token.at)?.map(|value| value.trim().to_owned()) else {
+        let Some(value) = self
+            .get(name, token.at)?
+            .map(|value| value.trim().to_owned())
+        else {
             let error = SqlError::new(token.at, format!("The variable {name} is not defined."));
             return Err(error.suggest(name, self.values.keys().map(String::as_str)));
         };
-        let parts = Lexer::new(&value).and_then(|mut lexer| lexer.statement()).unwrap_or_default();
+
+        let parts = Lexer::new(&value)
+            .and_then(|mut lexer| lexer.statement())
+            .unwrap_or_default();
         let is_single = match parts.as_slice() {
-            [only] => matches!(only.kind, Kind::Word | Kind::Quoted | Kind::String | Kind::Number),
+            [only] => matches!(
+                only.kind,
+                Kind::Word | Kind::Quoted | Kind::String | Kind::Number
+            ),
             [sign, number] => sign.is("-") && number.kind == Kind::Number,
             _ => false,
         };
+
         if !is_single || parts.iter().map(|part| part.span.len()).sum::<usize>() != value.len() {
-            let message = format!("The value of the variable {name} must be one name or literal here.");
+            let message =
+                format!("The value of the variable {name} must be one name or literal here.");
             return Err(SqlError::new(token.at, message));
         }
+
         Ok((value, parts))
     }
 }

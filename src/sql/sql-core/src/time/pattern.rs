@@ -52,7 +52,11 @@ impl Item {
     pub fn unit(&self) -> Option<Unit> {
         match self {
             Self::Number { letter, .. } | Self::Words { letter, .. } => {
-                Some(if "aHkKhmsSnNA".contains(*letter) { Unit::Time } else { Unit::Date })
+                Some(if "aHkKhmsSnNA".contains(*letter) {
+                    Unit::Time
+                } else {
+                    Unit::Date
+                })
             }
             Self::Offset(..) | Self::Zone(_) => Some(Unit::Zone),
             Self::Literal(_) | Self::Optional(_) => None,
@@ -61,13 +65,21 @@ impl Item {
 
     fn of(letter: char, count: usize) -> Option<Self> {
         let number = |min, max| Self::Number { letter, min, max };
-        let words = |words| Self::Words { letter, words, length: [3, 3, 3, usize::MAX, 1][count - 1] };
+        let words = |words| Self::Words {
+            letter,
+            words,
+            length: [3, 3, 3, usize::MAX, 1][count - 1],
+        };
+
         Some(match (letter, count) {
             (
-                'y' | 'u' | 'Y' | 'M' | 'L' | 'Q' | 'q' | 'd' | 'H' | 'k' | 'K' | 'h' | 'm' | 's' | 'w' | 'e',
+                'y' | 'u' | 'Y' | 'M' | 'L' | 'Q' | 'q' | 'd' | 'H' | 'k' | 'K' | 'h' | 'm' | 's'
+                | 'w' | 'e',
                 2,
             ) => number(2, 2),
-            ('M' | 'L' | 'Q' | 'q' | 'd' | 'H' | 'k' | 'K' | 'h' | 'm' | 's' | 'w' | 'D', 1) => number(1, 18),
+            ('M' | 'L' | 'Q' | 'q' | 'd' | 'H' | 'k' | 'K' | 'h' | 'm' | 's' | 'w' | 'D', 1) => {
+                number(1, 18)
+            }
             ('W' | 'e' | 'c' | 'F', 1) => number(1, 1),
             ('y' | 'u' | 'Y' | 'n' | 'N' | 'A', 1..=18) => number(count, 18),
             ('D', 2 | 3) => number(count, 3),
@@ -99,13 +111,18 @@ fn section(rest: &mut std::vec::IntoIter<Token>, depth: usize) -> Result<Vec<Ite
             }
             Token::Symbol(literal) | Token::Quoted(literal) => items.push(Item::Literal(literal)),
             Token::Field(letter, count) => {
-                let unknown =
-                    || format!("{} is not a supported field", letter.to_string().repeat(count.min(20)));
+                let unknown = || {
+                    format!(
+                        "{} is not a supported field",
+                        letter.to_string().repeat(count.min(20))
+                    )
+                };
                 items.push(Item::of(letter, count).ok_or_else(unknown)?);
             }
             Token::UnclosedQuote => return Err("a quote is not closed".to_owned()),
         }
     }
+
     Ok(items)
 }
 
@@ -119,8 +136,12 @@ impl TimePattern {
             ..=MAX_PATTERN_BYTES => section(&mut tokens(pattern).into_iter(), 0),
             _ => Err("it is too long".to_owned()),
         };
-        let items =
-            items.map_err(|why| EvalError::new(format!("Invalid pattern {}: {why}.", excerpt(pattern))))?;
-        Ok(Self { text: pattern.to_owned(), items })
+        let items = items.map_err(|why| {
+            EvalError::new(format!("Invalid pattern {}: {why}.", excerpt(pattern)))
+        })?;
+        Ok(Self {
+            text: pattern.to_owned(),
+            items,
+        })
     }
 }

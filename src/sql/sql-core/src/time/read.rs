@@ -51,12 +51,22 @@ impl Reader<'_> {
     fn read(&mut self, items: &[Item]) -> Option<()> {
         for (index, item) in items.iter().enumerate() {
             match item {
-                Item::Literal(character) => self.eat(character.encode_utf8(&mut [0; 4])).then_some(())?,
+                Item::Literal(character) => {
+                    self.eat(character.encode_utf8(&mut [0; 4])).then_some(())?
+                }
                 Item::Number { letter, min, max } => {
                     self.number(*letter, *min, *max, reserved_digits(&items[index + 1..]))?;
                 }
-                Item::Words { letter, words, length } => {
-                    let lengths = if self.is_lenient || *length > 3 { [usize::MAX, 3] } else { [*length; 2] };
+                Item::Words {
+                    letter,
+                    words,
+                    length,
+                } => {
+                    let lengths = if self.is_lenient || *length > 3 {
+                        [usize::MAX, 3]
+                    } else {
+                        [*length; 2]
+                    };
                     let found = lengths
                         .iter()
                         .find_map(|each| words.iter().position(|word| self.eat(cut(word, *each))));
@@ -72,17 +82,32 @@ impl Reader<'_> {
                 }
             }
         }
+
         Some(())
     }
 
     fn number(&mut self, letter: char, min: usize, max: usize, reserved: usize) -> Option<()> {
-        let sign = if letter == 'u' && self.eat("-") { -1 } else { 1 };
-        let digits = self.rest.bytes().take(40).take_while(u8::is_ascii_digit).count();
-        let width = match self.is_lenient && reserved == 0 {
-            true => digits.min(18),
-            false => digits.saturating_sub(reserved).clamp(min, max),
+        let sign = if letter == 'u' && self.eat("-") {
+            -1
+        } else {
+            1
         };
-        let (number, rest) = self.rest.split_at_checked(width).filter(|_| width <= digits)?;
+        let digits = self
+            .rest
+            .bytes()
+            .take(40)
+            .take_while(u8::is_ascii_digit)
+            .count();
+        let width = if self.is_lenient && reserved == 0 {
+            digits.min(18)
+        } else {
+            digits.saturating_sub(reserved).clamp(min, max)
+        };
+        let (number, rest) = self
+            .rest
+            .split_at_checked(width)
+            .filter(|_| width <= digits)?;
+
         let number: i64 = number.parse().ok()?;
         let value = match letter {
             'S' => number.checked_mul(10i64.pow(9 - min as u32))?,
@@ -101,10 +126,12 @@ impl Reader<'_> {
         if is_named && !self.eat("GMT") {
             return None;
         }
+
         let knows_z = letter == 'X' || (letter, count) == ('Z', 5);
         if is_named && !self.rest.starts_with(['+', '-']) || knows_z && self.eat("Z") {
             return Some(0);
         }
+
         let shapes: &[&str] = match (letter, count) {
             _ if is_named => &["+00:00", "+0:00", "+00", "+0"],
             (_, 5) => &["+00:00:00", "+00:00"],
@@ -113,6 +140,7 @@ impl Reader<'_> {
             (_, 3) => &["+00:00"],
             _ => &["+0000", "+00"],
         };
+
         let fits = |(shape, byte): (u8, u8)| {
             shape == b'+' || shape == byte || shape == b'0' && byte.is_ascii_digit()
         };
@@ -134,9 +162,13 @@ impl Reader<'_> {
         let longest = self.rest.bytes().take(40).take_while(is_part).count();
         let (zone, rest) = (1..=longest).rev().find_map(|length| {
             let (id, rest) = self.rest.split_at(length);
-            let region =
-                ABBREVIATIONS.iter().find(|(names, _)| names.contains(&id.to_ascii_uppercase().as_str()));
-            Some((Zone::parse(region.map_or(id, |(_, region)| region)).ok()?, rest))
+            let region = ABBREVIATIONS
+                .iter()
+                .find(|(names, _)| names.contains(&id.to_ascii_uppercase().as_str()));
+            Some((
+                Zone::parse(region.map_or(id, |(_, region)| region)).ok()?,
+                rest,
+            ))
         })?;
         self.rest = rest;
         Some(zone)
@@ -144,14 +176,31 @@ impl Reader<'_> {
 
     /// The first field with one of the letters; `Err` if it is out of its range.
     fn get(&self, letters: &str, low: i64, high: i64) -> Result<Option<i64>, ()> {
-        let value = self.fields.iter().find(|(letter, _)| letters.contains(*letter)).map(|(_, value)| *value);
-        let range = if self.is_lenient { low.min(0)..=high.max(9999) } else { low..=high };
-        if value.is_none_or(|value| range.contains(&value)) { Ok(value) } else { Err(()) }
+        let value = self
+            .fields
+            .iter()
+            .find(|(letter, _)| letters.contains(*letter))
+            .map(|(_, value)| *value);
+        let range = if self.is_lenient {
+            low.min(0)..=high.max(9999)
+        } else {
+            low..=high
+        };
+
+        if value.is_none_or(|value| range.contains(&value)) {
+            Ok(value)
+        } else {
+            Err(())
+        }
     }
 
     fn days(&self) -> Result<i64, ()> {
         let year = self.get("yuY", -999_999, 999_999)?.unwrap_or(1970);
-        let year = if self.get("G", 1, 2)? == Some(1) { 1 - year } else { year };
+        let year = if self.get("G", 1, 2)? == Some(1) {
+            1 - year
+        } else {
+            year
+        };
         let year_length = Calendar::Iso.days_of(year + 1, 1, 1) - Calendar::Iso.days_of(year, 1, 1);
         if let Some(day) = self.get("D", 1, year_length)? {
             return Ok(Calendar::Iso.days_of(year, 1, day));
@@ -167,40 +216,55 @@ impl Reader<'_> {
     }
 
     fn time(&self) -> Result<i64, ()> {
-        if let Some(millis) =
-            self.get("A", 0, DAY - 1)?.or(self.get("N", 0, DAY * 1_000_000 - 1)?.map(|n| n / 1_000_000))
+        if let Some(millis) = self.get("A", 0, DAY - 1)?.or(self
+            .get("N", 0, DAY * 1_000_000 - 1)?
+            .map(|n| n / 1_000_000))
         {
             return Ok(millis);
         }
+
         let half = self.get("a", 1, 2)?.map_or(0, |half| (half - 1) * 12);
-        let of_half = self.get("h", 0, 12)?.or(self.get("K", 0, 11)?).map_or(0, |hour| hour % 12);
-        let hour =
-            self.get("H", 0, 24)?.or(self.get("k", 0, 24)?.map(|hour| hour % 24)).unwrap_or(half + of_half);
-        let seconds =
-            hour * 3600 + self.get("m", 0, 59)?.unwrap_or(0) * 60 + self.get("s", 0, 59)?.unwrap_or(0);
+        let of_half = self
+            .get("h", 0, 12)?
+            .or(self.get("K", 0, 11)?)
+            .map_or(0, |hour| hour % 12);
+        let hour = self
+            .get("H", 0, 24)?
+            .or(self.get("k", 0, 24)?.map(|hour| hour % 24))
+            .unwrap_or(half + of_half);
+
+        let seconds = hour * 3600
+            + self.get("m", 0, 59)?.unwrap_or(0) * 60
+            + self.get("s", 0, 59)?.unwrap_or(0);
         let millis = seconds * 1000 + self.get("Sn", 0, 999_999_999)?.unwrap_or(0) / 1_000_000;
-        if millis <= DAY || self.is_lenient { Ok(millis) } else { Err(()) }
+        if millis <= DAY || self.is_lenient {
+            Ok(millis)
+        } else {
+            Err(())
+        }
     }
 
     fn has(&self, letters: &str) -> bool {
-        self.fields.iter().any(|(letter, _)| letters.contains(*letter))
+        self.fields
+            .iter()
+            .any(|(letter, _)| letters.contains(*letter))
     }
 
     fn instant(&self, default: &Zone) -> Option<i64> {
-        let (days, time) = (self.days().ok()?, self.time().ok()?);
+        let days = self.days().ok()?;
+        let time = self.time().ok()?;
         let is_whole_date = self.has("yu") && self.has("dD") && !self.is_lenient;
         let contradicts =
             |(letter, value): &(char, i64)| "Eec".contains(*letter) && weekday(days) + 1 != *value;
         if is_whole_date && self.fields.iter().any(contradicts) {
             return None;
         }
+
         let local = days * DAY + time;
-        Some(
-            self.offset.map_or_else(
-                || self.zone.as_ref().unwrap_or(default).instant_of(local),
-                |offset| local - offset,
-            ),
-        )
+        Some(self.offset.map_or_else(
+            || self.zone.as_ref().unwrap_or(default).instant_of(local),
+            |offset| local - offset,
+        ))
     }
 }
 
@@ -214,11 +278,29 @@ impl TimePattern {
     }
 
     /// Reads an instant in `zone`, unless the text has its own. A lenient reading also ignores text at the end.
-    pub(crate) fn parse(&self, text: &str, zone: &Zone, is_lenient: bool) -> Result<i64, EvalError> {
-        let mut reader = Reader { rest: text, fields: Vec::new(), offset: None, zone: None, is_lenient };
-        let read = reader.read(&self.items).filter(|()| is_lenient || reader.rest.is_empty());
+    pub(crate) fn parse(
+        &self,
+        text: &str,
+        zone: &Zone,
+        is_lenient: bool,
+    ) -> Result<i64, EvalError> {
+        let mut reader = Reader {
+            rest: text,
+            fields: Vec::new(),
+            offset: None,
+            zone: None,
+            is_lenient,
+        };
+
+        let read = reader
+            .read(&self.items)
+            .filter(|()| is_lenient || reader.rest.is_empty());
         read.and_then(|()| reader.instant(zone)).ok_or_else(|| {
-            EvalError::new(format!("{} does not fit the pattern {}.", excerpt(text), excerpt(&self.text)))
+            EvalError::new(format!(
+                "{} does not fit the pattern {}.",
+                excerpt(text),
+                excerpt(&self.text)
+            ))
         })
     }
 

@@ -32,22 +32,43 @@ fn instant(millis: i64) -> Timestamp {
 
 impl Zone {
     pub fn utc() -> Self {
-        Self { id: "GMT".to_owned(), rules: Rules::Fixed(0) }
+        Self {
+            id: "GMT".to_owned(),
+            rules: Rules::Fixed(0),
+        }
     }
 
     /// Reads `Europe/Paris`, `UTC`, `+02:00` or `GMT+2`.
     pub fn parse(id: &str) -> Result<Self, EvalError> {
-        let rest = ["UTC", "GMT", "UT"].iter().find_map(|prefix| id.strip_prefix(prefix)).unwrap_or(id);
+        let rest = ["UTC", "GMT", "UT"]
+            .iter()
+            .find_map(|prefix| id.strip_prefix(prefix))
+            .unwrap_or(id);
+
         let prefix = &id[..id.len() - rest.len()];
-        let (id, rules) =
-            match if rest.is_empty() && !prefix.is_empty() { Some(0) } else { parse_offset(rest) } {
-                Some(0) => (if prefix.is_empty() { "Z" } else { prefix }.to_owned(), Rules::Fixed(0)),
-                Some(offset) => (format!("{prefix}{}", format_offset(offset)), Rules::Fixed(offset)),
-                None => match TimeZone::get(id) {
-                    Ok(zone) if !zone.is_unknown() => (id.to_owned(), Rules::Region(zone)),
-                    _ => return Err(EvalError::new(format!("Unknown time zone {}.", excerpt(id)))),
-                },
-            };
+        let (id, rules) = match if rest.is_empty() && !prefix.is_empty() {
+            Some(0)
+        } else {
+            parse_offset(rest)
+        } {
+            Some(0) => (
+                if prefix.is_empty() { "Z" } else { prefix }.to_owned(),
+                Rules::Fixed(0),
+            ),
+            Some(offset) => (
+                format!("{prefix}{}", format_offset(offset)),
+                Rules::Fixed(offset),
+            ),
+            None => match TimeZone::get(id) {
+                Ok(zone) if !zone.is_unknown() => (id.to_owned(), Rules::Region(zone)),
+                _ => {
+                    return Err(EvalError::new(format!(
+                        "Unknown time zone {}.",
+                        excerpt(id)
+                    )));
+                }
+            },
+        };
         Ok(Self { id, rules })
     }
 
@@ -61,16 +82,25 @@ impl Zone {
 
     /// The instant of a local time. Like Java, it takes the first of two, and moves a skipped time forward.
     pub(super) fn instant_of(&self, local: i64) -> i64 {
-        let (before, after) = (self.offset_at(local - DAY), self.offset_at(local + DAY));
+        let before = self.offset_at(local - DAY);
+        let after = self.offset_at(local + DAY);
         let is_valid = |offset: i64| self.offset_at(local - offset) == offset;
-        local - if is_valid(before) || !is_valid(after) { before } else { after }
+        local
+            - if is_valid(before) || !is_valid(after) {
+                before
+            } else {
+                after
+            }
     }
 
     /// Such as `CEST`.
     pub(super) fn abbreviation(&self, millis: i64) -> String {
         match &self.rules {
             Rules::Fixed(_) => self.id.clone(),
-            Rules::Region(zone) => zone.to_offset_info(instant(millis)).abbreviation().to_owned(),
+            Rules::Region(zone) => zone
+                .to_offset_info(instant(millis))
+                .abbreviation()
+                .to_owned(),
         }
     }
 }

@@ -49,6 +49,7 @@ fn number(input: &mut &[u8]) -> Option<i64> {
             return Some((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
         }
     }
+
     None
 }
 
@@ -68,13 +69,20 @@ impl Value {
         match self {
             Self::Int(number) => put(out, BIGINT, i64::from(*number)),
             Self::Double(number) if number.is_nan() => Self::Double(f64::NAN).encode(out),
-            Self::Double(number) if number.fract() == 0.0 && (-ABOVE_I64..ABOVE_I64).contains(number) => {
+            Self::Double(number)
+                if number.fract() == 0.0 && (-ABOVE_I64..ABOVE_I64).contains(number) =>
+            {
                 put(out, BIGINT, *number as i64);
             }
             Self::Decimal(number) => {
-                let simpler = [Self::BigInt(number.to_wrapped_i64()), Self::Double(number.to_f64())];
+                let simpler = [
+                    Self::BigInt(number.to_wrapped_i64()),
+                    Self::Double(number.to_f64()),
+                ];
                 let equal = simpler.into_iter().find(|candidate| candidate == self);
-                equal.unwrap_or_else(|| number.normalized().into()).encode(out);
+                equal
+                    .unwrap_or_else(|| number.normalized().into())
+                    .encode(out);
             }
             _ => self.encode_with(out, Self::encode_key),
         }
@@ -105,7 +113,10 @@ impl Value {
             }
             Self::Map(entries) => {
                 put(out, MAP, entries.len() as i64);
-                entries.iter().flat_map(|(key, value)| [key, value]).for_each(|each| part(each, out));
+                entries
+                    .iter()
+                    .flat_map(|(key, value)| [key, value])
+                    .for_each(|each| part(each, out));
             }
             Self::Struct(fields) => {
                 put(out, STRUCT, fields.len() as i64);
@@ -124,7 +135,12 @@ impl Value {
         let depth = depth.checked_sub(1)?;
         let part = |input: &mut &[u8]| Self::decode_within(input, depth);
         let small = |input: &mut &[u8]| i32::try_from(number(input)?).ok();
-        let list = |input: &mut &[u8]| (0..number(input)?).map(|_| part(input)).collect::<Option<Vec<_>>>();
+        let list = |input: &mut &[u8]| {
+            (0..number(input)?)
+                .map(|_| part(input))
+                .collect::<Option<Vec<_>>>()
+        };
+
         Some(match *input.split_off_first()? {
             NULL => Self::Null,
             FALSE => Self::Boolean(false),
@@ -132,7 +148,9 @@ impl Value {
             INT => Self::Int(small(input)?),
             BIGINT => Self::BigInt(number(input)?),
             DOUBLE => Self::Double(f64::from_be_bytes(input.split_off(..8)?.try_into().ok()?)),
-            DECIMAL => Decimal::from_be_bytes(bytes(input)?, u32::try_from(number(input)?).ok()?)?.into(),
+            DECIMAL => {
+                Decimal::from_be_bytes(bytes(input)?, u32::try_from(number(input)?).ok()?)?.into()
+            }
             STRING => str::from_utf8(bytes(input)?).ok()?.into(),
             BYTES => Bytes::copy_from_slice(bytes(input)?).into(),
             DATE => Self::Date(small(input)?),
@@ -142,7 +160,11 @@ impl Value {
             STRUCT => Self::structure(list(input)?),
             MAP => {
                 let entries = (0..number(input)?).map(|_| Some((part(input)?, part(input)?)));
-                Self::Map(entries.collect::<Option<std::collections::BTreeMap<_, _>>>()?.into())
+                Self::Map(
+                    entries
+                        .collect::<Option<std::collections::BTreeMap<_, _>>>()?
+                        .into(),
+                )
             }
             _ => return None,
         })

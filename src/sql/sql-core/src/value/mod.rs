@@ -134,6 +134,7 @@ impl Value {
         if depth > MAX_VALUE_DEPTH {
             return MAX_VALUE_BYTES + 1;
         }
+
         let own = size_of::<Self>();
         let sum = |parts: &mut dyn Iterator<Item = &Self>| {
             let mut total = own;
@@ -145,6 +146,7 @@ impl Value {
             }
             total
         };
+
         match self {
             Self::String(text) => own + text.len(),
             Self::Bytes(bytes) => own + bytes.len(),
@@ -181,9 +183,9 @@ impl Value {
             Self::Timestamp(_) => SqlType::Timestamp,
             Self::Array(_) => SqlType::array(SqlType::Any),
             Self::Map(_) => SqlType::map(SqlType::Any, SqlType::Any),
-            Self::Struct(fields) => {
-                SqlType::structure((1..=fields.len()).map(|index| (format!("F{index}"), SqlType::Any)))
-            }
+            Self::Struct(fields) => SqlType::structure(
+                (1..=fields.len()).map(|index| (format!("F{index}"), SqlType::Any)),
+            ),
         }
     }
 }
@@ -191,7 +193,10 @@ impl Value {
 /// Refuses a result of more than [`MAX_VALUE_BYTES`], before it is built where that is possible.
 pub(crate) fn check_size(bytes: usize) -> Result<(), EvalError> {
     if bytes > MAX_VALUE_BYTES {
-        return Err(EvalError::new(format!("The result is larger than {} MiB.", MAX_VALUE_BYTES >> 20)));
+        return Err(EvalError::new(format!(
+            "The result is larger than {} MiB.",
+            MAX_VALUE_BYTES >> 20
+        )));
     }
     Ok(())
 }

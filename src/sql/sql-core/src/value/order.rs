@@ -8,7 +8,8 @@ use super::{Decimal, Value};
 pub(super) const ABOVE_I64: f64 = 9_223_372_036_854_775_808.0;
 
 fn compare_doubles(left: f64, right: f64) -> Ordering {
-    left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
+    left.partial_cmp(&right)
+        .unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
 }
 
 /// Exact, so that the order stays transitive above 2^53.
@@ -23,9 +24,8 @@ fn compare_integer_with_double(left: i64, right: f64) -> Ordering {
 fn compare_decimal(left: &Decimal, right: &Value) -> Ordering {
     match (right, right.as_i64()) {
         (Value::Decimal(right), _) => left.cmp(right),
-        (Value::Double(right), _) => {
-            Decimal::exactly(*right).map_or_else(|| compare_doubles(0.0, *right), |right| left.cmp(&right))
-        }
+        (Value::Double(right), _) => Decimal::exactly(*right)
+            .map_or_else(|| compare_doubles(0.0, *right), |right| left.cmp(&right)),
         (_, Some(right)) => left.cmp(&Decimal::from_i64(right)),
         _ => Value::Int(0).rank().cmp(&right.rank()),
     }
@@ -51,7 +51,8 @@ impl Value {
 
     /// Whether the values are equal and have the same types and scales.
     pub fn is_identical(&self, other: &Self) -> bool {
-        let (mut left, mut right) = (Vec::new(), Vec::new());
+        let mut left = Vec::new();
+        let mut right = Vec::new();
         self.encode(&mut left);
         other.encode(&mut right);
         left == right
@@ -60,7 +61,10 @@ impl Value {
 
 impl Ord for Value {
     fn cmp(&self, other: &Self) -> Ordering {
-        use Value::{Array, BigInt, Boolean, Bytes, Date, Double, Int, Map, String, Struct, Time, Timestamp};
+        use Value::{
+            Array, BigInt, Boolean, Bytes, Date, Double, Int, Map, String, Struct, Time, Timestamp,
+        };
+
         match (self, other) {
             (BigInt(a), BigInt(b)) | (Timestamp(a), Timestamp(b)) => a.cmp(b),
             (String(a), String(b)) => a.cmp(b),

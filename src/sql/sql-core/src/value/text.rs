@@ -13,7 +13,9 @@ use crate::SqlType;
 
 fn field(ty: &SqlType, index: usize) -> (Option<&str>, &SqlType) {
     match ty {
-        SqlType::Struct(fields) if index < fields.len() => (Some(&fields[index].name), &fields[index].ty),
+        SqlType::Struct(fields) if index < fields.len() => {
+            (Some(&fields[index].name), &fields[index].ty)
+        }
         _ => (None, &SqlType::Any),
     }
 }
@@ -52,7 +54,11 @@ fn write_text(out: &mut dyn Write, value: &Value, ty: &SqlType) -> fmt::Result {
         }
         Value::Struct(fields) => {
             out.write_str("Struct{")?;
-            let present = fields.iter().enumerate().filter(|(_, value)| !value.is_null());
+            let present = fields
+                .iter()
+                .enumerate()
+                .filter(|(_, value)| !value.is_null());
+
             for (written, (index, value)) in present.enumerate() {
                 out.write_str(separator(written, ","))?;
                 let (name, ty) = field(ty, index);
@@ -61,6 +67,7 @@ fn write_text(out: &mut dyn Write, value: &Value, ty: &SqlType) -> fmt::Result {
                 }
                 write_text(out, value, ty)?;
             }
+
             out.write_str("}")
         }
     }
@@ -75,6 +82,7 @@ fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
         }
         write_json(out, value, ty);
     };
+
     match value {
         Value::Array(elements) => {
             out.push('[');
@@ -86,8 +94,15 @@ fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
         Value::Map(entries) => {
             out.push('{');
             for (index, (key, value)) in entries.iter().enumerate() {
-                member(out, index, Some(&key.to_text(ty.parts().0)), value, ty.parts().1);
+                member(
+                    out,
+                    index,
+                    Some(&key.to_text(ty.parts().0)),
+                    value,
+                    ty.parts().1,
+                );
             }
+
             out.push('}');
         }
         Value::Struct(fields) => {
@@ -102,7 +117,11 @@ fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
         Value::Double(number) if !number.is_finite() => {
             push_string(&value.to_string(), Escapes::Required, out)
         }
-        Value::String(_) | Value::Bytes(_) | Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => {
+        Value::String(_)
+        | Value::Bytes(_)
+        | Value::Date(_)
+        | Value::Time(_)
+        | Value::Timestamp(_) => {
             push_string(&value.to_string(), Escapes::Required, out);
         }
         _ => out.push_str(&value.to_string()),

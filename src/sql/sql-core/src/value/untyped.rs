@@ -46,13 +46,20 @@ impl Value {
 
 /// The total order of the values of `ty`.
 pub(crate) fn order_of(ty: &SqlType) -> Order {
-    if *ty == SqlType::Any { untyped_order } else { Value::cmp }
+    if *ty == SqlType::Any {
+        untyped_order
+    } else {
+        Value::cmp
+    }
 }
 
 fn untyped_order(left: &Value, right: &Value) -> Ordering {
     let left_number = left.number_in_text();
     let right_number = right.number_in_text();
-    let by_number = left_number.as_ref().unwrap_or(left).cmp(right_number.as_ref().unwrap_or(right));
+    let by_number = left_number
+        .as_ref()
+        .unwrap_or(left)
+        .cmp(right_number.as_ref().unwrap_or(right));
 
     // `'1.0'` and `'1.00'` are different strings. Which of them MAX gives must not depend on the order of the rows.
     by_number.then_with(|| left.cmp(right))

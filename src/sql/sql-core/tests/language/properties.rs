@@ -1,8 +1,8 @@
 //! Properties of the parser, the evaluation and the encodings. A failure prints its smallest input and its seed.
 
 use milena_sql_core::{
-    Column, Context, Decimal, Env, FunctionKind, Scope, SqlType, Value, functions, parse, parse_expression,
-    split,
+    Column, Context, Decimal, Env, FunctionKind, Scope, SqlType, Value, functions, parse,
+    parse_expression, split,
 };
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -88,13 +88,19 @@ const FORMS: [&str; 31] = [
 ];
 
 fn expression() -> impl Strategy<Value = String> {
-    select(&LEAVES[..]).prop_map(str::to_owned).prop_recursive(3, 12, 3, |inner| {
-        (select(&FORMS[..]), [inner.clone(), inner.clone(), inner]).prop_map(|(form, operands)| {
-            let mut parts = form.split('$');
-            let first = parts.next().unwrap().to_owned();
-            parts.zip(operands).fold(first, |text, (part, operand)| format!("{text}({operand}){part}"))
+    select(&LEAVES[..])
+        .prop_map(str::to_owned)
+        .prop_recursive(3, 12, 3, |inner| {
+            (select(&FORMS[..]), [inner.clone(), inner.clone(), inner]).prop_map(
+                |(form, operands)| {
+                    let mut parts = form.split('$');
+                    let first = parts.next().unwrap().to_owned();
+                    parts.zip(operands).fold(first, |text, (part, operand)| {
+                        format!("{text}({operand}){part}")
+                    })
+                },
+            )
         })
-    })
 }
 
 fn leaf() -> impl Strategy<Value = Value> {
@@ -110,15 +116,19 @@ fn leaf() -> impl Strategy<Value = Value> {
         ]),
         (-1..2).prop_map(Value::Int),
         edges.clone().prop_map(Value::BigInt),
-        edges.clone().prop_map(|number| Value::Double(number as f64)),
+        edges
+            .clone()
+            .prop_map(|number| Value::Double(number as f64)),
         edges.prop_map(|number| Decimal::parse(&format!("{number}.0")).unwrap().into()),
-        select(vec!["0.5", "0.50", "0.1", "0.10", "9223372036854775808"]).prop_map(|text| Decimal::parse(
-            text
-        )
-        .unwrap()
-        .into()),
+        select(vec!["0.5", "0.50", "0.1", "0.10", "9223372036854775808"])
+            .prop_map(|text| Decimal::parse(text).unwrap().into()),
         "[aé]{0,2}".prop_map(Value::from),
-        select(vec![Value::Date(1), Value::Time(1), Value::Timestamp(1), Value::Bytes(vec![1].into())]),
+        select(vec![
+            Value::Date(1),
+            Value::Time(1),
+            Value::Timestamp(1),
+            Value::Bytes(vec![1].into())
+        ]),
     ]
 }
 
@@ -133,20 +143,34 @@ fn value() -> impl Strategy<Value = Value> {
 }
 
 fn scope() -> Scope {
-    Scope::new(vec![Column::new("D", SqlType::Any), Column::new("s s", SqlType::String).of("T")])
+    Scope::new(vec![
+        Column::new("D", SqlType::Any),
+        Column::new("s s", SqlType::String).of("T"),
+    ])
 }
 
 fn without_structs(value: Value) -> Value {
-    if format!("{value:?}").contains("Struct") { Value::Null } else { value }
+    if format!("{value:?}").contains("Struct") {
+        Value::Null
+    } else {
+        value
+    }
 }
 
 /// What binds must not panic, and must give a value of its type. Returns whether it gave a value.
 fn evaluates_to_its_type(text: &str, row: &[Value]) -> bool {
     let bound = parse_expression(text, &Context::default()).and_then(|expr| scope().bind(&expr));
     let Ok(bound) = bound else { return false };
+
     let result = bound.eval(row, &Env::new(0, 0));
     result
-        .inspect(|value| assert!(conforms(value, bound.ty()), "{text} gives {value:?} as {}", bound.ty()))
+        .inspect(|value| {
+            assert!(
+                conforms(value, bound.ty()),
+                "{text} gives {value:?} as {}",
+                bound.ty()
+            )
+        })
         .is_ok()
 }
 
@@ -167,18 +191,31 @@ fn arguments_for(parameter: &str) -> Vec<&'static str> {
             name => ty.base_name().starts_with(name.split('<').next().unwrap()),
         }
     };
-    if parameter == "UNIT" { vec!["DAYS", "MILLISECONDS"] } else { LEAVES.into_iter().filter(fits).collect() }
+
+    if parameter == "UNIT" {
+        vec!["DAYS", "MILLISECONDS"]
+    } else {
+        LEAVES.into_iter().filter(fits).collect()
+    }
 }
 
 #[test]
 fn functions_take_extreme_arguments() {
-    let (mut choices, mut state) = (std::collections::BTreeMap::new(), 1u64);
-    let (mut calls, mut values) = (0, 0);
-    for info in functions().filter(|info| info.kind == FunctionKind::Scalar && info.category != "LAMBDA") {
+    let mut choices = std::collections::BTreeMap::new();
+    let mut state = 1u64;
+    let mut calls = 0;
+    let mut values = 0;
+    for info in
+        functions().filter(|info| info.kind == FunctionKind::Scalar && info.category != "LAMBDA")
+    {
         for (parameters, _) in info.variants().iter().cycle().take(40) {
             let arguments = parameters.iter().map(|parameter| {
-                let all = choices.entry(*parameter).or_insert_with(|| arguments_for(parameter));
-                state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                let all = choices
+                    .entry(*parameter)
+                    .or_insert_with(|| arguments_for(parameter));
+                state = state
+                    .wrapping_mul(6_364_136_223_846_793_005)
+                    .wrapping_add(1);
                 all[(state >> 33) as usize % all.len()]
             });
             let call = format!("{}({})", info.name, Vec::from_iter(arguments).join(", "));
@@ -186,7 +223,11 @@ fn functions_take_extreme_arguments() {
             calls += 1;
         }
     }
-    assert!(values > calls / 2, "only {values} of {calls} calls gave a value");
+
+    assert!(
+        values > calls / 2,
+        "only {values} of {calls} calls gave a value"
+    );
 }
 
 proptest! {

@@ -41,12 +41,15 @@ impl Command {
         if let Some(topics) = &self.checked_topics {
             command["checkedTopics"] = json!(topics);
         }
+
         if let Some(creator) = &self.creator {
             command["creator"] = creator.to_json();
         }
+
         if self.is_from_file {
             command["fromQueriesFile"] = json!(true);
         }
+
         command.to_string()
     }
 
@@ -56,18 +59,27 @@ impl Command {
         let mut properties = properties_of(&json["originalProperties"]);
         properties.retain(|key, _| key.starts_with("ksql.persistence.default.format."));
         properties.extend(properties_of(&json["streamsProperties"]));
+
         let creator = match json.get("creator") {
             Some(creator) => Some(Creator::from_json(creator)?),
             None => None,
         };
+
         Some(Command {
             creator,
             is_from_file: json["fromQueriesFile"] == true,
             statement: json["statement"].as_str()?.to_owned(),
             properties,
-            key_comparison: if compares_values { KeyComparison::Values } else { KeyComparison::Bytes },
-            foreign_query_id: json["plan"]["queryPlan"]["queryId"].as_str().map(str::to_owned),
-            checked_topics: serde_json::from_value(json["checkedTopics"].take()).unwrap_or_default(),
+            key_comparison: if compares_values {
+                KeyComparison::Values
+            } else {
+                KeyComparison::Bytes
+            },
+            foreign_query_id: json["plan"]["queryPlan"]["queryId"]
+                .as_str()
+                .map(str::to_owned),
+            checked_topics: serde_json::from_value(json["checkedTopics"].take())
+                .unwrap_or_default(),
             start_offsets: serde_json::from_value(json["startOffsets"].take()).unwrap_or_default(),
         })
     }
@@ -75,13 +87,18 @@ impl Command {
 
 /// ksqlDB's id of a command, such as ``stream/`ORDERS`/create``. `None` if the statement does not go into the log.
 pub fn command_id(statement: &Statement) -> Option<String> {
-    let source = |kind, name: &str, action| format!("{}/`{name}`/{action}", kind_name(kind).to_lowercase());
+    let source =
+        |kind, name: &str, action| format!("{}/`{name}`/{action}", kind_name(kind).to_lowercase());
+
     let control = |action, query: &Option<_>| {
         format!(
             "{action}/{}/execute",
-            query.as_ref().map_or("ALL", |it: &milena_sql_core::ast::Name| &it.text)
+            query
+                .as_ref()
+                .map_or("ALL", |it: &milena_sql_core::ast::Name| &it.text)
         )
     };
+
     Some(match statement {
         Statement::CreateSource(it) => source(it.kind, &it.name.text, "create"),
         Statement::CreateAs(it) => source(it.kind, &it.name.text, "create"),

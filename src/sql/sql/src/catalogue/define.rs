@@ -3,14 +3,18 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use milena_sql_core::ast::{ColumnDefinition, ColumnRole, CreateAs, CreateSource, Property, SourceKind};
+use milena_sql_core::ast::{
+    ColumnDefinition, ColumnRole, CreateAs, CreateSource, Property, SourceKind,
+};
 use milena_sql_core::{SqlError, parse_duration};
 
 use crate::error::{Result, refuse};
 use crate::format::{Encoding, Format, Nullable};
 use crate::plan::Plan;
 use crate::settings::{DEFAULT_KEY_FORMAT, DEFAULT_VALUE_FORMAT, Properties};
-use crate::source::{KeyWindow, Source, SourceColumn, TimestampColumn, TopicOptions, kind_name, topic_name};
+use crate::source::{
+    KeyWindow, Source, SourceColumn, TimestampColumn, TopicOptions, kind_name, topic_name,
+};
 
 pub const KEYS: &str = "KAFKA_TOPIC FORMAT KEY_FORMAT VALUE_FORMAT PARTITIONS REPLICAS RETENTION_MS CLEANUP_POLICY \
     TIMESTAMP TIMESTAMP_FORMAT WINDOW_TYPE WINDOW_SIZE WRAP_SINGLE_VALUE KEY_DELIMITER VALUE_DELIMITER KEY_SCHEMA_ID \
@@ -24,7 +28,10 @@ pub struct With<'a>(BTreeMap<String, &'a Property>);
 impl<'a> With<'a> {
     pub fn new(properties: &'a [Property], keys: &str) -> Result<With<'a>> {
         let all = BTreeMap::from_iter(properties.iter().map(|it| (it.name.to_uppercase(), it)));
-        match all.iter().find(|(name, _)| !keys.split(' ').any(|key| key == *name)) {
+        match all
+            .iter()
+            .find(|(name, _)| !keys.split(' ').any(|key| key == *name))
+        {
             Some((name, property)) => {
                 let error = SqlError::new(
                     property.at,
@@ -37,26 +44,42 @@ impl<'a> With<'a> {
     }
 
     pub fn text(&self, key: &str) -> Option<String> {
-        self.0.get(key).filter(|it| !it.value.is_null()).map(|it| it.value.to_string())
+        self.0
+            .get(key)
+            .filter(|it| !it.value.is_null())
+            .map(|it| it.value.to_string())
     }
 
-    fn get<T>(&self, key: &str, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>> {
+    fn get<T>(
+        &self,
+        key: &str,
+        expected: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Result<Option<T>> {
         match self.text(key).map(|text| parse(&text)) {
             Some(None) => refuse!(self.0[key].at; "{key} must be {expected}."),
             parsed => Ok(parsed.flatten()),
         }
     }
 
-    pub fn number<T: FromStr + PartialOrd + From<i8>>(&self, key: &str, least: i8) -> Result<Option<T>> {
+    pub fn number<T: FromStr + PartialOrd + From<i8>>(
+        &self,
+        key: &str,
+        least: i8,
+    ) -> Result<Option<T>> {
         let expected = format!("a whole number of at least {least}");
-        self.get(key, &expected, |text| text.parse().ok().filter(|number| *number >= T::from(least)))
+        self.get(key, &expected, |text| {
+            text.parse().ok().filter(|number| *number >= T::from(least))
+        })
     }
 
     /// `side` is KEY or VALUE. Without a format of its own, it has `inherited` with its options.
     fn encoding(&self, side: &str, inherited: Option<Encoding>) -> Result<Encoding> {
         let key = |name| format!("{side}_{name}");
         let mut encoding = match (self.text("FORMAT"), self.text(&key("FORMAT")), inherited) {
-            (Some(_), Some(_), _) => refuse!("Cannot supply both '{side}_FORMAT' and 'FORMAT' properties."),
+            (Some(_), Some(_), _) => {
+                refuse!("Cannot supply both '{side}_FORMAT' and 'FORMAT' properties.")
+            }
             (Some(name), None, _) | (None, Some(name), _) => Encoding::new(Format::parse(&name)?),
             (None, None, Some(inherited)) => inherited,
             (None, None, None) => refuse!(
@@ -64,28 +87,44 @@ impl<'a> With<'a> {
                  default via '{DEFAULT_VALUE_FORMAT}'."
             ),
         };
-        let delimiter = self.get(&key("DELIMITER"), "one character, TAB or SPACE", |text| match text {
-            "TAB" => Some('\t'),
-            "SPACE" => Some(' '),
-            _ => text.parse().ok().filter(|it| !['"', '\n', '\r'].contains(it)),
-        })?;
+
+        let delimiter =
+            self.get(
+                &key("DELIMITER"),
+                "one character, TAB or SPACE",
+                |text| match text {
+                    "TAB" => Some('\t'),
+                    "SPACE" => Some(' '),
+                    _ => text
+                        .parse()
+                        .ok()
+                        .filter(|it| !['"', '\n', '\r'].contains(it)),
+                },
+            )?;
         encoding.delimiter = delimiter.unwrap_or(encoding.delimiter);
-        encoding.schema_name =
-            self.text(&key("SCHEMA_FULL_NAME")).or(self.text(&key("AVRO_SCHEMA_FULL_NAME")));
-        let nullable = self.get(&key("PROTOBUF_NULLABLE_REPRESENTATION"), "OPTIONAL or WRAPPER", |text| {
-            match text.to_uppercase().as_str() {
+        encoding.schema_name = self
+            .text(&key("SCHEMA_FULL_NAME"))
+            .or(self.text(&key("AVRO_SCHEMA_FULL_NAME")));
+
+        let nullable = self.get(
+            &key("PROTOBUF_NULLABLE_REPRESENTATION"),
+            "OPTIONAL or WRAPPER",
+            |text| match text.to_uppercase().as_str() {
                 "OPTIONAL" => Some(Nullable::Optional),
                 "WRAPPER" => Some(Nullable::Wrapper),
                 _ => None,
-            }
-        })?;
+            },
+        )?;
         encoding.nullable = nullable.or(encoding.nullable);
         encoding.schema_id = self.number(&key("SCHEMA_ID"), 0)?;
-        let wraps =
-            self.get("WRAP_SINGLE_VALUE", "true or false", |text| text.to_lowercase().parse().ok())?;
+
+        let wraps = self.get("WRAP_SINGLE_VALUE", "true or false", |text| {
+            text.to_lowercase().parse().ok()
+        })?;
         encoding.wraps = wraps.filter(|_| side == "VALUE");
-        let (format, has_schema) =
-            (encoding.format, encoding.schema_name.is_some() || encoding.schema_id.is_some());
+        let format = encoding.format;
+        let has_schema = encoding.schema_name.is_some() || encoding.schema_id.is_some();
+
         if delimiter.is_some() && format != Format::Delimited {
             refuse!("{side}_DELIMITER is only valid with the format DELIMITED.");
         } else if has_schema && format.in_registry().is_none() {
@@ -96,19 +135,29 @@ impl<'a> With<'a> {
         } else if format == Format::None && side == "VALUE" {
             refuse!("The 'NONE' format is only valid for keys.");
         }
+
         Ok(encoding)
     }
 
     fn options(&self) -> Result<TopicOptions> {
-        let is_policy = |text: &str| text.split(',').all(|part| ["compact", "delete"].contains(&part.trim()));
+        let is_policy = |text: &str| {
+            text.split(',')
+                .all(|part| ["compact", "delete"].contains(&part.trim()))
+        };
         let expected = "compact, delete or both";
-        let count = |text: &str| text.parse().ok().filter(|count| (1..=PARTITIONS_MAX).contains(count));
+        let count = |text: &str| {
+            text.parse()
+                .ok()
+                .filter(|count| (1..=PARTITIONS_MAX).contains(count))
+        };
+
         Ok(TopicOptions {
             partitions: self.get("PARTITIONS", "between 1 and 100000", count)?,
             replicas: self.number("REPLICAS", 1)?,
             retention_ms: self.number("RETENTION_MS", -1)?,
-            cleanup_policy: self
-                .get("CLEANUP_POLICY", expected, |it| is_policy(it).then(|| it.to_owned()))?,
+            cleanup_policy: self.get("CLEANUP_POLICY", expected, |it| {
+                is_policy(it).then(|| it.to_owned())
+            })?,
         })
     }
 
@@ -121,26 +170,45 @@ impl<'a> With<'a> {
                 Ok(None)
             };
         };
-        let quoted = ['`', '"'].iter().find_map(|quote| name.strip_prefix(*quote)?.strip_suffix(*quote));
-        Ok(Some(TimestampColumn { name: quoted.map_or_else(|| name.to_uppercase(), str::to_owned), pattern }))
+
+        let quoted = ['`', '"']
+            .iter()
+            .find_map(|quote| name.strip_prefix(*quote)?.strip_suffix(*quote));
+        Ok(Some(TimestampColumn {
+            name: quoted.map_or_else(|| name.to_uppercase(), str::to_owned),
+            pattern,
+        }))
     }
 
     fn window(&self) -> Result<Option<KeyWindow>> {
         let positive = |text: &str| parse_duration(text).filter(|size| *size > 0);
         let size = self.get("WINDOW_SIZE", "a duration such as '10 SECONDS'", positive)?;
-        Ok(match (self.text("WINDOW_TYPE").map(|it| it.to_uppercase()).as_deref(), size) {
-            (None, None) => None,
-            (Some("SESSION"), None) => Some(KeyWindow::Session),
-            (Some("TUMBLING"), Some(size)) => Some(KeyWindow::Tumbling(size)),
-            (Some("HOPPING"), Some(size)) => Some(KeyWindow::Hopping(size)),
-            _ => refuse!("WINDOW_TYPE must be SESSION, or TUMBLING or HOPPING with a WINDOW_SIZE."),
-        })
+        Ok(
+            match (
+                self.text("WINDOW_TYPE")
+                    .map(|it| it.to_uppercase())
+                    .as_deref(),
+                size,
+            ) {
+                (None, None) => None,
+                (Some("SESSION"), None) => Some(KeyWindow::Session),
+                (Some("TUMBLING"), Some(size)) => Some(KeyWindow::Tumbling(size)),
+                (Some("HOPPING"), Some(size)) => Some(KeyWindow::Hopping(size)),
+                _ => refuse!(
+                    "WINDOW_TYPE must be SESSION, or TUMBLING or HOPPING with a WINDOW_SIZE."
+                ),
+            },
+        )
     }
 }
 
 fn default_encoding(properties: &Properties, key: &str) -> Result<Option<Encoding>> {
-    let name = properties.get(key).map(String::as_str).or((key == DEFAULT_KEY_FORMAT).then_some("KAFKA"));
-    name.map(|name| Format::parse(name).map(Encoding::new)).transpose()
+    let name = properties
+        .get(key)
+        .map(String::as_str)
+        .or((key == DEFAULT_KEY_FORMAT).then_some("KAFKA"));
+    name.map(|name| Format::parse(name).map(Encoding::new))
+        .transpose()
 }
 
 pub fn column(kind: SourceKind, it: &ColumnDefinition) -> Result<SourceColumn> {
@@ -154,7 +222,12 @@ pub fn column(kind: SourceKind, it: &ColumnDefinition) -> Result<SourceColumn> {
         (ColumnRole::PrimaryKey, _) => ColumnRole::Key,
         (role, _) => role.clone(),
     };
-    Ok(SourceColumn { name: it.name.text.clone(), ty: it.ty.clone(), role })
+
+    Ok(SourceColumn {
+        name: it.name.text.clone(),
+        ty: it.ty.clone(),
+        role,
+    })
 }
 
 /// The source of `CREATE STREAM` or `CREATE TABLE`. Its columns are not checked, since the registry may add some.
@@ -163,14 +236,20 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
     if create.or_replace && create.read_only {
         refuse!(create.name.at; "CREATE OR REPLACE is not supported for a SOURCE stream or table.");
     }
+
     let Some(topic) = with.text("KAFKA_TOPIC") else {
         refuse!(create.name.at; "Missing required property KAFKA_TOPIC in the WITH clause.");
     };
+
     Ok(Source {
         name: create.name.text.clone(),
         kind: create.kind,
         topic: topic_name(&topic)?,
-        columns: create.columns.iter().map(|it| column(create.kind, it)).collect::<Result<_>>()?,
+        columns: create
+            .columns
+            .iter()
+            .map(|it| column(create.kind, it))
+            .collect::<Result<_>>()?,
         key: with.encoding("KEY", default_encoding(properties, DEFAULT_KEY_FORMAT)?)?,
         value: with.encoding("VALUE", default_encoding(properties, DEFAULT_VALUE_FORMAT)?)?,
         window: with.window()?,
@@ -184,23 +263,36 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
 }
 
 /// The source that a query fills. By default it has the formats of the first source that the query reads.
-pub fn derived(create: &CreateAs, plan: &Plan, text: &str, properties: &Properties) -> Result<Source> {
-    let (with, first) = (With::new(&create.properties, KEYS)?, &plan.inputs[0].source);
+pub fn derived(
+    create: &CreateAs,
+    plan: &Plan,
+    text: &str,
+    properties: &Properties,
+) -> Result<Source> {
+    let with = With::new(&create.properties, KEYS)?;
+    let first = &plan.inputs[0].source;
+
     if plan.kind != create.kind {
         let kind = kind_name(plan.kind);
         refuse!(create.name.at; "Invalid result type. Your SELECT query produces a {kind}. Please use CREATE {kind} AS SELECT.");
     } else if with.window()?.is_some() {
         refuse!("WINDOW_TYPE and WINDOW_SIZE follow from the query.");
     }
+
     let columns = plan.sink_columns()?;
     let key = match first.key.format {
         Format::None if !plan.keys.is_empty() => default_encoding(properties, DEFAULT_KEY_FORMAT)?,
         _ => Some(first.key.clone()),
     };
+
     let source = Source {
         name: create.name.text.clone(),
         kind: create.kind,
-        topic: topic_name(&with.text("KAFKA_TOPIC").unwrap_or_else(|| create.name.text.clone()))?,
+        topic: topic_name(
+            &with
+                .text("KAFKA_TOPIC")
+                .unwrap_or_else(|| create.name.text.clone()),
+        )?,
         columns,
         key: with.encoding("KEY", key)?,
         value: with.encoding("VALUE", Some(first.value.clone()))?,

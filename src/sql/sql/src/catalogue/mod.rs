@@ -44,20 +44,34 @@ pub struct Applied {
 }
 
 fn done(message: impl Into<String>) -> Result<Applied> {
-    Ok(Applied { message: message.into(), ..Applied::default() })
+    Ok(Applied {
+        message: message.into(),
+        ..Applied::default()
+    })
 }
 
 fn skipped(message: String) -> Result<Applied> {
-    Ok(Applied { message, query_id: None, is_skipped: true })
+    Ok(Applied {
+        message,
+        query_id: None,
+        is_skipped: true,
+    })
 }
 
 /// The names of what `query` reads.
 pub fn inputs(query: &Query) -> impl Iterator<Item = &Name> {
-    [&query.from].into_iter().chain(query.joins.iter().map(|join| &join.right)).map(|relation| &relation.name)
+    [&query.from]
+        .into_iter()
+        .chain(query.joins.iter().map(|join| &join.right))
+        .map(|relation| &relation.name)
 }
 
 fn title(kind: SourceKind) -> &'static str {
-    if kind == SourceKind::Stream { "Stream" } else { "Table" }
+    if kind == SourceKind::Stream {
+        "Stream"
+    } else {
+        "Table"
+    }
 }
 
 #[derive(Clone, Default)]
@@ -73,7 +87,9 @@ impl Catalogue {
     pub fn source(&self, name: &Name) -> Result<Arc<Source>> {
         self.sources.get(&name.text).cloned().ok_or_else(|| {
             let error = SqlError::new(name.at, format!("{} does not exist.", name.text));
-            error.suggest(&name.text, self.sources.keys().map(String::as_str)).into()
+            error
+                .suggest(&name.text, self.sources.keys().map(String::as_str))
+                .into()
         })
     }
 
@@ -86,57 +102,96 @@ impl Catalogue {
     }
 
     pub fn query(&self, name: &Name) -> Result<Arc<Persistent>> {
-        let found = self.queries.get(&name.text).or_else(|| self.queries.get(&name.text.to_uppercase()));
+        let found = self
+            .queries
+            .get(&name.text)
+            .or_else(|| self.queries.get(&name.text.to_uppercase()));
         found.cloned().ok_or_else(|| {
             let error = SqlError::new(name.at, format!("Unknown queryId: {}.", name.text));
-            error.suggest(&name.text, self.queries.keys().map(String::as_str)).into()
+            error
+                .suggest(&name.text, self.queries.keys().map(String::as_str))
+                .into()
         })
     }
 
     pub fn plan(&self, query: &Query, purpose: Purpose) -> Result<Plan> {
-        let sources = inputs(query).map(|name| self.source(name)).collect::<Result<_>>()?;
+        let sources = inputs(query)
+            .map(|name| self.source(name))
+            .collect::<Result<_>>()?;
         Plan::new(query, sources, purpose)
     }
 
     fn persistent_plan(&self, query: &Query, comparison: KeyComparison) -> Result<Plan> {
-        let sources = inputs(query).map(|name| self.source(name)).collect::<Result<_>>()?;
+        let sources = inputs(query)
+            .map(|name| self.source(name))
+            .collect::<Result<_>>()?;
         Plan::comparing(query, sources, Purpose::Persistent, comparison)
     }
 
     pub fn readers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<Persistent>> {
-        self.queries
-            .values()
-            .filter(move |query| query.plan.inputs.iter().any(|input| input.source.name == name))
+        self.queries.values().filter(move |query| {
+            query
+                .plan
+                .inputs
+                .iter()
+                .any(|input| input.source.name == name)
+        })
     }
 
     pub fn writers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<Persistent>> {
-        self.queries.values().filter(move |query| query.sink.name == name)
+        self.queries
+            .values()
+            .filter(move |query| query.sink.name == name)
     }
 
     /// The topics behind the sources and queries that `statement` names; an empty text for a name that is unknown.
     /// The log stores the result, so it must stay the same in later releases.
     pub fn topics_of(&self, statement: &Statement) -> Vec<String> {
         let names: Vec<&Name> = match statement {
-            Statement::CreateSource(create) => Vec::from_iter(create.or_replace.then_some(&create.name)),
-            Statement::CreateAs(create) => {
-                inputs(&create.query).chain(create.or_replace.then_some(&create.name)).collect()
+            Statement::CreateSource(create) => {
+                Vec::from_iter(create.or_replace.then_some(&create.name))
             }
+            Statement::CreateAs(create) => inputs(&create.query)
+                .chain(create.or_replace.then_some(&create.name))
+                .collect(),
             Statement::InsertInto { target, query, .. } => inputs(query).chain([target]).collect(),
             Statement::DropSource { name, .. } | Statement::AlterSource { name, .. } => vec![name],
-            Statement::Terminate(Some(id)) | Statement::Pause(Some(id)) | Statement::Resume(Some(id)) => {
-                let Ok(query) = self.query(id) else { return Vec::new() };
-                let sources = query.plan.inputs.iter().map(|input| &input.source).chain([&query.sink]);
+            Statement::Terminate(Some(id))
+            | Statement::Pause(Some(id))
+            | Statement::Resume(Some(id)) => {
+                let Ok(query) = self.query(id) else {
+                    return Vec::new();
+                };
+
+                let sources = query
+                    .plan
+                    .inputs
+                    .iter()
+                    .map(|input| &input.source)
+                    .chain([&query.sink]);
                 return sources.map(|source| source.topic.to_string()).collect();
             }
             _ => Vec::new(),
         };
-        let topic = |name: &Name| self.sources.get(&name.text).map(|source| source.topic.to_string());
-        names.into_iter().map(|name| topic(name).unwrap_or_default()).collect()
+
+        let topic = |name: &Name| {
+            self.sources
+                .get(&name.text)
+                .map(|source| source.topic.to_string())
+        };
+        names
+            .into_iter()
+            .map(|name| topic(name).unwrap_or_default())
+            .collect()
     }
 
     /// Applies the entry of the log at `sequence`. After an error nothing has changed.
     pub fn replay(&mut self, command: &Command, sequence: i64) -> Result<Applied> {
-        let context = Context { types: self.types.clone(), ..Context::default() };
+        let context = Context {
+            types: self.types.clone(),
+            ..Context::default()
+        };
+
         match &parse(&command.statement, &context)?[..] {
             [only]
                 if command
@@ -144,7 +199,9 @@ impl Catalogue {
                     .as_ref()
                     .is_some_and(|it| *it != self.topics_of(&only.statement)) =>
             {
-                refuse!("Another statement has just changed what this one names. Please send it again.")
+                refuse!(
+                    "Another statement has just changed what this one names. Please send it again."
+                )
             }
             [only] => self.apply(&only.statement, command, sequence),
             _ => refuse!("A command must have one statement."),
@@ -152,13 +209,20 @@ impl Catalogue {
     }
 
     /// The same, for the parsed statement of `command`.
-    pub fn apply(&mut self, statement: &Statement, command: &Command, sequence: i64) -> Result<Applied> {
+    pub fn apply(
+        &mut self,
+        statement: &Statement,
+        command: &Command,
+        sequence: i64,
+    ) -> Result<Applied> {
         match statement {
             Statement::CreateSource(create) => {
-                if let Some(skip) = self.skip_existing(&create.name, create.if_not_exists, create.or_replace)
+                if let Some(skip) =
+                    self.skip_existing(&create.name, create.if_not_exists, create.or_replace)
                 {
                     return skip;
                 }
+
                 let source = define::declared(create, &command.statement, &command.properties)?;
                 source.check()?;
                 self.check_upgrade(&source)?;
@@ -166,26 +230,51 @@ impl Catalogue {
                 done(format!("{} created", title(create.kind)))
             }
             Statement::CreateAs(create) => self.create_as(create, command, sequence),
-            Statement::InsertInto { target, properties, query } => {
-                self.insert_into(target, properties, query, command, sequence)
-            }
-            Statement::DropSource { name, if_exists: true, .. } if !self.sources.contains_key(&name.text) => {
+            Statement::InsertInto {
+                target,
+                properties,
+                query,
+            } => self.insert_into(target, properties, query, command, sequence),
+            Statement::DropSource {
+                name,
+                if_exists: true,
+                ..
+            } if !self.sources.contains_key(&name.text) => {
                 skipped(format!("Source {name} does not exist."))
             }
-            Statement::DropSource { kind, name, delete_topic, .. } => {
-                self.drop_source(*kind, name, *delete_topic)
-            }
-            Statement::AlterSource { kind, name, columns } => self.alter(*kind, name, columns),
-            Statement::CreateType { name, if_not_exists, .. } if self.types.contains_key(&name.text) => {
+            Statement::DropSource {
+                kind,
+                name,
+                delete_topic,
+                ..
+            } => self.drop_source(*kind, name, *delete_topic),
+            Statement::AlterSource {
+                kind,
+                name,
+                columns,
+            } => self.alter(*kind, name, columns),
+            Statement::CreateType {
+                name,
+                if_not_exists,
+                ..
+            } if self.types.contains_key(&name.text) => {
                 let message = format!(
                     "Cannot register custom type '{}': a type with that name already exists.",
                     name.text
                 );
-                if *if_not_exists { skipped(message) } else { refuse!(name.at; "{message}") }
+
+                if *if_not_exists {
+                    skipped(message)
+                } else {
+                    refuse!(name.at; "{message}")
+                }
             }
             Statement::CreateType { name, ty, .. } => {
                 self.types.insert(name.text.clone(), ty.clone());
-                done(format!("Registered custom type with name '{}' and SQL type {ty}", name.text))
+                done(format!(
+                    "Registered custom type with name '{}' and SQL type {ty}",
+                    name.text
+                ))
             }
             Statement::DropType { name, if_exists } => match self.types.remove(&name.text) {
                 Some(_) => done(format!("Dropped type '{}'", name.text)),
@@ -196,7 +285,8 @@ impl Catalogue {
             Statement::Pause(query) => self.control(query.as_ref(), Some(true), "paused"),
             Statement::Resume(query) => self.control(query.as_ref(), Some(false), "resumed"),
             Statement::AlterSystem { name, value } => {
-                self.system.insert(crate::settings::check_property(name, value)?, value.clone());
+                self.system
+                    .insert(crate::settings::check_property(name, value)?, value.clone());
                 done(format!("System property {name} was set to {value}."))
             }
             _ => refuse!("This statement does not belong in the command topic."),
@@ -211,21 +301,41 @@ impl Catalogue {
         or_replace: bool,
     ) -> Option<Result<Applied>> {
         let kind = title(self.sources.get(&name.text).filter(|_| !or_replace)?.kind).to_lowercase();
-        let message = format!("Cannot add '{}': A {kind} with the same name already exists.", name.text);
-        Some(if if_not_exists { skipped(message) } else { Err(SqlError::new(name.at, message).into()) })
+        let message = format!(
+            "Cannot add '{}': A {kind} with the same name already exists.",
+            name.text
+        );
+        Some(if if_not_exists {
+            skipped(message)
+        } else {
+            Err(SqlError::new(name.at, message).into())
+        })
     }
 
     /// Queries and clients rely on what a source has, so a replacement may only add value columns.
     fn check_upgrade(&self, new: &Source) -> Result<()> {
-        let Some(old) = self.sources.get(&new.name) else { return Ok(()) };
-        let formats = |it: &Source| (it.key.format, it.value.format, it.window, it.value_part().is_bare());
+        let Some(old) = self.sources.get(&new.name) else {
+            return Ok(());
+        };
+
+        let formats = |it: &Source| {
+            (
+                it.key.format,
+                it.value.format,
+                it.window,
+                it.value_part().is_bare(),
+            )
+        };
+
         let problem = if old.is_read_only || new.is_read_only {
             "a SOURCE stream or table cannot be replaced"
         } else if (old.kind, &old.topic, &old.timestamp) != (new.kind, &new.topic, &new.timestamp) {
             "its kind, topic and timestamp column must stay the same"
         } else if formats(old) != formats(new) {
             "its formats and window must stay the same"
-        } else if old.key_part().fields != new.key_part().fields || !new.columns.starts_with(&old.columns) {
+        } else if old.key_part().fields != new.key_part().fields
+            || !new.columns.starts_with(&old.columns)
+        {
             "columns can only be added at the end, and not to the key"
         } else {
             return Ok(());
@@ -233,19 +343,44 @@ impl Catalogue {
         refuse!("Cannot upgrade data source {}: {problem}.", new.name)
     }
 
-    fn create_as(&mut self, create: &CreateAs, command: &Command, sequence: i64) -> Result<Applied> {
-        if let Some(skip) = self.skip_existing(&create.name, create.if_not_exists, create.or_replace) {
+    fn create_as(
+        &mut self,
+        create: &CreateAs,
+        command: &Command,
+        sequence: i64,
+    ) -> Result<Applied> {
+        if let Some(skip) =
+            self.skip_existing(&create.name, create.if_not_exists, create.or_replace)
+        {
             return skip;
         }
+
         // a replacement goes on with the topics and stores of the old query
-        let replaced = self.writers(&create.name.text).find(|query| !query.is_insert);
-        let key_comparison = replaced.map_or(command.key_comparison, |old| old.command.key_comparison);
-        let command = &Command { key_comparison, ..command.clone() };
+        let replaced = self
+            .writers(&create.name.text)
+            .find(|query| !query.is_insert);
+        let key_comparison =
+            replaced.map_or(command.key_comparison, |old| old.command.key_comparison);
+        let command = &Command {
+            key_comparison,
+            ..command.clone()
+        };
         let plan = self.persistent_plan(&create.query, key_comparison)?;
-        let sink = Arc::new(define::derived(create, &plan, &command.statement, &command.properties)?);
+        let sink = Arc::new(define::derived(
+            create,
+            &plan,
+            &command.statement,
+            &command.properties,
+        )?);
         self.check_upgrade(&sink)?;
-        let (prefix, mut command) =
-            (if create.kind == SourceKind::Stream { "CSAS" } else { "CTAS" }, command.clone());
+
+        let prefix = if create.kind == SourceKind::Stream {
+            "CSAS"
+        } else {
+            "CTAS"
+        };
+
+        let mut command = command.clone();
         let id = match self.writers(&sink.name).find(|query| !query.is_insert) {
             Some(old) if old.plan.state != plan.state => refuse!(
                 "Cannot replace the query {}: its sources, joins, window, GROUP BY and aggregates must stay the same.",
@@ -253,7 +388,9 @@ impl Catalogue {
             ),
             Some(old) => {
                 command.start_offsets.clone_from(&old.command.start_offsets);
-                command.foreign_query_id.clone_from(&old.command.foreign_query_id);
+                command
+                    .foreign_query_id
+                    .clone_from(&old.command.foreign_query_id);
                 old.id.clone()
             }
             None => {
@@ -262,10 +399,14 @@ impl Catalogue {
                     .chars()
                     .filter(|it| it.is_ascii_alphanumeric() || *it == '_')
                     .take(QUERY_ID_MAX);
-                let own = format!("{prefix}_{}_{sequence}", String::from_iter(kept).to_uppercase());
+                let own = format!(
+                    "{prefix}_{}_{sequence}",
+                    String::from_iter(kept).to_uppercase()
+                );
                 command.foreign_query_id.clone().unwrap_or(own)
             }
         };
+
         let plan = Arc::new(plan);
         let query = Persistent {
             id,
@@ -289,43 +430,82 @@ impl Catalogue {
         command: &Command,
         sequence: i64,
     ) -> Result<Applied> {
-        let (sink, plan) = (self.writable(target)?, Arc::new(self.plan(query, Purpose::Persistent)?));
+        let sink = self.writable(target)?;
+        let plan = Arc::new(self.plan(query, Purpose::Persistent)?);
+
         // Servers that start together with one queries file may all append the statement.
         if command.is_from_file
-            && self.writers(&sink.name).any(|old| old.command.statement == command.statement)
+            && self
+                .writers(&sink.name)
+                .any(|old| old.command.statement == command.statement)
         {
             return skipped("The query runs already.".to_owned());
         }
+
         if sink.kind != SourceKind::Stream || plan.kind != SourceKind::Stream {
             refuse!(target.at; "INSERT INTO can only insert a stream into a stream.");
         }
+
         let mut wanted = sink.columns.clone();
         wanted.sort_by_key(|column| column.role != ColumnRole::Key);
-        let (given, list) = (plan.sink_columns()?, |columns: &[SourceColumn]| {
-            let key = |it: &SourceColumn| if it.role == ColumnRole::Key { " KEY" } else { "" };
-            Vec::from_iter(columns.iter().map(|it| format!("`{}` {}{}", it.name, it.ty, key(it)))).join(", ")
-        });
+        let given = plan.sink_columns()?;
+
+        let list = |columns: &[SourceColumn]| {
+            let key = |it: &SourceColumn| {
+                if it.role == ColumnRole::Key {
+                    " KEY"
+                } else {
+                    ""
+                }
+            };
+
+            Vec::from_iter(
+                columns
+                    .iter()
+                    .map(|it| format!("`{}` {}{}", it.name, it.ty, key(it))),
+            )
+            .join(", ")
+        };
+
         let fits = |(from, to): (&SourceColumn, &SourceColumn)| {
-            let is_decimal =
-                matches!((&from.ty, &to.ty), (SqlType::Int | SqlType::BigInt, SqlType::Decimal { .. }));
+            let is_decimal = matches!(
+                (&from.ty, &to.ty),
+                (SqlType::Int | SqlType::BigInt, SqlType::Decimal { .. })
+            );
             (&from.name, &from.role) == (&to.name, &to.role)
                 && (is_decimal || common_type(&from.ty, &to.ty).as_ref() == Some(&to.ty))
         };
-        if given.len() != wanted.len() || !given.iter().zip(&wanted).all(fits) || plan.window != sink.window {
+
+        if given.len() != wanted.len()
+            || !given.iter().zip(&wanted).all(fits)
+            || plan.window != sink.window
+        {
             refuse!(target.at; "Incompatible schema between results and sink. Result schema is {}. Sink schema is {}.",
                 list(&given), list(&wanted));
         }
-        let chosen = define::With::new(properties, "QUERY_ID")?.text("QUERY_ID").map(|id| id.to_uppercase());
-        let id =
-            command.foreign_query_id.clone().or(chosen).unwrap_or_else(|| format!("INSERTQUERY_{sequence}"));
-        let is_valid =
-            id.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_') && id.len() <= QUERY_ID_MAX;
-        let is_reserved = ["CSAS_", "CTAS_", "TRANSIENT_"].iter().any(|prefix| id.starts_with(prefix));
+
+        let chosen = define::With::new(properties, "QUERY_ID")?
+            .text("QUERY_ID")
+            .map(|id| id.to_uppercase());
+        let id = command
+            .foreign_query_id
+            .clone()
+            .or(chosen)
+            .unwrap_or_else(|| format!("INSERTQUERY_{sequence}"));
+        let is_valid = id
+            .bytes()
+            .all(|it| it.is_ascii_alphanumeric() || it == b'_')
+            && id.len() <= QUERY_ID_MAX;
+
+        let is_reserved = ["CSAS_", "CTAS_", "TRANSIENT_"]
+            .iter()
+            .any(|prefix| id.starts_with(prefix));
         if !is_valid || is_reserved || id.is_empty() || self.queries.contains_key(&id) {
             refuse!(
                 "Query ID '{id}' exists already, is reserved, or is not made of up to 120 letters, digits and '_'."
             );
         }
+
         self.add_query(Persistent {
             id,
             sequence,
@@ -339,12 +519,25 @@ impl Catalogue {
     }
 
     fn add_query(&mut self, query: Persistent) -> Result<Applied> {
-        if query.plan.inputs.iter().any(|input| input.source.topic == query.sink.topic) {
-            refuse!("The query would read what it writes to the topic {}, without end.", query.sink.topic);
+        if query
+            .plan
+            .inputs
+            .iter()
+            .any(|input| input.source.topic == query.sink.topic)
+        {
+            refuse!(
+                "The query would read what it writes to the topic {}, without end.",
+                query.sink.topic
+            );
         }
+
         let id = query.id.clone();
         self.queries.insert(id.clone(), Arc::new(query));
-        Ok(Applied { message: format!("Created query with ID {id}"), query_id: Some(id), is_skipped: false })
+        Ok(Applied {
+            message: format!("Created query with ID {id}"),
+            query_id: Some(id),
+            is_skipped: false,
+        })
     }
 
     /// The target of an `INSERT`.
@@ -361,37 +554,62 @@ impl Catalogue {
         {
             refuse!(name.at; "Cannot insert into {} because it has header columns.", name.text);
         }
+
         Ok(source)
     }
 
-    fn drop_source(&mut self, kind: SourceKind, name: &Name, delete_topic: bool) -> Result<Applied> {
+    fn drop_source(
+        &mut self,
+        kind: SourceKind,
+        name: &Name,
+        delete_topic: bool,
+    ) -> Result<Applied> {
         let source = self.source_of_kind(name, kind)?;
         let inserts = self.writers(&name.text).filter(|query| query.is_insert);
-        let users = Vec::from_iter(self.readers(&name.text).chain(inserts).map(|query| query.id.as_str()));
-        let sharing =
-            self.sources.values().find(|other| other.topic == source.topic && other.name != source.name);
+        let users = Vec::from_iter(
+            self.readers(&name.text)
+                .chain(inserts)
+                .map(|query| query.id.as_str()),
+        );
+        let sharing = self
+            .sources
+            .values()
+            .find(|other| other.topic == source.topic && other.name != source.name);
+
         if !users.is_empty() {
             refuse!(name.at; "Cannot drop {}. These queries read or write it: [{}]. Terminate them first.",
                 name.text, users.join(", "));
-        } else if delete_topic && (source.is_read_only || crate::settings::is_internal(source.topic.as_str()))
+        } else if delete_topic
+            && (source.is_read_only || crate::settings::is_internal(source.topic.as_str()))
         {
             refuse!(name.at; "Cannot delete the topic of the read-only source {}.", name.text);
         } else if let Some(other) = sharing.filter(|_| delete_topic) {
             refuse!(name.at; "Refusing to delete the topic {}, since {} uses it too.", source.topic, other.name);
         }
+
         self.queries.retain(|_, query| query.sink.name != name.text);
         self.sources.remove(&name.text);
-        done(format!("Source `{}` (topic: {}) was dropped.", name.text, source.topic))
+        done(format!(
+            "Source `{}` (topic: {}) was dropped.",
+            name.text, source.topic
+        ))
     }
 
-    fn alter(&mut self, kind: SourceKind, name: &Name, columns: &[ColumnDefinition]) -> Result<Applied> {
+    fn alter(
+        &mut self,
+        kind: SourceKind,
+        name: &Name,
+        columns: &[ColumnDefinition],
+    ) -> Result<Applied> {
         let mut source = Source::clone(&*self.source_of_kind(name, kind)?);
         if self.writers(&name.text).any(|query| !query.is_insert) {
             refuse!(name.at; "ALTER is not supported for what a query fills. Use CREATE OR REPLACE.");
         }
+
         for column in columns {
             source.columns.push(define::column(kind, column)?);
         }
+
         source.check()?;
         self.check_upgrade(&source)?;
         self.sources.insert(name.text.clone(), Arc::new(source));
@@ -399,7 +617,12 @@ impl Catalogue {
     }
 
     /// Pauses or resumes one query or all, or with `None` removes them.
-    fn control(&mut self, name: Option<&Name>, is_paused: Option<bool>, verb: &str) -> Result<Applied> {
+    fn control(
+        &mut self,
+        name: Option<&Name>,
+        is_paused: Option<bool>,
+        verb: &str,
+    ) -> Result<Applied> {
         let chosen = name.map(|name| self.query(name)).transpose()?;
         self.queries.retain(|id, query| match is_paused {
             _ if chosen.as_ref().is_some_and(|chosen| chosen.id != *id) => true,
@@ -409,7 +632,12 @@ impl Catalogue {
             }
             None => false,
         });
-        done(if name.is_some() { format!("Query {verb}.") } else { format!("All queries {verb}.") })
+
+        done(if name.is_some() {
+            format!("Query {verb}.")
+        } else {
+            format!("All queries {verb}.")
+        })
     }
 }
 
@@ -417,8 +645,16 @@ impl Catalogue {
 mod tests {
     use super::*;
 
-    fn run(catalogue: &mut Catalogue, text: &str, checked_topics: Option<Vec<String>>) -> Result<Applied> {
-        let command = Command { statement: text.to_owned(), checked_topics, ..Command::default() };
+    fn run(
+        catalogue: &mut Catalogue,
+        text: &str,
+        checked_topics: Option<Vec<String>>,
+    ) -> Result<Applied> {
+        let command = Command {
+            statement: text.to_owned(),
+            checked_topics,
+            ..Command::default()
+        };
         catalogue.replay(&Command::decode(command.encode().as_bytes()).unwrap(), 0)
     }
 
@@ -430,17 +666,26 @@ mod tests {
 
     #[test]
     fn a_command_is_refused_if_its_names_have_other_topics_than_were_checked() {
-        let (catalogue, insert) = (&mut Catalogue::default(), "INSERT INTO x SELECT * FROM own;");
+        let catalogue = &mut Catalogue::default();
+        let insert = "INSERT INTO x SELECT * FROM own;";
         for text in [create("own", "own"), create("x", "allowed")] {
             run(catalogue, &text, None).unwrap();
         }
-        let checked = catalogue.topics_of(&parse(insert, &Context::default()).unwrap()[0].statement);
+
+        let checked =
+            catalogue.topics_of(&parse(insert, &Context::default()).unwrap()[0].statement);
         assert_eq!(checked, ["own", "allowed"]);
         run(&mut catalogue.clone(), insert, Some(checked.clone())).unwrap();
         for text in ["DROP STREAM x;".to_owned(), create("x", "forbidden")] {
             run(catalogue, &text, None).unwrap();
         }
-        assert!(run(catalogue, insert, Some(checked)).unwrap_err().to_string().contains("has just changed"));
+
+        assert!(
+            run(catalogue, insert, Some(checked))
+                .unwrap_err()
+                .to_string()
+                .contains("has just changed")
+        );
         assert!(catalogue.queries.is_empty());
     }
 }

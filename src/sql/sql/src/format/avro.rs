@@ -14,6 +14,7 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
         let class = format!("org.apache.kafka.connect.data.{class}");
         json!({ "type": physical, "logicalType": logical, "connect.version": 1, "connect.name": class })
     };
+
     match ty {
         SqlType::Boolean => json!("boolean"),
         SqlType::Int => json!("int"),
@@ -26,12 +27,14 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
         SqlType::Timestamp => logical("long", "timestamp-millis", "Timestamp"),
         SqlType::Decimal { precision, scale } => {
             let mut schema = logical("bytes", "decimal", "Decimal");
-            (schema["precision"], schema["scale"]) = (json!(precision), json!(scale));
-            schema["connect.parameters"] =
-                json!({ "scale": scale.to_string(), "connect.decimal.precision": precision.to_string() });
+            schema["precision"] = json!(precision);
+            schema["scale"] = json!(scale);
+            schema["connect.parameters"] = json!({ "scale": scale.to_string(), "connect.decimal.precision": precision.to_string() });
             schema
         }
-        SqlType::Array(element) => json!({ "type": "array", "items": ["null", schema_of(element, name)] }),
+        SqlType::Array(element) => {
+            json!({ "type": "array", "items": ["null", schema_of(element, name)] })
+        }
         SqlType::Map(key, value) => {
             let fields = [field("key", key), field("value", value)];
             let entry = json!({ "type": "record", "name": name, "fields": fields, "connect.internal.type": "MapEntry" });
@@ -70,7 +73,9 @@ fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Pa
         (Kind::Long, _) => SqlType::BigInt,
         (Kind::Float | Kind::Double, _) => SqlType::Double,
         (Kind::Bytes | Kind::Fixed(_), _) => SqlType::Bytes,
-        (Kind::Map(values), _) => SqlType::map(SqlType::String, infer(avro, *values, inference, depth)?),
+        (Kind::Map(values), _) => {
+            SqlType::map(SqlType::String, infer(avro, *values, inference, depth)?)
+        }
         (Kind::Array(items), _) => match infer(avro, *items, inference, depth)? {
             SqlType::Struct(pair) if is_map_entry(&avro[*items]) && pair.len() == 2 => {
                 SqlType::map(pair[0].ty.clone(), pair[1].ty.clone())
@@ -80,7 +85,10 @@ fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Pa
         (Kind::Record { fields, .. }, _) => {
             let mut columns = Vec::new();
             for field in fields {
-                columns.push((inference.name(&field.name), infer(avro, field.of, inference, depth)?));
+                columns.push((
+                    inference.name(&field.name),
+                    infer(avro, field.of, inference, depth)?,
+                ));
             }
             SqlType::structure(columns)
         }
@@ -108,12 +116,21 @@ fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
     match (&of.kind, value, ty) {
         (Kind::Union(branches), ..) => put_union(avro, branches, value, ty, out),
         (Kind::Array(items), Value::Array(values), SqlType::Array(element)) => {
-            put_block(values.iter(), out, |value, out| put(avro, *items, value, element, out))
+            put_block(values.iter(), out, |value, out| {
+                put(avro, *items, value, element, out)
+            })
         }
         (Kind::Array(items), Value::Map(entries), SqlType::Map(key, value)) => {
-            let entry = SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
+            let entry =
+                SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
             put_block(entries.iter(), out, |(key, value), out| {
-                put(avro, *items, &Value::structure([key.clone(), value.clone()]), &entry, out)
+                put(
+                    avro,
+                    *items,
+                    &Value::structure([key.clone(), value.clone()]),
+                    &entry,
+                    out,
+                )
             })
         }
         (Kind::Map(values), Value::Map(entries), SqlType::Map(_, value_type)) => {
@@ -125,13 +142,20 @@ fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
         (Kind::Record { fields, .. }, Value::Struct(values), SqlType::Struct(columns)) => {
             put_record(avro, fields, values, columns, out)
         }
-        _ => put_simple(of, value, out)
-            .ok_or_else(|| format!("the value does not fit the Avro type {}", of.kind.name()).into()),
+        _ => put_simple(of, value, out).ok_or_else(|| {
+            format!("the value does not fit the Avro type {}", of.kind.name()).into()
+        }),
     }
 }
 
 /// Writes the first branch that fits, or fails with the problem of the last.
-fn put_union(avro: &Avro, branches: &[TypeId], value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Parsed<()> {
+fn put_union(
+    avro: &Avro,
+    branches: &[TypeId],
+    value: &Value,
+    ty: &SqlType,
+    out: &mut Vec<u8>,
+) -> Parsed<()> {
     let start = out.len();
     let mut problem = None;
     for (index, branch) in branches.iter().enumerate() {
@@ -142,6 +166,7 @@ fn put_union(avro: &Avro, branches: &[TypeId], value: &Value, ty: &SqlType, out:
         }
         out.truncate(start);
     }
+
     Err(problem.unwrap_or_else(|| "the union has no branch".into()))
 }
 
@@ -154,20 +179,30 @@ fn put_record(
     out: &mut Vec<u8>,
 ) -> Parsed<()> {
     for (index, field) in fields.iter().enumerate() {
-        let position = if columns.get(index).is_some_and(|column| column.name == field.name) {
+        let position = if columns
+            .get(index)
+            .is_some_and(|column| column.name == field.name)
+        {
             Some(index)
         } else {
-            columns.iter().position(|column| column.name.eq_ignore_ascii_case(&field.name))
+            columns
+                .iter()
+                .position(|column| column.name.eq_ignore_ascii_case(&field.name))
         };
 
         let written = match position {
-            Some(position) if position < values.len() => {
-                put(avro, field.of, &values[position], &columns[position].ty, out)
-            }
+            Some(position) if position < values.len() => put(
+                avro,
+                field.of,
+                &values[position],
+                &columns[position].ty,
+                out,
+            ),
             _ => put_default(avro, field, out),
         };
         written.map_err(|why| format!("{}: {why}", field.name))?;
     }
+
     Ok(())
 }
 
@@ -185,7 +220,10 @@ fn put_simple(of: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
     match (&of.kind, value) {
         (Kind::Null, Value::Null) => {}
         (Kind::Boolean, Value::Boolean(truth)) => out.push(u8::from(*truth)),
-        (Kind::Int | Kind::Long, Value::Int(number) | Value::Date(number) | Value::Time(number)) => {
+        (
+            Kind::Int | Kind::Long,
+            Value::Int(number) | Value::Date(number) | Value::Time(number),
+        ) => {
             put_long(i64::from(*number), out);
         }
         (Kind::Long, Value::BigInt(number) | Value::Timestamp(number)) => put_long(*number, out),
@@ -193,15 +231,21 @@ fn put_simple(of: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
         (Kind::Double, _) => out.extend(value.as_f64()?.to_le_bytes()),
         (Kind::String, Value::String(text)) => put_bytes(text.as_bytes(), out),
         (Kind::Enum { symbols, .. }, Value::String(text)) => {
-            put_long(symbols.iter().position(|symbol| **symbol == **text)? as i64, out);
+            put_long(
+                symbols.iter().position(|symbol| **symbol == **text)? as i64,
+                out,
+            );
         }
         (Kind::Bytes, Value::Bytes(bytes)) => put_bytes(bytes, out),
-        (Kind::Fixed(size), Value::Bytes(bytes)) if *size == bytes.len() => out.extend_from_slice(bytes),
+        (Kind::Fixed(size), Value::Bytes(bytes)) if *size == bytes.len() => {
+            out.extend_from_slice(bytes)
+        }
         (Kind::Bytes, Value::Decimal(number)) => {
             let scale = of.number::<u64>("scale").unwrap_or(0).min(1000) as u32;
             put_bytes(&number.rescale(scale, Rounding::HalfUp).to_be_bytes(), out);
         }
         _ => return None,
     }
+
     Some(())
 }

@@ -17,7 +17,10 @@ pub struct Inference {
 
 impl Inference {
     pub fn new(keeps_case: bool) -> Inference {
-        Inference { types: 0, keeps_case }
+        Inference {
+            types: 0,
+            keeps_case,
+        }
     }
 
     /// Counts one type, and returns the depth of its parts.
@@ -33,15 +36,24 @@ impl Inference {
     }
 
     pub fn name(&self, name: &str) -> String {
-        if self.keeps_case { name.to_owned() } else { name.to_ascii_uppercase() }
+        if self.keeps_case {
+            name.to_owned()
+        } else {
+            name.to_ascii_uppercase()
+        }
     }
 }
 
 /// Connect's default precision is 64.
 pub fn decimal(precision: Option<u64>, scale: Option<u64>) -> Parsed<SqlType> {
-    let (precision, scale) = (precision.unwrap_or(64), scale.unwrap_or(0));
+    let precision = precision.unwrap_or(64);
+    let scale = scale.unwrap_or(0);
     if !(1..=u64::from(MAX_PRECISION)).contains(&precision) || scale > precision {
         return Err(format!("there is no DECIMAL({precision}, {scale})").into());
     }
-    Ok(SqlType::Decimal { precision: precision as u32, scale: scale as u32 })
+
+    Ok(SqlType::Decimal {
+        precision: precision as u32,
+        scale: scale as u32,
+    })
 }

@@ -25,7 +25,10 @@ pub struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     pub fn new(bytes: &'a [u8], is_avro: bool) -> Parser<'a> {
-        Parser { reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX), is_avro }
+        Parser {
+            reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX),
+            is_avro,
+        }
     }
 
     /// The next byte that is not white space; 0 at the end.
@@ -75,12 +78,20 @@ impl<'a> Parser<'a> {
                 if field.name.as_bytes() == name {
                     found = Some(field);
                     break;
-                } else if field.name.as_bytes().eq_ignore_ascii_case(name) && row[field.slot].is_null() {
+                } else if field.name.as_bytes().eq_ignore_ascii_case(name)
+                    && row[field.slot].is_null()
+                {
                     found = Some(field);
                 }
             }
-            let Some(field) = found else { return parser.skip() };
-            row[field.slot] = parser.value(&field.ty).map_err(|why| format!("{}: {why}", field.name))?;
+
+            let Some(field) = found else {
+                return parser.skip();
+            };
+
+            row[field.slot] = parser
+                .value(&field.ty)
+                .map_err(|why| format!("{}: {why}", field.name))?;
             Ok(())
         })
     }
@@ -90,7 +101,8 @@ impl<'a> Parser<'a> {
             (b'"', SqlType::Boolean) => Err(mismatch("a string", ty)),
             (b'"', _) => {
                 let bytes = self.reader.string().map_err(explain)?;
-                let text = str::from_utf8(&bytes).map_err(|_| expected("UTF-8", self.reader.position()))?;
+                let text = str::from_utf8(&bytes)
+                    .map_err(|_| expected("UTF-8", self.reader.position()))?;
                 from_text(text, ty, self.is_avro)
             }
             (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
@@ -102,7 +114,9 @@ impl<'a> Parser<'a> {
                 (word @ [b't' | b'f', ..], SqlType::Boolean | SqlType::Any) => {
                     Ok(Value::Boolean(word[0] == b't'))
                 }
-                (word, _) => number(word, ty).ok_or_else(|| mismatch(&String::from_utf8_lossy(word), ty)),
+                (word, _) => {
+                    number(word, ty).ok_or_else(|| mismatch(&String::from_utf8_lossy(word), ty))
+                }
             },
         }
     }
@@ -110,18 +124,23 @@ impl<'a> Parser<'a> {
     fn array_value(&mut self, ty: &SqlType) -> Parsed<Value> {
         let mut all = |element: &SqlType| {
             let mut values = Vec::new();
-            self.array(|parser| parser.value(element).map(|value| values.push(value))).map(|()| values)
+            self.array(|parser| parser.value(element).map(|value| values.push(value)))
+                .map(|()| values)
         };
+
         match ty {
             SqlType::Any => all(ty).map(Value::array),
             SqlType::Array(element) => all(element).map(Value::array),
             // Connect writes most maps as arrays of entries
             SqlType::Map(key, value) => {
-                let entry = SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
-                Ok(Value::map(all(&entry)?.iter().filter_map(|entry| match entry {
-                    Value::Struct(pair) => Some((pair[0].clone(), pair[1].clone())),
-                    _ => None,
-                })))
+                let entry =
+                    SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
+                Ok(Value::map(all(&entry)?.iter().filter_map(
+                    |entry| match entry {
+                        Value::Struct(pair) => Some((pair[0].clone(), pair[1].clone())),
+                        _ => None,
+                    },
+                )))
             }
             _ => Err(mismatch("an array", ty)),
         }
@@ -131,12 +150,19 @@ impl<'a> Parser<'a> {
         let mut values = vec![Value::Null; fields.len()];
         self.object(|parser, name| {
             let exact = fields.iter().position(|field| field.0.as_bytes() == name);
-            let similar =
-                |at: &usize| fields[*at].0.as_bytes().eq_ignore_ascii_case(name) && values[*at].is_null();
-            let Some(at) = exact.or_else(|| (0..fields.len()).find(similar)) else { return parser.skip() };
-            values[at] = parser.value(fields[at].1).map_err(|why| format!("{}: {why}", fields[at].0))?;
+            let similar = |at: &usize| {
+                fields[*at].0.as_bytes().eq_ignore_ascii_case(name) && values[*at].is_null()
+            };
+            let Some(at) = exact.or_else(|| (0..fields.len()).find(similar)) else {
+                return parser.skip();
+            };
+
+            values[at] = parser
+                .value(fields[at].1)
+                .map_err(|why| format!("{}: {why}", fields[at].0))?;
             Ok(())
         })?;
+
         Ok(values)
     }
 
@@ -150,11 +176,16 @@ impl<'a> Parser<'a> {
             SqlType::Any => (ty, ty),
             _ => return self.message(ty)?.ok_or_else(|| mismatch("an object", ty)),
         };
+
         let mut entries = Vec::new();
         self.object(|parser, name| {
-            entries.push((from_text(&String::from_utf8_lossy(name), keys, false)?, parser.value(values)?));
+            entries.push((
+                from_text(&String::from_utf8_lossy(name), keys, false)?,
+                parser.value(values)?,
+            ));
             Ok(())
         })?;
+
         Ok(Value::map(entries))
     }
 
@@ -168,10 +199,18 @@ impl<'a> Parser<'a> {
                 from_text(&format!("{year:04}-{month:02}-{day:02}"), ty, false).ok()
             }
             SqlType::Time => {
-                let parts =
-                    self.structure(&[("hours", int), ("minutes", int), ("seconds", int), ("nanos", int)])?;
-                let [hours, minutes, seconds, nanos] = [0, 1, 2, 3].map(|at| parts[at].as_i64().unwrap_or(0));
-                whole(((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000, ty)
+                let parts = self.structure(&[
+                    ("hours", int),
+                    ("minutes", int),
+                    ("seconds", int),
+                    ("nanos", int),
+                ])?;
+                let [hours, minutes, seconds, nanos] =
+                    [0, 1, 2, 3].map(|at| parts[at].as_i64().unwrap_or(0));
+                whole(
+                    ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000,
+                    ty,
+                )
             }
             SqlType::Decimal { .. } => {
                 match &self.structure(&[("value", &SqlType::Bytes), ("scale", int)])?[..] {
@@ -206,12 +245,18 @@ fn expected(what: &str, at: usize) -> Box<str> {
 
 #[cold]
 fn mismatch(what: &str, ty: &SqlType) -> Box<str> {
-    format!("cannot read {} as {}", what.chars().take(60).collect::<String>(), ty.to_plain_string()).into()
+    format!(
+        "cannot read {} as {}",
+        what.chars().take(60).collect::<String>(),
+        ty.to_plain_string()
+    )
+    .into()
 }
 
 /// JSON without white space between its tokens.
 fn compact(json: &[u8]) -> String {
-    let (mut in_string, mut is_escaped) = (false, false);
+    let mut in_string = false;
+    let mut is_escaped = false;
     let kept = json.iter().copied().filter(|byte| {
         in_string ^= *byte == b'"' && !is_escaped;
         is_escaped = *byte == b'\\' && !is_escaped;
@@ -222,7 +267,9 @@ fn compact(json: &[u8]) -> String {
 
 /// ksqlDB does not round what it reads.
 fn decimal(number: &Decimal, ty: &SqlType) -> Option<Value> {
-    let SqlType::Decimal { precision, scale } = ty else { return None };
+    let SqlType::Decimal { precision, scale } = ty else {
+        return None;
+    };
     let fitted = Value::Decimal(number.fit(*precision, *scale).ok()?);
     (fitted == Value::Decimal(number.clone())).then_some(fitted)
 }
@@ -235,7 +282,9 @@ fn whole(number: i64, ty: &SqlType) -> Option<Value> {
         SqlType::Double => Some(Value::Double(number as f64)),
         SqlType::Timestamp => Some(Value::Timestamp(number)),
         SqlType::Date => number.try_into().ok().map(Value::Date),
-        SqlType::Time => (0..86_400_000).contains(&number).then_some(Value::Time(number as i32)),
+        SqlType::Time => (0..86_400_000)
+            .contains(&number)
+            .then_some(Value::Time(number as i32)),
         _ => decimal(&Decimal::from_i64(number), ty),
     }
 }
@@ -243,8 +292,13 @@ fn whole(number: i64, ty: &SqlType) -> Option<Value> {
 #[inline]
 fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
     if (1..=18).contains(&word.len()) && word.iter().all(u8::is_ascii_digit) {
-        return whole(word.iter().fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')), ty);
+        return whole(
+            word.iter()
+                .fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')),
+            ty,
+        );
     }
+
     let text = str::from_utf8(word).ok()?;
     match (text.parse(), ty) {
         (Ok(number), _) => whole(number, ty),
@@ -252,7 +306,12 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
         (_, SqlType::Double) => text.parse().ok().map(Value::Double),
         (_, SqlType::Decimal { .. }) => decimal(&Decimal::parse(text)?, ty),
         // as in ksqlDB, a fraction is cut off
-        _ => whole(text.parse().ok().filter(|number: &f64| number.abs() < 9e15)? as i64, ty),
+        _ => whole(
+            text.parse()
+                .ok()
+                .filter(|number: &f64| number.abs() < 9e15)? as i64,
+            ty,
+        ),
     }
 }
 
@@ -261,10 +320,24 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
 pub fn from_text(text: &str, ty: &SqlType, is_avro: bool) -> Parsed<Value> {
     let value = match ty {
         SqlType::String | SqlType::Any => Some(Value::string(text)),
-        SqlType::Bytes if is_avro => Some(Value::Bytes(text.chars().map(|unit| unit as u8).collect())),
-        SqlType::Bytes => BASE64_STANDARD.decode(text).ok().map(|bytes| Value::Bytes(bytes.into())),
-        SqlType::Boolean => text.trim().to_ascii_lowercase().parse().ok().map(Value::Boolean),
-        SqlType::Int | SqlType::BigInt => text.trim().parse().ok().and_then(|number| whole(number, ty)),
+        SqlType::Bytes if is_avro => {
+            Some(Value::Bytes(text.chars().map(|unit| unit as u8).collect()))
+        }
+        SqlType::Bytes => BASE64_STANDARD
+            .decode(text)
+            .ok()
+            .map(|bytes| Value::Bytes(bytes.into())),
+        SqlType::Boolean => text
+            .trim()
+            .to_ascii_lowercase()
+            .parse()
+            .ok()
+            .map(Value::Boolean),
+        SqlType::Int | SqlType::BigInt => text
+            .trim()
+            .parse()
+            .ok()
+            .and_then(|number| whole(number, ty)),
         _ if ty.is_time() => {
             let as_number = text.parse().ok().and_then(|number| whole(number, ty));
             as_number.or_else(|| cast(&Value::string(text), &SqlType::String, ty).ok())

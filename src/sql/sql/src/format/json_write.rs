@@ -35,13 +35,16 @@ pub fn write(value: &Value, ty: &SqlType, times: Times, out: &mut String) {
         SqlType::Array(inner) | SqlType::Map(_, inner) => inner,
         _ => &SqlType::Any,
     };
+
     match value {
         Value::Null => out.push_str("null"),
         Value::Boolean(_) | Value::Int(_) | Value::BigInt(_) | Value::Decimal(_) => {
             _ = write!(out, "{value}")
         }
         Value::Double(number) if number.is_finite() => out.push_str(&format_double(*number)),
-        Value::Date(number) | Value::Time(number) if times == Times::Numbers => _ = write!(out, "{number}"),
+        Value::Date(number) | Value::Time(number) if times == Times::Numbers => {
+            _ = write!(out, "{number}")
+        }
         Value::Timestamp(number) if times == Times::Numbers => _ = write!(out, "{number}"),
         // the text of a cast has no milliseconds
         Value::Time(ms) if ms % 1000 != 0 => {
@@ -59,7 +62,9 @@ pub fn write(value: &Value, ty: &SqlType, times: Times, out: &mut String) {
         }
         Value::String(text) => quote(text, out),
         Value::Bytes(bytes) => quote(&BASE64_STANDARD.encode(bytes), out),
-        Value::Struct(values) if let SqlType::Struct(fields) = ty => object(fields, values, times, out),
+        Value::Struct(values) if let SqlType::Struct(fields) = ty => {
+            object(fields, values, times, out)
+        }
         Value::Struct(values) => array(values, inner, times, out),
         Value::Array(values) => array(values, inner, times, out),
         Value::Map(entries) => {

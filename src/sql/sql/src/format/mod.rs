@@ -45,7 +45,10 @@ impl Format {
     ];
 
     pub fn parse(text: &str) -> Result<Format> {
-        match Format::NAMES.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)) {
+        match Format::NAMES
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(text))
+        {
             Some((_, format)) => Ok(*format),
             None => refuse!(
                 "Unknown format: {text}. Expected one of {}.",
@@ -55,7 +58,10 @@ impl Format {
     }
 
     pub fn name(self) -> &'static str {
-        Format::NAMES.iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
+        Format::NAMES
+            .iter()
+            .find(|(_, format)| *format == self)
+            .map_or("", |(name, _)| name)
     }
 
     /// The type of its schemas, if it uses the registry.
@@ -107,7 +113,14 @@ pub struct Encoding {
 
 impl Encoding {
     pub fn new(format: Format) -> Encoding {
-        Encoding { format, wraps: None, delimiter: ',', schema_name: None, schema_id: None, nullable: None }
+        Encoding {
+            format,
+            wraps: None,
+            delimiter: ',',
+            schema_name: None,
+            schema_id: None,
+            nullable: None,
+        }
     }
 }
 
@@ -127,18 +140,31 @@ impl Part {
     /// Whether a single column is written by itself. By default keys are, and values are not.
     pub fn is_bare(&self) -> bool {
         let [may_be_bare, may_wrap] = self.encoding.format.wrappings();
-        self.fields.len() == 1 && may_be_bare && !(may_wrap && self.encoding.wraps.unwrap_or(!self.is_key))
+        self.fields.len() == 1
+            && may_be_bare
+            && !(may_wrap && self.encoding.wraps.unwrap_or(!self.is_key))
     }
 
     /// The type of what is written.
     pub fn ty(&self) -> SqlType {
-        if self.is_bare() { self.fields[0].ty.clone() } else { SqlType::Struct(self.fields.clone().into()) }
+        if self.is_bare() {
+            self.fields[0].ty.clone()
+        } else {
+            SqlType::Struct(self.fields.clone().into())
+        }
     }
 
     /// Fails unless the format can hold the columns.
     pub fn check(&self) -> Result<()> {
-        let (format, name, part) = (self.encoding.format, self.encoding.format.name(), self.name());
-        if self.encoding.wraps.is_some_and(|wraps| !format.wrappings()[usize::from(wraps)]) {
+        let format = self.encoding.format;
+        let name = self.encoding.format.name();
+        let part = self.name();
+
+        if self
+            .encoding
+            .wraps
+            .is_some_and(|wraps| !format.wrappings()[usize::from(wraps)])
+        {
             refuse!("Format '{name}' does not support this value of WRAP_SINGLE_VALUE.");
         } else if self.encoding.wraps.is_some() && self.fields.len() != 1 {
             refuse!("WRAP_SINGLE_VALUE is only valid for a single value column.");
@@ -149,59 +175,95 @@ impl Part {
                 "The 'KAFKA' format only supports a single {part} column. Choose another format, such as JSON."
             );
         }
+
         for Field { name: column, ty } in &self.fields {
             let is_supported = match format {
                 Format::Kafka => plain::is_kafka_type(ty),
-                Format::Delimited => !matches!(ty, SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)),
+                Format::Delimited => !matches!(
+                    ty,
+                    SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)
+                ),
                 Format::Protobuf | Format::ProtobufNoSr => true,
-                _ => !ty.contains(&|it| matches!(it, SqlType::Map(key, _) if **key != SqlType::String)),
+                _ => !ty
+                    .contains(&|it| matches!(it, SqlType::Map(key, _) if **key != SqlType::String)),
             };
+
             if ty.contains(&|it| matches!(it, SqlType::Null | SqlType::Any)) {
-                refuse!("The type of the column {column} is unknown. Give it one with CAST(NULL AS type).");
+                refuse!(
+                    "The type of the column {column} is unknown. Give it one with CAST(NULL AS type)."
+                );
             } else if self.is_key && ty.contains(&|it| matches!(it, SqlType::Map(..))) {
-                refuse!("Map keys, including types that contain maps, are not supported: {column}.");
+                refuse!(
+                    "Map keys, including types that contain maps, are not supported: {column}."
+                );
             } else if !is_supported {
-                refuse!("The '{name}' format does not support the type {ty} of the {part} column {column}.");
+                refuse!(
+                    "The '{name}' format does not support the type {ty} of the {part} column {column}."
+                );
             }
         }
+
         Ok(())
     }
 
     /// The schema that ksqlDB would register for the columns; `None` if the format has no schemas.
     pub fn schema(&self, source: &str) -> Result<Option<Schema>> {
         use milena_schema::Format::{Avro, Json, Protobuf};
+
         let name = self.encoding.schema_name.as_deref();
         let unfit = |why: &dyn std::fmt::Display| {
-            Error::new(format!("The {} columns give no schema: {why}.", self.name()))
+            Error::new(format!(
+                "The {} columns give no schema: {why}.",
+                self.name()
+            ))
         };
+
         let (format, text) = match self.encoding.format {
             _ if self.fields.is_empty() => return Ok(None),
             Format::JsonSr => (Json, json_schema::schema_of(&self.ty()).to_string()),
             Format::Avro => {
-                let record =
-                    if self.is_key { camel_case(source) + "Key" } else { "KsqlDataSourceSchema".into() };
+                let record = if self.is_key {
+                    camel_case(source) + "Key"
+                } else {
+                    "KsqlDataSourceSchema".into()
+                };
                 let default = format!("io.confluent.ksql.avro_schemas.{record}");
-                (Avro, avro::schema_of(&self.ty(), name.unwrap_or(&default)).to_string())
+                (
+                    Avro,
+                    avro::schema_of(&self.ty(), name.unwrap_or(&default)).to_string(),
+                )
             }
             Format::Protobuf | Format::ProtobufNoSr => (
                 Protobuf,
-                protobuf::schema_of(&self.fields, name, self.encoding.nullable).map_err(|why| unfit(&why))?,
+                protobuf::schema_of(&self.fields, name, self.encoding.nullable)
+                    .map_err(|why| unfit(&why))?,
             ),
             _ => return Ok(None),
         };
-        Schema::parse(format, &text, &[]).map(Some).map_err(|error| unfit(&error))
+        Schema::parse(format, &text, &[])
+            .map(Some)
+            .map_err(|error| unfit(&error))
     }
 }
 
 fn camel_case(name: &str) -> String {
-    let words =
-        name.split(|character: char| !character.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let name = String::from_iter(words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()));
-    if name.starts_with(|first: char| first.is_ascii_digit()) { format!("_{name}") } else { name }
+    let words = name
+        .split(|character: char| !character.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty());
+    let name =
+        String::from_iter(words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()));
+    if name.starts_with(|first: char| first.is_ascii_digit()) {
+        format!("_{name}")
+    } else {
+        name
+    }
 }
 
 /// The Protobuf message with the full name `name`, or the first one, and the indexes that select it in a record.
-fn message(schema: &Schema, name: Option<&str>) -> Result<(prost_reflect::MessageDescriptor, Vec<u8>)> {
+fn message(
+    schema: &Schema,
+    name: Option<&str>,
+) -> Result<(prost_reflect::MessageDescriptor, Vec<u8>)> {
     match schema.find_message(name) {
         Some(found) => Ok(found),
         None => refuse!("The schema has no message {}.", name.unwrap_or_default()),
@@ -218,7 +280,10 @@ pub fn infer(schema: &Schema, name: Option<&str>, keeps_case: bool) -> Result<Sq
     } else {
         protobuf::sql_type(&message(schema, name)?.0, inference, 0)
     };
+
     ty.map_err(|why| {
-        Error::new(format!("The schema gives no columns: {why}. List the columns in the statement."))
+        Error::new(format!(
+            "The schema gives no columns: {why}. List the columns in the statement."
+        ))
     })
 }

@@ -10,7 +10,11 @@ use super::json_read::Parsed;
 /// The fields of the first line, as in RFC 4180.
 pub fn split(text: &str, delimiter: char) -> Parsed<Vec<String>> {
     let row = csv::first_row(text, delimiter, Spaces::Keep);
-    if row.has_open_quote { Err("a quote is not closed".into()) } else { Ok(row.fields) }
+    if row.has_open_quote {
+        Err("a quote is not closed".into())
+    } else {
+        Ok(row.fields)
+    }
 }
 
 pub fn join(values: &[Value], delimiter: char) -> String {
@@ -27,9 +31,11 @@ pub fn join(values: &[Value], delimiter: char) -> String {
         if index > 0 {
             line.push(delimiter);
         }
+
         // Keys must have the bytes that ksqlDB gives them, and it writes with Commons CSV.
         let text = field(value);
-        let needs_quotes = !value.is_null() && csv::commons_csv_quotes(&text, delimiter, index == 0);
+        let needs_quotes =
+            !value.is_null() && csv::commons_csv_quotes(&text, delimiter, index == 0);
         csv::push_field(&text, needs_quotes, &mut line);
     }
     line
@@ -45,7 +51,9 @@ pub fn read_kafka(bytes: &[u8], ty: &SqlType) -> Parsed<Value> {
     Ok(match ty {
         SqlType::Int => Value::Int(i32::from_be_bytes(bytes.try_into().map_err(wrong)?)),
         SqlType::BigInt => Value::BigInt(i64::from_be_bytes(bytes.try_into().map_err(wrong)?)),
-        SqlType::Timestamp => Value::Timestamp(i64::from_be_bytes(bytes.try_into().map_err(wrong)?)),
+        SqlType::Timestamp => {
+            Value::Timestamp(i64::from_be_bytes(bytes.try_into().map_err(wrong)?))
+        }
         SqlType::Double => Value::Double(f64::from_be_bytes(bytes.try_into().map_err(wrong)?)),
         SqlType::Bytes => Value::Bytes(Bytes::copy_from_slice(bytes)),
         _ => Value::string(String::from_utf8_lossy(bytes)),

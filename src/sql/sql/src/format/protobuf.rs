@@ -21,23 +21,44 @@ struct File {
 }
 
 /// The schema that ksqlDB gives these columns. `name` is the full name of the message.
-pub fn schema_of(fields: &[Field], name: Option<&str>, nullable: Option<Nullable>) -> Parsed<String> {
-    let mut file = File { imports: BTreeSet::new(), messages: 1, nullable };
+pub fn schema_of(
+    fields: &[Field],
+    name: Option<&str>,
+    nullable: Option<Nullable>,
+) -> Parsed<String> {
+    let mut file = File {
+        imports: BTreeSet::new(),
+        messages: 1,
+        nullable,
+    };
     let name = name.unwrap_or("ConnectDefault1");
     let (package, name) = name.rsplit_once('.').unwrap_or(("", name));
     let message = file.message(name, fields)?;
-    let package = if package.is_empty() { String::new() } else { format!("package {package};\n") };
-    let imports = String::from_iter(file.imports.iter().flat_map(|path| ["import \"", path, ".proto\";\n"]));
+    let package = if package.is_empty() {
+        String::new()
+    } else {
+        format!("package {package};\n")
+    };
+    let imports = String::from_iter(
+        file.imports
+            .iter()
+            .flat_map(|path| ["import \"", path, ".proto\";\n"]),
+    );
     Ok(format!("syntax = \"proto3\";\n{package}{imports}{message}"))
 }
 
 impl File {
     fn message(&mut self, name: &str, fields: &[Field]) -> Parsed<String> {
-        let (mut body, mut nested) = (String::new(), String::new());
+        let mut body = String::new();
+        let mut nested = String::new();
         for (index, Field { name, ty }) in fields.iter().enumerate() {
-            if !name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_') {
+            if !name
+                .chars()
+                .all(|character| character.is_ascii_alphanumeric() || character == '_')
+            {
                 return Err(format!("{name:?} is not a valid name in Protobuf").into());
             }
+
             let (label, element) = match ty {
                 SqlType::Array(element) => ("repeated ", &**element),
                 SqlType::Map(..) => ("repeated ", ty),
@@ -47,7 +68,14 @@ impl File {
             if element != ty && matches!(element, SqlType::Array(_) | SqlType::Map(..)) {
                 return Err("Protobuf has no arrays of arrays or of maps".into());
             }
-            _ = write!(body, "{label}{} {name} = {}", self.type_name(element, &mut nested)?, index + 1);
+
+            _ = write!(
+                body,
+                "{label}{} {name} = {}",
+                self.type_name(element, &mut nested)?,
+                index + 1
+            );
+
             if let SqlType::Decimal { precision, scale } = element {
                 self.imports.insert("confluent/meta");
                 let params = format!(
@@ -55,8 +83,10 @@ impl File {
                 );
                 _ = write!(body, " [(confluent.field_meta) = {{params: [{params}]}}]");
             }
+
             body.push_str(";\n");
         }
+
         Ok(format!("message {name} {{\n{body}{nested}}}\n"))
     }
 
@@ -69,16 +99,25 @@ impl File {
             SqlType::Bytes => ("bytes", None),
             SqlType::Date => ("google.type.Date", Some("google/type/date")),
             SqlType::Time => ("google.type.TimeOfDay", Some("google/type/timeofday")),
-            SqlType::Timestamp => ("google.protobuf.Timestamp", Some("google/protobuf/timestamp")),
+            SqlType::Timestamp => (
+                "google.protobuf.Timestamp",
+                Some("google/protobuf/timestamp"),
+            ),
             SqlType::Decimal { .. } => ("confluent.type.Decimal", Some("confluent/type/decimal")),
             SqlType::Struct(fields) => return self.nest("", fields, nested),
             SqlType::Map(key, value) => return self.nest("Entry", &entry(key, value), nested),
             _ => ("string", None),
         };
+
         if import.is_none() && self.nullable == Some(Nullable::Wrapper) {
             self.imports.insert("google/protobuf/wrappers");
-            return Ok(format!("google.protobuf.{}{}Value", name[..1].to_uppercase(), &name[1..]));
+            return Ok(format!(
+                "google.protobuf.{}{}Value",
+                name[..1].to_uppercase(),
+                &name[1..]
+            ));
         }
+
         self.imports.extend(import);
         Ok(name.to_owned())
     }
@@ -92,23 +131,37 @@ impl File {
 }
 
 fn entry(key: &SqlType, value: &SqlType) -> [Field; 2] {
-    [("key", key), ("value", value)].map(|(name, ty)| Field { name: name.to_owned(), ty: ty.clone() })
+    [("key", key), ("value", value)].map(|(name, ty)| Field {
+        name: name.to_owned(),
+        ty: ty.clone(),
+    })
 }
 
 fn is_wrapper(message: &MessageDescriptor) -> bool {
-    let is_simple = message.fields().all(|field| field.kind().as_message().is_none());
+    let is_simple = message
+        .fields()
+        .all(|field| field.kind().as_message().is_none());
     is_simple && message.package_name() == "google.protobuf" && message.name().ends_with("Value")
 }
 
-pub fn sql_type(message: &MessageDescriptor, inference: &mut Inference, depth: usize) -> Parsed<SqlType> {
+pub fn sql_type(
+    message: &MessageDescriptor,
+    inference: &mut Inference,
+    depth: usize,
+) -> Parsed<SqlType> {
     let mut fields = Vec::new();
     for field in message.fields() {
         let depth = inference.enter(depth)?;
         let element = element_type(&field, inference, depth)?;
+
         let is_entry = field.kind().as_message().is_some_and(|message| {
             message.name().ends_with("Entry")
-                && message.fields().map(|it| it.name().to_owned()).eq(["key", "value"])
+                && message
+                    .fields()
+                    .map(|it| it.name().to_owned())
+                    .eq(["key", "value"])
         });
+
         let ty = match element {
             SqlType::Struct(pair) if is_entry && (field.is_list() || field.is_map()) => {
                 SqlType::map(pair[0].ty.clone(), pair[1].ty.clone())
@@ -118,10 +171,15 @@ pub fn sql_type(message: &MessageDescriptor, inference: &mut Inference, depth: u
         };
         fields.push((inference.name(field.name()), ty));
     }
+
     Ok(SqlType::structure(fields))
 }
 
-fn element_type(field: &FieldDescriptor, inference: &mut Inference, depth: usize) -> Parsed<SqlType> {
+fn element_type(
+    field: &FieldDescriptor,
+    inference: &mut Inference,
+    depth: usize,
+) -> Parsed<SqlType> {
     Ok(match field.kind() {
         Kind::Bool => SqlType::Boolean,
         Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => SqlType::Int,
@@ -157,45 +215,71 @@ pub fn encode(
 ) -> Parsed<()> {
     for field in message.fields() {
         let exact = fields.iter().position(|it| it.name == field.name());
-        let at = exact.or_else(|| fields.iter().position(|it| it.name.eq_ignore_ascii_case(field.name())));
-        let Some((value, ty)) = at.and_then(|at| Some((values.get(at)?, &fields[at].ty))) else { continue };
+        let at = exact.or_else(|| {
+            fields
+                .iter()
+                .position(|it| it.name.eq_ignore_ascii_case(field.name()))
+        });
+        let Some((value, ty)) = at.and_then(|at| Some((values.get(at)?, &fields[at].ty))) else {
+            continue;
+        };
+
         let start = out.len();
         let written = match (value, ty) {
             (Value::Null, _) => Some(()),
-            (Value::Array(values), SqlType::Array(element)) if field.is_list() => {
-                values.iter().try_for_each(|value| put(&field, value, element, out))
-            }
+            (Value::Array(values), SqlType::Array(element)) if field.is_list() => values
+                .iter()
+                .try_for_each(|value| put(&field, value, element, out)),
             (Value::Map(entries), SqlType::Map(key, value)) => {
                 let ty = SqlType::Struct(entry(key, value).into());
-                let pair = |(key, value): (&Value, &Value)| Value::structure([key.clone(), value.clone()]);
-                entries.iter().try_for_each(|entry| put(&field, &pair(entry), &ty, out))
+                let pair =
+                    |(key, value): (&Value, &Value)| Value::structure([key.clone(), value.clone()]);
+                entries
+                    .iter()
+                    .try_for_each(|entry| put(&field, &pair(entry), &ty, out))
             }
             _ => put(&field, value, ty, out).map(|()| {
                 // other clients omit defaults, and keys must have the same bytes as theirs
-                let mut payload = out[start..].iter().skip_while(|byte| **byte >= 0x80).skip(1);
+                let mut payload = out[start..]
+                    .iter()
+                    .skip_while(|byte| **byte >= 0x80)
+                    .skip(1);
                 if !field.supports_presence() && payload.all(|byte| *byte == 0) {
                     out.truncate(start);
                 }
             }),
         };
-        written.ok_or_else(|| format!("the value does not fit the Protobuf field {}", field.full_name()))?;
+
+        written.ok_or_else(|| {
+            format!(
+                "the value does not fit the Protobuf field {}",
+                field.full_name()
+            )
+        })?;
     }
+
     Ok(())
 }
 
 fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Option<()> {
-    let (mut payload, kind) = (Vec::new(), field.kind());
+    let mut payload = Vec::new();
+    let kind = field.kind();
     match (&kind, value) {
         (Kind::Message(message), _) => put_message(message, value, ty, &mut payload)?,
         (Kind::String, Value::String(text)) => payload.extend(text.bytes()),
         (Kind::Bytes, Value::Bytes(bytes)) => payload.extend(bytes),
         (Kind::Bool, Value::Boolean(truth)) => payload.push(u8::from(*truth)),
         (Kind::Enum(symbols), Value::String(text)) => {
-            encode_varint(symbols.get_value_by_name(text)?.number() as u64, &mut payload);
+            encode_varint(
+                symbols.get_value_by_name(text)?.number() as u64,
+                &mut payload,
+            );
         }
         (Kind::Double, _) => payload.extend(value.as_f64()?.to_le_bytes()),
         (Kind::Float, _) => payload.extend((value.as_f64()? as f32).to_le_bytes()),
-        (Kind::Fixed32 | Kind::Sfixed32, _) => payload.extend((value.as_i64()? as u32).to_le_bytes()),
+        (Kind::Fixed32 | Kind::Sfixed32, _) => {
+            payload.extend((value.as_i64()? as u32).to_le_bytes())
+        }
         (Kind::Fixed64 | Kind::Sfixed64, _) => payload.extend(value.as_i64()?.to_le_bytes()),
         (Kind::Sint32 | Kind::Sint64, _) => put_signed(value.as_i64()?, &mut payload),
         (Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64, _) => {
@@ -203,33 +287,55 @@ fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
         }
         _ => return None,
     }
+
     encode_key(field.number(), kind.wire_type(), out);
     if kind.wire_type() == WireType::LengthDelimited {
         encode_varint(payload.len() as u64, out);
     }
+
     out.append(&mut payload);
     Some(())
 }
 
-fn put_message(message: &MessageDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Option<()> {
+fn put_message(
+    message: &MessageDescriptor,
+    value: &Value,
+    ty: &SqlType,
+    out: &mut Vec<u8>,
+) -> Option<()> {
     let number = |name, number| (name, Value::BigInt(number));
     let parts = match (value, ty) {
-        (Value::Struct(values), SqlType::Struct(fields)) => return encode(message, fields, values, out).ok(),
+        (Value::Struct(values), SqlType::Struct(fields)) => {
+            return encode(message, fields, values, out).ok();
+        }
         (Value::Timestamp(ms), _) => {
-            vec![number("seconds", ms.div_euclid(1000)), number("nanos", ms.rem_euclid(1000) * 1_000_000)]
+            vec![
+                number("seconds", ms.div_euclid(1000)),
+                number("nanos", ms.rem_euclid(1000) * 1_000_000),
+            ]
         }
         (Value::Time(ms), _) => {
             let ms = i64::from(*ms);
-            let clock =
-                [("hours", ms / 3_600_000), ("minutes", ms / 60_000 % 60), ("seconds", ms / 1000 % 60)];
+            let clock = [
+                ("hours", ms / 3_600_000),
+                ("minutes", ms / 60_000 % 60),
+                ("seconds", ms / 1000 % 60),
+            ];
             Vec::from_iter(
-                clock.into_iter().chain([("nanos", ms % 1000 * 1_000_000)]).map(|it| number(it.0, it.1)),
+                clock
+                    .into_iter()
+                    .chain([("nanos", ms % 1000 * 1_000_000)])
+                    .map(|it| number(it.0, it.1)),
             )
         }
         (Value::Date(_), _) => {
             let text = value.to_string();
-            let parts = ["day", "month", "year"].into_iter().zip(text.rsplitn(3, '-'));
-            parts.map(|(name, digits)| Some(number(name, digits.parse().ok()?))).collect::<Option<_>>()?
+            let parts = ["day", "month", "year"]
+                .into_iter()
+                .zip(text.rsplitn(3, '-'));
+            parts
+                .map(|(name, digits)| Some(number(name, digits.parse().ok()?)))
+                .collect::<Option<_>>()?
         }
         (Value::Decimal(it), _) => vec![
             ("value", Value::Bytes(it.to_be_bytes().into())),
@@ -242,7 +348,16 @@ fn put_message(message: &MessageDescriptor, value: &Value, ty: &SqlType, out: &m
         }
         _ => return None,
     };
-    let part = |(name, value): (&str, Value)| (Field { name: name.to_owned(), ty: SqlType::Any }, value);
+
+    let part = |(name, value): (&str, Value)| {
+        (
+            Field {
+                name: name.to_owned(),
+                ty: SqlType::Any,
+            },
+            value,
+        )
+    };
     let (fields, values): (Vec<_>, Vec<_>) = parts.into_iter().map(part).unzip();
     encode(message, &fields, &values, out).ok()
 }

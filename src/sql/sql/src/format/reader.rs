@@ -33,28 +33,50 @@ fn invalid(why: impl ToString) -> Unread {
 }
 
 fn decode(known: &KnownSchemas, id: SchemaId, payload: &[u8]) -> Result<(String, bool), Unread> {
-    let schema = known.get(&id).ok_or(Unread::NeedsSchema(id))?.as_ref().map_err(invalid)?;
-    Ok((schema.decode(payload).map_err(invalid)?, schema.format() == milena_schema::Format::Avro))
+    let schema = known
+        .get(&id)
+        .ok_or(Unread::NeedsSchema(id))?
+        .as_ref()
+        .map_err(invalid)?;
+    Ok((
+        schema.decode(payload).map_err(invalid)?,
+        schema.format() == milena_schema::Format::Avro,
+    ))
 }
 
 /// Any key or value as text for people, with the name of its format.
 pub fn as_text(bytes: &[u8], known: &KnownSchemas) -> Result<(&'static str, String), Unread> {
-    if let Some((id, payload)) = SchemaId::split(bytes).filter(|(id, _)| matches!(id, SchemaId::Id(1..))) {
-        let format = known.get(&id).ok_or(Unread::NeedsSchema(id))?.as_ref().map(Format::of_schema);
+    if let Some((id, payload)) =
+        SchemaId::split(bytes).filter(|(id, _)| matches!(id, SchemaId::Id(1..)))
+    {
+        let format = known
+            .get(&id)
+            .ok_or(Unread::NeedsSchema(id))?
+            .as_ref()
+            .map(Format::of_schema);
         if let (Ok(format), Ok((text, _))) = (format, decode(known, id, payload)) {
             return Ok((format.name(), text));
         }
     }
+
     let is_text = |text: &&str| !text.contains(|it: char| it.is_control() && !it.is_whitespace());
-    Ok(match (str::from_utf8(bytes).ok().filter(is_text), bytes.try_into(), bytes.try_into()) {
-        (Some(text), ..) if text.starts_with(['{', '[']) && Parser::new(bytes, false).skip().is_ok() => {
-            ("JSON", text.to_owned())
-        }
-        (Some(text), ..) => ("KAFKA_STRING", text.to_owned()),
-        (_, Ok(four), _) => ("KAFKA_INT", i32::from_be_bytes(four).to_string()),
-        (_, _, Ok(eight)) => ("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string()),
-        _ => ("BYTES", bytes.escape_ascii().to_string()),
-    })
+    Ok(
+        match (
+            str::from_utf8(bytes).ok().filter(is_text),
+            bytes.try_into(),
+            bytes.try_into(),
+        ) {
+            (Some(text), ..)
+                if text.starts_with(['{', '[']) && Parser::new(bytes, false).skip().is_ok() =>
+            {
+                ("JSON", text.to_owned())
+            }
+            (Some(text), ..) => ("KAFKA_STRING", text.to_owned()),
+            (_, Ok(four), _) => ("KAFKA_INT", i32::from_be_bytes(four).to_string()),
+            (_, _, Ok(eight)) => ("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string()),
+            _ => ("BYTES", bytes.escape_ascii().to_string()),
+        },
+    )
 }
 
 /// Reads some columns of a key or value.
@@ -72,12 +94,35 @@ pub struct Reader {
 impl Reader {
     /// `slots` has the place in the row for each column, or `None` if it is not read.
     pub fn new(part: &Part, slots: impl IntoIterator<Item = Option<usize>>) -> Result<Reader> {
-        let wanted = part.fields.iter().zip(slots).enumerate().filter_map(|(position, (field, slot))| {
-            Some((position, Wanted { name: field.name.clone(), ty: field.ty.clone(), slot: slot? }))
-        });
+        let wanted =
+            part.fields
+                .iter()
+                .zip(slots)
+                .enumerate()
+                .filter_map(|(position, (field, slot))| {
+                    Some((
+                        position,
+                        Wanted {
+                            name: field.name.clone(),
+                            ty: field.ty.clone(),
+                            slot: slot?,
+                        },
+                    ))
+                });
         let (positions, wanted) = wanted.unzip();
-        let schema = if part.encoding.format == Format::ProtobufNoSr { part.schema("")? } else { None };
-        Ok(Reader { part: part.clone(), is_bare: part.is_bare(), wanted, positions, schema })
+        let schema = if part.encoding.format == Format::ProtobufNoSr {
+            part.schema("")?
+        } else {
+            None
+        };
+
+        Ok(Reader {
+            part: part.clone(),
+            is_bare: part.is_bare(),
+            wanted,
+            positions,
+            schema,
+        })
     }
 
     /// Fills slots that are NULL. Returns false if the text is JSON's `null`.
@@ -92,9 +137,11 @@ impl Reader {
         match self.part.encoding.format {
             _ if self.wanted.is_empty() => Ok(true),
             // as in ksqlDB, both formats read JSON with and without a schema id
-            Format::Json | Format::JsonSr => {
-                self.read_json(SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload), false, row)
-            }
+            Format::Json | Format::JsonSr => self.read_json(
+                SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload),
+                false,
+                row,
+            ),
             _ => self.read_other(bytes, headers, known, row),
         }
     }
@@ -110,12 +157,19 @@ impl Reader {
             let json = schema.decode(&[&[0], bytes].concat()).map_err(invalid)?;
             return self.read_json(json.as_bytes(), false, row);
         }
+
         match self.part.encoding.format {
-            Format::Kafka => row[self.wanted[0].slot] = plain::read_kafka(bytes, &self.wanted[0].ty)?,
+            Format::Kafka => {
+                row[self.wanted[0].slot] = plain::read_kafka(bytes, &self.wanted[0].ty)?
+            }
             // only a topic that is queried without a definition has a column of no format
             Format::None => row[self.wanted[0].slot] = untyped(bytes, known)?,
             Format::Delimited => {
-                let fields = plain::split(&String::from_utf8_lossy(bytes), self.part.encoding.delimiter)?;
+                let fields = plain::split(
+                    &String::from_utf8_lossy(bytes),
+                    self.part.encoding.delimiter,
+                )?;
+
                 if fields.len() != self.part.fields.len() {
                     return Err(invalid(format!(
                         "it has {} fields, not {}",
@@ -123,20 +177,31 @@ impl Reader {
                         self.part.fields.len()
                     )));
                 }
-                for (wanted, text) in self.wanted.iter().zip(self.positions.iter().map(|at| &fields[*at])) {
+
+                for (wanted, text) in self
+                    .wanted
+                    .iter()
+                    .zip(self.positions.iter().map(|at| &fields[*at]))
+                {
                     if !text.is_empty() {
                         row[wanted.slot] = from_text(text, &wanted.ty, false)?;
                     }
                 }
             }
             _ => {
-                let part = if self.part.is_key { RecordPart::Key } else { RecordPart::Value };
-                let (id, payload) =
-                    part.split(bytes, headers).ok_or_else(|| invalid("it has no schema id"))?;
+                let part = if self.part.is_key {
+                    RecordPart::Key
+                } else {
+                    RecordPart::Value
+                };
+                let (id, payload) = part
+                    .split(bytes, headers)
+                    .ok_or_else(|| invalid("it has no schema id"))?;
                 let (json, is_avro) = decode(known, id, &payload)?;
                 return self.read_json(json.as_bytes(), is_avro, row);
             }
         }
+
         Ok(true)
     }
 
@@ -149,6 +214,7 @@ impl Reader {
             _ if self.is_bare => row[self.wanted[0].slot] = parser.value(&self.wanted[0].ty)?,
             _ => parser.fields(&self.wanted, row)?,
         }
+
         parser.end()?;
         Ok(first != b'n')
     }

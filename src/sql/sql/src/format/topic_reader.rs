@@ -16,7 +16,9 @@ use super::{Format, KnownSchemas, Unread};
 
 /// The schema id of a value, and its bytes without that. No registry gives out the id 0.
 pub fn schema_id<'a>(value: &'a [u8], headers: &[Header]) -> Option<(SchemaId, Cow<'a, [u8]>)> {
-    RecordPart::Value.split(value, headers).filter(|(id, _)| *id != SchemaId::Id(0))
+    RecordPart::Value
+        .split(value, headers)
+        .filter(|(id, _)| *id != SchemaId::Id(0))
 }
 
 /// Reads some columns of a topic.
@@ -94,9 +96,12 @@ impl TopicReader {
         if !self.has_number_keys {
             return untyped(key, known);
         }
+
         match key.try_into() {
             Ok(bytes) => Ok(Value::BigInt(i64::from_be_bytes(bytes))),
-            Err(_) => Err(Unread::Invalid("its key is not a number of 8 bytes, as the others are".into())),
+            Err(_) => Err(Unread::Invalid(
+                "its key is not a number of 8 bytes, as the others are".into(),
+            )),
         }
     }
 
@@ -108,21 +113,37 @@ impl TopicReader {
         known: &KnownSchemas,
     ) -> Result<Decoded<'a>, Unread> {
         let Some((id, payload)) = schema_id(value, headers) else {
-            return Ok(Decoded { json: Cow::Borrowed(value), is_avro: false });
+            return Ok(Decoded {
+                json: Cow::Borrowed(value),
+                is_avro: false,
+            });
         };
         // A JSON topic needs no registry, even if some of its values start as a schema id does.
         if self.format == Format::Json {
-            return Ok(Decoded { json: payload, is_avro: false });
+            return Ok(Decoded {
+                json: payload,
+                is_avro: false,
+            });
         }
 
         let schema = known.get(&id).ok_or(Unread::NeedsSchema(id))?;
-        let schema = schema.as_ref().map_err(|why| Unread::Invalid(why.clone()))?;
+        let schema = schema
+            .as_ref()
+            .map_err(|why| Unread::Invalid(why.clone()))?;
         let format = Format::of_schema(schema);
         if format == Format::JsonSr {
-            return Ok(Decoded { json: payload, is_avro: false });
+            return Ok(Decoded {
+                json: payload,
+                is_avro: false,
+            });
         }
-        let json = schema.decode(&payload).map_err(|error| Unread::Invalid(error.to_string().into()))?;
-        Ok(Decoded { json: Cow::Owned(json.into_bytes()), is_avro: format == Format::Avro })
+        let json = schema
+            .decode(&payload)
+            .map_err(|error| Unread::Invalid(error.to_string().into()))?;
+        Ok(Decoded {
+            json: Cow::Owned(json.into_bytes()),
+            is_avro: format == Format::Avro,
+        })
     }
 
     #[inline]

@@ -33,11 +33,14 @@ pub struct Writer {
 impl Writer {
     /// `registered` is the schema that it writes with, if the format uses the registry.
     pub fn new(part: &Part, registered: Option<(i32, Schema)>) -> Result<Writer> {
-        let mut prefix = registered.as_ref().map_or(Vec::new(), |(id, _)| SchemaId::Id(*id).frame(&[]));
+        let mut prefix = registered
+            .as_ref()
+            .map_or(Vec::new(), |(id, _)| SchemaId::Id(*id).frame(&[]));
         let schema = match registered {
             Some((_, schema)) => Some(schema),
             None => part.schema("")?,
         };
+
         let model = match (part.encoding.format, &schema) {
             (Format::Avro, Some(schema)) => match schema.avro() {
                 Some(avro) => Model::Avro(avro),
@@ -45,12 +48,22 @@ impl Writer {
             },
             (Format::Protobuf | Format::ProtobufNoSr, Some(schema)) => {
                 let (descriptor, indexes) = message(schema, part.encoding.schema_name.as_deref())?;
-                prefix.extend(if prefix.is_empty() { Vec::new() } else { indexes });
+                prefix.extend(if prefix.is_empty() {
+                    Vec::new()
+                } else {
+                    indexes
+                });
                 Model::Protobuf(descriptor)
             }
             _ => Model::Plain,
         };
-        Ok(Writer { part: part.clone(), ty: part.ty(), model, prefix })
+
+        Ok(Writer {
+            part: part.clone(),
+            ty: part.ty(),
+            model,
+            prefix,
+        })
     }
 
     /// `values` has one value for each column. `None`: there is no column, or a single bare one is NULL.
@@ -61,14 +74,20 @@ impl Writer {
             [only] if self.part.is_bare() => only.clone(),
             _ => Value::structure(values.iter().cloned()),
         };
+
         let mut out = self.prefix.clone();
         match (&self.model, self.part.encoding.format) {
             (Model::Avro(schema), _) => avro::encode(schema, &whole, &self.ty, &mut out)?,
-            (Model::Protobuf(message), _) => protobuf::encode(message, &self.part.fields, values, &mut out)?,
+            (Model::Protobuf(message), _) => {
+                protobuf::encode(message, &self.part.fields, values, &mut out)?
+            }
             (_, Format::Kafka) => out = plain::write_kafka(&whole),
-            (_, Format::Delimited) => out = plain::join(values, self.part.encoding.delimiter).into_bytes(),
+            (_, Format::Delimited) => {
+                out = plain::join(values, self.part.encoding.delimiter).into_bytes()
+            }
             _ => out.extend_from_slice(to_json(&whole, &self.ty, Times::Numbers).as_bytes()),
         }
+
         Ok(Some(out.into()))
     }
 }

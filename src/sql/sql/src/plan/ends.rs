@@ -58,10 +58,26 @@ impl Processor<Bytes, Bytes> for Parse {
         record: StreamRecord<Bytes, Bytes>,
         context: &mut ProcessorContext<'_, Bytes, Row>,
     ) -> Result<(), BoxError> {
-        let Some(origin) = context.origin() else { return Ok(()) };
-        let (key, value, headers) = (record.key.as_deref(), record.value.as_deref(), &record.headers);
-        let (partition, offset, mut row) = (origin.partition, origin.offset, Row::new());
-        let raw = Raw { partition, offset, timestamp: record.timestamp, key, value, headers };
+        let Some(origin) = context.origin() else {
+            return Ok(());
+        };
+
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
+        let headers = &record.headers;
+        let partition = origin.partition;
+        let offset = origin.offset;
+        let mut row = Row::new();
+
+        let raw = Raw {
+            partition,
+            offset,
+            timestamp: record.timestamp,
+            key,
+            value,
+            headers,
+        };
+
         let has_value = loop {
             match self.reader.read(raw, &self.known, &mut row) {
                 Ok(has_value) => break has_value,
@@ -69,11 +85,14 @@ impl Processor<Bytes, Bytes> for Parse {
                     learn_schema(&*self.around.services, id, &mut self.known).await?
                 }
                 Err(Unread::Invalid(why)) => {
-                    self.around.problems.report(format_args!("{origin} is skipped: {why}"));
+                    self.around
+                        .problems
+                        .report(format_args!("{origin} is skipped: {why}"));
                     return Ok(());
                 }
             }
         };
+
         let key = match &self.rekey {
             Some((exprs, writer)) => {
                 let problems = self.around.problems.of_record(origin);
@@ -81,6 +100,7 @@ impl Processor<Bytes, Bytes> for Parse {
             }
             None => record.key,
         };
+
         let timestamp = row[0].as_i64().unwrap_or(record.timestamp);
         context.forward(StreamRecord {
             key,
@@ -108,17 +128,33 @@ pub(super) struct Finish {
 
 impl Finish {
     pub fn new(plan: &Arc<Plan>, target: &Target, around: &Surroundings) -> Result<Finish> {
-        let (mut columns, mut keeps_key) = (Vec::new(), false);
+        let mut columns = Vec::new();
+        let mut keeps_key = false;
         if let Target::Source(sink, _) = target {
-            for (_, column) in sink.with_role(ColumnRole::Key).chain(sink.with_role(ColumnRole::Value)) {
-                let at = plan.select.iter().position(|it| it.name == column.name).unwrap_or(0);
-                columns.push((at, Some(column.ty.clone()).filter(|ty| ty != plan.select[at].expr.ty())));
+            for (_, column) in sink
+                .with_role(ColumnRole::Key)
+                .chain(sink.with_role(ColumnRole::Value))
+            {
+                let at = plan
+                    .select
+                    .iter()
+                    .position(|it| it.name == column.name)
+                    .unwrap_or(0);
+                columns.push((
+                    at,
+                    Some(column.ty.clone()).filter(|ty| ty != plan.select[at].expr.ty()),
+                ));
             }
+
             let is_same = plan.codec.is_same(&KeyCodec::Topic(sink.key_part()));
-            keeps_key =
-                is_same && plan.codec.is_canonical() && plan.partition_by.is_none() && !plan.keys.is_empty();
+            keeps_key = is_same
+                && plan.codec.is_canonical()
+                && plan.partition_by.is_none()
+                && !plan.keys.is_empty();
         }
-        let (keys, known) = (plan.codec.reader()?, KnownSchemas::new());
+
+        let keys = plan.codec.reader()?;
+        let known = KnownSchemas::new();
         Ok(Finish {
             plan: plan.clone(),
             keys,
@@ -126,7 +162,10 @@ impl Finish {
             columns,
             keeps_key,
             known,
-            around: Surroundings { problems: around.problems.of_results(plan), ..around.clone() },
+            around: Surroundings {
+                problems: around.problems.of_results(plan),
+                ..around.clone()
+            },
         })
     }
 
@@ -140,34 +179,53 @@ impl Finish {
     ) -> Result<Row, Unread> {
         let plan = &self.plan;
         let env = self.around.services.env();
-        let mut selected =
-            row.map_or_else(|| vec![Value::Null; plan.select.len()], |it| plan.project(it, &env, problems));
-        let is_complete =
-            plan.joins.is_empty() || plan.partition_by.is_some() || matches!(self.target, Target::Client);
+        let mut selected = row.map_or_else(
+            || vec![Value::Null; plan.select.len()],
+            |it| plan.project(it, &env, problems),
+        );
+        let is_complete = plan.joins.is_empty()
+            || plan.partition_by.is_some()
+            || matches!(self.target, Target::Client);
         if row.is_some() && is_complete {
             return Ok(selected);
         }
-        let mut keys = key.map(|key| self.keys.read(key, &self.known)).transpose()?.unwrap_or_default();
+
+        let mut keys = key
+            .map(|key| self.keys.read(key, &self.known))
+            .transpose()?
+            .unwrap_or_default();
+
         if let Some(exprs) = &plan.partition_by {
             let mut blank = vec![Value::Null; plan.width + plan.table_functions.len()];
             let slots = plan.inputs[0].source.slots(ColumnRole::Key);
-            slots.iter().zip(keys).for_each(|(slot, value)| blank[*slot] = value);
+            slots
+                .iter()
+                .zip(keys)
+                .for_each(|(slot, value)| blank[*slot] = value);
 
             // each part of the new key that needs only the old key is known
             keys = Row::new();
             for expr in exprs {
                 let is_known = expr.columns().iter().all(|slot| slots.contains(slot));
-                keys.push(if is_known { problems.eval(expr, &blank, &env) } else { Value::Null });
+                keys.push(if is_known {
+                    problems.eval(expr, &blank, &env)
+                } else {
+                    Value::Null
+                });
             }
         }
+
         for (value, column) in selected.iter_mut().zip(&plan.select) {
-            let bound = ["WINDOWSTART", "WINDOWEND"].iter().position(|name| *name == column.name);
+            let bound = ["WINDOWSTART", "WINDOWEND"]
+                .iter()
+                .position(|name| *name == column.name);
             if let Some(at) = column.key {
                 *value = keys.get(at).cloned().unwrap_or_default();
             } else if let Some((at, bounds)) = bound.zip(bounds) {
                 *value = Value::BigInt(bounds[at]);
             }
         }
+
         Ok(selected)
     }
 
@@ -176,22 +234,42 @@ impl Finish {
         record: &StreamRecord<Bytes, Row>,
         problems: &Problems,
     ) -> Result<StreamRecord<Bytes, Bytes>, Unread> {
-        let split = self.plan.window.zip(record.key.as_ref()).and_then(|(window, key)| window.split(key));
-        let (key, bounds) =
-            split.map_or((record.key.as_deref(), None), |(key, bounds)| (Some(key), Some(bounds)));
+        let split = self
+            .plan
+            .window
+            .zip(record.key.as_ref())
+            .and_then(|(window, key)| window.split(key));
+
+        let (key, bounds) = split.map_or((record.key.as_deref(), None), |(key, bounds)| {
+            (Some(key), Some(bounds))
+        });
         let selected = self.select(key, bounds, record.value.as_ref(), problems)?;
-        let (mut timestamp, headers) = (record.timestamp, record.headers.clone());
+        let mut timestamp = record.timestamp;
+        let headers = record.headers.clone();
         let Target::Source(_, writer) = &self.target else {
             let mut value = Vec::new();
             keys::encode(&selected, &mut value);
             let key = record.value.is_none().then(Bytes::new);
-            return Ok(StreamRecord { key, value: Some(value.into()), timestamp, headers });
+            return Ok(StreamRecord {
+                key,
+                value: Some(value.into()),
+                timestamp,
+                headers,
+            });
         };
+
         let column = |(at, ty): &(usize, Option<SqlType>)| match ty {
-            Some(ty) => cast(&selected[*at], self.plan.select[*at].expr.ty(), ty).map_err(|error| error.0),
+            Some(ty) => {
+                cast(&selected[*at], self.plan.select[*at].expr.ty(), ty).map_err(|error| error.0)
+            }
             None => Ok(selected[*at].clone()),
         };
-        let columns = self.columns.iter().map(column).collect::<Result<Row, _>>()?;
+        let columns = self
+            .columns
+            .iter()
+            .map(column)
+            .collect::<Result<Row, _>>()?;
+
         let (key_columns, value_columns) = columns.split_at(writer.key_width);
         let key = match (self.keeps_key, self.plan.window.zip(bounds)) {
             (true, _) => record.key.clone(),
@@ -203,16 +281,26 @@ impl Finish {
                 None
             }
             (false, None) => writer.key.write(key_columns)?,
-            (false, Some((window, bounds))) => {
-                writer.key.write(key_columns)?.map(|key| window.join(&key, bounds).into())
-            }
+            (false, Some((window, bounds))) => writer
+                .key
+                .write(key_columns)?
+                .map(|key| window.join(&key, bounds).into()),
         };
+
         let mut value = None;
         if record.value.is_some() {
-            (value, timestamp) =
-                (writer.value.write(value_columns)?, writer.time(&columns)?.unwrap_or(timestamp));
+            (value, timestamp) = (
+                writer.value.write(value_columns)?,
+                writer.time(&columns)?.unwrap_or(timestamp),
+            );
         }
-        Ok(StreamRecord { key, value, timestamp, headers })
+
+        Ok(StreamRecord {
+            key,
+            value,
+            timestamp,
+            headers,
+        })
     }
 }
 
@@ -243,6 +331,7 @@ impl Processor<Bytes, Row> for Finish {
                     continue;
                 }
             }
+
             return Ok(());
         }
     }

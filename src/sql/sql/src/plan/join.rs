@@ -15,7 +15,12 @@ use crate::source::{KeyWindow, Source};
 const JOINS_MAX: usize = 32;
 
 fn alias(relation: &Relation) -> String {
-    relation.alias.as_ref().unwrap_or(&relation.name).text.clone()
+    relation
+        .alias
+        .as_ref()
+        .unwrap_or(&relation.name)
+        .text
+        .clone()
 }
 
 fn key_exprs(input: &Input) -> Vec<Expr> {
@@ -27,13 +32,24 @@ fn key_exprs(input: &Input) -> Vec<Expr> {
 }
 
 /// A plan that has only its inputs and joins, and the columns of its rows.
-pub fn join(query: &Query, sources: Vec<Arc<Source>>, comparison: KeyComparison) -> Result<(Plan, Scope)> {
+pub fn join(
+    query: &Query,
+    sources: Vec<Arc<Source>>,
+    comparison: KeyComparison,
+) -> Result<(Plan, Scope)> {
     if query.joins.len() > JOINS_MAX {
         refuse!(query.at; "A query can have at most {JOINS_MAX} joins.");
     }
+
     let source = sources[0].clone();
-    let first = Input { source: source.clone(), alias: alias(&query.from), offset: 0, rekey: None };
+    let first = Input {
+        source: source.clone(),
+        alias: alias(&query.from),
+        offset: 0,
+        rekey: None,
+    };
     let mut columns = source.scope_columns(&first.alias);
+
     let mut plan = Plan {
         keys: key_exprs(&first).into_iter().map(|key| vec![key]).collect(),
         inputs: vec![first],
@@ -53,34 +69,66 @@ pub fn join(query: &Query, sources: Vec<Arc<Source>>, comparison: KeyComparison)
         state: source.name.clone(),
         steps: vec![format!("SOURCE {} (topic {})", source.name, source.topic)],
     };
+
     if !query.joins.is_empty()
         && source.kind == SourceKind::Table
         && !plan.codec.is_joinable(comparison)
         && source.window.is_none()
     {
         let scope = Scope::new(columns.clone());
-        let exprs = plan.keys.iter().map(|key| scope.bind(&key[0])).collect::<Result<_, _>>()?;
-        plan.inputs[0].rekey = Some(Rekey { exprs, codec: KeyCodec::Internal });
+        let exprs = plan
+            .keys
+            .iter()
+            .map(|key| scope.bind(&key[0]))
+            .collect::<Result<_, _>>()?;
+        plan.inputs[0].rekey = Some(Rekey {
+            exprs,
+            codec: KeyCodec::Internal,
+        });
         plan.codec = KeyCodec::Internal;
     }
-    let names = sources.iter().flat_map(|source| &source.columns).map(|column| column.name.as_str());
+
+    let names = sources
+        .iter()
+        .flat_map(|source| &source.columns)
+        .map(|column| column.name.as_str());
     let key_name = ColumnNames::new(names).join_key();
+
     for (join, source) in query.joins.iter().zip(&sources[1..]) {
-        let right =
-            Input { source: source.clone(), alias: alias(&join.right), offset: plan.width, rekey: None };
+        let right = Input {
+            source: source.clone(),
+            alias: alias(&join.right),
+            offset: plan.width,
+            rekey: None,
+        };
         add(&mut plan, &mut columns, join, right, &key_name)?;
     }
+
     let scope = Scope::new(columns);
-    Ok((plan, if source.is_topic { scope.ignoring_case() } else { scope }))
+    Ok((
+        plan,
+        if source.is_topic {
+            scope.ignoring_case()
+        } else {
+            scope
+        },
+    ))
 }
 
 /// The sides of the condition: that of the earlier inputs, then that of the new one, which starts at `offset`.
 fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr, BoundExpr); 2]> {
-    let ExprKind::Compare { op: Comparison::Equal, left, right } = &join.on.kind else {
+    let ExprKind::Compare {
+        op: Comparison::Equal,
+        left,
+        right,
+    } = &join.on.kind
+    else {
         refuse!(join.on.at; "Unsupported join expression: only a single equality is supported.");
     };
+
     let mut sides = [(&**left, scope.bind(left)?), (&**right, scope.bind(right)?)];
     sides.sort_by_key(|(_, bound)| bound.columns().first().copied());
+
     let [(_, left), (_, right)] = &sides;
     if left.columns().last().is_none_or(|last| *last >= offset)
         || right.columns().first().is_none_or(|it| *it < offset)
@@ -90,15 +138,27 @@ fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr,
     } else if left.ty() != right.ty() {
         refuse!(join.on.at; "Invalid join condition: types don't match: {} and {}. Use CAST.", left.ty(), right.ty());
     }
+
     Ok(sides)
 }
 
-fn check(plan: &Plan, join: &Join, right: &Input, [left_is_key, right_is_key]: [bool; 2]) -> Result<()> {
+fn check(
+    plan: &Plan,
+    join: &Join,
+    right: &Input,
+    [left_is_key, right_is_key]: [bool; 2],
+) -> Result<()> {
     use SourceKind::{Stream, Table};
-    let (source, keeps_right) = (&right.source, matches!(join.kind, JoinKind::Right | JoinKind::Full));
+
+    let source = &right.source;
+    let keeps_right = matches!(join.kind, JoinKind::Right | JoinKind::Full);
     let is_session = |window: Option<KeyWindow>| window.map(|it| it == KeyWindow::Session);
     let problem = match (plan.kind, source.kind) {
-        _ if plan.inputs.iter().any(|it| it.alias == right.alias || it.source.topic == source.topic) => {
+        _ if plan
+            .inputs
+            .iter()
+            .any(|it| it.alias == right.alias || it.source.topic == source.topic) =>
+        {
             "A query cannot join two sources with the same topic or alias: self-joins are not supported"
         }
         (Table, Stream) => {
@@ -107,12 +167,16 @@ fn check(plan: &Plan, join: &Join, right: &Input, [left_is_key, right_is_key]: [
         (Stream, Stream) if join.within.is_none() => {
             "Stream-stream joins must have a WITHIN clause specified"
         }
-        (_, Table) if join.within.is_some() => "A WITHIN clause is only valid in stream-stream joins",
+        (_, Table) if join.within.is_some() => {
+            "A WITHIN clause is only valid in stream-stream joins"
+        }
         (_, Table) if !right_is_key => {
             "A join with a table must be on its primary key, which must have one column"
         }
         (Stream, Table) if keeps_right => "Stream-table joins must be INNER or LEFT joins",
-        (Table, Table) if keeps_right && !left_is_key => "Foreign-key joins must be INNER or LEFT joins",
+        (Table, Table) if keeps_right && !left_is_key => {
+            "Foreign-key joins must be INNER or LEFT joins"
+        }
         _ if is_session(plan.window) != is_session(source.window) => {
             "Sources can only be joined if neither has a window, or both have the same kind of window"
         }
@@ -136,26 +200,39 @@ fn add(
     columns.extend(own_columns.clone());
     let scope = Scope::new(columns.clone());
     let [(left_expr, left), (right_expr, joined_right)] = sides(join, &scope, right.offset)?;
-    let left_is_key = matches!(&plan.keys[..], [key] if key.iter().any(|it| scope.same(it, left_expr)));
+    let left_is_key =
+        matches!(&plan.keys[..], [key] if key.iter().any(|it| scope.same(it, left_expr)));
     let right_is_key = matches!(&key_exprs(&right)[..], [key] if scope.same(key, right_expr));
     check(plan, join, &right, [left_is_key, right_is_key])?;
-    let (own, is_foreign) =
-        (KeyCodec::Topic(source.key_part()), plan.kind == SourceKind::Table && !left_is_key);
+
+    let own = KeyCodec::Topic(source.key_part());
+    let is_foreign = plan.kind == SourceKind::Table && !left_is_key;
     let is_usable = |codec: &KeyCodec, is_key| {
-        (is_key && (codec.is_joinable(plan.comparison) || plan.window.is_some())).then(|| codec.clone())
+        (is_key && (codec.is_joinable(plan.comparison) || plan.window.is_some()))
+            .then(|| codec.clone())
     };
-    let codec = match (is_usable(&plan.codec, left_is_key), is_usable(&own, right_is_key)) {
+
+    let codec = match (
+        is_usable(&plan.codec, left_is_key),
+        is_usable(&own, right_is_key),
+    ) {
         (Some(left), _) if plan.kind == source.kind => left,
         (left, right) => right.or(left).unwrap_or(KeyCodec::Internal),
     };
-    let rekey = |expr: BoundExpr| Rekey { exprs: vec![expr], codec: codec.clone() };
-    let (left_stays, right_stays) =
-        (left_is_key && plan.codec.is_same(&codec), right_is_key && own.is_same(&codec));
+
+    let rekey = |expr: BoundExpr| Rekey {
+        exprs: vec![expr],
+        codec: codec.clone(),
+    };
+
+    let left_stays = left_is_key && plan.codec.is_same(&codec);
+    let right_stays = right_is_key && own.is_same(&codec);
     if plan.window.is_some() && !(left_stays && right_stays) {
         refuse!(join.at; "Windowed sources can only be joined if their keys have the same format, without a registry.");
     } else if !right_stays {
         right.rekey = Some(rekey(Scope::new(own_columns).bind(right_expr)?));
     }
+
     let mut step = JoinStep {
         kind: join.kind,
         within: join.within,
@@ -164,21 +241,38 @@ fn add(
         widths: [right.offset, source.width()],
         synthetic_key: None,
     };
+
     if !is_foreign {
-        let mut keys = if left_is_key { plan.keys.concat() } else { vec![left_expr.clone()] };
+        let mut keys = if left_is_key {
+            plan.keys.concat()
+        } else {
+            vec![left_expr.clone()]
+        };
         keys.push(right_expr.clone());
         let is_column = |key: &Expr| matches!(key.kind, ExprKind::Column { .. });
         keys.sort_by_key(|key| !is_column(key));
+
         if !is_column(&keys[0]) || join.kind == JoinKind::Full {
             // the key of an earlier join can no longer be named
-            columns.iter_mut().filter(|it| it.qualifier.is_none()).for_each(|it| it.name.push('\0'));
+            columns
+                .iter_mut()
+                .filter(|it| it.qualifier.is_none())
+                .for_each(|it| it.name.push('\0'));
             columns.push(Column::new(key_name, left.ty().clone()));
-            (keys, step.synthetic_key) = (vec![Expr::column(None, key_name)], Some([left, joined_right]));
+            keys = vec![Expr::column(None, key_name)];
+            step.synthetic_key = Some([left, joined_right]);
         }
-        (plan.keys, plan.codec) = (vec![keys], codec);
+
+        plan.keys = vec![keys];
+        plan.codec = codec;
     }
-    let text = format!("JOIN {:?} {} (topic {}) ON {}", join.kind, source.name, source.topic, join.on);
-    plan.state.push_str(&format!("{text} {:?} {}", join.within, right.offset));
+
+    let text = format!(
+        "JOIN {:?} {} (topic {}) ON {}",
+        join.kind, source.name, source.topic, join.on
+    );
+    plan.state
+        .push_str(&format!("{text} {:?} {}", join.within, right.offset));
     plan.steps.push(text);
     plan.width = columns.len();
     plan.joins.push(step);

@@ -69,12 +69,20 @@ impl KeyCodec {
     }
 
     pub fn reader(&self) -> Result<KeyReader> {
-        let KeyCodec::Topic(part) = self else { return Ok(KeyReader(None)) };
-        Ok(KeyReader(Some((Reader::new(part, (0..).map(Some))?, part.fields.len()))))
+        let KeyCodec::Topic(part) = self else {
+            return Ok(KeyReader(None));
+        };
+
+        Ok(KeyReader(Some((
+            Reader::new(part, (0..).map(Some))?,
+            part.fields.len(),
+        ))))
     }
 
     pub fn writer(&self) -> Result<KeyWriter> {
-        let KeyCodec::Topic(part) = self else { return Ok(KeyWriter(None)) };
+        let KeyCodec::Topic(part) = self else {
+            return Ok(KeyWriter(None));
+        };
         Ok(KeyWriter(Some(Writer::new(part, None)?)))
     }
 }
@@ -87,8 +95,12 @@ pub fn respelling(source: &Source) -> Result<Option<Serde<Bytes>>> {
     if codec.is_canonical() || codec.uses_registry() || part.fields.is_empty() {
         return Ok(None);
     }
-    let respell =
-        Respell { reader: codec.reader()?, writer: Writer::new(&part, None)?, window: source.window };
+
+    let respell = Respell {
+        reader: codec.reader()?,
+        writer: Writer::new(&part, None)?,
+        window: source.window,
+    };
     Ok(Some(Serde::new(respell)))
 }
 
@@ -100,7 +112,10 @@ struct Respell {
 
 impl milena_streams::Format<Bytes> for Respell {
     fn serialize(&self, _: &str, whole: &Bytes, out: &mut Vec<u8>) -> Result<(), BoxError> {
-        let key = self.window.and_then(|window| window.split(whole)).map_or(&whole[..], |(key, _)| key);
+        let key = self
+            .window
+            .and_then(|window| window.split(whole))
+            .map_or(&whole[..], |(key, _)| key);
         let values = self.reader.read(key, &KnownSchemas::new()).ok();
         let respelled = values.and_then(|values| self.writer.write(&values).ok().flatten());
 

@@ -131,7 +131,11 @@ fn list<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> String {
 }
 
 /// The calls that `find` gives for `exprs`, each once.
-fn calls<'a>(scope: &Scope, exprs: &[&'a Expr], find: fn(&'a Expr) -> Vec<&'a Expr>) -> Vec<&'a Expr> {
+fn calls<'a>(
+    scope: &Scope,
+    exprs: &[&'a Expr],
+    find: fn(&'a Expr) -> Vec<&'a Expr>,
+) -> Vec<&'a Expr> {
     let mut found: Vec<&Expr> = Vec::new();
     for call in exprs.iter().flat_map(|expr| find(expr)) {
         if !found.iter().any(|other| scope.same(other, call)) {
@@ -144,8 +148,14 @@ fn calls<'a>(scope: &Scope, exprs: &[&'a Expr], find: fn(&'a Expr) -> Vec<&'a Ex
 fn check_clauses(query: &Query, purpose: Purpose) -> Result<()> {
     let problem = match purpose {
         Purpose::Scan if !query.joins.is_empty() => "A query with JOIN needs EMIT CHANGES",
-        Purpose::Scan if !query.partition_by.is_empty() => "A query with PARTITION BY needs EMIT CHANGES",
-        Purpose::Scan if query.window.is_some_and(|it| matches!(it.kind, WindowKind::Session { .. })) => {
+        Purpose::Scan if !query.partition_by.is_empty() => {
+            "A query with PARTITION BY needs EMIT CHANGES"
+        }
+        Purpose::Scan
+            if query
+                .window
+                .is_some_and(|it| matches!(it.kind, WindowKind::Session { .. })) =>
+        {
             "A query with WINDOW SESSION needs EMIT CHANGES"
         }
         Purpose::Push | Purpose::Persistent if !query.order_by.is_empty() => {
@@ -182,24 +192,48 @@ impl Plan {
         if purpose == Purpose::Scan {
             plan.kind = SourceKind::Stream;
         }
+
         let items = select::expand(query, &plan, &scope, purpose)?;
         let resolved = select::resolve_aliases(query, &items, &scope, purpose)?;
         let query = &resolved;
-        plan.filter = query.filter.as_ref().map(|filter| scope.bind_condition(filter)).transpose()?;
-        plan.steps.extend(query.filter.iter().map(|filter| format!("FILTER {filter}")));
+        plan.filter = query
+            .filter
+            .as_ref()
+            .map(|filter| scope.bind_condition(filter))
+            .transpose()?;
+        plan.steps
+            .extend(query.filter.iter().map(|filter| format!("FILTER {filter}")));
+
         let sorts = query.order_by.iter().map(|it| &it.expr);
-        let results = Vec::from_iter(items.iter().map(|(_, expr)| expr).chain(&query.having).chain(sorts));
+        let results = Vec::from_iter(
+            items
+                .iter()
+                .map(|(_, expr)| expr)
+                .chain(&query.having)
+                .chain(sorts),
+        );
         let scope = plan.add_table_functions(scope, &results)?;
         let scope = plan.add_grouping(query, scope, &results, purpose)?;
         plan.add_partition_by(query, &scope)?;
         plan.select = select::bind(&items, &plan.keys, &scope)?;
-        plan.steps.push(format!("PROJECT {}", list(items.iter().map(|(_, expr)| expr))));
+        plan.steps.push(format!(
+            "PROJECT {}",
+            list(items.iter().map(|(_, expr)| expr))
+        ));
+
         for it in &query.order_by {
-            let (descending, nulls_first) = (it.descending, it.nulls_first);
-            plan.order_by.push(Sort { expr: scope.bind(&it.expr)?, descending, nulls_first });
+            let descending = it.descending;
+            let nulls_first = it.nulls_first;
+            plan.order_by.push(Sort {
+                expr: scope.bind(&it.expr)?,
+                descending,
+                nulls_first,
+            });
             plan.steps.push(format!("SORT {}", it.expr));
         }
-        plan.steps.extend(query.limit.map(|limit| format!("LIMIT {limit}")));
+
+        plan.steps
+            .extend(query.limit.map(|limit| format!("LIMIT {limit}")));
         Ok(plan)
     }
 
@@ -209,12 +243,18 @@ impl Plan {
             if self.kind == SourceKind::Table {
                 refuse!(call.at; "Table functions cannot be applied to a table.");
             }
+
             let function = scope.bind_table_function(call)?;
             added.push((call.clone(), function.ty().clone()));
             self.table_functions.push(function);
             self.steps.push(format!("FLAT_MAP {call}"));
         }
-        Ok(if added.is_empty() { scope } else { scope.extended(added) })
+
+        Ok(if added.is_empty() {
+            scope
+        } else {
+            scope.extended(added)
+        })
     }
 
     fn add_grouping(
@@ -226,8 +266,11 @@ impl Plan {
     ) -> Result<Scope> {
         let calls = calls(&scope, results, aggregate_calls);
         if calls.is_empty() {
-            results.iter().try_for_each(|expr| milena_sql_core::check_function_names(expr))?;
+            results
+                .iter()
+                .try_for_each(|expr| milena_sql_core::check_function_names(expr))?;
         }
+
         if query.group_by.is_empty() && calls.is_empty() {
             if query.window.is_some() || query.having.is_some() {
                 refuse!(query.at; "WINDOW and HAVING require a GROUP BY clause.");
@@ -240,9 +283,21 @@ impl Plan {
         } else if let Some(window) = query.window.filter(|_| self.kind == SourceKind::Table) {
             refuse!(window.at; "Windowed aggregations on tables are not supported.");
         }
-        let keys = query.group_by.iter().map(|expr| scope.bind(expr)).collect::<Result<Vec<_>, _>>()?;
-        let mut columns =
-            Vec::from_iter(query.group_by.iter().cloned().zip(keys.iter().map(|it| it.ty().clone())));
+
+        let keys = query
+            .group_by
+            .iter()
+            .map(|expr| scope.bind(expr))
+            .collect::<Result<Vec<_>, _>>()?;
+
+        let mut columns = Vec::from_iter(
+            query
+                .group_by
+                .iter()
+                .cloned()
+                .zip(keys.iter().map(|it| it.ty().clone())),
+        );
+
         let mut aggregates = Vec::new();
         for call in &calls {
             let aggregate = scope.bind_aggregate(call)?;
@@ -252,29 +307,70 @@ impl Plan {
             columns.push(((*call).clone(), aggregate.ty().clone()));
             aggregates.push(aggregate);
         }
-        let bounds = ["WINDOWSTART", "WINDOWEND"].map(|name| (Expr::column(None, name), SqlType::BigInt));
+
+        let bounds =
+            ["WINDOWSTART", "WINDOWEND"].map(|name| (Expr::column(None, name), SqlType::BigInt));
         columns.extend(bounds.into_iter().filter(|_| query.window.is_some()));
-        let is_key = |(expr, key): (&Expr, &Vec<Expr>)| key.iter().any(|other| scope.same(expr, other));
-        let has_key = keys.len() == self.keys.len() && query.group_by.iter().zip(&self.keys).all(is_key);
-        let is_plain = self.kind == SourceKind::Stream && self.window.is_none() && self.codec.is_canonical();
-        let (keeps_key, scope) = (has_key && is_plain && !keys.is_empty(), scope.grouped(columns));
-        let having = query.having.as_ref().map(|having| scope.bind_condition(having)).transpose()?;
-        let (window, is_final) = (query.window, query.emit == Some(Emit::Final));
-        let is_ordered = calls
-            .iter()
-            .any(|it| matches!(&it.kind, ExprKind::Call { name, .. } if name.ends_with("_BY_OFFSET")));
+        let is_key =
+            |(expr, key): (&Expr, &Vec<Expr>)| key.iter().any(|other| scope.same(expr, other));
+        let has_key =
+            keys.len() == self.keys.len() && query.group_by.iter().zip(&self.keys).all(is_key);
+        let is_plain =
+            self.kind == SourceKind::Stream && self.window.is_none() && self.codec.is_canonical();
+        let keeps_key = has_key && is_plain && !keys.is_empty();
+        let scope = scope.grouped(columns);
+        let having = query
+            .having
+            .as_ref()
+            .map(|having| scope.bind_condition(having))
+            .transpose()?;
+        let window = query.window;
+        let is_final = query.emit == Some(Emit::Final);
+        let is_ordered = calls.iter().any(
+            |it| matches!(&it.kind, ExprKind::Call { name, .. } if name.ends_with("_BY_OFFSET")),
+        );
+
         // an old row is taken out of its group if it passes the filter
-        self.state.push_str(&list(query.filter.iter().filter(|_| self.kind == SourceKind::Table)));
+        self.state.push_str(&list(
+            query
+                .filter
+                .iter()
+                .filter(|_| self.kind == SourceKind::Table),
+        ));
+
         let shape = window.map_or(String::new(), |it| format!(" WINDOW {:?}", it.kind));
-        let step = format!("AGGREGATE {} GROUP BY {}{shape}", list(calls), list(&query.group_by));
+        let step = format!(
+            "AGGREGATE {} GROUP BY {}{shape}",
+            list(calls),
+            list(&query.group_by)
+        );
         self.state.push_str(&format!("{step} {is_final}"));
-        self.steps.extend([step].into_iter().chain(query.having.iter().map(|it| format!("FILTER {it}"))));
-        self.grouping = Some(Grouping { keys, aggregates, window, having, is_final, is_ordered, keeps_key });
-        self.keys = query.group_by.iter().map(|expr| vec![expr.clone()]).collect();
+        self.steps.extend(
+            [step]
+                .into_iter()
+                .chain(query.having.iter().map(|it| format!("FILTER {it}"))),
+        );
+
+        self.grouping = Some(Grouping {
+            keys,
+            aggregates,
+            window,
+            having,
+            is_final,
+            is_ordered,
+            keeps_key,
+        });
+
+        self.keys = query
+            .group_by
+            .iter()
+            .map(|expr| vec![expr.clone()])
+            .collect();
         self.kind = SourceKind::Table;
         if !keeps_key {
             self.codec = KeyCodec::Internal;
         }
+
         self.window = window.map(|window| match window.kind {
             WindowKind::Tumbling { size_ms } => KeyWindow::Tumbling(size_ms),
             WindowKind::Hopping { size_ms, .. } => KeyWindow::Hopping(size_ms),
@@ -284,27 +380,44 @@ impl Plan {
     }
 
     fn add_partition_by(&mut self, query: &Query, scope: &Scope) -> Result<()> {
-        let Some(first) = query.partition_by.first() else { return Ok(()) };
+        let Some(first) = query.partition_by.first() else {
+            return Ok(());
+        };
+
         if self.kind == SourceKind::Table {
             refuse!(first.at; "Cannot repartition a TABLE source. Use GROUP BY.");
         }
-        let mut keys =
-            query.partition_by.iter().map(|expr| scope.bind(expr)).collect::<Result<Vec<_>, _>>()?;
+
+        let mut keys = query
+            .partition_by
+            .iter()
+            .map(|expr| scope.bind(expr))
+            .collect::<Result<Vec<_>, _>>()?;
+
         if let [only] = &keys[..]
             && *only.ty() == SqlType::Null
         {
             keys.clear();
         }
-        self.keys = query.partition_by[..keys.len()].iter().map(|expr| vec![expr.clone()]).collect();
+
+        self.keys = query.partition_by[..keys.len()]
+            .iter()
+            .map(|expr| vec![expr.clone()])
+            .collect();
         self.partition_by = Some(keys);
-        self.steps.push(format!("PARTITION BY {}", list(&query.partition_by)));
+        self.steps
+            .push(format!("PARTITION BY {}", list(&query.partition_by)));
         Ok(())
     }
 
     /// The columns of the topic that it writes: those of the key, then the others.
     pub fn sink_columns(&self) -> Result<Vec<SourceColumn>> {
-        let column =
-            |it: &Selected, role| SourceColumn { name: it.name.clone(), ty: it.expr.ty().clone(), role };
+        let column = |it: &Selected, role| SourceColumn {
+            name: it.name.clone(),
+            ty: it.expr.ty().clone(),
+            role,
+        };
+
         let mut columns = Vec::new();
         for (index, key) in self.keys.iter().enumerate() {
             match Vec::from_iter(self.select.iter().filter(|it| it.key == Some(index)))[..] {
@@ -319,11 +432,17 @@ impl Plan {
                 ),
             }
         }
-        columns
-            .extend(self.select.iter().filter(|it| it.key.is_none()).map(|it| column(it, ColumnRole::Value)));
+
+        columns.extend(
+            self.select
+                .iter()
+                .filter(|it| it.key.is_none())
+                .map(|it| column(it, ColumnRole::Value)),
+        );
         if columns.len() == self.keys.len() {
             refuse!("The projection contains no value columns.");
         }
+
         Ok(columns)
     }
 
@@ -331,6 +450,7 @@ impl Plan {
     pub fn wanted(&self) -> BTreeSet<usize> {
         let mut wanted = BTreeSet::from_iter(self.filter.iter().flat_map(BoundExpr::columns));
         wanted.extend(self.table_functions.iter().flat_map(TableFunction::columns));
+
         match &self.grouping {
             Some(grouping) => {
                 wanted.extend(grouping.keys.iter().flat_map(BoundExpr::columns));
@@ -341,6 +461,7 @@ impl Plan {
                 wanted.extend(self.order_by.iter().flat_map(|it| it.expr.columns()));
             }
         }
+
         wanted.into_iter().copied().collect()
     }
 

@@ -24,6 +24,7 @@ impl TimeReader {
         if source.timestamp.is_none() || plan.joins.is_empty() {
             return Ok(None);
         }
+
         Ok(Some(TimeReader {
             reader: RowReader::new(source, Some(&[].into()))?,
             known: known.clone(),
@@ -33,7 +34,15 @@ impl TimeReader {
 
     /// A record keeps its `timestamp` if its schema is not at hand.
     pub fn read(&self, key: Option<&[u8]>, value: Option<&[u8]>, timestamp: i64) -> i64 {
-        let raw = Raw { partition: 0, offset: 0, timestamp, key, value, headers: &[] };
+        let raw = Raw {
+            partition: 0,
+            offset: 0,
+            timestamp,
+            key,
+            value,
+            headers: &[],
+        };
+
         let mut row = Row::new();
         let may_have_id_in_header = self.uses_registry && value.and_then(SchemaId::split).is_none();
         match self.reader.read(raw, &self.known, &mut row) {
@@ -68,8 +77,12 @@ impl InputOrder {
     pub fn new(plan: &Plan, known: &KnownSchemas, limits: TopicLimits) -> Result<InputOrder> {
         let mut inputs = Vec::new();
         for input in &plan.inputs {
-            inputs.push((input.source.topic.clone(), TimeReader::new(plan, &input.source, known)?));
+            inputs.push((
+                input.source.topic.clone(),
+                TimeReader::new(plan, &input.source, known)?,
+            ));
         }
+
         Ok(InputOrder {
             inputs,
             starts_with_stream: plan.inputs[0].source.kind == SourceKind::Stream,
@@ -78,17 +91,30 @@ impl InputOrder {
     }
 
     pub fn rank(&self, topic: &TopicName, record: &Record, now_ms: i64) -> Rank {
-        let input = self.inputs.iter().position(|(own, _)| own == topic).unwrap_or(0);
+        let input = self
+            .inputs
+            .iter()
+            .position(|(own, _)| own == topic)
+            .unwrap_or(0);
+
         let mut time = match self.inputs.get(input) {
-            Some((_, Some(reader))) => {
-                reader.read(record.key.as_deref(), record.value.as_deref(), record.timestamp.get())
-            }
+            Some((_, Some(reader))) => reader.read(
+                record.key.as_deref(),
+                record.value.as_deref(),
+                record.timestamp.get(),
+            ),
             _ => record.timestamp.get(),
         };
+
         // a record that will be skipped must not hold back those behind it
         if time > self.limits.nearest_timestamp(time, now_ms) {
             time = i64::MIN;
         }
-        Rank { time, looks_up: input == 0 && self.starts_with_stream, input }
+
+        Rank {
+            time,
+            looks_up: input == 0 && self.starts_with_stream,
+            input,
+        }
     }
 }

@@ -48,9 +48,11 @@ enum Subject {
 /// The record that `columns` were read from. `None` for the missing side of an outer join.
 pub(super) fn origin_of(topic: &TopicName, columns: &[Value]) -> Option<Origin> {
     match columns {
-        [_, Value::Int(partition), Value::BigInt(offset), ..] => {
-            Some(Origin { topic: topic.clone(), partition: *partition, offset: *offset })
-        }
+        [_, Value::Int(partition), Value::BigInt(offset), ..] => Some(Origin {
+            topic: topic.clone(),
+            partition: *partition,
+            offset: *offset,
+        }),
         _ => None,
     }
 }
@@ -65,12 +67,19 @@ impl Problems {
     }
 
     fn with_subject(&self, subject: Subject) -> Problems {
-        Problems { logged_as: self.logged_as.clone(), seen: self.seen.clone(), subject }
+        Problems {
+            logged_as: self.logged_as.clone(),
+            seen: self.seen.clone(),
+            subject,
+        }
     }
 
     /// For expressions on the rows of `plan` before it groups them.
     pub fn of_inputs(&self, plan: &Plan) -> Problems {
-        let inputs = plan.inputs.iter().map(|input| (input.source.topic.clone(), input.offset));
+        let inputs = plan
+            .inputs
+            .iter()
+            .map(|input| (input.source.topic.clone(), input.offset));
         self.with_subject(Subject::Inputs(inputs.collect()))
     }
 
@@ -92,7 +101,10 @@ impl Problems {
     pub fn report(&self, problem: impl Display) {
         let mut message = problem.to_string();
         if message.len() > MESSAGE_BYTES_MAX {
-            message = format!("{}…", &message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)]);
+            message = format!(
+                "{}…",
+                &message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)]
+            );
         }
 
         let count = self.seen.with_now(|seen| {
@@ -100,9 +112,11 @@ impl Problems {
             if seen.count == 1 {
                 seen.first.clone_from(&message);
             }
+
             if seen.latest.len() == LATEST_MAX {
                 seen.latest.pop_front();
             }
+
             seen.latest.push_back(message.clone());
             seen.count
         });
@@ -121,7 +135,11 @@ impl Problems {
             Subject::Inputs(inputs) => {
                 for (topic, start) in inputs.iter() {
                     if let Some(origin) = origin_of(topic, row.get(*start..).unwrap_or_default()) {
-                        _ = write!(name, "{}{origin}", if name.is_empty() { "" } else { " joined with " });
+                        _ = write!(
+                            name,
+                            "{}{origin}",
+                            if name.is_empty() { "" } else { " joined with " }
+                        );
                     }
                 }
             }
@@ -151,14 +169,18 @@ impl Problems {
 
     /// How many there were, and the first.
     pub fn summary(&self) -> Option<(u64, String)> {
-        self.seen.with_now(|seen| (seen.count > 0).then(|| (seen.count, seen.first.clone())))
+        self.seen
+            .with_now(|seen| (seen.count > 0).then(|| (seen.count, seen.first.clone())))
     }
 
     /// Those of the latest problems that came after the first `told`, each with its number.
     pub fn latest_after(&self, told: u64) -> Vec<(u64, String)> {
         self.seen.with_now(|seen| {
             let oldest = seen.count + 1 - seen.latest.len() as u64;
-            (oldest..).zip(seen.latest.iter().cloned()).filter(|(number, _)| *number > told).collect()
+            (oldest..)
+                .zip(seen.latest.iter().cloned())
+                .filter(|(number, _)| *number > told)
+                .collect()
         })
     }
 }

@@ -26,19 +26,35 @@ pub struct Raw<'a> {
 impl Raw<'_> {
     #[inline]
     pub fn of(partition: i32, record: &Record) -> Raw<'_> {
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        let (offset, timestamp) = (record.offset.get(), record.timestamp.get());
-        Raw { partition, offset, timestamp, key, value, headers: &record.headers }
+        let key = record.key.as_deref();
+        let value = record.value.as_deref();
+        let offset = record.offset.get();
+        let timestamp = record.timestamp.get();
+        Raw {
+            partition,
+            offset,
+            timestamp,
+            key,
+            value,
+            headers: &record.headers,
+        }
     }
 }
 
 fn time_of(row: &[Value], (slot, pattern): &(usize, Option<TimePattern>)) -> Result<i64, Box<str>> {
     let time = match (&row[*slot], pattern) {
         (Value::BigInt(time) | Value::Timestamp(time), _) => *time,
-        (Value::String(text), Some(pattern)) => pattern.parse_millis(text).map_err(|error| error.0)?,
+        (Value::String(text), Some(pattern)) => {
+            pattern.parse_millis(text).map_err(|error| error.0)?
+        }
         _ => return Err("its timestamp column is NULL".into()),
     };
-    if time < 0 { Err("its timestamp column is negative".into()) } else { Ok(time) }
+
+    if time < 0 {
+        Err("its timestamp column is negative".into())
+    } else {
+        Ok(time)
+    }
 }
 
 #[derive(Clone)]
@@ -62,17 +78,30 @@ impl RowReader {
     pub fn new(source: &Source, wanted: Option<&BTreeSet<usize>>) -> Result<RowReader> {
         let timestamp = source.timestamp_slot()?;
         let is_time = |slot: &usize| timestamp.as_ref().is_some_and(|(time, _)| time == slot);
-        let is_wanted = |slot: &usize| wanted.is_none_or(|wanted| wanted.contains(slot)) || is_time(slot);
-        let slots = |role| source.slots(role).into_iter().map(|slot| Some(slot).filter(is_wanted));
-        let headers = (source.first_slot()..).zip(&source.columns).filter_map(|(slot, it)| match &it.role {
-            ColumnRole::Headers if is_wanted(&slot) => Some((slot, None)),
-            ColumnRole::Header(key) if is_wanted(&slot) => Some((slot, Some(key.clone()))),
-            _ => None,
-        });
+        let is_wanted =
+            |slot: &usize| wanted.is_none_or(|wanted| wanted.contains(slot)) || is_time(slot);
+        let slots = |role| {
+            source
+                .slots(role)
+                .into_iter()
+                .map(|slot| Some(slot).filter(is_wanted))
+        };
+
+        let headers =
+            (source.first_slot()..)
+                .zip(&source.columns)
+                .filter_map(|(slot, it)| match &it.role {
+                    ColumnRole::Headers if is_wanted(&slot) => Some((slot, None)),
+                    ColumnRole::Header(key) if is_wanted(&slot) => Some((slot, Some(key.clone()))),
+                    _ => None,
+                });
+
         Ok(RowReader {
             key: Reader::new(&source.key_part(), slots(ColumnRole::Key))?,
             value: Reader::new(&source.value_part(), slots(ColumnRole::Value))?,
-            topic: source.is_topic.then(|| source.topic_reader(|slot| is_wanted(&slot))),
+            topic: source
+                .is_topic
+                .then(|| source.topic_reader(|slot| is_wanted(&slot))),
             problems: None,
             window: source.window,
             headers: headers.collect(),
@@ -84,21 +113,34 @@ impl RowReader {
 
     /// Tells `problems` of the records that give a row although they do not parse.
     pub fn reporting_to(self, problems: &Problems) -> RowReader {
-        RowReader { problems: Some(problems.clone()), ..self }
+        RowReader {
+            problems: Some(problems.clone()),
+            ..self
+        }
     }
 
     /// Fills `row`, which is empty or from an earlier call. Returns whether the record has a value.
     #[inline]
-    pub fn read(&self, record: Raw<'_>, known: &KnownSchemas, row: &mut Row) -> Result<bool, Unread> {
+    pub fn read(
+        &self,
+        record: Raw<'_>,
+        known: &KnownSchemas,
+        row: &mut Row,
+    ) -> Result<bool, Unread> {
         if row.len() != self.width {
             row.resize(self.width, Value::Null);
         }
+
         self.wanted.iter().for_each(|slot| row[*slot] = Value::Null);
         row[0] = Value::BigInt(record.timestamp);
         row[1] = Value::Int(record.partition);
         row[2] = Value::BigInt(record.offset);
+
         if let Some(topic) = &self.topic {
-            let Some(value) = record.value else { return Ok(false) };
+            let Some(value) = record.value else {
+                return Ok(false);
+            };
+
             if let Some(why) = topic.read(record.key, value, record.headers, known, row)?
                 && let Some(problems) = &self.problems
             {
@@ -107,27 +149,41 @@ impl RowReader {
                     topic.name, record.partition, record.offset
                 ));
             }
+
             return Ok(true);
         }
+
         if let Some(mut key) = record.key {
             if let Some(window) = self.window {
-                let (inner, bounds) =
-                    window.split(key).ok_or(Unread::Invalid("its key has no window".into()))?;
-                (key, row[3], row[4]) = (inner, Value::BigInt(bounds[0]), Value::BigInt(bounds[1]));
+                let (inner, bounds) = window
+                    .split(key)
+                    .ok_or(Unread::Invalid("its key has no window".into()))?;
+                key = inner;
+                row[3] = Value::BigInt(bounds[0]);
+                row[4] = Value::BigInt(bounds[1]);
             }
-            self.key.read(key, record.headers, known, row).map_err(|unread| match unread {
-                Unread::Invalid(why) => Unread::Invalid(format!("its key: {why}").into()),
-                other => other,
-            })?;
+
+            self.key
+                .read(key, record.headers, known, row)
+                .map_err(|unread| match unread {
+                    Unread::Invalid(why) => Unread::Invalid(format!("its key: {why}").into()),
+                    other => other,
+                })?;
         }
+
         for (slot, key) in &self.headers {
             row[*slot] = header_column(record.headers, key.as_deref());
         }
-        let Some(value) = record.value else { return Ok(false) };
+
+        let Some(value) = record.value else {
+            return Ok(false);
+        };
+
         let has_value = self.value.read(value, record.headers, known, row)?;
         if let Some(timestamp) = self.timestamp.as_ref().filter(|_| has_value) {
             row[0] = Value::BigInt(time_of(row, timestamp)?);
         }
+
         Ok(has_value)
     }
 }
@@ -135,10 +191,17 @@ impl RowReader {
 fn header_column(headers: &[Header], key: Option<&str>) -> Value {
     let value = |header: &Header| header.value.clone().map_or(Value::Null, Value::Bytes);
     let entry = |header: &Header| {
-        Value::structure([Value::string(String::from_utf8_lossy(&header.key)), value(header)])
+        Value::structure([
+            Value::string(String::from_utf8_lossy(&header.key)),
+            value(header),
+        ])
     };
+
     match key {
-        Some(key) => headers.iter().rfind(|header| header.key == key).map_or(Value::Null, value),
+        Some(key) => headers
+            .iter()
+            .rfind(|header| header.key == key)
+            .map_or(Value::Null, value),
         None => Value::array(headers.iter().map(entry)),
     }
 }
@@ -173,6 +236,9 @@ impl RowWriter {
     }
 
     pub fn time(&self, columns: &[Value]) -> Result<Option<i64>, Box<str>> {
-        self.timestamp.as_ref().map(|timestamp| time_of(columns, timestamp)).transpose()
+        self.timestamp
+            .as_ref()
+            .map(|timestamp| time_of(columns, timestamp))
+            .transpose()
     }
 }

@@ -25,21 +25,36 @@ impl Problems {
     #[inline]
     pub fn test(&self, condition: Option<&BoundExpr>, row: &[Value], env: &Env) -> bool {
         condition.is_none_or(|it| {
-            it.test(row, env).inspect_err(|error| self.report_row(row, error)).unwrap_or(false)
+            it.test(row, env)
+                .inspect_err(|error| self.report_row(row, error))
+                .unwrap_or(false)
         })
     }
 }
 
 impl Plan {
     /// One row for each result of the table functions. Shorter results are padded with NULL.
-    pub fn explode(&self, row: Row, env: &Env, problems: &Problems) -> impl Iterator<Item = Row> + use<> {
+    pub fn explode(
+        &self,
+        row: Row,
+        env: &Env,
+        problems: &Problems,
+    ) -> impl Iterator<Item = Row> + use<> {
         let results = Vec::from_iter(self.table_functions.iter().map(|function| {
-            function.eval(&row, env).inspect_err(|error| problems.report_row(&row, error)).unwrap_or_default()
+            function
+                .eval(&row, env)
+                .inspect_err(|error| problems.report_row(&row, error))
+                .unwrap_or_default()
         }));
+
         (0..results.iter().map(Vec::len).max().unwrap_or(0)).map(move |index| {
             row.iter()
                 .cloned()
-                .chain(results.iter().map(|it| it.get(index).cloned().unwrap_or_default()))
+                .chain(
+                    results
+                        .iter()
+                        .map(|it| it.get(index).cloned().unwrap_or_default()),
+                )
                 .collect()
         })
     }
@@ -55,10 +70,16 @@ impl Plan {
                         it.name
                     ),
                 );
+
                 return Value::Null;
             }
+
             let value = problems.eval(&it.expr, row, env);
-            computed += if it.expr.as_column().is_some() { 0 } else { value.size() };
+            computed += if it.expr.as_column().is_some() {
+                0
+            } else {
+                value.size()
+            };
             value
         };
         self.select.iter().map(column).collect()
@@ -74,21 +95,35 @@ impl Grouping {
 
     #[inline]
     pub fn add(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
-        for (aggregate, state) in self.aggregates.iter().zip(state.iter_mut().skip(self.keys.len())) {
-            aggregate.add(state, row, env).unwrap_or_else(|error| problems.report_row(row, error));
+        for (aggregate, state) in self
+            .aggregates
+            .iter()
+            .zip(state.iter_mut().skip(self.keys.len()))
+        {
+            aggregate
+                .add(state, row, env)
+                .unwrap_or_else(|error| problems.report_row(row, error));
         }
     }
 
     pub fn undo(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
-        for (aggregate, state) in self.aggregates.iter().zip(state.iter_mut().skip(self.keys.len())) {
-            aggregate.undo(state, row, env).unwrap_or_else(|error| problems.report_row(row, error));
+        for (aggregate, state) in self
+            .aggregates
+            .iter()
+            .zip(state.iter_mut().skip(self.keys.len()))
+        {
+            aggregate
+                .undo(state, row, env)
+                .unwrap_or_else(|error| problems.report_row(row, error));
         }
     }
 
     pub fn merge(&self, state: &mut [Value], later: &[Value], problems: &Problems) {
         let pairs = state.iter_mut().zip(later).skip(self.keys.len());
         for (aggregate, (state, later)) in self.aggregates.iter().zip(pairs) {
-            aggregate.merge(state, later).unwrap_or_else(|error| problems.report(error));
+            aggregate
+                .merge(state, later)
+                .unwrap_or_else(|error| problems.report(error));
         }
     }
 
@@ -98,6 +133,7 @@ impl Grouping {
         for (aggregate, value) in self.aggregates.iter().zip(&mut row[self.keys.len()..]) {
             *value = aggregate.result(value);
         }
+
         row.extend(window.into_iter().flatten().map(Value::BigInt));
         row
     }

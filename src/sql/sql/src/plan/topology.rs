@@ -7,8 +7,8 @@ use bytes::Bytes;
 use milena_sql_core::Value;
 use milena_sql_core::ast::{self, JoinKind, SourceKind, WindowKind};
 use milena_streams::{
-    BoxError, Builder, Format, GroupedStream, JoinWindows, Materialized, Origin, Serde, SessionWindows,
-    Stream, Table, TimeWindows, Topology, Window, Windowed,
+    BoxError, Builder, Format, GroupedStream, JoinWindows, Materialized, Origin, Serde,
+    SessionWindows, Stream, Table, TimeWindows, Topology, Window, Windowed,
 };
 
 use super::ends::{Finish, Parse};
@@ -67,16 +67,29 @@ pub fn topology(
     builder.trace_origins(move |topic, row: &Row| trace(&traced, topic, row));
 
     let problems = around.problems.of_inputs(plan);
-    let parts = Parts { plan: plan.clone(), around: Surroundings { problems, ..around.clone() } };
+    let parts = Parts {
+        plan: plan.clone(),
+        around: Surroundings {
+            problems,
+            ..around.clone()
+        },
+    };
     let mut flow = parts.read(&builder, 0, known)?;
     for (index, step) in (1..).zip(&plan.joins) {
-        flow = parts.join(flow, parts.read(&builder, index, known)?, step, &format!("Join-{index}"))?;
+        flow = parts.join(
+            flow,
+            parts.read(&builder, index, known)?,
+            step,
+            &format!("Join-{index}"),
+        )?;
     }
     let flow = parts.filter(flow);
     let results = match (&plan.grouping, flow) {
         (Some(grouping), flow) => parts.group(flow, grouping)?,
         // for a client, a record without a value would be a deleted row
-        (None, Flow::Stream(stream)) if matches!(target, Target::Client) => stream.filter_values(|_| true),
+        (None, Flow::Stream(stream)) if matches!(target, Target::Client) => {
+            stream.filter_values(|_| true)
+        }
         (None, Flow::Stream(stream)) => stream,
         (None, Flow::Table(table)) => table.to_stream(),
     };
@@ -85,19 +98,28 @@ pub fn topology(
     match (target, plan.window) {
         (Target::Client, _) => records.to(Target::CLIENT_TOPIC),
         (Target::Source(sink, _), None) => records.to(sink.topic.as_str()),
-        (Target::Source(sink, _), Some(window)) => write_windowed(&records, window, sink.topic.as_str()),
+        (Target::Source(sink, _), Some(window)) => {
+            write_windowed(&records, window, sink.topic.as_str())
+        }
     }
-    builder.build().map_err(|error| Error::new(format!("The query cannot run: {error}.")))
+    builder
+        .build()
+        .map_err(|error| Error::new(format!("The query cannot run: {error}.")))
 }
 
 /// The record that has led to a row of a repartition topic. For a joined row, it is that of the first input.
 fn trace(plan: &Plan, topic: &str, row: &Row) -> Option<Origin> {
     // the repartition topic of one input has only the columns of that
-    let own_topic = topic.strip_suffix("-repartition").and_then(|name| name.rsplit_once("-Source-"));
+    let own_topic = topic
+        .strip_suffix("-repartition")
+        .and_then(|name| name.rsplit_once("-Source-"));
     if let Some(index) = own_topic.and_then(|(_, index)| index.parse::<usize>().ok()) {
         return origin_of(&plan.inputs.get(index)?.source.topic, row);
     }
-    plan.inputs.iter().find_map(|input| origin_of(&input.source.topic, row.get(input.offset..)?))
+
+    plan.inputs
+        .iter()
+        .find_map(|input| origin_of(&input.source.topic, row.get(input.offset..)?))
 }
 
 /// The window must not select the partition.
@@ -106,11 +128,19 @@ fn write_windowed(records: &Stream<Bytes, Bytes>, window: KeyWindow, topic: &str
         Some(size) => Serde::time_windowed(Serde::bytes(), millis(size)),
         None => Serde::session_windowed(Serde::bytes()),
     };
+
     let split = move |whole: &Bytes| {
         let (key, [start, end]) = window.split(whole)?;
-        Some(Windowed { key: whole.slice(..key.len()), window: Window { start, end } })
+        Some(Windowed {
+            key: whole.slice(..key.len()),
+            window: Window { start, end },
+        })
     };
-    records.select_key(move |key, _| split(key?)).with_key_serde(serde).to(topic);
+
+    records
+        .select_key(move |key, _| split(key?))
+        .with_key_serde(serde)
+        .to(topic);
 }
 
 /// What the functions of the topology keep.
@@ -123,38 +153,54 @@ struct Parts {
 impl Parts {
     fn read(&self, builder: &Builder, index: usize, known: &KnownSchemas) -> Result<Flow> {
         let Input { source, rekey, .. } = &self.plan.inputs[index];
-        let (reader, name) = (RowReader::new(source, None)?, format!("Source-{index}"));
+        let reader = RowReader::new(source, None)?;
+        let name = format!("Source-{index}");
         let reader = reader.reporting_to(&self.around.problems);
+
         let mut records = builder.stream(source.topic.as_str(), Serde::bytes(), Serde::bytes());
         if let Some(time) = TimeReader::new(&self.plan, source, known)? {
             // a task takes the records of its inputs in the order of this time
             records = records.timestamps(move |key, value, timestamp| {
-                time.read(key.map(|key| &key[..]), value.map(|value| &value[..]), timestamp)
+                time.read(
+                    key.map(|key| &key[..]),
+                    value.map(|value| &value[..]),
+                    timestamp,
+                )
             });
         }
+
         // windowed keys cannot be repartitioned, and a table that is not joined stays in its partitions
-        let is_stored = rekey.is_none() && (source.kind == SourceKind::Table || source.window.is_some());
+        let is_stored =
+            rekey.is_none() && (source.kind == SourceKind::Table || source.window.is_some());
         if is_stored
             && self.plan.comparison == KeyComparison::Values
             && let Some(keys) = keys::respelling(source)?
         {
             records = records.with_key_serde(keys);
         }
+
         let rekey = rekey
             .as_ref()
             .map(|it| it.codec.writer().map(|writer| (it.exprs.clone(), writer)))
             .transpose()?;
-        let (parse, rows) = (
-            Parse { reader, rekey, known: known.clone(), around: self.around.clone() },
-            Rows(source.width()),
-        );
+        let parse = Parse {
+            reader,
+            rekey,
+            known: known.clone(),
+            around: self.around.clone(),
+        };
+
+        let rows = Rows(source.width());
         let rows = match parse.rekey {
             Some(_) => records
                 .process(&[], move || parse.clone())
                 .with_value_serde(Serde::new(rows))
                 .repartition(&*name),
-            None => records.process_values(&[], move || parse.clone()).with_value_serde(Serde::new(rows)),
+            None => records
+                .process_values(&[], move || parse.clone())
+                .with_value_serde(Serde::new(rows)),
         };
+
         Ok(if source.kind == SourceKind::Table {
             Flow::Table(rows.to_table(&*name))
         } else {
@@ -163,12 +209,21 @@ impl Parts {
     }
 
     fn key_of(&self, rekey: &Rekey) -> Result<impl Fn(&Row) -> Option<Bytes> + Clone + use<>> {
-        let (exprs, writer, around) = (rekey.exprs.clone(), rekey.codec.writer()?, self.around.clone());
-        Ok(move |row: &Row| writer.write(&around.problems.eval_all(&exprs, row, &around.services.env())))
+        let exprs = rekey.exprs.clone();
+        let writer = rekey.codec.writer()?;
+        let around = self.around.clone();
+        Ok(move |row: &Row| {
+            writer.write(
+                &around
+                    .problems
+                    .eval_all(&exprs, row, &around.services.env()),
+            )
+        })
     }
 
     fn joiner(&self, step: &JoinStep) -> impl Fn(Option<&Row>, Option<&Row>) -> Row + use<> {
-        let (step, around) = (step.clone(), self.around.clone());
+        let step = step.clone();
+        let around = self.around.clone();
         move |left, right| {
             let mut row = Row::new();
             for (side, width) in [left, right].into_iter().zip(step.widths) {
@@ -176,6 +231,7 @@ impl Parts {
                 row.extend(side.into_iter().flatten().cloned());
                 row.resize(end, Value::Null);
             }
+
             if let Some(sides) = &step.synthetic_key {
                 row.push(around.problems.eval(
                     &sides[usize::from(left.is_none())],
@@ -183,6 +239,7 @@ impl Parts {
                     &around.services.env(),
                 ));
             }
+
             row
         }
     }
@@ -195,28 +252,48 @@ impl Parts {
             }
             (left, _) => left,
         };
-        let (join, is_inner) = (self.joiner(step), step.kind == JoinKind::Inner);
+
+        let join = self.joiner(step);
+        let is_inner = step.kind == JoinKind::Inner;
         Ok(match (left, right, &step.foreign_key) {
             (Flow::Stream(left), Flow::Stream(right), _) => {
                 Flow::Stream(join_streams(&left, &right, step, name, join))
             }
-            (Flow::Stream(left), Flow::Table(right), _) => Flow::Stream(match is_inner {
-                true => left.join_table(&right, move |left, right| join(Some(left), Some(right))),
-                false => left.left_join_table(&right, move |left, right| join(Some(left), right)),
+            (Flow::Stream(left), Flow::Table(right), _) => Flow::Stream(if is_inner {
+                left.join_table(&right, move |left, right| join(Some(left), Some(right)))
+            } else {
+                left.left_join_table(&right, move |left, right| join(Some(left), right))
             }),
             (Flow::Table(left), Flow::Table(right), Some(foreign_key)) => {
                 let key = self.key_of(foreign_key)?;
                 let key = move |_: &Bytes, row: &Row| key(row);
-                let joined = match is_inner {
-                    true => left.join_on(&right, key, move |left, right| join(Some(left), Some(right)), name),
-                    false => left.left_join_on(&right, key, move |left, right| join(Some(left), right), name),
+                let joined = if is_inner {
+                    left.join_on(
+                        &right,
+                        key,
+                        move |left, right| join(Some(left), Some(right)),
+                        name,
+                    )
+                } else {
+                    left.left_join_on(
+                        &right,
+                        key,
+                        move |left, right| join(Some(left), right),
+                        name,
+                    )
                 };
                 Flow::Table(joined)
             }
             (Flow::Table(left), Flow::Table(right), None) => Flow::Table(match step.kind {
-                JoinKind::Inner => left.join(&right, move |left, right| join(Some(left), Some(right))),
-                JoinKind::Left => left.left_join(&right, move |left, right| join(Some(left), right)),
-                JoinKind::Right => right.left_join(&left, move |right, left| join(left, Some(right))),
+                JoinKind::Inner => {
+                    left.join(&right, move |left, right| join(Some(left), Some(right)))
+                }
+                JoinKind::Left => {
+                    left.left_join(&right, move |left, right| join(Some(left), right))
+                }
+                JoinKind::Right => {
+                    right.left_join(&left, move |right, left| join(left, Some(right)))
+                }
                 JoinKind::Full => left.outer_join(&right, join),
             }),
             (Flow::Table(_), Flow::Stream(_), _) => {
@@ -230,17 +307,23 @@ impl Parts {
         let Parts { plan, around } = self.clone();
         if let Some(filter) = plan.filter.clone() {
             let around = around.clone();
-            let keep = move |row: &Row| around.problems.test(Some(&filter), row, &around.services.env());
+            let keep = move |row: &Row| {
+                around
+                    .problems
+                    .test(Some(&filter), row, &around.services.env())
+            };
             flow = match flow {
                 Flow::Stream(stream) => Flow::Stream(stream.filter_values(keep)),
                 Flow::Table(table) => Flow::Table(table.filter(move |_, row| keep(row))),
             };
         }
+
         match flow {
-            Flow::Stream(stream) if !plan.table_functions.is_empty() => Flow::Stream(
-                stream
-                    .flat_map_values(move |row| plan.explode(row, &around.services.env(), &around.problems)),
-            ),
+            Flow::Stream(stream) if !plan.table_functions.is_empty() => {
+                Flow::Stream(stream.flat_map_values(move |row| {
+                    plan.explode(row, &around.services.env(), &around.problems)
+                }))
+            }
             flow => flow,
         }
     }
@@ -249,12 +332,16 @@ impl Parts {
     fn fold(&self, adds: bool) -> impl Fn(&Bytes, &Row, Row) -> Row + use<> {
         let Parts { plan, around } = self.clone();
         move |_, row, mut state| {
-            let (Some(grouping), mut env) = (&plan.grouping, around.services.env()) else { return state };
+            let (Some(grouping), mut env) = (&plan.grouping, around.services.env()) else {
+                return state;
+            };
+
             // the order of rows for EARLIEST_BY_OFFSET and LATEST_BY_OFFSET, when sessions merge
             env.offset = row.get(2).and_then(Value::as_i64).unwrap_or(0);
             if state.is_empty() {
                 state = grouping.start(around.problems.eval_all(&grouping.keys, row, &env));
             }
+
             let step = if adds { Grouping::add } else { Grouping::undo };
             step(grouping, &mut state, row, &env, &around.problems);
             state
@@ -267,10 +354,17 @@ impl Parts {
         states: &Table<K, Row>,
         bounds: fn(&K) -> Option<[i64; 2]>,
     ) -> Stream<K, Row> {
-        let (plan, around) = (self.plan.clone(), self.around.clone());
-        let rows =
-            states.map_with_key(move |key, state| Some(plan.grouping.as_ref()?.result(state, bounds(key))));
-        match self.plan.grouping.as_ref().and_then(|grouping| grouping.having.clone()) {
+        let plan = self.plan.clone();
+        let around = self.around.clone();
+        let rows = states.map_with_key(move |key, state| {
+            Some(plan.grouping.as_ref()?.result(state, bounds(key)))
+        });
+        match self
+            .plan
+            .grouping
+            .as_ref()
+            .and_then(|grouping| grouping.having.clone())
+        {
             Some(having) => {
                 let problems = around.problems.of_results(&self.plan);
                 rows.filter(move |_, row| problems.test(Some(&having), row, &around.services.env()))
@@ -281,20 +375,30 @@ impl Parts {
     }
 
     fn group(&self, flow: Flow, grouping: &Grouping) -> Result<Stream<Bytes, Row>> {
-        let key = self.key_of(&Rekey { exprs: grouping.keys.clone(), codec: KeyCodec::Internal })?;
+        let key = self.key_of(&Rekey {
+            exprs: grouping.keys.clone(),
+            codec: KeyCodec::Internal,
+        })?;
+
         let grouped = match flow {
             Flow::Stream(stream) if self.plan.inputs[0].source.is_topic => {
                 let exprs = grouping.keys.clone();
                 let around = self.around.clone();
+
                 // As in a scan of the topic, NULL forms a group, and 2.5 is in the group of 2.50.
                 let group_key = move |row: &Row| {
                     let mut key = Vec::new();
-                    for value in around.problems.eval_all(&exprs, row, &around.services.env()) {
+                    for value in around
+                        .problems
+                        .eval_all(&exprs, row, &around.services.env())
+                    {
                         value.encode_key(&mut key);
                     }
                     Bytes::from(key)
                 };
-                stream.select_key(move |_, row| row.map(&group_key)).group_by_key()
+                stream
+                    .select_key(move |_, row| row.map(&group_key))
+                    .group_by_key()
             }
             Flow::Stream(stream) if grouping.keeps_key => stream.group_by_key(),
             Flow::Stream(stream) => stream.select_key(move |_, row| key(row?)).group_by_key(),
@@ -308,18 +412,29 @@ impl Parts {
                     }
                     has_key
                 });
-                let grouped = table.group_by(move |_, row| (key(row).unwrap_or_default(), row.clone()));
-                let states = grouped.aggregate(Row::new, self.fold(true), self.fold(false), "Aggregate");
+                let grouped =
+                    table.group_by(move |_, row| (key(row).unwrap_or_default(), row.clone()));
+                let states =
+                    grouped.aggregate(Row::new, self.fold(true), self.fold(false), "Aggregate");
                 return Ok(self.results(&states, |_| None));
             }
         };
+
         let (Some(window), Some(key_window)) = (grouping.window, self.plan.window) else {
-            return Ok(self.results(&grouped.aggregate(Row::new, self.fold(true), "Aggregate"), |_| None));
+            return Ok(self.results(
+                &grouped.aggregate(Row::new, self.fold(true), "Aggregate"),
+                |_| None,
+            ));
         };
+
         let states = self.aggregate_windows(&grouped, window, grouping.is_final);
         let rows = self.results(&states, |key| Some([key.window.start, key.window.end]));
         Ok(rows.select_key(move |key, _| {
-            key.map(|it| key_window.join(&it.key, [it.window.start, it.window.end]).into())
+            key.map(|it| {
+                key_window
+                    .join(&it.key, [it.window.start, it.window.end])
+                    .into()
+            })
         }))
     }
 
@@ -333,11 +448,22 @@ impl Parts {
         if let Some(retention) = window.retention_ms {
             store = store.retention(millis(retention));
         }
+
         let open_for = window.retention_ms.unwrap_or(DAY_MS).min(DAY_MS);
-        let grace = |size: i64| millis(window.grace_ms.unwrap_or(if is_final { 0 } else { open_for - size }));
+        let grace = |size: i64| {
+            millis(
+                window
+                    .grace_ms
+                    .unwrap_or(if is_final { 0 } else { open_for - size }),
+            )
+        };
+
         let (size, advance) = match window.kind {
             WindowKind::Tumbling { size_ms } => (size_ms, size_ms),
-            WindowKind::Hopping { size_ms, advance_ms } => (size_ms, advance_ms),
+            WindowKind::Hopping {
+                size_ms,
+                advance_ms,
+            } => (size_ms, advance_ms),
             WindowKind::Session { gap_ms } => {
                 let Parts { plan, around } = self.clone();
                 let merge = move |_: &Bytes, later: &Row, mut state: Row| match &plan.grouping {
@@ -347,15 +473,25 @@ impl Parts {
                     }
                     _ => later.clone(),
                 };
-                let sessions =
-                    grouped.windowed_by(SessionWindows::with_gap(millis(gap_ms)).grace(grace(gap_ms)));
-                let sessions = if is_final { sessions.emit_on_close() } else { sessions };
+
+                let sessions = grouped
+                    .windowed_by(SessionWindows::with_gap(millis(gap_ms)).grace(grace(gap_ms)));
+                let sessions = if is_final {
+                    sessions.emit_on_close()
+                } else {
+                    sessions
+                };
                 return sessions.aggregate(Row::new, self.fold(true), merge, store);
             }
         };
-        let windows =
-            grouped.windowed_by(TimeWindows::hopping(millis(size), millis(advance)).grace(grace(size)));
-        if is_final { windows.emit_on_close() } else { windows }.aggregate(Row::new, self.fold(true), store)
+        let windows = grouped
+            .windowed_by(TimeWindows::hopping(millis(size), millis(advance)).grace(grace(size)));
+        if is_final {
+            windows.emit_on_close()
+        } else {
+            windows
+        }
+        .aggregate(Row::new, self.fold(true), store)
     }
 }
 
@@ -366,18 +502,34 @@ fn join_streams(
     name: &str,
     join: impl Fn(Option<&Row>, Option<&Row>) -> Row + Send + Sync + 'static,
 ) -> Stream<Bytes, Row> {
-    let (before, after, grace) =
-        step.within.map_or((0, 0, None), |it| (it.before_ms, it.after_ms, it.grace_ms));
-    let (before, after) = if step.kind == JoinKind::Right { (after, before) } else { (before, after) };
-    let windows = JoinWindows::of(millis(before)).after(millis(after)).named(name);
+    let (before, after, grace) = step
+        .within
+        .map_or((0, 0, None), |it| (it.before_ms, it.after_ms, it.grace_ms));
+    let (before, after) = if step.kind == JoinKind::Right {
+        (after, before)
+    } else {
+        (before, after)
+    };
+    let windows = JoinWindows::of(millis(before))
+        .after(millis(after))
+        .named(name);
     let windows = match grace {
         Some(grace) => windows.grace(millis(grace)),
-        None => windows.grace(millis(DAY_MS.saturating_sub(before).saturating_sub(after))).eager(),
+        None => windows
+            .grace(millis(DAY_MS.saturating_sub(before).saturating_sub(after)))
+            .eager(),
     };
+
     match step.kind {
-        JoinKind::Inner => left.join(right, windows, move |left, right| join(Some(left), Some(right))),
-        JoinKind::Left => left.left_join(right, windows, move |left, right| join(Some(left), right)),
-        JoinKind::Right => right.left_join(left, windows, move |right, left| join(left, Some(right))),
+        JoinKind::Inner => left.join(right, windows, move |left, right| {
+            join(Some(left), Some(right))
+        }),
+        JoinKind::Left => {
+            left.left_join(right, windows, move |left, right| join(Some(left), right))
+        }
+        JoinKind::Right => {
+            right.left_join(left, windows, move |right, left| join(left, Some(right)))
+        }
         JoinKind::Full => left.outer_join(right, windows, join),
     }
 }

@@ -22,6 +22,7 @@ pub struct Bounds {
 /// The comparisons that must all hold, each also with its sides swapped.
 fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
     use Comparison::{Greater, GreaterOrEqual, Less, LessOrEqual};
+
     let swapped = |op| match op {
         Less => Greater,
         LessOrEqual => GreaterOrEqual,
@@ -29,6 +30,7 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
         GreaterOrEqual => LessOrEqual,
         other => other,
     };
+
     let mut all = Vec::new();
     for expr in filter.conjuncts() {
         all.extend(match &expr.kind {
@@ -36,31 +38,52 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
                 vec![(&**left, *op, &**right), (&**right, swapped(*op), &**left)]
             }
             ExprKind::Between { value, low, high } => {
-                vec![(&**value, GreaterOrEqual, &**low), (&**value, LessOrEqual, &**high)]
+                vec![
+                    (&**value, GreaterOrEqual, &**low),
+                    (&**value, LessOrEqual, &**high),
+                ]
             }
             _ => Vec::new(),
         });
     }
+
     all
 }
 
 impl Bounds {
     /// `scope` has the columns of `source`.
     pub fn new(filter: Option<&Expr>, source: &Source, scope: &Scope, env: &Env) -> Bounds {
-        let (mut ranges, mut row) = ([[i64::MIN, i64::MAX]; 3], vec![Value::Null; source.width()]);
+        let mut ranges = [[i64::MIN, i64::MAX]; 3];
+        let mut row = vec![Value::Null; source.width()];
         for (column, op, other) in filter.map(comparisons).unwrap_or_default() {
-            let Some(slot) = scope.bind(column).ok().and_then(|column| column.as_column()) else { continue };
-            let Some(bound) = scope.bind(other).ok().filter(|other| other.columns().is_empty()) else {
+            let Some(slot) = scope
+                .bind(column)
+                .ok()
+                .and_then(|column| column.as_column())
+            else {
                 continue;
             };
+
+            let Some(bound) = scope
+                .bind(other)
+                .ok()
+                .filter(|other| other.columns().is_empty())
+            else {
+                continue;
+            };
+
             if op == Comparison::Equal {
                 row[slot] = constant(other, &scope.columns()[slot].ty, env).unwrap_or_default();
             }
+
             let number = match bound.eval(&[], env) {
                 Ok(Value::String(text)) if slot == 0 => time_literal(&text),
                 other => other.ok().and_then(|value| value.as_i64()),
             };
-            let Some(([low, high], number)) = ranges.get_mut(slot).zip(number) else { continue };
+            let Some(([low, high], number)) = ranges.get_mut(slot).zip(number) else {
+                continue;
+            };
+
             let [least, most] = match op {
                 Comparison::Equal => [number, number],
                 Comparison::Less => [i64::MIN, number.saturating_sub(1)],
@@ -69,23 +92,38 @@ impl Bounds {
                 Comparison::GreaterOrEqual => [number, i64::MAX],
                 _ => continue,
             };
-            (*low, *high) = (least.max(*low), most.min(*high));
+            *low = least.max(*low);
+            *high = most.min(*high);
         }
+
         if source.timestamp.is_some() {
             ranges[0] = [i64::MIN, i64::MAX];
         }
+
         if source.kind == SourceKind::Table {
             // a later record replaces a row, also if it does not match itself
-            (ranges[0][1], ranges[2][1]) = (i64::MAX, i64::MAX);
+            ranges[0][1] = i64::MAX;
+            ranges[2][1] = i64::MAX;
         }
+
         let [time, partition, offset] = ranges.map(|[low, high]| low..=high);
-        let (part, key) = (
-            source.key_part(),
-            Vec::from_iter(source.slots(ColumnRole::Key).iter().map(|at| row[*at].clone())),
+        let part = source.key_part();
+        let key = Vec::from_iter(
+            source
+                .slots(ColumnRole::Key)
+                .iter()
+                .map(|at| row[*at].clone()),
         );
         let is_exact = |value: &Value| !matches!(value, Value::Null | Value::Double(_));
         let is_known = key.iter().all(is_exact) && part.encoding.format.in_registry().is_none();
-        let key = is_known.then(|| Writer::new(&part, None).ok()?.write(&key).ok()?).flatten();
-        Bounds { time, partition, offset, key }
+        let key = is_known
+            .then(|| Writer::new(&part, None).ok()?.write(&key).ok()?)
+            .flatten();
+        Bounds {
+            time,
+            partition,
+            offset,
+            key,
+        }
     }
 }

@@ -27,7 +27,10 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
     let mut plain = Vec::new();
     let mut by_schema = BTreeMap::<SchemaId, Vec<_>>::new();
     for record in sample {
-        let Some(value) = record.value.as_deref() else { continue };
+        let Some(value) = record.value.as_deref() else {
+            continue;
+        };
+
         match schema_id(value, &record.headers) {
             Some((id, payload)) => by_schema.entry(id).or_default().push(payload),
             None => plain.push(value),
@@ -47,6 +50,7 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
             with_fields += payloads.len();
             continue;
         }
+
         let schema = match services.schema(*id).await {
             Ok(schema) => schema,
             Err(error @ Error::Unavailable(_)) if needs_registry => return Err(error),
@@ -68,17 +72,33 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
         with_fields += usize::from(columns.add_json(value));
     }
     if with_fields * 2 < with_id + plain.len() {
-        return Ok(Sampled { format: Format::None, fields: Vec::new() });
+        return Ok(Sampled {
+            format: Format::None,
+            fields: Vec::new(),
+        });
     }
-    Ok(Sampled { format: format.unwrap_or(Format::Json), fields: columns.fields })
+    Ok(Sampled {
+        format: format.unwrap_or(Format::Json),
+        fields: columns.fields,
+    })
 }
 
 /// The fields of `schema` that are no columns of `source`.
 pub fn missing_from(source: &Source, schema: &Schema) -> Vec<String> {
-    let Ok(SqlType::Struct(fields)) = infer(schema, None, true) else { return Vec::new() };
-    let columns = BTreeSet::from_iter(source.columns.iter().map(|column| column.name.to_ascii_uppercase()));
+    let Ok(SqlType::Struct(fields)) = infer(schema, None, true) else {
+        return Vec::new();
+    };
+
+    let columns = BTreeSet::from_iter(
+        source
+            .columns
+            .iter()
+            .map(|column| column.name.to_ascii_uppercase()),
+    );
     let names = fields.iter().map(|field| field.name.clone());
-    names.filter(|name| !columns.contains(&name.to_ascii_uppercase())).collect()
+    names
+        .filter(|name| !columns.contains(&name.to_ascii_uppercase()))
+        .collect()
 }
 
 /// The fields of several kinds of records, in the order in which they first occur.
@@ -106,13 +126,20 @@ impl Columns {
         let mut with_fields = 0;
         for (message, payloads) in by_message {
             if let Ok(SqlType::Struct(fields)) = infer(schema, message.as_deref(), true) {
-                self.add(fields.iter().map(|field| (field.name.clone(), field.ty.clone())));
+                self.add(
+                    fields
+                        .iter()
+                        .map(|field| (field.name.clone(), field.ty.clone())),
+                );
                 with_fields += payloads.len();
                 continue;
             }
+
             // A recursive schema, or a union of record types, gives no columns. Its values show their fields.
             for payload in payloads {
-                let Ok(json) = schema.decode(payload) else { continue };
+                let Ok(json) = schema.decode(payload) else {
+                    continue;
+                };
                 with_fields += usize::from(self.add_json(json.as_bytes()));
             }
         }
@@ -143,12 +170,17 @@ impl Columns {
             let is_first_spelling = in_record.insert(upper_case.clone());
             let places = self.places.get(&upper_case).map_or(&[][..], Vec::as_slice);
             let exact = places.iter().find(|place| self.fields[**place].0 == name);
-            let place = exact.or(places.first().filter(|_| is_first_spelling)).copied();
+            let place = exact
+                .or(places.first().filter(|_| is_first_spelling))
+                .copied();
 
             if let Some(place) = place {
                 self.fields[place].1 = merged(&self.fields[place].1, &ty);
             } else if self.fields.len() < COLUMNS_MAX {
-                self.places.entry(upper_case).or_default().push(self.fields.len());
+                self.places
+                    .entry(upper_case)
+                    .or_default()
+                    .push(self.fields.len());
                 self.fields.push((name, ty));
             }
         }
@@ -168,8 +200,13 @@ fn merged(one: &SqlType, other: &SqlType) -> SqlType {
         (SqlType::Struct(one), SqlType::Struct(other)) => {
             let mut columns = Columns::default();
             for fields in [one, other] {
-                columns.add(fields.iter().map(|field| (field.name.clone(), field.ty.clone())));
+                columns.add(
+                    fields
+                        .iter()
+                        .map(|field| (field.name.clone(), field.ty.clone())),
+                );
             }
+
             SqlType::structure(columns.fields)
         }
         _ => SqlType::Any,

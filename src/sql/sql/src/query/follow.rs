@@ -23,7 +23,9 @@ use crate::source::Source;
 pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
     properties
         .get(OFFSET_RESET)
-        .map_or(source.kind == SourceKind::Stream, |reset| reset.eq_ignore_ascii_case("latest"))
+        .map_or(source.kind == SourceKind::Stream, |reset| {
+            reset.eq_ignore_ascii_case("latest")
+        })
 }
 
 impl Run<'_> {
@@ -32,47 +34,72 @@ impl Run<'_> {
         check_inputs(&plan, &around).await?;
         let known = likely_schemas(&**self.cluster, &plan).await?;
         let topology = topology("push", &plan, &Target::Client, &known, &around)?;
-        let (mut tail, mut partitions) = (Tail::new(&self.cluster.client), BTreeMap::new());
+        let mut tail = Tail::new(&self.cluster.client);
+        let mut partitions = BTreeMap::new();
 
         let time_limits = self.time_limits(&plan).await;
         tail.order = InputOrder::new(&plan, &known, time_limits)?;
-        let internal_topics = topology.subtopologies().iter().flat_map(|part| part.internal_outputs());
-        let limits = LimitsByTopic::from_iter(internal_topics.map(|topic| (topic.clone(), time_limits)));
+        let internal_topics = topology
+            .subtopologies()
+            .iter()
+            .flat_map(|part| part.internal_outputs());
+        let limits =
+            LimitsByTopic::from_iter(internal_topics.map(|topic| (topic.clone(), time_limits)));
 
-        let is_live = plan.inputs.iter().any(|input| starts_at_end(&input.source, self.properties));
+        let is_live = plan
+            .inputs
+            .iter()
+            .any(|input| starts_at_end(&input.source, self.properties));
         for source in plan.inputs.iter().map(|input| &input.source) {
             let start = match starts_at_end(source, self.properties) {
                 true => Start::Latest,
                 false if is_live => Start::Preloaded,
                 false => Start::Earliest,
             };
-            partitions.insert(source.topic.clone(), tail.add(&source.topic, start).await? as i32);
+            partitions.insert(
+                source.topic.clone(),
+                tail.add(&source.topic, start).await? as i32,
+            );
         }
         self.send_columns(&plan).await;
-        let (mut tasks, mut left) = (
-            Tasks::new(self.cluster.client.runtime(), topology, &partitions).with_limits(Arc::new(limits)),
-            plan.limit.unwrap_or(u64::MAX),
-        );
+        let mut tasks = Tasks::new(self.cluster.client.runtime(), topology, &partitions)
+            .with_limits(Arc::new(limits));
+        let mut left = plan.limit.unwrap_or(u64::MAX);
         let mut problems_told = 0;
         while left > 0 {
-            let (mut results, mut bytes, mut needs_fetch) = (Vec::new(), 0, false);
+            let mut results = Vec::new();
+            let mut bytes = 0;
+            let mut needs_fetch = false;
             for _ in 0..RECORDS_PER_TURN {
                 let Some((at, record)) = tail.next()? else {
                     needs_fetch = true;
                     break;
                 };
-                bytes += tasks.process(at, record, &mut results, left, &self.limits).await?;
+
+                bytes += tasks
+                    .process(at, record, &mut results, left, &self.limits)
+                    .await?;
                 if bytes > OUTPUT_BYTES || results.len() as u64 >= left {
                     break;
                 }
             }
+
             next_turn().await;
             results.truncate(left.try_into().unwrap_or(usize::MAX));
             left -= results.len() as u64;
+
             for run in results.chunk_by(|one, other| one.1 == other.1) {
-                self.send_rows(&plan, run.iter().map(|(row, _)| row.clone()).collect(), run[0].1).await;
+                self.send_rows(
+                    &plan,
+                    run.iter().map(|(row, _)| row.clone()).collect(),
+                    run[0].1,
+                )
+                .await;
             }
-            problems_told = self.send_new_problems(&around.problems, problems_told).await;
+
+            problems_told = self
+                .send_new_problems(&around.problems, problems_told)
+                .await;
             if needs_fetch && left > 0 {
                 tail.fetch().await?;
             }
@@ -84,20 +111,33 @@ impl Run<'_> {
     /// its internal topics refuse it. A push query has none, so it goes by the limit of the source topic.
     async fn time_limits(&self, plan: &Plan) -> TopicLimits {
         let mut limits = TopicLimits::default();
-        let has_windows = plan.grouping.as_ref().is_some_and(|grouping| grouping.window.is_some());
+        let has_windows = plan
+            .grouping
+            .as_ref()
+            .is_some_and(|grouping| grouping.window.is_some());
         if !has_windows && plan.inputs.len() == 1 {
             return limits;
         }
-        if plan.inputs.iter().all(|input| input.source.timestamp.is_none()) {
+        if plan
+            .inputs
+            .iter()
+            .all(|input| input.source.timestamp.is_none())
+        {
             return limits;
         }
 
         limits.timestamp_after_max_ms = 0;
         for input in &plan.inputs {
             // a user who may not read the settings gets the default
-            let settings = self.cluster.client.settings(Configured::Topic(input.source.topic.as_str())).await;
-            let setting =
-                settings.iter().flatten().find(|setting| setting.name == "message.timestamp.after.max.ms");
+            let settings = self
+                .cluster
+                .client
+                .settings(Configured::Topic(input.source.topic.as_str()))
+                .await;
+            let setting = settings
+                .iter()
+                .flatten()
+                .find(|setting| setting.name == "message.timestamp.after.max.ms");
             let own = setting.and_then(|setting| setting.value.as_ref()?.parse().ok());
             let own = own.unwrap_or(TopicLimits::of_default_topic().timestamp_after_max_ms);
             limits.timestamp_after_max_ms = limits.timestamp_after_max_ms.max(own);
@@ -111,16 +151,24 @@ impl Run<'_> {
         if !Problems::is_worth_announcing(told, count) {
             return told;
         }
+
         if told == 0 {
             self.send_problems(problems).await;
         }
+
         for (number, problem) in problems.latest_after(told.max(1)) {
-            self.send(Event::Warning(format!("Problem {number}: {problem}"))).await;
+            self.send(Event::Warning(format!("Problem {number}: {problem}")))
+                .await;
         }
+
         count
     }
 
-    async fn text(&self, bytes: Option<&[u8]>, known: &mut KnownSchemas) -> Option<(&'static str, String)> {
+    async fn text(
+        &self,
+        bytes: Option<&[u8]>,
+        known: &mut KnownSchemas,
+    ) -> Option<(&'static str, String)> {
         loop {
             match as_text(bytes?, known) {
                 Ok(text) => return Some(text),
@@ -144,31 +192,52 @@ impl Run<'_> {
         mut left: u64,
     ) -> Result<()> {
         let mut tail = Tail::new(&self.cluster.client);
-        tail.add(topic, if from_beginning { Start::Earliest } else { Start::Latest }).await?;
+        tail.add(
+            topic,
+            if from_beginning {
+                Start::Earliest
+            } else {
+                Start::Latest
+            },
+        )
+        .await?;
+
         self.send(Event::Columns(Vec::new())).await;
-        let (mut known, mut formats, mut count) = (KnownSchemas::new(), ["", ""], 0u64);
+        let mut known = KnownSchemas::new();
+        let mut formats = ["", ""];
+        let mut count = 0u64;
         while left > 0 {
             let Some((at, record)) = tail.next()? else {
                 tail.fetch().await?;
                 continue;
             };
+
             count += 1;
             if !(count - 1).is_multiple_of(interval.max(1)) {
                 continue;
             }
+
             let mut texts = Vec::new();
-            for ((title, bytes), shown) in
-                [("Key", &record.key), ("Value", &record.value)].into_iter().zip(&mut formats)
+            for ((title, bytes), shown) in [("Key", &record.key), ("Value", &record.value)]
+                .into_iter()
+                .zip(&mut formats)
             {
-                let (format, text) =
-                    self.text(bytes.as_deref(), &mut known).await.unwrap_or((*shown, "<null>".to_owned()));
+                let (format, text) = self
+                    .text(bytes.as_deref(), &mut known)
+                    .await
+                    .unwrap_or((*shown, "<null>".to_owned()));
+
                 if std::mem::replace(shown, format) != format {
-                    self.send(Event::Text(format!("{title} format: {format}"))).await;
+                    self.send(Event::Text(format!("{title} format: {format}")))
+                        .await;
                 }
                 texts.push(text.replace('\n', "\\n"));
             }
-            let time =
-                Value::Timestamp(record.timestamp.get()).to_string().replace('-', "/").replace('T', " ");
+
+            let time = Value::Timestamp(record.timestamp.get())
+                .to_string()
+                .replace('-', "/")
+                .replace('T', " ");
             let line = format!(
                 "rowtime: {time} Z, key: {}, value: {}, partition: {}",
                 texts[0], texts[1], at.partition
@@ -176,6 +245,7 @@ impl Run<'_> {
             self.send(Event::Text(line)).await;
             left -= 1;
         }
+
         Ok(())
     }
 }

@@ -105,30 +105,55 @@ pub struct Run<'a> {
 }
 
 /// Also gives the slots of fields that only the query names.
-pub async fn plan(cluster: &Cluster, catalogue: &Catalogue, query: &Query) -> Result<(Plan, Vec<usize>)> {
-    let purpose = if query.emit.is_some() { Purpose::Push } else { Purpose::Scan };
-    cluster.caller.require(&permissions::of_inputs(query, catalogue)).await?;
+pub async fn plan(
+    cluster: &Cluster,
+    catalogue: &Catalogue,
+    query: &Query,
+) -> Result<(Plan, Vec<usize>)> {
+    let purpose = if query.emit.is_some() {
+        Purpose::Push
+    } else {
+        Purpose::Scan
+    };
+    cluster
+        .caller
+        .require(&permissions::of_inputs(query, catalogue))
+        .await?;
     if inputs(query).all(|name| catalogue.sources.contains_key(&name.text)) {
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
+
     // the error for an unknown name suggests others
     let catalogue = &permissions::visible(&cluster.caller, catalogue).await?;
     if !query.joins.is_empty() {
         topic::require_declared(query, cluster.topics().await?.keys(), catalogue)?;
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
+
     let topic = topic::find(&query.from.name, cluster.topics().await?.keys(), catalogue)?;
-    cluster.caller.require(&[Need::topic(Operation::Read, &topic)]).await?;
+    cluster
+        .caller
+        .require(&[Need::topic(Operation::Read, &topic)])
+        .await?;
+
     let sample = read::sample(&cluster.client, &topic).await?;
     let (source, unsampled) = topic::define(cluster, topic, &sample, query).await?;
-    Ok((Plan::new(query, vec![Arc::new(source)], purpose)?, unsampled))
+    Ok((
+        Plan::new(query, vec![Arc::new(source)], purpose)?,
+        unsampled,
+    ))
 }
 
 impl Run<'_> {
     /// The work of [`Run::execute`], without its time limit.
     async fn compute(&self, statement: &Statement) -> Result<()> {
         match statement {
-            Statement::Print { topic, from_beginning, interval, limit } => {
+            Statement::Print {
+                topic,
+                from_beginning,
+                interval,
+                limit,
+            } => {
                 let topic = topic::find(
                     &Name::exact(topic),
                     self.cluster.topics().await?.keys(),
@@ -136,25 +161,38 @@ impl Run<'_> {
                 )?;
                 let needs = [Need::topic(Operation::Read, &topic)];
                 self.cluster.caller.require(&needs).await?;
-                let printing =
-                    self.print(&topic, *from_beginning, interval.unwrap_or(1), limit.unwrap_or(u64::MAX));
+
+                let printing = self.print(
+                    &topic,
+                    *from_beginning,
+                    interval.unwrap_or(1),
+                    limit.unwrap_or(u64::MAX),
+                );
                 self.while_allowed(&needs, printing).await
             }
             Statement::Query(query) if query.emit.is_some() => {
                 let plan = Arc::new(plan(self.cluster, self.catalogue, query).await?.0);
-                self.while_allowed(&permissions::of_plan(&plan), self.push(plan)).await
+                self.while_allowed(&permissions::of_plan(&plan), self.push(plan))
+                    .await
             }
             Statement::Query(query) => {
                 let (plan, unsampled) = plan(self.cluster, self.catalogue, query).await?;
                 let needs = permissions::of_plan(&plan);
-                self.while_allowed(&needs, self.scan(query, Arc::new(plan), unsampled)).await
+                self.while_allowed(&needs, self.scan(query, Arc::new(plan), unsampled))
+                    .await
             }
-            _ => refuse!("Only SELECT and PRINT give a stream of results. Send other statements to /ksql."),
+            _ => refuse!(
+                "Only SELECT and PRINT give a stream of results. Send other statements to /ksql."
+            ),
         }
     }
 
     /// Ends `work` when the user loses one of `needs`.
-    async fn while_allowed(&self, needs: &[Need], work: impl Future<Output = Result<()>>) -> Result<()> {
+    async fn while_allowed(
+        &self,
+        needs: &[Need],
+        work: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
         select! {
             result = work => result,
             denial = self.cluster.caller.until_revoked(needs) => Err(denial.into()),
@@ -174,21 +212,32 @@ impl Run<'_> {
             ty: it.expr.ty().clone(),
             is_key: it.key.is_some(),
         };
-        self.send(Event::Columns(plan.select.iter().map(column).collect())).await;
+        self.send(Event::Columns(plan.select.iter().map(column).collect()))
+            .await;
     }
 
     async fn send_rows(&self, plan: &Plan, rows: Vec<Row>, are_deleted: bool) {
         for chunk in rows.chunks(ROWS_PER_EVENT) {
             let rows = chunk.iter().map(|row| cells(plan, row)).collect();
-            self.send(if are_deleted { Event::Deleted(rows) } else { Event::Rows(rows) }).await;
+            self.send(if are_deleted {
+                Event::Deleted(rows)
+            } else {
+                Event::Rows(rows)
+            })
+            .await;
         }
     }
 
     /// Returns whether there were any.
     async fn send_problems(&self, problems: &Problems) -> bool {
-        let Some((count, first)) = problems.summary() else { return false };
-        self.send(Event::Warning(format!("Records or expressions that failed: {count}. The first: {first}")))
-            .await;
+        let Some((count, first)) = problems.summary() else {
+            return false;
+        };
+
+        self.send(Event::Warning(format!(
+            "Records or expressions that failed: {count}. The first: {first}"
+        )))
+        .await;
         true
     }
 }

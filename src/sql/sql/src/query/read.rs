@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use milena_client::{
-    Client, FetchOptions, Fetched, Isolation, Offset, OffsetSpec, PartitionIndex, Record, TopicName,
-    TopicPartition,
+    Client, FetchOptions, Fetched, Isolation, Offset, OffsetSpec, PartitionIndex, Record,
+    TopicName, TopicPartition,
 };
 use milena_types::ErrorCode;
 
@@ -25,22 +25,31 @@ fn options() -> FetchOptions {
 
 /// For each partition of the topic, in order: the committed offset that `spec` selects, or -1.
 pub async fn offsets(client: &Client, topic: &TopicName, spec: OffsetSpec) -> Result<Vec<i64>> {
-    let Some(info) = client.describe_topics(std::slice::from_ref(topic)).await?.topics.remove(topic) else {
+    let Some(info) = client
+        .describe_topics(std::slice::from_ref(topic))
+        .await?
+        .topics
+        .remove(topic)
+    else {
         refuse!("The topic {topic} does not exist.");
     };
-    let all = BTreeSet::from_iter(
-        info.partitions.into_keys().map(|partition| TopicPartition { topic: topic.clone(), partition }),
-    );
-    let found = client.partition_offsets(&all, spec, Isolation::ReadCommitted).await?;
+
+    let all = BTreeSet::from_iter(info.partitions.into_keys().map(|partition| TopicPartition {
+        topic: topic.clone(),
+        partition,
+    }));
+    let found = client
+        .partition_offsets(&all, spec, Isolation::ReadCommitted)
+        .await?;
     found.into_values().map(|at| Ok(at?.offset.get())).collect()
 }
 
 pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
-    let (starts, ends) = (
-        offsets(client, topic, OffsetSpec::Earliest).await?,
-        offsets(client, topic, OffsetSpec::Latest).await?,
-    );
-    let filled = (0..).zip(starts.into_iter().zip(ends)).filter(|(_, (start, end))| start < end);
+    let starts = offsets(client, topic, OffsetSpec::Earliest).await?;
+    let ends = offsets(client, topic, OffsetSpec::Latest).await?;
+    let filled = (0..)
+        .zip(starts.into_iter().zip(ends))
+        .filter(|(_, (start, end))| start < end);
     let mut sample = Vec::new();
     for (partition, (start, end)) in filled.take(SAMPLED_PARTITIONS) {
         for from in BTreeSet::from([start, start.max(end - SAMPLED_RECORDS as i64)]) {
@@ -48,6 +57,7 @@ pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
             sample.extend(fetched.records.into_iter().take(SAMPLED_RECORDS));
         }
     }
+
     Ok(sample)
 }
 
@@ -60,12 +70,21 @@ pub async fn fetch_kept(
 ) -> Result<Fetched> {
     let partition = PartitionIndex(partition);
     loop {
-        let error = match client.fetch(topic, partition, Offset(offset), &options()).await {
+        let error = match client
+            .fetch(topic, partition, Offset(offset), &options())
+            .await
+        {
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => error,
             fetched => return Ok(fetched?),
         };
+
         let start = client
-            .list_offsets(topic, partition, OffsetSpec::Earliest, Isolation::ReadCommitted)
+            .list_offsets(
+                topic,
+                partition,
+                OffsetSpec::Earliest,
+                Isolation::ReadCommitted,
+            )
             .await?
             .offset
             .get();

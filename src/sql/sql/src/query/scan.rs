@@ -21,22 +21,38 @@ use crate::plan::Plan;
 use crate::services::{Services, learn_schema};
 
 /// The offsets to read in each partition.
-async fn ranges(client: &Client, topic: &TopicName, bounds: &Bounds) -> Result<Vec<(i32, Range<i64>)>> {
+async fn ranges(
+    client: &Client,
+    topic: &TopicName,
+    bounds: &Bounds,
+) -> Result<Vec<(i32, Range<i64>)>> {
     let ends = offsets(client, topic, OffsetSpec::Latest).await?;
     let time = *bounds.time.start();
-    let starts =
-        offsets(client, topic, if time > 0 { OffsetSpec::At(Timestamp(time)) } else { OffsetSpec::Earliest })
-            .await?;
+    let starts = offsets(
+        client,
+        topic,
+        if time > 0 {
+            OffsetSpec::At(Timestamp(time))
+        } else {
+            OffsetSpec::Earliest
+        },
+    )
+    .await?;
+
     let own = bounds
         .key
         .as_ref()
         .filter(|_| !ends.is_empty())
         .map(|key| partition_of_key(key, ends.len() as i32).get());
-    let all = (0..).zip(starts.into_iter().zip(ends)).filter(|(partition, (start, _))| {
-        *start >= 0
-            && bounds.partition.contains(&i64::from(*partition))
-            && own.is_none_or(|own| own == *partition)
-    });
+
+    let all = (0..)
+        .zip(starts.into_iter().zip(ends))
+        .filter(|(partition, (start, _))| {
+            *start >= 0
+                && bounds.partition.contains(&i64::from(*partition))
+                && own.is_none_or(|own| own == *partition)
+        });
+
     let narrow = |(start, end): (i64, i64)| {
         start.max(*bounds.offset.start())..end.min(bounds.offset.end().saturating_add(1))
     };
@@ -64,8 +80,10 @@ async fn fetch(
 ) {
     for (partition, Range { mut start, end }) in ranges {
         if let Some((tables, prefix)) = &copies
-            && let Some(records) =
-                tables.latest(&client, &topic, partition, &(start..end), prefix.clone()).await.transpose()
+            && let Some(records) = tables
+                .latest(&client, &topic, partition, &(start..end), prefix.clone())
+                .await
+                .transpose()
         {
             let chunk = records.map(|records| Chunk {
                 partition,
@@ -78,10 +96,16 @@ async fn fetch(
             }
             continue;
         }
+
         while start < end {
             let fetched = fetch_kept(&client, &topic, partition, start).await;
             let chunk = fetched.map(|mut fetched| {
-                fetched.records.truncate(fetched.records.partition_point(|record| record.offset.get() < end));
+                fetched.records.truncate(
+                    fetched
+                        .records
+                        .partition_point(|record| record.offset.get() < end),
+                );
+
                 let from = std::mem::replace(&mut start, fetched.next_offset.get().min(end));
                 Chunk {
                     partition,
@@ -99,39 +123,75 @@ async fn fetch(
 }
 
 impl Run<'_> {
-    pub(super) async fn scan(&self, query: &Query, plan: Arc<Plan>, unsampled: Vec<usize>) -> Result<()> {
-        let (source, client, env) = (plan.inputs[0].source.clone(), &self.cluster.client, self.cluster.env());
+    pub(super) async fn scan(
+        &self,
+        query: &Query,
+        plan: Arc<Plan>,
+        unsampled: Vec<usize>,
+    ) -> Result<()> {
+        let source = plan.inputs[0].source.clone();
+        let client = &self.cluster.client;
+        let env = self.cluster.env();
         let alias = &query.from.alias.as_ref().unwrap_or(&query.from.name).text;
-        let mut bounds =
-            Bounds::new(query.filter.as_ref(), &source, &Scope::new(source.scope_columns(alias)), &env);
+        let mut bounds = Bounds::new(
+            query.filter.as_ref(),
+            &source,
+            &Scope::new(source.scope_columns(alias)),
+            &env,
+        );
+
         // other writers may partition and spell keys differently
-        if source.kind == SourceKind::Stream || self.catalogue.writers(&source.name).next().is_none() {
+        if source.kind == SourceKind::Stream
+            || self.catalogue.writers(&source.name).next().is_none()
+        {
             bounds.key = None;
         }
-        let mut scanner = Scanner::new(plan.clone(), self.limits, env, self.cluster.surroundings().problems)?;
+
+        let mut scanner = Scanner::new(
+            plan.clone(),
+            self.limits,
+            env,
+            self.cluster.surroundings().problems,
+        )?;
         scanner.unseen = unsampled;
+
         let ranges = ranges(client, &source.topic, &bounds).await?;
-        let (mut done, total) = (0, ranges.iter().map(|(_, range)| range.end.abs_diff(range.start)).sum());
+        let mut done = 0;
+        let total = ranges
+            .iter()
+            .map(|(_, range)| range.end.abs_diff(range.start))
+            .sum();
         self.send_columns(&plan).await;
+
         // in a copy, keys are equal only if their bytes are, and it starts where the partition does
         let is_whole = *bounds.time.start() <= 0 && *bounds.offset.start() <= 0;
-        let is_copied =
-            source.kind == SourceKind::Table && source.key.format.in_registry().is_none() && is_whole;
-        let copies =
-            self.tables.filter(|_| is_copied).map(|it| (it.clone(), bounds.key.clone().unwrap_or_default()));
+        let is_copied = source.kind == SourceKind::Table
+            && source.key.format.in_registry().is_none()
+            && is_whole;
+        let copies = self
+            .tables
+            .filter(|_| is_copied)
+            .map(|it| (it.clone(), bounds.key.clone().unwrap_or_default()));
         let (sender, mut chunks) = mpsc::channel(1);
         client.runtime().spawn(
             Lane::Data,
             "sql fetch",
             fetch(client.clone(), source.topic.clone(), ranges, copies, sender),
         );
+
         let can_match = |record: &&Record| match &bounds.key {
             Some(key) => record.key.as_ref().is_some_and(|own| own.starts_with(key)),
-            None => source.kind == SourceKind::Table || bounds.time.contains(&record.timestamp.get()),
+            None => {
+                source.kind == SourceKind::Table || bounds.time.contains(&record.timestamp.get())
+            }
         };
         let selects_all_fields = source.is_topic
             && source.value.format.in_registry().is_some()
-            && query.select.iter().any(|item| matches!(item, SelectItem::All { .. }));
+            && query
+                .select
+                .iter()
+                .any(|item| matches!(item, SelectItem::All { .. }));
+
         let mut left_out = BTreeSet::new();
         while !scanner.is_complete()
             && let Some(chunk) = chunks.recv().await.transpose()?
@@ -140,43 +200,59 @@ impl Run<'_> {
                 if count % RECORDS_PER_TURN == 0 {
                     next_turn().await;
                 }
+
                 while let Some(id) = scanner.feed(chunk.partition, record)? {
                     learn_schema(&**self.cluster, id, &mut scanner.known).await?;
-                    let of_value =
-                        record.value.as_deref().and_then(|value| schema_id(value, &record.headers));
+                    let of_value = record
+                        .value
+                        .as_deref()
+                        .and_then(|value| schema_id(value, &record.headers));
+
                     if selects_all_fields && of_value.is_some_and(|(own, _)| own == id) {
                         let schema = scanner.known.get(&id).and_then(|found| found.as_ref().ok());
                         left_out.extend(
-                            schema.map(|schema| fields::missing_from(&source, schema)).unwrap_or_default(),
+                            schema
+                                .map(|schema| fields::missing_from(&source, schema))
+                                .unwrap_or_default(),
                         );
                     }
                 }
+
                 if scanner.is_complete() {
                     break;
                 } else if scanner.is_full() {
                     self.send_rows(&plan, scanner.take(), false).await;
                 }
             }
+
             if chunk.is_last {
                 scanner.end_partition()?;
             }
+
             done += chunk.offsets;
             self.send_rows(&plan, scanner.take(), false).await;
             self.send(Event::Progress { done, total }).await;
         }
+
         scanner.finish()?;
         self.send_rows(&plan, scanner.take(), false).await;
+
         for slot in scanner.unseen.iter().filter(|_| done > 0) {
             let name = &source.columns[slot - source.first_slot()].name;
-            self.send(Event::Warning(format!("No record that was read has a value for the field {name}.")))
-                .await;
+            self.send(Event::Warning(format!(
+                "No record that was read has a value for the field {name}."
+            )))
+            .await;
         }
+
         if !left_out.is_empty() {
             let names = Vec::from_iter(left_out).join(", ");
-            let warning =
-                format!("Records outside the sample have fields that * leaves out: {names}. Name them.");
+            let warning = format!(
+                "Records outside the sample have fields that * leaves out: {names}. Name them."
+            );
             self.send(Event::Warning(warning)).await;
         }
+
         self.send_problems(&scanner.problems).await;
         Ok(())
     }

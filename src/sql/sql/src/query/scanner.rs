@@ -62,17 +62,23 @@ pub struct Scanner {
 impl Scanner {
     pub fn new(plan: Arc<Plan>, limits: Limits, env: Env, problems: Problems) -> Result<Scanner> {
         let source = &plan.inputs[0].source;
-        let table_key = Vec::from_iter((3..source.first_slot()).chain(source.slots(ColumnRole::Key)));
+        let table_key =
+            Vec::from_iter((3..source.first_slot()).chain(source.slots(ColumnRole::Key)));
         let table_key = Some(table_key).filter(|_| source.kind == SourceKind::Table);
+
         // Which records give a row must not depend on the columns that a query names. Those of a topic always do. A
         // stream or table skips a record if any of its columns does not parse, as in a persistent query.
         let wanted = source.is_topic.then(|| plan.wanted());
         if let Some(window) = plan.grouping.as_ref().and_then(|grouping| grouping.window)
-            && let WindowKind::Hopping { size_ms, advance_ms } = window.kind
+            && let WindowKind::Hopping {
+                size_ms,
+                advance_ms,
+            } = window.kind
             && size_ms / advance_ms > WINDOWS_PER_RECORD_MAX
         {
             refuse!(window.at; "A record can fall in at most {WINDOWS_PER_RECORD_MAX} windows.");
         }
+
         Ok(Scanner {
             reader: RowReader::new(source, wanted.as_ref())?.reporting_to(&problems),
             limits,
@@ -105,25 +111,43 @@ impl Scanner {
     /// Returns a schema that has to be known before this record is fed again.
     #[inline]
     pub fn feed(&mut self, partition: i32, record: &Record) -> Result<Option<SchemaId>> {
-        let has_value = match self.reader.read(Raw::of(partition, record), &self.known, &mut self.row) {
-            Ok(has_value) => has_value,
-            Err(Unread::NeedsSchema(id)) => return Ok(Some(id)),
-            Err(Unread::Invalid(why)) => {
-                self.problems
-                    .report(format_args!("partition {partition} offset {} is skipped: {why}", record.offset));
-                return Ok(None);
-            }
-        };
+        let has_value =
+            match self
+                .reader
+                .read(Raw::of(partition, record), &self.known, &mut self.row)
+            {
+                Ok(has_value) => has_value,
+                Err(Unread::NeedsSchema(id)) => return Ok(Some(id)),
+                Err(Unread::Invalid(why)) => {
+                    self.problems.report(format_args!(
+                        "partition {partition} offset {} is skipped: {why}",
+                        record.offset
+                    ));
+                    return Ok(None);
+                }
+            };
+
         if !self.unseen.is_empty() {
             self.unseen.retain(|slot| self.row[*slot].is_null());
         }
+
         self.unmeasured += ENTRY_BYTES + record.value.as_ref().map_or(0, |value| value.len());
         self.env.offset = record.timestamp.get();
-        let passes = has_value && self.problems.test(self.plan.filter.as_ref(), &self.row, &self.env);
+        let passes = has_value
+            && self
+                .problems
+                .test(self.plan.filter.as_ref(), &self.row, &self.env);
+
         if let Some(slots) = &self.table_key {
             self.key.clear();
-            slots.iter().for_each(|slot| self.row[*slot].encode_key(&mut self.key));
-            self.held[0] -= self.latest.remove(&self.key).map_or(0, |row| self.key.len() + size(&row));
+            slots
+                .iter()
+                .for_each(|slot| self.row[*slot].encode_key(&mut self.key));
+            self.held[0] -= self
+                .latest
+                .remove(&self.key)
+                .map_or(0, |row| self.key.len() + size(&row));
+
             if passes && record.key.is_some() {
                 self.held[0] += self.key.len() + size(&self.row);
                 self.latest.insert(self.key.clone(), self.row.clone());
@@ -134,6 +158,7 @@ impl Scanner {
             self.accept(&row)?;
             self.row = row;
         }
+
         Ok(None)
     }
 
@@ -142,9 +167,20 @@ impl Scanner {
         self.held[0] = 0;
         let mut rows = Vec::from_iter(std::mem::take(&mut self.latest).into_values());
         let slots = self.table_key.clone().unwrap_or_default();
-        rows.sort_by(|one, other| slots.iter().map(|at| &one[*at]).cmp(slots.iter().map(|at| &other[*at])));
+        rows.sort_by(|one, other| {
+            slots
+                .iter()
+                .map(|at| &one[*at])
+                .cmp(slots.iter().map(|at| &other[*at]))
+        });
         rows.into_iter().try_for_each(|row| self.accept(&row))?;
-        if let Some(grouping) = self.plan.grouping.as_ref().filter(|grouping| grouping.is_ordered) {
+
+        if let Some(grouping) = self
+            .plan
+            .grouping
+            .as_ref()
+            .filter(|grouping| grouping.is_ordered)
+        {
             self.held[1] = 0;
             for (key, group) in std::mem::take(&mut self.groups) {
                 let merged = match self.earlier.remove(&key) {
@@ -159,11 +195,13 @@ impl Scanner {
                 self.earlier.insert(key, merged);
             }
         }
+
         self.check_memory()
     }
 
     fn check_memory(&self) -> Result<()> {
-        self.limits.check_memory(self.held.iter().sum::<usize>() + self.ready_bytes)
+        self.limits
+            .check_memory(self.held.iter().sum::<usize>() + self.ready_bytes)
     }
 
     #[inline]
@@ -171,41 +209,62 @@ impl Scanner {
         if self.plan.table_functions.is_empty() {
             return self.aggregate(row);
         }
-        self.plan.explode(row.to_vec(), &self.env, &self.problems).try_for_each(|row| self.aggregate(&row))
+        self.plan
+            .explode(row.to_vec(), &self.env, &self.problems)
+            .try_for_each(|row| self.aggregate(&row))
     }
 
     #[inline]
     fn aggregate(&mut self, row: &[Value]) -> Result<()> {
-        let Some(grouping) = &self.plan.grouping else { return self.select(row) };
+        let Some(grouping) = &self.plan.grouping else {
+            return self.select(row);
+        };
+
         self.key.clear();
         for key in &grouping.keys {
             match key.as_column() {
                 Some(slot) => row[slot].encode_key(&mut self.key),
-                None => self.problems.eval(key, row, &self.env).encode_key(&mut self.key),
+                None => self
+                    .problems
+                    .eval(key, row, &self.env)
+                    .encode_key(&mut self.key),
             }
         }
+
         let length = self.key.len();
         for window in windows(grouping, row[0].as_i64().unwrap_or(0)) {
             if let Some([start, _]) = window {
                 self.key.truncate(length);
                 self.key.extend(start.to_be_bytes());
             }
+
             if let Some(group) = self.groups.get_mut(&self.key) {
                 grouping.add(&mut group.state, row, &self.env, &self.problems);
                 continue;
             }
-            let keys = grouping.keys.iter().map(|key| key.eval(row, &self.env).unwrap_or_default());
+
+            let keys = grouping
+                .keys
+                .iter()
+                .map(|key| key.eval(row, &self.env).unwrap_or_default());
             let mut state = grouping.start(keys.collect());
             grouping.add(&mut state, row, &self.env, &self.problems);
             self.held[1] += self.key.len() + size(&state);
-            self.groups.insert(self.key.clone(), Group { state, window });
+            self.groups
+                .insert(self.key.clone(), Group { state, window });
             self.check_memory()?;
         }
+
         if self.unmeasured > MEASURE_AFTER_BYTES.max(self.held[1] / 4) {
             self.unmeasured = 0;
-            self.held[1] = self.groups.iter().map(|(key, group)| key.len() + size(&group.state)).sum();
+            self.held[1] = self
+                .groups
+                .iter()
+                .map(|(key, group)| key.len() + size(&group.state))
+                .sum();
             self.check_memory()?;
         }
+
         Ok(())
     }
 
@@ -213,34 +272,53 @@ impl Scanner {
         if self.is_complete() {
             return Ok(());
         }
+
         let selected = self.plan.project(row, &self.env, &self.problems);
         if self.plan.order_by.is_empty() {
             return self.emit(selected);
         }
+
         let sorts = self.plan.order_by.iter().map(|sort| {
             let value = self.problems.eval(&sort.expr, row, &self.env);
-            if *sort.expr.ty() == SqlType::Any { value.number_in_text().unwrap_or(value) } else { value }
+            if *sort.expr.ty() == SqlType::Any {
+                value.number_in_text().unwrap_or(value)
+            } else {
+                value
+            }
         });
         let entry = Row::from_iter(sorts.chain(selected));
         self.held[2] += size(&entry);
         self.unsorted.push(entry);
+
         // with a limit, only the best rows so far are kept
-        if self.plan.limit.is_some_and(|limit| self.unsorted.len() as u64 / 2 >= limit.max(256)) {
+        if self
+            .plan
+            .limit
+            .is_some_and(|limit| self.unsorted.len() as u64 / 2 >= limit.max(256))
+        {
             self.sort();
             self.held[2] = self.unsorted.iter().map(|entry| size(entry)).sum();
         }
+
         self.check_memory()
     }
 
     fn sort(&mut self) {
-        self.unsorted.sort_by(|one, other| compare(&self.plan.order_by, one, other));
-        self.unsorted.truncate(self.plan.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX));
+        self.unsorted
+            .sort_by(|one, other| compare(&self.plan.order_by, one, other));
+        self.unsorted.truncate(
+            self.plan
+                .limit
+                .and_then(|limit| limit.try_into().ok())
+                .unwrap_or(usize::MAX),
+        );
     }
 
     fn emit(&mut self, row: Row) -> Result<()> {
         if self.results >= self.limits.rows {
             return Err(self.limits.too_many_rows());
         }
+
         self.results += 1;
         self.ready_bytes += size(&row);
         self.ready.push(row);
@@ -262,25 +340,36 @@ impl Scanner {
     pub fn finish(&mut self) -> Result<()> {
         let plan = self.plan.clone();
         self.problems = self.problems.of_results(&plan);
+
         if let Some(grouping) = &plan.grouping {
             self.groups.append(&mut self.earlier);
             self.held[3] = 0;
+
             let mut groups = Vec::from_iter(std::mem::take(&mut self.groups).into_values());
             if groups.is_empty() && grouping.keys.is_empty() && grouping.window.is_none() {
-                groups.push(Group { state: grouping.start(Row::new()), window: None });
+                groups.push(Group {
+                    state: grouping.start(Row::new()),
+                    window: None,
+                });
             }
+
             let keys = grouping.keys.len();
             groups.sort_by(|one, other| {
                 (&one.state[..keys], one.window).cmp(&(&other.state[..keys], other.window))
             });
             self.held[1] = 0;
+
             for group in groups {
                 let row = grouping.result(&group.state, group.window);
-                if self.problems.test(grouping.having.as_ref(), &row, &self.env) {
+                if self
+                    .problems
+                    .test(grouping.having.as_ref(), &row, &self.env)
+                {
                     self.select(&row)?;
                 }
             }
         }
+
         self.sort();
         self.held[2] = 0;
         std::mem::take(&mut self.unsorted)
@@ -294,9 +383,13 @@ impl Scanner {
 fn windows(grouping: &Grouping, time: i64) -> impl Iterator<Item = Option<[i64; 2]>> + use<> {
     let shape = grouping.window.and_then(|window| match window.kind {
         WindowKind::Tumbling { size_ms } => Some((size_ms, size_ms)),
-        WindowKind::Hopping { size_ms, advance_ms } => Some((size_ms, advance_ms)),
+        WindowKind::Hopping {
+            size_ms,
+            advance_ms,
+        } => Some((size_ms, advance_ms)),
         WindowKind::Session { .. } => None,
     });
+
     let sized = move |start: i64, size: i64| Some([start, start.saturating_add(size)]);
     let last = shape.and_then(|(size, advance)| sized(time.max(0) / advance * advance, size));
     std::iter::successors(Some(last), move |later| {
@@ -307,10 +400,24 @@ fn windows(grouping: &Grouping, time: i64) -> impl Iterator<Item = Option<[i64; 
 }
 
 fn compare(sorts: &[Sort], one: &[Value], other: &[Value]) -> Ordering {
-    let mut orders = sorts.iter().zip(one.iter().zip(other)).map(|(sort, (one, other))| {
-        // NULL is the greatest value
-        let is_reversed = if one.is_null() || other.is_null() { sort.nulls_first } else { sort.descending };
-        if is_reversed { other.cmp(one) } else { one.cmp(other) }
-    });
-    orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
+    let mut orders = sorts
+        .iter()
+        .zip(one.iter().zip(other))
+        .map(|(sort, (one, other))| {
+            // NULL is the greatest value
+            let is_reversed = if one.is_null() || other.is_null() {
+                sort.nulls_first
+            } else {
+                sort.descending
+            };
+
+            if is_reversed {
+                other.cmp(one)
+            } else {
+                one.cmp(other)
+            }
+        });
+    orders
+        .find(|order| order.is_ne())
+        .unwrap_or(Ordering::Equal)
 }

@@ -26,7 +26,13 @@ impl Run<'_> {
         if !matches!(statement, Statement::Query(query) if query.emit.is_none()) {
             return self.supervise(statement).await;
         }
-        let ended = self.cluster.client.runtime().timeout(self.limits.time, self.supervise(statement)).await;
+
+        let ended = self
+            .cluster
+            .client
+            .runtime()
+            .timeout(self.limits.time, self.supervise(statement))
+            .await;
         ended.map_err(|_| self.limits.too_slow())?
     }
 

@@ -39,7 +39,10 @@ pub struct Tables {
 
 fn size(record: &Record) -> usize {
     let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-    let headers = record.headers.iter().map(|header| ENTRY_BYTES + header.key.len() + length(&header.value));
+    let headers = record
+        .headers
+        .iter()
+        .map(|header| ENTRY_BYTES + header.key.len() + length(&header.value));
     ENTRY_BYTES + length(&record.key) + length(&record.value) + headers.sum::<usize>()
 }
 
@@ -49,18 +52,35 @@ impl Copy {
         let own = |bytes: &Option<Bytes>| bytes.as_deref().map(Bytes::copy_from_slice);
         let Some(key) = own(&record.key) else { return };
         self.bytes -= self.records.remove(&key).as_ref().map_or(0, size);
+
         if record.value.is_some() {
-            let header = |it: &Header| Header { key: Bytes::copy_from_slice(&it.key), value: own(&it.value) };
-            let (value, headers) = (own(&record.value), record.headers.iter().map(header).collect());
+            let header = |it: &Header| Header {
+                key: Bytes::copy_from_slice(&it.key),
+                value: own(&it.value),
+            };
+            let value = own(&record.value);
+            let headers = record.headers.iter().map(header).collect();
             self.bytes += size(record);
-            self.records.insert(key.clone(), Record { key: Some(key), value, headers, ..*record });
+
+            self.records.insert(
+                key.clone(),
+                Record {
+                    key: Some(key),
+                    value,
+                    headers,
+                    ..*record
+                },
+            );
         }
     }
 }
 
 impl Tables {
     pub fn new(runtime: &Runtime, bytes_max: usize) -> Tables {
-        Tables { partitions: runtime.shared(BTreeMap::new()), bytes_max }
+        Tables {
+            partitions: runtime.shared(BTreeMap::new()),
+            bytes_max,
+        }
     }
 
     /// The last record of each key that starts with `prefix`, if its offset is at least the start of `offsets`. `None` if
@@ -73,12 +93,18 @@ impl Tables {
         offsets: &Range<i64>,
         prefix: Bytes,
     ) -> Result<Option<Vec<Record>>> {
-        let Some(id) =
-            client.describe_topics(std::slice::from_ref(topic)).await?.topics.get(topic).map(|it| it.id)
+        let Some(id) = client
+            .describe_topics(std::slice::from_ref(topic))
+            .await?
+            .topics
+            .get(topic)
+            .map(|it| it.id)
         else {
             return Ok(None);
         };
-        let (name, now) = ((topic.clone(), id, partition), client.runtime().clock.now());
+
+        let name = (topic.clone(), id, partition);
+        let now = client.runtime().clock.now();
         let found = self.partitions.with_now(|all| {
             all.retain(|_, entry| now.since(entry.used) < IDLE_MAX);
             let entry = all.entry(name.clone()).or_insert_with(|| Entry {
@@ -89,14 +115,20 @@ impl Tables {
             entry.copy.clone().inspect(|_| entry.used = now)
         });
         let Some(copy) = found else { return Ok(None) };
+
         let mut copy = copy.lock().await;
         while copy.next < offsets.end {
-            let fetched = fetch_kept(client, topic, partition, copy.next.max(offsets.start)).await?;
+            let fetched =
+                fetch_kept(client, topic, partition, copy.next.max(offsets.start)).await?;
             fetched.records.iter().for_each(|record| copy.apply(record));
             copy.next = fetched.next_offset.get();
+
             let fits = self.partitions.with_now(|all| {
                 let total = all.values().map(|entry| entry.bytes).sum::<usize>() + copy.bytes;
-                let Some(entry) = all.get_mut(&name) else { return false };
+                let Some(entry) = all.get_mut(&name) else {
+                    return false;
+                };
+
                 entry.copy.take_if(|_| total - entry.bytes > self.bytes_max);
                 entry.bytes = if entry.copy.is_some() { copy.bytes } else { 0 };
                 entry.copy.is_some()
@@ -105,9 +137,17 @@ impl Tables {
                 return Ok(None);
             }
         }
-        let matching = copy.records.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
-        let mut records =
-            Vec::from_iter(matching.map(|(_, it)| it).filter(|it| it.offset.get() >= offsets.start).cloned());
+
+        let matching = copy
+            .records
+            .range(prefix.clone()..)
+            .take_while(|(key, _)| key.starts_with(&prefix));
+        let mut records = Vec::from_iter(
+            matching
+                .map(|(_, it)| it)
+                .filter(|it| it.offset.get() >= offsets.start)
+                .cloned(),
+        );
         records.sort_by_key(|record| record.offset);
         Ok(Some(records))
     }

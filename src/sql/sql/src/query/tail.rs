@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use milena_batch::{Batch, Codecs};
 use milena_client::{
-    Client, ClientError, FetchOptions, Isolation, Offset, OffsetSpec, PartitionIndex, Record, TopicName,
-    TopicPartition,
+    Client, ClientError, FetchOptions, Isolation, Offset, OffsetSpec, PartitionIndex, Record,
+    TopicName, TopicPartition,
 };
 use milena_types::ErrorCode;
 
@@ -65,9 +65,14 @@ impl Tail {
         } else {
             offsets(&self.client, topic, OffsetSpec::Earliest).await?
         };
+
         for (partition, (next, end)) in (0..).zip(starts.iter().zip(&ends)) {
-            let (next, end, preloaded) =
-                (Offset(*next), Offset(*end), Offset(if start == Start::Preloaded { *end } else { 0 }));
+            let (next, end, preloaded) = (
+                Offset(*next),
+                Offset(*end),
+                Offset(if start == Start::Preloaded { *end } else { 0 }),
+            );
+
             let position = Position {
                 next,
                 end,
@@ -76,11 +81,16 @@ impl Tail {
                 records: VecDeque::new(),
                 preloaded,
             };
+
             self.positions.insert(
-                TopicPartition { topic: topic.clone(), partition: PartitionIndex(partition) },
+                TopicPartition {
+                    topic: topic.clone(),
+                    partition: PartitionIndex(partition),
+                },
                 position,
             );
         }
+
         Ok(ends.len())
     }
 
@@ -91,29 +101,48 @@ impl Tail {
                 && let Some(batch) = position.batches.pop_front()
             {
                 let now_ms = self.client.runtime().clock.wall().get();
-                for record in self.codecs.records(&batch, &Default::default()).map_err(ClientError::from)? {
+                for record in self
+                    .codecs
+                    .records(&batch, &Default::default())
+                    .map_err(ClientError::from)?
+                {
                     let record = record.map_err(ClientError::from)?;
                     if record.offset >= position.from {
-                        position.records.push_back((self.order.rank(&at.topic, &record, now_ms), record));
+                        position
+                            .records
+                            .push_back((self.order.rank(&at.topic, &record, now_ms), record));
                     }
                 }
             }
+
             if position.records.is_empty() && position.next < position.end {
                 return Ok(None);
             }
         }
-        let heads = self.positions.iter_mut().filter(|(_, position)| !position.records.is_empty());
+
+        let heads = self
+            .positions
+            .iter_mut()
+            .filter(|(_, position)| !position.records.is_empty());
         let first = heads.min_by_key(|(_, it)| {
-            it.records.front().map(|(rank, head)| (head.offset >= it.preloaded, *rank))
+            it.records
+                .front()
+                .map(|(rank, head)| (head.offset >= it.preloaded, *rank))
         });
         Ok(first.and_then(|(at, position)| Some((at.clone(), position.records.pop_front()?.1))))
     }
 
     /// Fetches for the partitions that have nothing left. It waits briefly if no partition has records.
     pub async fn fetch(&mut self) -> Result<()> {
-        let empty = self.positions.iter().filter(|(_, it)| it.records.is_empty() && it.batches.is_empty());
+        let empty = self
+            .positions
+            .iter()
+            .filter(|(_, it)| it.records.is_empty() && it.batches.is_empty());
         let wanted = Vec::from_iter(empty.map(|(at, _)| at.clone()));
-        let is_behind = self.positions.values().any(|position| position.next < position.end);
+        let is_behind = self
+            .positions
+            .values()
+            .any(|position| position.next < position.end);
         let max_wait = if is_behind { Duration::ZERO } else { WAIT };
         let options = FetchOptions {
             max_wait,
@@ -124,29 +153,48 @@ impl Tail {
         let (leaders, mut is_stale) = self.client.leaders(&wanted).await;
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
         leaders.into_iter().for_each(|(at, node)| {
-            by_leader.entry(node).or_default().push((at.clone(), self.positions[&at].next))
+            by_leader
+                .entry(node)
+                .or_default()
+                .push((at.clone(), self.positions[&at].next))
         });
         let mut errors = Vec::new();
         is_stale |= by_leader.is_empty();
+
         for (node, wanted) in by_leader {
             let fetched = self.client.fetch_batches(node, &wanted, &options).await;
-            for (at, fetched) in fetched.map_err(|error| errors.push(error)).unwrap_or_default() {
-                if let (Ok(fetched), Some(it)) =
-                    (fetched.map_err(|error| errors.push(error)), self.positions.get_mut(&at))
-                {
-                    (it.from, it.next, it.end) = (it.next, fetched.next_offset, fetched.end_offset);
+            for (at, fetched) in fetched
+                .map_err(|error| errors.push(error))
+                .unwrap_or_default()
+            {
+                if let (Ok(fetched), Some(it)) = (
+                    fetched.map_err(|error| errors.push(error)),
+                    self.positions.get_mut(&at),
+                ) {
+                    it.from = it.next;
+                    it.next = fetched.next_offset;
+                    it.end = fetched.end_offset;
                     it.batches = fetched.batches.into();
                 }
             }
         }
-        if let Some(error) = errors.iter().find(|it| it.code() == Some(ErrorCode::OffsetOutOfRange)) {
+
+        if let Some(error) = errors
+            .iter()
+            .find(|it| it.code() == Some(ErrorCode::OffsetOutOfRange))
+        {
             return Err(error.clone().into());
         } else if is_stale || !errors.is_empty() {
             self.client.runtime().sleep(WAIT).await;
             // it fails if a topic is gone, or if no broker answers in time
-            let topics = std::collections::BTreeSet::from_iter(wanted.into_iter().map(|at| at.topic));
+            let topics =
+                std::collections::BTreeSet::from_iter(wanted.into_iter().map(|at| at.topic));
             self.client.describe_topics(&Vec::from_iter(topics)).await?;
         }
-        Ok(errors.into_iter().find(|it| it.code().is_some() && !it.is_retriable()).map_or(Ok(()), Err)?)
+
+        Ok(errors
+            .into_iter()
+            .find(|it| it.code().is_some() && !it.is_retriable())
+            .map_or(Ok(()), Err)?)
     }
 }

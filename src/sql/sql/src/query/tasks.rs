@@ -9,8 +9,8 @@ use bytes::Bytes;
 use milena_client::{Offset, Record, Timestamp, TopicName, TopicPartition, partition_of_key};
 use milena_runtime::{Runtime, Shared};
 use milena_streams::{
-    ErrorPolicy, LimitsByTopic, MemoryStore, OnError, Output, Progress, Read, Store, StoreSpec, Task,
-    TaskOptions, Topology,
+    ErrorPolicy, LimitsByTopic, MemoryStore, OnError, Output, Progress, Read, Store, StoreSpec,
+    Task, TaskOptions, Topology,
 };
 
 use crate::error::{Error, Result};
@@ -50,8 +50,13 @@ impl Store for Measured {
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
-        let old = if let Read::Ready(Ok(Some(old))) = self.store.get(key) { size(key, &old) } else { 0 };
-        self.total.with_now(|total| *total = *total + value.map_or(0, |value| size(key, value)) - old);
+        let old = if let Read::Ready(Ok(Some(old))) = self.store.get(key) {
+            size(key, &old)
+        } else {
+            0
+        };
+        self.total
+            .with_now(|total| *total = *total + value.map_or(0, |value| size(key, value)) - old);
         self.store.put(key, value);
     }
 
@@ -59,9 +64,11 @@ impl Store for Measured {
         if segment <= std::mem::replace(&mut self.expired, segment) {
             return;
         }
+
         let end = segment.to_be_bytes();
         let Read::Ready(Ok(old)) =
-            self.store.scan(Bound::Unbounded, Bound::Excluded(&end), false, usize::MAX)
+            self.store
+                .scan(Bound::Unbounded, Bound::Excluded(&end), false, usize::MAX)
         else {
             return;
         };
@@ -81,15 +88,27 @@ pub struct Tasks {
 
 impl Tasks {
     /// `partitions` has the counts of the topics that are not internal.
-    pub fn new(runtime: &Runtime, topology: Topology, partitions: &BTreeMap<TopicName, i32>) -> Tasks {
+    pub fn new(
+        runtime: &Runtime,
+        topology: Topology,
+        partitions: &BTreeMap<TopicName, i32>,
+    ) -> Tasks {
         let mut routes = BTreeMap::new();
         for (id, part) in topology.subtopologies().iter().enumerate() {
-            let own = part.sources.iter().filter_map(|source| partitions.get(&source.topic)).max();
+            let own = part
+                .sources
+                .iter()
+                .filter_map(|source| partitions.get(&source.topic))
+                .max();
             let count = *own.or(partitions.values().max()).unwrap_or(&1);
             routes.extend(
-                part.sources.iter().enumerate().map(|(at, it)| (it.topic.clone(), (id, at, count.max(1)))),
+                part.sources
+                    .iter()
+                    .enumerate()
+                    .map(|(at, it)| (it.topic.clone(), (id, at, count.max(1)))),
             );
         }
+
         Tasks {
             runtime: runtime.clone(),
             topology,
@@ -102,7 +121,10 @@ impl Tasks {
 
     /// Skips the records that topics with these limits would refuse.
     pub fn with_limits(self, topic_limits: Arc<LimitsByTopic>) -> Tasks {
-        Tasks { topic_limits, ..self }
+        Tasks {
+            topic_limits,
+            ..self
+        }
     }
 
     /// Goes on with the state of `replaced`, whose topology has the same stores.
@@ -124,13 +146,24 @@ impl Tasks {
     ) -> Task {
         let mut open = |spec: &StoreSpec| {
             stores.remove(&spec.name).unwrap_or_else(|| {
-                Box::new(Measured { store: MemoryStore::default(), total: self.bytes.clone(), expired: 0 })
+                Box::new(Measured {
+                    store: MemoryStore::default(),
+                    total: self.bytes.clone(),
+                    expired: 0,
+                })
             })
         };
         // a processor fails only if the registry does not answer, and that is no fault of the record
-        let on_error = ErrorPolicy { processing: OnError::Fail, ..ErrorPolicy::always(OnError::Continue) };
-        let options =
-            TaskOptions { on_error, progress, output_bytes: OUTPUT_BYTES, ..TaskOptions::default() };
+        let on_error = ErrorPolicy {
+            processing: OnError::Fail,
+            ..ErrorPolicy::always(OnError::Continue)
+        };
+        let options = TaskOptions {
+            on_error,
+            progress,
+            output_bytes: OUTPUT_BYTES,
+            ..TaskOptions::default()
+        };
 
         let mut task = Task::new(&self.topology, id, partition, &mut open, options);
         task.set_limits(&self.topic_limits);
@@ -148,9 +181,13 @@ impl Tasks {
         limits: &Limits,
     ) -> Result<usize> {
         let collect = |output: Output| {
-            results.extend(Target::client_row(output.key.as_deref(), output.value.as_deref()));
+            results.extend(Target::client_row(
+                output.key.as_deref(),
+                output.value.as_deref(),
+            ));
             (results.len() as u64) < most
         };
+
         let wall_clock = self.runtime.clock.wall().get();
         self.run(at, record, wall_clock, limits, collect).await
     }
@@ -168,12 +205,16 @@ impl Tasks {
         let mut waiting = VecDeque::from([(at.topic, at.partition.get(), record)]);
         let mut caused = 0;
         while let Some((topic, partition, record)) = waiting.pop_front() {
-            let Some(&(id, source, _)) = self.routes.get(&topic) else { continue };
+            let Some(&(id, source, _)) = self.routes.get(&topic) else {
+                continue;
+            };
             if !self.tasks.contains_key(&(id, partition)) {
                 let task = self.new_task(id, partition, Progress::default(), BTreeMap::new());
                 self.tasks.insert((id, partition), task);
             }
-            let Some(task) = self.tasks.get_mut(&(id, partition)) else { continue };
+            let Some(task) = self.tasks.get_mut(&(id, partition)) else {
+                continue;
+            };
 
             let input = task.parse(source, record);
             let mut step = task.process(input, wall_clock).await;
@@ -187,20 +228,41 @@ impl Tasks {
                         }
                         continue;
                     };
-                    let Output { topic, key, value, timestamp, headers, partition, partition_key } = output;
-                    let by_key =
-                        partition_key.as_ref().or(key.as_ref()).map(|key| partition_of_key(key, count).get());
-                    let record =
-                        Record { offset: Offset::ZERO, timestamp: Timestamp(timestamp), key, value, headers };
+
+                    let Output {
+                        topic,
+                        key,
+                        value,
+                        timestamp,
+                        headers,
+                        partition,
+                        partition_key,
+                    } = output;
+
+                    let by_key = partition_key
+                        .as_ref()
+                        .or(key.as_ref())
+                        .map(|key| partition_of_key(key, count).get());
+
+                    let record = Record {
+                        offset: Offset::ZERO,
+                        timestamp: Timestamp(timestamp),
+                        key,
+                        value,
+                        headers,
+                    };
                     waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
                 }
+
                 limits.check_memory(caused + self.bytes.with_now(|bytes| *bytes))?;
                 if !task.is_busy() {
                     break;
                 }
+
                 step = task.resume().await;
             }
         }
+
         Ok(caused)
     }
 }

@@ -19,13 +19,22 @@ pub fn find<'a>(
     topics: impl Iterator<Item = &'a TopicName> + Clone,
     catalogue: &Catalogue,
 ) -> Result<TopicName> {
-    let similar =
-        Vec::from_iter(topics.clone().filter(|topic| topic.as_str().eq_ignore_ascii_case(&name.written)));
-    match (similar.iter().find(|topic| topic.as_str() == name.written), &similar[..]) {
+    let similar = Vec::from_iter(
+        topics
+            .clone()
+            .filter(|topic| topic.as_str().eq_ignore_ascii_case(&name.written)),
+    );
+
+    match (
+        similar.iter().find(|topic| topic.as_str() == name.written),
+        &similar[..],
+    ) {
         (Some(topic), _) | (None, [topic]) => Ok((*topic).clone()),
         (None, []) => {
-            let error =
-                SqlError::new(name.at, format!("There is no stream, table or topic {}.", name.written));
+            let error = SqlError::new(
+                name.at,
+                format!("There is no stream, table or topic {}.", name.written),
+            );
             let names = catalogue
                 .sources
                 .keys()
@@ -56,16 +65,33 @@ pub fn require_declared<'a>(
 
 /// The names of columns that `query` reads, except for those that its select list defines.
 fn names_in(query: &Query) -> Vec<&Name> {
-    let (mut names, mut aliases) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut aliases = Vec::new();
     for item in &query.select {
         if let SelectItem::Expr { expr, alias } = item {
             names.extend(expr.columns());
             aliases.extend(alias);
         }
     }
-    names.extend(query.filter.iter().chain(&query.partition_by).flat_map(|expr| expr.columns()));
-    let later = query.group_by.iter().chain(&query.having).chain(query.order_by.iter().map(|it| &it.expr));
-    names.extend(later.flat_map(|expr| expr.columns()).filter(|(_, name)| !aliases.contains(name)));
+
+    names.extend(
+        query
+            .filter
+            .iter()
+            .chain(&query.partition_by)
+            .flat_map(|expr| expr.columns()),
+    );
+
+    let later = query
+        .group_by
+        .iter()
+        .chain(&query.having)
+        .chain(query.order_by.iter().map(|it| &it.expr));
+    names.extend(
+        later
+            .flat_map(|expr| expr.columns())
+            .filter(|(_, name)| !aliases.contains(name)),
+    );
     names.into_iter().map(|(_, name)| name).collect()
 }
 
@@ -77,13 +103,18 @@ pub async fn define(
     query: &Query,
 ) -> Result<(Source, Vec<usize>)> {
     let Sampled { format, mut fields } = sampled_fields(services, sample).await?;
-    let is_pseudo =
-        |name: &str| PSEUDO_COLUMNS[..3].iter().chain(&["ROWKEY"]).any(|it| it.eq_ignore_ascii_case(name));
+    let is_pseudo = |name: &str| {
+        PSEUDO_COLUMNS[..3]
+            .iter()
+            .chain(&["ROWKEY"])
+            .any(|it| it.eq_ignore_ascii_case(name))
+    };
     fields.retain(|(name, _)| !is_pseudo(name));
     let names = names_in(query);
-    let has_key =
-        sample.iter().any(|record| record.key.is_some()) || names.iter().any(|name| name.text == "ROWKEY");
-    let (first, mut unsampled) = (3 + usize::from(has_key), Vec::new());
+    let has_key = sample.iter().any(|record| record.key.is_some())
+        || names.iter().any(|name| name.text == "ROWKEY");
+    let first = 3 + usize::from(has_key);
+    let mut unsampled = Vec::new();
 
     // A field that is really called ROWVAL keeps its name.
     let is_whole = |name: &str| name.eq_ignore_ascii_case(WHOLE_VALUE);
@@ -98,26 +129,47 @@ pub async fn define(
         .into_iter()
         .filter(|name| format != Format::None && !PSEUDO_COLUMNS.contains(&name.text.as_str()))
     {
-        if is_pseudo(&name.text) || fields.iter().any(|(field, _)| field.eq_ignore_ascii_case(&name.written))
+        if is_pseudo(&name.text)
+            || fields
+                .iter()
+                .any(|(field, _)| field.eq_ignore_ascii_case(&name.written))
         {
             continue;
         }
-        let sampled = fields[..fields.len() - unsampled.len()].iter().map(|(field, _)| field.as_str());
+
+        let sampled = fields[..fields.len() - unsampled.len()]
+            .iter()
+            .map(|(field, _)| field.as_str());
         if let Some(meant) = closest(&name.written, sampled).filter(|_| !name.quoted) {
             refuse!(name.at; "No sampled record of {topic} has the field {0}. Did you mean {meant}? If not, write `{0}`.", name.written);
         }
+
         unsampled.push(first + fields.len());
         fields.push((name.written.clone(), SqlType::Any));
     }
     // a number of 8 bytes starts as a schema id does
-    let mut keys = sample.iter().filter_map(|record| record.key.as_deref()).peekable();
+    let mut keys = sample
+        .iter()
+        .filter_map(|record| record.key.as_deref())
+        .peekable();
     let are_numbers = format.in_registry().is_none()
         && keys.peek().is_some()
         && keys.all(|key| key.len() == 8 && matches!(key[0], 0..32 | 255));
-    let (key_format, ty) =
-        if are_numbers { (Format::Kafka, SqlType::BigInt) } else { (Format::None, SqlType::Any) };
-    let key = has_key.then(|| SourceColumn { name: "ROWKEY".to_owned(), ty, role: ColumnRole::Key });
-    let values = fields.into_iter().map(|(name, ty)| SourceColumn { name, ty, role: ColumnRole::Value });
+    let (key_format, ty) = if are_numbers {
+        (Format::Kafka, SqlType::BigInt)
+    } else {
+        (Format::None, SqlType::Any)
+    };
+    let key = has_key.then(|| SourceColumn {
+        name: "ROWKEY".to_owned(),
+        ty,
+        role: ColumnRole::Key,
+    });
+    let values = fields.into_iter().map(|(name, ty)| SourceColumn {
+        name,
+        ty,
+        role: ColumnRole::Value,
+    });
     let source = Source {
         name: topic.to_string(),
         kind: SourceKind::Stream,

@@ -26,7 +26,12 @@ pub struct Memory {
 
 impl Memory {
     pub fn new(runtime: &Runtime, now_ms: i64) -> Memory {
-        Memory { contents: runtime.shared(Contents { now_ms, ..Contents::default() }) }
+        Memory {
+            contents: runtime.shared(Contents {
+                now_ms,
+                ..Contents::default()
+            }),
+        }
     }
 
     pub fn now_ms(&self) -> i64 {
@@ -40,14 +45,21 @@ impl Memory {
 
     /// 1 for a topic that nothing has created.
     pub fn partition_count(&self, topic: &TopicName) -> i32 {
-        self.contents
-            .with_now(|contents| contents.topics.get(topic.as_str()).map_or(1, |topic| topic.partitions))
+        self.contents.with_now(|contents| {
+            contents
+                .topics
+                .get(topic.as_str())
+                .map_or(1, |topic| topic.partitions)
+        })
     }
 
     pub fn is_compacted(&self, topic: &TopicName) -> bool {
         self.contents.with_now(|contents| {
-            let mut configs =
-                contents.topics.get(topic.as_str()).into_iter().flat_map(|topic| &topic.configs);
+            let mut configs = contents
+                .topics
+                .get(topic.as_str())
+                .into_iter()
+                .flat_map(|topic| &topic.configs);
             configs.any(|(key, value)| key == "cleanup.policy" && value.contains("compact"))
         })
     }
@@ -68,9 +80,12 @@ impl Memory {
     /// Whether a schema has both the subject and the id, as far as they are given.
     pub fn has_schema(&self, subject: Option<&str>, id: Option<i32>) -> bool {
         self.contents.with_now(|contents| {
-            (1..).zip(&contents.schemas).any(|(own_id, (own_subject, _))| {
-                subject.is_none_or(|subject| subject == own_subject) && id.is_none_or(|id| id == own_id)
-            })
+            (1..)
+                .zip(&contents.schemas)
+                .any(|(own_id, (own_subject, _))| {
+                    subject.is_none_or(|subject| subject == own_subject)
+                        && id.is_none_or(|id| id == own_id)
+                })
         })
     }
 }
@@ -90,32 +105,44 @@ impl Services for Memory {
 
     fn topic<'a>(&'a self, name: &'a TopicName) -> BoxFuture<'a, Result<Option<(i32, i16)>>> {
         let shape = |topic: &NewTopic| (topic.partitions, topic.replication_factor.max(1));
-        ready(Ok(self.contents.with_now(|contents| contents.topics.get(name.as_str()).map(shape))))
+        ready(Ok(self.contents.with_now(|contents| {
+            contents.topics.get(name.as_str()).map(shape)
+        })))
     }
 
     fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>> {
-        self.contents.with_now(|contents| _ = contents.topics.entry(topic.name.clone()).or_insert(topic));
+        self.contents
+            .with_now(|contents| _ = contents.topics.entry(topic.name.clone()).or_insert(topic));
         ready(Ok(()))
     }
 
     fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
         let found = self.contents.with_now(|it| {
-            (1..).zip(&it.schemas).find(|(own, _)| SchemaId::Id(*own) == id).map(|it| it.1.1.clone())
+            (1..)
+                .zip(&it.schemas)
+                .find(|(own, _)| SchemaId::Id(*own) == id)
+                .map(|it| it.1.1.clone())
         });
         ready(found.ok_or_else(|| Error::new(format!("There is no schema {id}."))))
     }
 
     fn latest<'a>(&'a self, subject: &'a str) -> BoxFuture<'a, Result<Option<(i32, Schema)>>> {
         let latest = |it: &mut Contents| {
-            (1..).zip(&it.schemas).filter(|(_, it)| it.0 == subject).last().map(|(id, it)| (id, it.1.clone()))
+            (1..)
+                .zip(&it.schemas)
+                .filter(|(_, it)| it.0 == subject)
+                .last()
+                .map(|(id, it)| (id, it.1.clone()))
         };
         ready(Ok(self.contents.with_now(latest)))
     }
 
     fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>> {
         ready(Ok(self.contents.with_now(|it| {
-            let known =
-                it.schemas.iter().position(|(own, other)| own == subject && other.text() == schema.text());
+            let known = it
+                .schemas
+                .iter()
+                .position(|(own, other)| own == subject && other.text() == schema.text());
             1 + known.unwrap_or_else(|| {
                 it.schemas.push((subject.to_owned(), schema.clone()));
                 it.schemas.len() - 1

@@ -29,7 +29,9 @@ use crate::source::Source;
 
 /// Nothing in a sandbox waits.
 pub(crate) fn now<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
-    future.now_or_never().unwrap_or_else(|| Err(Error::new("A statement waits for a cluster.")))
+    future
+        .now_or_never()
+        .unwrap_or_else(|| Err(Error::new("A statement waits for a cluster.")))
 }
 
 /// Streams, tables and queries in memory. It runs the test files of ksqlDB, with their `ASSERT` statements, and gives the
@@ -62,7 +64,10 @@ impl Sandbox {
         Sandbox {
             session: Session::default(),
             runtime: runtime.clone(),
-            around: Surroundings { services: memory.clone(), problems: Problems::new(runtime, None) },
+            around: Surroundings {
+                services: memory.clone(),
+                problems: Problems::new(runtime, None),
+            },
             memory,
             catalogue: Catalogue::default(),
             sequence: 0,
@@ -105,6 +110,7 @@ impl Sandbox {
             statement if command_id(statement).is_some() => self.change(parsed)?,
             _ => self.check(parsed)?,
         }
+
         Ok(Vec::new())
     }
 
@@ -112,7 +118,8 @@ impl Sandbox {
         let source = self.catalogue.writable(&row.target)?;
         let services = &*self.around.services;
         let values = insert::listed(&source, row, &services.env())?;
-        let ([key, value], time) = insert::record(&source, &now(row_writer(services, &source))?, values)?;
+        let ([key, value], time) =
+            insert::record(&source, &now(row_writer(services, &source))?, values)?;
 
         let now_ms = self.memory.now_ms();
         let timestamp = time.unwrap_or(now_ms);
@@ -121,13 +128,25 @@ impl Sandbox {
             refuse!("The record was refused: {why}.");
         }
 
-        self.send(&source.topic, StreamRecord { key, value, timestamp, headers: Vec::new() })?;
+        self.send(
+            &source.topic,
+            StreamRecord {
+                key,
+                value,
+                timestamp,
+                headers: Vec::new(),
+            },
+        )?;
         // as on a server, the next row gets a later time
         self.memory.tick();
         Ok(())
     }
 
-    pub(crate) fn send(&mut self, topic: &TopicName, record: StreamRecord<Bytes, Bytes>) -> Result<()> {
+    pub(crate) fn send(
+        &mut self,
+        topic: &TopicName,
+        record: StreamRecord<Bytes, Bytes>,
+    ) -> Result<()> {
         self.append(topic, record.key.clone().as_ref(), record)?;
         self.settle()
     }
@@ -144,7 +163,11 @@ impl Sandbox {
             // without PARTITIONS, the statement expects a topic that something else has created
             let source = define::declared(create, "", &properties)?;
             if source.options.partitions.is_none() {
-                let topic = NewTopic::new(source.topic.as_str(), 1, source.options.replicas.unwrap_or(1));
+                let topic = NewTopic::new(
+                    source.topic.as_str(),
+                    1,
+                    source.options.replicas.unwrap_or(1),
+                );
                 now(self.around.services.create_topic(topic))?;
             }
         }
@@ -155,26 +178,41 @@ impl Sandbox {
         }
 
         let deleted = match &parsed.statement {
-            Statement::DropSource { name, delete_topic: true, .. } => Some(self.catalogue.source(name)?),
+            Statement::DropSource {
+                name,
+                delete_topic: true,
+                ..
+            } => Some(self.catalogue.source(name)?),
             _ => None,
         };
         let applied = self.catalogue.replay(&prepared.command, self.sequence)?;
         self.sequence += 1;
-        self.running.retain(|id, _| self.catalogue.queries.contains_key(id));
+        self.running
+            .retain(|id, _| self.catalogue.queries.contains_key(id));
         if let Some(source) = deleted {
             self.delete_topic(&source);
         }
-        if let Some(query) = applied.query_id.and_then(|id| self.catalogue.queries.get(&id).cloned()) {
+        if let Some(query) = applied
+            .query_id
+            .and_then(|id| self.catalogue.queries.get(&id).cloned())
+        {
             self.start(&query)?;
         }
         self.settle()
     }
 
     fn scan(&self, query: &Query) -> Result<Vec<Vec<String>>> {
-        let (services, of) = (&*self.around.services, |topic: TopicName| {
-            self.records.iter().filter(move |it| it.0 == topic).map(|it| &it.1)
-        });
-        let plan = if self.catalogue.sources.contains_key(&query.from.name.text) || !query.joins.is_empty() {
+        let services = &*self.around.services;
+        let of = |topic: TopicName| {
+            self.records
+                .iter()
+                .filter(move |it| it.0 == topic)
+                .map(|it| &it.1)
+        };
+
+        let plan = if self.catalogue.sources.contains_key(&query.from.name.text)
+            || !query.joins.is_empty()
+        {
             self.catalogue.plan(query, Purpose::Scan)?
         } else {
             let topics = std::collections::BTreeSet::from_iter(self.records.iter().map(|it| &it.0));
@@ -183,8 +221,12 @@ impl Sandbox {
                 topics.into_iter().collect::<Vec<_>>().into_iter(),
                 &self.catalogue,
             )?;
-            let (source, _) =
-                now(topic::define(services, topic.clone(), &Vec::from_iter(of(topic).cloned()), query))?;
+            let (source, _) = now(topic::define(
+                services,
+                topic.clone(),
+                &Vec::from_iter(of(topic).cloned()),
+                query,
+            ))?;
             Plan::new(query, vec![Arc::new(source)], Purpose::Scan)?
         };
         let plan = Arc::new(plan);
@@ -194,6 +236,7 @@ impl Sandbox {
             services.env(),
             self.around.problems.clone(),
         )?;
+
         for (at, places) in self.partitions_of(&plan.inputs[0].source.topic) {
             for place in places {
                 while let Some(id) = scanner.feed(at.partition.get(), &self.records[*place].1)? {
@@ -202,54 +245,77 @@ impl Sandbox {
             }
             scanner.end_partition()?;
         }
+
         scanner.finish()?;
         Ok(scanner.take().iter().map(|row| cells(&plan, row)).collect())
     }
 
     /// The row of a record, and whether that has a value.
     pub(crate) fn read(&self, source: &Source, record: &Record) -> Result<(Row, bool)> {
-        let (reader, mut known, mut row) = (RowReader::new(source, None)?, KnownSchemas::new(), Row::new());
+        let reader = RowReader::new(source, None)?;
+        let mut known = KnownSchemas::new();
+        let mut row = Row::new();
         loop {
             match reader.read(Raw::of(0, record), &known, &mut row) {
                 Ok(has_value) => return Ok((row, has_value)),
-                Err(Unread::NeedsSchema(id)) => now(learn_schema(&*self.around.services, id, &mut known))?,
-                Err(Unread::Invalid(why)) => refuse!("A record of {} cannot be read: {why}.", source.name),
+                Err(Unread::NeedsSchema(id)) => {
+                    now(learn_schema(&*self.around.services, id, &mut known))?
+                }
+                Err(Unread::Invalid(why)) => {
+                    refuse!("A record of {} cannot be read: {why}.", source.name)
+                }
             }
         }
     }
 
     fn assert_row(&mut self, expected: &ast::Row, has_value: bool) -> Result<()> {
-        let (source, mut expected) = (self.catalogue.source(&expected.target)?, expected.clone());
+        let source = self.catalogue.source(&expected.target)?;
+        let mut expected = expected.clone();
         if !has_value && expected.columns.is_empty() {
-            expected.columns =
-                source.with_role(ColumnRole::Key).map(|(_, it)| ast::Name::exact(&it.name)).collect();
+            expected.columns = source
+                .with_role(ColumnRole::Key)
+                .map(|(_, it)| ast::Name::exact(&it.name))
+                .collect();
         }
-        let (values, from) = (
-            insert::listed(&source, &expected, &self.around.services.env())?,
-            self.asserted.get(&source.name),
-        );
-        let mut unseen = self.records.iter().enumerate().skip(from.copied().unwrap_or(0));
+
+        let values = insert::listed(&source, &expected, &self.around.services.env())?;
+        let from = self.asserted.get(&source.name);
+        let mut unseen = self
+            .records
+            .iter()
+            .enumerate()
+            .skip(from.copied().unwrap_or(0));
         let Some((at, (_, record))) = unseen.find(|(_, it)| it.0 == source.topic) else {
             return Err(Error::Assertion(format!(
                 "Expected another record in {}, but there is none.",
                 source.name
             )));
         };
+
         let actual = self.read(&source, record)?;
         self.asserted.insert(source.name.clone(), at + 1);
+
         if actual.1 != has_value || values.iter().any(|(slot, value)| actual.0[*slot] != *value) {
-            let list = |all: Vec<&Value>| Vec::from_iter(all.iter().map(ToString::to_string)).join(", ");
-            let (wanted, found) = (
-                list(values.iter().map(|it| &it.1).collect()),
-                list(values.iter().map(|it| &actual.0[it.0]).collect()),
-            );
-            let kind = |has_value| if has_value { "the row" } else { "a null value with" };
+            let list =
+                |all: Vec<&Value>| Vec::from_iter(all.iter().map(ToString::to_string)).join(", ");
+            let wanted = list(values.iter().map(|it| &it.1).collect());
+            let found = list(values.iter().map(|it| &actual.0[it.0]).collect());
+
+            let kind = |has_value| {
+                if has_value {
+                    "the row"
+                } else {
+                    "a null value with"
+                }
+            };
+
             return Err(Error::Assertion(format!(
                 "Expected {} ({wanted}), but got {} ({found}).",
                 kind(has_value),
                 kind(actual.1)
             )));
         }
+
         Ok(())
     }
 
@@ -261,8 +327,10 @@ impl Sandbox {
             .iter()
             .map(|it| define::column(expected.kind, it))
             .collect::<Result<Vec<_>>>()?;
-        let (key, value, time) =
-            (actual.key.format.name(), actual.value.format.name(), actual.timestamp.as_ref());
+        let key = actual.key.format.name();
+        let value = actual.value.format.name();
+        let time = actual.timestamp.as_ref();
+
         let facts = [
             ("KAFKA_TOPIC", actual.topic.as_str()),
             ("KEY_FORMAT", key),
@@ -270,22 +338,32 @@ impl Sandbox {
             ("FORMAT", key),
             ("FORMAT", value),
         ];
-        let mut facts = facts.into_iter().chain([("TIMESTAMP", time.map_or("", |it| &it.name))]);
-        let problem =
-            match facts.find(|(name, own)| with.text(name).is_some_and(|it| !it.eq_ignore_ascii_case(own))) {
-                Some((name, own)) => format!("has {name}='{own}'"),
-                None if actual.kind != expected.kind => {
-                    format!("is a {}", crate::source::kind_name(actual.kind))
-                }
-                None if !columns.is_empty() && columns != actual.columns => {
-                    format!(
-                        "has the columns {}",
-                        Vec::from_iter(actual.columns.iter().map(|it| format!("{} {}", it.name, it.ty)))
-                            .join(", ")
+
+        let mut facts = facts
+            .into_iter()
+            .chain([("TIMESTAMP", time.map_or("", |it| &it.name))]);
+        let problem = match facts.find(|(name, own)| {
+            with.text(name)
+                .is_some_and(|it| !it.eq_ignore_ascii_case(own))
+        }) {
+            Some((name, own)) => format!("has {name}='{own}'"),
+            None if actual.kind != expected.kind => {
+                format!("is a {}", crate::source::kind_name(actual.kind))
+            }
+            None if !columns.is_empty() && columns != actual.columns => {
+                format!(
+                    "has the columns {}",
+                    Vec::from_iter(
+                        actual
+                            .columns
+                            .iter()
+                            .map(|it| format!("{} {}", it.name, it.ty))
                     )
-                }
-                None => return Ok(()),
-            };
+                    .join(", ")
+                )
+            }
+            None => return Ok(()),
+        };
         Err(Error::Assertion(format!("{} {problem}.", actual.name)))
     }
 }

@@ -33,10 +33,16 @@ impl Sandbox {
         let mut counts = BTreeMap::new();
         let mut positions = BTreeMap::new();
         for source in query.plan.inputs.iter().map(|input| &input.source) {
-            counts.insert(source.topic.clone(), self.memory.partition_count(&source.topic));
+            counts.insert(
+                source.topic.clone(),
+                self.memory.partition_count(&source.topic),
+            );
+
             if starts_at_end(source, &query.command.properties) {
-                positions
-                    .extend(self.partitions_of(&source.topic).map(|(at, places)| (at.clone(), places.len())));
+                positions.extend(
+                    self.partitions_of(&source.topic)
+                        .map(|(at, places)| (at.clone(), places.len())),
+                );
             }
         }
 
@@ -45,7 +51,14 @@ impl Sandbox {
             tasks.take_over(replaced.tasks);
             positions = replaced.positions;
         }
-        self.running.insert(query.id.clone(), Running { tasks, order, positions });
+        self.running.insert(
+            query.id.clone(),
+            Running {
+                tasks,
+                order,
+                positions,
+            },
+        );
         Ok(())
     }
 
@@ -62,9 +75,15 @@ impl Sandbox {
 
     /// Lets the queries work, older ones first, until all are at the end of their inputs.
     pub(super) fn settle(&mut self) -> Result<()> {
-        let mut queries =
-            Vec::from_iter(self.catalogue.queries.values().filter(|query| !query.is_paused).cloned());
+        let mut queries = Vec::from_iter(
+            self.catalogue
+                .queries
+                .values()
+                .filter(|query| !query.is_paused)
+                .cloned(),
+        );
         queries.sort_by_key(|query| query.sequence);
+
         loop {
             let before = self.records.len();
             for query in &queries {
@@ -72,6 +91,7 @@ impl Sandbox {
                     self.process(query, at, record)?;
                 }
             }
+
             if self.records.len() == before {
                 return Ok(());
             }
@@ -85,7 +105,8 @@ impl Sandbox {
         let mut heads = Vec::new();
         for input in &query.plan.inputs {
             for (at, places) in self.partitions_of(&input.source.topic) {
-                let Some(place) = places.get(running.positions.get(at).copied().unwrap_or(0)) else {
+                let Some(place) = places.get(running.positions.get(at).copied().unwrap_or(0))
+                else {
                     continue;
                 };
                 let record = &self.records[*place].1;
@@ -97,7 +118,9 @@ impl Sandbox {
     }
 
     fn process(&mut self, query: &Persistent, at: TopicPartition, record: Record) -> Result<()> {
-        let Some(running) = self.running.get_mut(&query.id) else { return Ok(()) };
+        let Some(running) = self.running.get_mut(&query.id) else {
+            return Ok(());
+        };
         *running.positions.entry(at.clone()).or_default() += 1;
 
         // a server keeps its stores on the disk, so they have no limit
@@ -108,11 +131,31 @@ impl Sandbox {
             outputs.push(output);
             true
         };
-        now(running.tasks.run(at, record, self.memory.now_ms(), &limits, collect))?;
+        now(running
+            .tasks
+            .run(at, record, self.memory.now_ms(), &limits, collect))?;
 
-        for Output { topic, key, value, timestamp, headers, partition_key, .. } in outputs {
+        for Output {
+            topic,
+            key,
+            value,
+            timestamp,
+            headers,
+            partition_key,
+            ..
+        } in outputs
+        {
             let partition_key = partition_key.or(key.clone());
-            self.append(&topic, partition_key.as_ref(), StreamRecord { key, value, timestamp, headers })?;
+            self.append(
+                &topic,
+                partition_key.as_ref(),
+                StreamRecord {
+                    key,
+                    value,
+                    timestamp,
+                    headers,
+                },
+            )?;
         }
         Ok(())
     }

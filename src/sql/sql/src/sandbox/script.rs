@@ -31,10 +31,16 @@ impl Sandbox {
     }
 
     fn run_statement(&mut self, text: &str, depth: usize) -> Result<Vec<Vec<String>>> {
-        let context =
-            Context { variables: self.session.variables.clone(), types: self.catalogue.types.clone() };
-        let Some(parsed) = parse(text, &context)?.pop() else { return Ok(Vec::new()) };
-        let Statement::RunScript(path) = &parsed.statement else { return self.execute(&parsed) };
+        let context = Context {
+            variables: self.session.variables.clone(),
+            types: self.catalogue.types.clone(),
+        };
+        let Some(parsed) = parse(text, &context)?.pop() else {
+            return Ok(Vec::new());
+        };
+        let Statement::RunScript(path) = &parsed.statement else {
+            return self.execute(&parsed);
+        };
 
         let Some(read) = &self.script_reader else {
             refuse!(parsed.at; "This sandbox cannot read files.");
@@ -46,10 +52,11 @@ impl Sandbox {
             Ok(script) => script,
             Err(why) => refuse!(parsed.at; "The script cannot be read: {why}."),
         };
-        self.run_script(&script, depth + 1).map_err(|error| match error {
-            Error::Assertion(why) => Error::Assertion(format!("{path}: {why}")),
-            error => Error::new(format!("{path}: {error}")),
-        })
+        self.run_script(&script, depth + 1)
+            .map_err(|error| match error {
+                Error::Assertion(why) => Error::Assertion(format!("{path}: {why}")),
+                error => Error::new(format!("{path}: {error}")),
+            })
     }
 
     /// A statement that shows something, asserts something about the cluster, or concerns a connector. It fails where
@@ -68,16 +75,29 @@ impl Sandbox {
                         expanded: text.clone(),
                         at: parsed.at,
                     };
-                    now(rehearse(&*self.memory, &self.catalogue, &inner, &self.properties()))?;
+                    now(rehearse(
+                        &*self.memory,
+                        &self.catalogue,
+                        &inner,
+                        &self.properties(),
+                    ))?;
                 }
             },
             Statement::CreateConnector { kind, .. } => {
                 self.has_source_connector |= *kind == ConnectorKind::Source
             }
-            Statement::AssertTopic { exists, topic, properties, .. } => {
-                self.assert_topic(*exists, topic, properties)?
-            }
-            Statement::AssertSchema { exists, subject, id, .. } => {
+            Statement::AssertTopic {
+                exists,
+                topic,
+                properties,
+                ..
+            } => self.assert_topic(*exists, topic, properties)?,
+            Statement::AssertSchema {
+                exists,
+                subject,
+                id,
+                ..
+            } => {
                 let is_found = self.memory.has_schema(subject.as_deref(), *id);
                 let may_come_from_connector = *exists && self.has_source_connector;
                 if is_found != *exists && !may_come_from_connector {
@@ -91,18 +111,28 @@ impl Sandbox {
             | Statement::DescribeConnector(_)
             | Statement::DropConnector { .. }
             | Statement::Print { .. } => {}
-            _ => refuse!(parsed.at; "This statement needs a cluster, so it cannot stand in a test file."),
+            _ => {
+                refuse!(parsed.at; "This statement needs a cluster, so it cannot stand in a test file.")
+            }
         }
+
         Ok(())
     }
 
     fn check_query(&self, query: &Query) -> Result<()> {
         // any other name may be a topic of the cluster
-        if crate::catalogue::inputs(query).all(|name| self.catalogue.sources.contains_key(&name.text)) {
-            let purpose = if query.emit.is_some() { Purpose::Push } else { Purpose::Scan };
+        if crate::catalogue::inputs(query)
+            .all(|name| self.catalogue.sources.contains_key(&name.text))
+        {
+            let purpose = if query.emit.is_some() {
+                Purpose::Push
+            } else {
+                Purpose::Scan
+            };
             let plan = Arc::new(self.catalogue.plan(query, purpose)?);
             now(check_inputs(&plan, &self.around))?;
         }
+
         Ok(())
     }
 
@@ -123,7 +153,9 @@ impl Sandbox {
             }
             None if exists => "does not exist".to_owned(),
             Some(_) if !exists => "exists".to_owned(),
-            Some(found) if found != (partitions.unwrap_or(found.0), replicas.unwrap_or(found.1)) => {
+            Some(found)
+                if found != (partitions.unwrap_or(found.0), replicas.unwrap_or(found.1)) =>
+            {
                 format!("has {} partitions and {} replicas", found.0, found.1)
             }
             _ => return Ok(()),
@@ -139,9 +171,13 @@ fn placed(error: Error, script: &str, line: usize, text: &str) -> Error {
         Error::Statement(mut error) if error.at.line > 0 => {
             if error.at.line == 1 {
                 let before = &script[..text.as_ptr().addr() - script.as_ptr().addr()];
-                error.at.column +=
-                    before.chars().rev().take_while(|character| *character != '\n').count() as u32;
+                error.at.column += before
+                    .chars()
+                    .rev()
+                    .take_while(|character| *character != '\n')
+                    .count() as u32;
             }
+
             error.at.line += line as u32 - 1;
             Error::Statement(error)
         }

@@ -1,7 +1,9 @@
 //! The records of a sandbox: their partitions and offsets, and what their topics accept.
 
 use bytes::Bytes;
-use milena_client::{Offset, PartitionIndex, Record, Timestamp, TopicName, TopicPartition, partition_of_key};
+use milena_client::{
+    Offset, PartitionIndex, Record, Timestamp, TopicName, TopicPartition, partition_of_key,
+};
 use milena_streams::{StreamRecord, StreamsConfig, TopicLimits};
 
 use super::Sandbox;
@@ -33,13 +35,32 @@ impl Sandbox {
         }
         let count = self.memory.partition_count(topic);
         let partition = partition_key.map_or(PartitionIndex(0), |key| partition_of_key(key, count));
-        let places = self.partitions.entry(TopicPartition { topic: topic.clone(), partition }).or_default();
+        let places = self
+            .partitions
+            .entry(TopicPartition {
+                topic: topic.clone(),
+                partition,
+            })
+            .or_default();
 
-        let StreamRecord { key, value, timestamp, headers } = record;
+        let StreamRecord {
+            key,
+            value,
+            timestamp,
+            headers,
+        } = record;
         let offset = Offset(places.len() as i64);
         places.push(self.records.len());
-        self.records
-            .push((topic.clone(), Record { offset, timestamp: Timestamp(timestamp), key, value, headers }));
+        self.records.push((
+            topic.clone(),
+            Record {
+                offset,
+                timestamp: Timestamp(timestamp),
+                key,
+                value,
+                headers,
+            },
+        ));
         Ok(())
     }
 
@@ -48,7 +69,10 @@ impl Sandbox {
         &self,
         topic: &TopicName,
     ) -> impl Iterator<Item = (&TopicPartition, &Vec<usize>)> {
-        let at = |partition| TopicPartition { topic: topic.clone(), partition: PartitionIndex(partition) };
+        let at = |partition| TopicPartition {
+            topic: topic.clone(),
+            partition: PartitionIndex(partition),
+        };
         self.partitions.range(at(0)..=at(i32::MAX))
     }
 
@@ -57,10 +81,16 @@ impl Sandbox {
         self.memory.delete_topic(&source.topic);
         self.partitions.retain(|at, _| at.topic != source.topic);
 
-        let deleted =
-            Vec::from_iter((0..self.records.len()).filter(|place| self.records[*place].0 == source.topic));
+        let deleted = Vec::from_iter(
+            (0..self.records.len()).filter(|place| self.records[*place].0 == source.topic),
+        );
         self.records.retain(|(topic, _)| *topic != source.topic);
-        for place in self.partitions.values_mut().flatten().chain(self.asserted.values_mut()) {
+        for place in self
+            .partitions
+            .values_mut()
+            .flatten()
+            .chain(self.asserted.values_mut())
+        {
             *place -= deleted.partition_point(|gone| *gone < *place);
         }
     }

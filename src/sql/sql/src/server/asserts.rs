@@ -43,7 +43,8 @@ impl WaitingRequests {
     /// If all places are taken, the oldest request loses its own. Over HTTP/1.1 the server does not see that a client
     /// has gone, so refusing the new request would let abandoned ones block all others for hours.
     pub fn admit(&mut self) -> Place {
-        self.0.retain_mut(|request| request.try_recv() == Err(TryRecvError::Empty));
+        self.0
+            .retain_mut(|request| request.try_recv() == Err(TryRecvError::Empty));
         if self.0.len() >= WAITING_REQUESTS_MAX {
             self.0.pop_front();
         }
@@ -65,6 +66,7 @@ impl Place {
         if timeout_of(statement).is_none() && !self.0.is_closed() {
             return execution.await;
         }
+
         select! {
             () = self.0.closed() => Err(Error::Unavailable(format!(
                 "{WAITING_REQUESTS_MAX} newer requests wait in ASSERT statements, so this one is given up."
@@ -83,7 +85,10 @@ impl Server {
     ) -> Result<()> {
         let timeout = timeout_of(statement).unwrap_or(TIMEOUT_DEFAULT);
         if timeout > ASSERT_TIMEOUT_MAX {
-            refuse!("TIMEOUT can be at most {} hours.", ASSERT_TIMEOUT_MAX.as_secs() / 3600);
+            refuse!(
+                "TIMEOUT can be at most {} hours.",
+                ASSERT_TIMEOUT_MAX.as_secs() / 3600
+            );
         }
         let deadline = self.runtime.clock.now().after(timeout);
 
@@ -91,14 +96,19 @@ impl Server {
         loop {
             match check().await {
                 // A script that waits for a schema often starts before the registry does.
-                Err(Error::Assertion(_) | Error::Unavailable(_)) if self.runtime.clock.now() < deadline => {}
+                Err(Error::Assertion(_) | Error::Unavailable(_))
+                    if self.runtime.clock.now() < deadline => {}
                 result => return result,
             }
+
             if self.is_stopping() {
                 return Err(Error::Unavailable("The server is stopping.".to_owned()));
             }
+
             let interval = exponential_backoff(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX, failures);
-            self.runtime.sleep_until(self.runtime.clock.now().after(interval).min(deadline)).await;
+            self.runtime
+                .sleep_until(self.runtime.clock.now().after(interval).min(deadline))
+                .await;
             failures += 1;
         }
     }
@@ -110,7 +120,11 @@ impl Server {
         properties: &Properties,
     ) -> Result<()> {
         let with = With::new(properties, "PARTITIONS REPLICAS")?;
-        let wanted = (with.number::<i32>("PARTITIONS", 1)?, with.number::<i16>("REPLICAS", 1)?);
+        let wanted = (
+            with.number::<i32>("PARTITIONS", 1)?,
+            with.number::<i16>("REPLICAS", 1)?,
+        );
+
         let problem = match (self.cluster.topic(&topic_name(topic)?).await?, exists) {
             (None, true) => "does not exist".to_owned(),
             (Some(_), false) => "exists".to_owned(),
@@ -129,15 +143,29 @@ impl Server {
         let registry = self.cluster.registry()?;
         let found = async {
             let Some(subject) = subject else {
-                return registry.source(SchemaId::Id(id.unwrap_or(-1))).await.map(|_| true);
+                return registry
+                    .source(SchemaId::Id(id.unwrap_or(-1)))
+                    .await
+                    .map(|_| true);
             };
+
             for version in registry.versions(subject).await? {
-                if id.is_none() || id == Some(registry.version(subject, Version::Number(version)).await?.id) {
+                if id.is_none()
+                    || id
+                        == Some(
+                            registry
+                                .version(subject, Version::Number(version))
+                                .await?
+                                .id,
+                        )
+                {
                     return Ok(true);
                 }
             }
+
             Ok(false)
         };
+
         match found.await {
             Err(RegistryError::Refused { status: 404, .. }) => Ok(false),
             found => Ok(found?),
@@ -153,6 +181,7 @@ impl Server {
         if self.has_schema(subject, id).await? == exists {
             return Ok(());
         }
+
         let which = subject
             .map(|it| format!(" subject name {it}"))
             .into_iter()

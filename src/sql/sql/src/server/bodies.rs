@@ -22,5 +22,9 @@ pub fn error_entity(error: &Error) -> (StatusCode, Json) {
         Error::Denied(denial @ Denial::Forbidden(_)) => (denial.status(), 40301),
         Error::Denied(denial) => (denial.status(), 40100),
     };
-    (status, json!({ "@type": "generic_error", "error_code": code, "message": error.to_string() }))
+
+    (
+        status,
+        json!({ "@type": "generic_error", "error_code": code, "message": error.to_string() }),
+    )
 }

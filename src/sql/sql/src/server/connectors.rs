@@ -14,22 +14,39 @@ use crate::error::{Error, Result, refuse};
 const TIMEOUT: Duration = Duration::from_secs(25);
 
 fn kind_name(kind: ConnectorKind) -> &'static str {
-    if kind == ConnectorKind::Source { "source" } else { "sink" }
+    if kind == ConnectorKind::Source {
+        "source"
+    } else {
+        "sink"
+    }
 }
 
 impl Server {
     /// `None` if there is no such connector.
-    async fn connect_call(&self, method: Method, target: &str, body: Option<Json>) -> Result<Option<Json>> {
+    async fn connect_call(
+        &self,
+        method: Method,
+        target: &str,
+        body: Option<Json>,
+    ) -> Result<Option<Json>> {
         let Some(url) = self.settings.connect.clone() else {
             refuse!("This needs Connect. Set ksql.connect.url in the settings of the server.");
         };
+
         let body = body.map(|body| ("application/json", body.to_string().into()));
-        let response = HttpClient::new(&self.runtime, url, TIMEOUT).send(method, target, body).await;
+        let response = HttpClient::new(&self.runtime, url, TIMEOUT)
+            .send(method, target, body)
+            .await;
         let response = response.map_err(|error| Error::Unavailable(format!("Connect: {error}")))?;
         let json: Json = serde_json::from_slice(response.body()).unwrap_or_default();
         let message = || {
-            format!("Connect answers {}: {}", response.status(), json["message"].as_str().unwrap_or_default())
+            format!(
+                "Connect answers {}: {}",
+                response.status(),
+                json["message"].as_str().unwrap_or_default()
+            )
         };
+
         match response.status() {
             status if status.is_success() => Ok(Some(json)),
             StatusCode::NOT_FOUND => Ok(None),
@@ -49,12 +66,23 @@ impl Server {
         if_not_exists: bool,
         properties: &[Property],
     ) -> Result<Json> {
-        if self.connect_get(&format!("/connectors/{}", encode(&name.text))).await?.is_some() {
+        if self
+            .connect_get(&format!("/connectors/{}", encode(&name.text)))
+            .await?
+            .is_some()
+        {
             let message = format!("Connector {} already exists", name.text);
-            return if if_not_exists { Ok(warning(&message)) } else { refuse!(name.at; "{message}.") };
+            return if if_not_exists {
+                Ok(warning(&message))
+            } else {
+                refuse!(name.at; "{message}.")
+            };
         }
-        let mut config =
-            Map::from_iter(properties.iter().map(|it| (it.name.clone(), json!(it.value.to_string()))));
+        let mut config = Map::from_iter(
+            properties
+                .iter()
+                .map(|it| (it.name.clone(), json!(it.value.to_string()))),
+        );
         config.insert("name".to_owned(), json!(name.text));
         let body = json!({ "name": name.text, "config": config });
         let mut info = self
@@ -67,56 +95,105 @@ impl Server {
         }
 
         let mut warnings = Vec::new();
-        if let Some(Json::Array(messages)) = info.as_object_mut().and_then(|info| info.remove("warnings")) {
-            warnings.extend(messages.into_iter().map(|message| json!({ "message": message })));
+        if let Some(Json::Array(messages)) = info
+            .as_object_mut()
+            .and_then(|info| info.remove("warnings"))
+        {
+            warnings.extend(
+                messages
+                    .into_iter()
+                    .map(|message| json!({ "message": message })),
+            );
         }
         Ok(json!({ "@type": "connector_info", "info": info, "warnings": warnings }))
     }
 
     pub(super) async fn drop_connector(&self, name: &Name, if_exists: bool) -> Result<Json> {
-        match self.connect_call(Method::DELETE, &format!("/connectors/{}", encode(&name.text)), None).await? {
+        match self
+            .connect_call(
+                Method::DELETE,
+                &format!("/connectors/{}", encode(&name.text)),
+                None,
+            )
+            .await?
+        {
             Some(_) => Ok(json!({ "@type": "drop_connector", "connectorName": name.text })),
-            None if if_exists => Ok(warning(&format!("Connector '{}' does not exist.", name.text))),
+            None if if_exists => Ok(warning(&format!(
+                "Connector '{}' does not exist.",
+                name.text
+            ))),
             None => refuse!(name.at; "Connector {} does not exist.", name.text),
         }
     }
 
     pub(super) async fn list_connectors(&self, kind: Option<ConnectorKind>) -> Result<Json> {
-        let all = self.connect_get("/connectors?expand=info&expand=status").await?.unwrap_or_default();
+        let all = self
+            .connect_get("/connectors?expand=info&expand=status")
+            .await?
+            .unwrap_or_default();
         let all = all.as_object().into_iter().flatten();
+
         let describe = |(name, it): (&String, &Json)| {
-            let tasks = it["status"]["tasks"].as_array().map_or(&[][..], Vec::as_slice);
-            let running = tasks.iter().filter(|task| task["state"] == "RUNNING").count();
-            let state = it["status"]["connector"]["state"].as_str().unwrap_or("UNASSIGNED");
+            let tasks = it["status"]["tasks"]
+                .as_array()
+                .map_or(&[][..], Vec::as_slice);
+            let running = tasks
+                .iter()
+                .filter(|task| task["state"] == "RUNNING")
+                .count();
+            let state = it["status"]["connector"]["state"]
+                .as_str()
+                .unwrap_or("UNASSIGNED");
             let state = format!("{state} ({running}/{} tasks RUNNING)", tasks.len());
             json!({ "name": name, "type": it["info"]["type"], "className": it["info"]["config"]["connector.class"], "state": state })
         };
-        let chosen = all.filter(|(_, it)| kind.is_none_or(|kind| it["info"]["type"] == kind_name(kind)));
-        Ok(json!({ "@type": "connector_list", "connectors": Json::from_iter(chosen.map(describe)) }))
+
+        let chosen =
+            all.filter(|(_, it)| kind.is_none_or(|kind| it["info"]["type"] == kind_name(kind)));
+        Ok(
+            json!({ "@type": "connector_list", "connectors": Json::from_iter(chosen.map(describe)) }),
+        )
     }
 
     pub(super) async fn list_plugins(&self) -> Result<Json> {
-        let all = self.connect_get("/connector-plugins").await?.unwrap_or_default();
-        let describe =
-            |it: &Json| json!({ "className": it["class"], "type": it["type"], "version": it["version"] });
+        let all = self
+            .connect_get("/connector-plugins")
+            .await?
+            .unwrap_or_default();
+        let describe = |it: &Json| json!({ "className": it["class"], "type": it["type"], "version": it["version"] });
         let plugins = Json::from_iter(all.as_array().into_iter().flatten().map(describe));
         Ok(json!({ "@type": "connector_plugins_list", "connectorsPlugins": plugins }))
     }
 
-    pub(super) async fn describe_connector(&self, name: &Name, catalogue: &Catalogue) -> Result<Json> {
+    pub(super) async fn describe_connector(
+        &self,
+        name: &Name,
+        catalogue: &Catalogue,
+    ) -> Result<Json> {
         let path = format!("/connectors/{}", encode(&name.text));
         let Some(info) = self.connect_get(&path).await? else {
             refuse!(name.at; "Connector {} does not exist.", name.text)
         };
+
         let status = self.connect_get(&format!("{path}/status")).await?;
-        let topics = self.connect_get(&format!("{path}/topics")).await?.unwrap_or_default();
-        let topics = topics[&name.text]["topics"].as_array().cloned().unwrap_or_default();
+        let topics = self
+            .connect_get(&format!("{path}/topics"))
+            .await?
+            .unwrap_or_default();
+        let topics = topics[&name.text]["topics"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+
         let mut sources = Vec::new();
-        for source in
-            catalogue.sources.values().filter(|source| topics.contains(&json!(source.topic.as_str())))
+        for source in catalogue
+            .sources
+            .values()
+            .filter(|source| topics.contains(&json!(source.topic.as_str())))
         {
             sources.push(self.source_description(source, false, catalogue).await?);
         }
+
         let class = &info["config"]["connector.class"];
         Ok(
             json!({ "@type": "connector_description", "connectorClass": class, "status": status, "sources": sources, "topics": topics }),

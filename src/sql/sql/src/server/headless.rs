@@ -19,7 +19,11 @@ use crate::source::Source;
 /// `parsed` with another statement, which is also what the log gets.
 fn rewritten(parsed: &Parsed, statement: Statement) -> Parsed {
     let expanded = format!("{};", statement.to_string().trim_end_matches(';'));
-    Parsed { statement, expanded, ..parsed.clone() }
+    Parsed {
+        statement,
+        expanded,
+        ..parsed.clone()
+    }
 }
 
 fn reads_the_same_records(one: &Source, other: &Source) -> bool {
@@ -34,7 +38,10 @@ fn reads_the_same_records(one: &Source, other: &Source) -> bool {
 impl Server {
     /// Makes the catalogue agree with `file`. It can be repeated after any failure.
     pub(super) async fn apply_file(&self, file: &QueriesFile) -> Result<()> {
-        let mut session = Session { is_queries_file: true, ..Session::default() };
+        let mut session = Session {
+            is_queries_file: true,
+            ..Session::default()
+        };
         let mut wanted = BTreeSet::new();
         for parsed in &file.statements {
             let place = format!("{}, the statement in line {}", file.path, parsed.at.line);
@@ -50,23 +57,48 @@ impl Server {
             if !query.command.is_from_file || wanted.contains(&query.id) {
                 continue;
             }
-            tracing::warn!("the query {} is terminated, since {} no longer has it", query.id, file.path);
-            let command = Command { statement: format!("TERMINATE `{}`;", query.id), ..Command::default() };
-            match self.log.append(&self.producer, &format!("terminate/{}/execute", query.id), &command).await
+
+            tracing::warn!(
+                "the query {} is terminated, since {} no longer has it",
+                query.id,
+                file.path
+            );
+
+            let command = Command {
+                statement: format!("TERMINATE `{}`;", query.id),
+                ..Command::default()
+            };
+
+            match self
+                .log
+                .append(
+                    &self.producer,
+                    &format!("terminate/{}/execute", query.id),
+                    &command,
+                )
+                .await
             {
                 // Another server with the same file was faster.
                 Ok(_) | Err(Error::Statement(_)) => {}
                 Err(error) => return Err(error),
             }
+
             if let Err(error) = self.clean_up(&self.application_id(query)).await {
-                tracing::warn!("the group, internal topics or files of {} remain: {error}", query.id);
+                tracing::warn!(
+                    "the group, internal topics or files of {} remain: {error}",
+                    query.id
+                );
             }
         }
         Ok(())
     }
 
     /// Returns the id of the statement's query, if it has one.
-    async fn apply_statement(&self, parsed: &Parsed, session: &mut Session) -> Result<Option<String>> {
+    async fn apply_statement(
+        &self,
+        parsed: &Parsed,
+        session: &mut Session,
+    ) -> Result<Option<String>> {
         let before = self.log.catch_up().await?;
         let Some(missing) = self.missing_change(parsed, &before, session).await? else {
             return Ok(query_of(parsed, &before));
@@ -91,15 +123,21 @@ impl Server {
         session: &Session,
     ) -> Result<Option<Parsed>> {
         Ok(match &parsed.statement {
-            Statement::CreateSource(create) if catalogue.sources.contains_key(&create.name.text) => {
-                self.changed_source(parsed, create, catalogue, session).await?
+            Statement::CreateSource(create)
+                if catalogue.sources.contains_key(&create.name.text) =>
+            {
+                self.changed_source(parsed, create, catalogue, session)
+                    .await?
             }
             Statement::CreateAs(create) => {
                 // One spelling, whether it creates the query or replaces it.
                 let mut create = create.clone();
                 create.or_replace = true;
                 create.if_not_exists = false;
-                let running = catalogue.writers(&create.name.text).find(|query| !query.is_insert).cloned();
+                let running = catalogue
+                    .writers(&create.name.text)
+                    .find(|query| !query.is_insert)
+                    .cloned();
                 let replacement = rewritten(parsed, Statement::CreateAs(create));
                 let is_same = running.is_some_and(|query| {
                     query.command.statement == replacement.expanded
@@ -108,7 +146,11 @@ impl Server {
                 (!is_same).then_some(replacement)
             }
             Statement::InsertInto { .. } if query_of(parsed, catalogue).is_some() => None,
-            Statement::CreateType { name, ty, .. } if catalogue.types.get(&name.text) == Some(ty) => None,
+            Statement::CreateType { name, ty, .. }
+                if catalogue.types.get(&name.text) == Some(ty) =>
+            {
+                None
+            }
             _ => Some(parsed.clone()),
         })
     }
@@ -124,8 +166,13 @@ impl Server {
         let mut without = catalogue.clone();
         let old = catalogue.source(&create.name)?;
         without.sources.remove(&old.name);
-        let (_, after) =
-            rehearse(&*self.cluster, &without, parsed, &self.properties(catalogue, session)).await?;
+        let (_, after) = rehearse(
+            &*self.cluster,
+            &without,
+            parsed,
+            &self.properties(catalogue, session),
+        )
+        .await?;
         let new = after.source(&create.name)?;
 
         // A newer schema in the registry may have dropped or moved a field. The stored rows of queries have the old
@@ -140,21 +187,36 @@ impl Server {
             refuse!(create.name.at; "{} exists with another definition, and a SOURCE cannot be replaced.", old.name);
         }
 
-        let replacement = CreateSource { or_replace: true, if_not_exists: false, ..create.clone() };
-        Ok(Some(rewritten(parsed, Statement::CreateSource(replacement))))
+        let replacement = CreateSource {
+            or_replace: true,
+            if_not_exists: false,
+            ..create.clone()
+        };
+        Ok(Some(rewritten(
+            parsed,
+            Statement::CreateSource(replacement),
+        )))
     }
 }
 
 /// The id of the query in `catalogue` that a statement of the file stands for.
 fn query_of(parsed: &Parsed, catalogue: &Catalogue) -> Option<String> {
     let query = match &parsed.statement {
-        Statement::CreateAs(create) => catalogue.writers(&create.name.text).find(|query| !query.is_insert),
+        Statement::CreateAs(create) => catalogue
+            .writers(&create.name.text)
+            .find(|query| !query.is_insert),
         Statement::InsertInto { target, .. } => {
             // A client may have sent the same statement earlier, in another spelling.
-            let context = Context { types: catalogue.types.clone(), ..Context::default() };
-            let printed = |text: &str| Some(parse(text, &context).ok()?.pop()?.statement.to_string());
+            let context = Context {
+                types: catalogue.types.clone(),
+                ..Context::default()
+            };
+            let printed =
+                |text: &str| Some(parse(text, &context).ok()?.pop()?.statement.to_string());
             let wanted = Some(parsed.statement.to_string());
-            catalogue.writers(&target.text).find(|query| printed(&query.command.statement) == wanted)
+            catalogue
+                .writers(&target.text)
+                .find(|query| printed(&query.command.statement) == wanted)
         }
         _ => None,
     };

@@ -35,23 +35,46 @@ impl Server {
     /// With HTTP/2, rows are acknowledged while further ones arrive.
     pub(super) async fn inserts(&self, request: &Request, caller: Caller) -> Result<Response> {
         let body = request.body().trim_ascii_start();
-        let (first, rows) = body.split_at(body.iter().position(|byte| *byte == b'\n').unwrap_or(body.len()));
+        let (first, rows) = body.split_at(
+            body.iter()
+                .position(|byte| *byte == b'\n')
+                .unwrap_or(body.len()),
+        );
         let arguments = json_of(first)?;
-        let (Some(target), Some(server)) = (arguments["target"].as_str(), self.this.upgrade()) else {
+        let (Some(target), Some(server)) = (arguments["target"].as_str(), self.this.upgrade())
+        else {
             refuse!("The first line must have the \"target\".")
         };
-        let quoted = ['`', '"'].iter().find_map(|quote| target.strip_prefix(*quote)?.strip_suffix(*quote));
-        let source =
-            self.log.catch_up().await?.writable(&Name::exact(quoted.unwrap_or(&target.to_uppercase())))?;
-        caller.require(&[Need::topic(Operation::Write, &source.topic)]).await?;
+
+        let quoted = ['`', '"']
+            .iter()
+            .find_map(|quote| target.strip_prefix(*quote)?.strip_suffix(*quote));
+        let source = self
+            .log
+            .catch_up()
+            .await?
+            .writable(&Name::exact(quoted.unwrap_or(&target.to_uppercase())))?;
+        caller
+            .require(&[Need::topic(Operation::Write, &source.topic)])
+            .await?;
+
         let writer = row_writer(&*self.cluster, &source).await?;
-        let mut inserts = Inserts { server, caller, source, writer, sequence: 0, has_failed: false };
+        let mut inserts = Inserts {
+            server,
+            caller,
+            source,
+            writer,
+            sequence: 0,
+            has_failed: false,
+        };
         let acks = inserts.write(rows).await;
         let Some(more) = MoreLines::take(request) else {
             return Ok(response(StatusCode::OK, MEDIA_TYPE, acks));
         };
+
         let (response, body) = streamed(&self.runtime, MEDIA_TYPE);
-        self.runtime.spawn(Lane::Data, "sql inserts", inserts.follow(acks, more, body));
+        self.runtime
+            .spawn(Lane::Data, "sql inserts", inserts.follow(acks, more, body));
         Ok(response)
     }
 }
@@ -60,8 +83,12 @@ impl Inserts {
     async fn follow(mut self, mut acks: String, mut more: MoreLines, body: mpsc::Sender<Bytes>) {
         while (acks.is_empty() || body.send(acks.into()).await.is_ok()) && !self.has_failed {
             let rows = select! { () = body.closed() => return, rows = more.read() => rows };
+
             // a permission can be revoked while the request lasts
-            let allowed = self.caller.require(&[Need::topic(Operation::Write, &self.source.topic)]).await;
+            let allowed = self
+                .caller
+                .require(&[Need::topic(Operation::Write, &self.source.topic)])
+                .await;
             acks = match (rows, allowed) {
                 (Ok(rows), _) if rows.is_empty() => return,
                 (Ok(rows), Ok(())) => self.write(&rows).await,
@@ -73,23 +100,44 @@ impl Inserts {
 
     /// Writes whole lines, and returns their acknowledgements.
     async fn write(&mut self, rows: &[u8]) -> String {
-        let (mut sent, Inserts { server, source, writer, .. }) = (Vec::new(), &*self);
-        for line in rows.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty()) {
-            sent.push(async { server.insert(source, writer, insert::from_json(source, line)?).await }.await);
+        let mut sent = Vec::new();
+        let Inserts {
+            server,
+            source,
+            writer,
+            ..
+        } = &*self;
+
+        for line in rows
+            .split(|byte| *byte == b'\n')
+            .filter(|line| !line.trim_ascii().is_empty())
+        {
+            sent.push(
+                async {
+                    server
+                        .insert(source, writer, insert::from_json(source, line)?)
+                        .await
+                }
+                .await,
+            );
+
             if sent.last().is_some_and(Result::is_err) {
                 break;
             }
         }
+
         let mut acks = String::new();
         for delivery in sent {
             acks += &self.ack(async { Ok(delivery?.await.map(drop)?) }.await);
         }
+
         acks
     }
 
     fn ack(&mut self, outcome: Result<()>) -> String {
         let sequence = self.sequence;
         (self.sequence, self.has_failed) = (sequence + 1, self.has_failed || outcome.is_err());
+
         let ack = match outcome {
             Ok(()) => json!({ "status": "ok", "seq": sequence }),
             Err(error) => {

@@ -26,7 +26,8 @@ const JOIN_PATIENCE: Duration = Duration::from_secs(10);
 const LONG_WAIT: Duration = Duration::from_secs(10);
 
 fn depends_on_order(query: &Persistent, config: &StreamsConfig) -> bool {
-    let joins_stream = query.plan.inputs.len() > 1 && query.plan.inputs[0].source.kind == SourceKind::Stream;
+    let joins_stream =
+        query.plan.inputs.len() > 1 && query.plan.inputs[0].source.kind == SourceKind::Stream;
     // with max.task.idle.ms=-1, the user has asked not to wait
     joins_stream && config.max_task_idle.is_some()
 }
@@ -42,13 +43,22 @@ fn feeding(query: &Persistent, catalogue: &Catalogue) -> Vec<Arc<Persistent>> {
     let mut found = BTreeMap::new();
     let mut readers = vec![query];
     while let Some(reader) = readers.pop() {
-        for writer in catalogue.queries.values().filter(|writer| writer.sequence < reader.sequence) {
-            let is_read = reader.plan.inputs.iter().any(|input| input.source.topic == writer.sink.topic);
+        for writer in catalogue
+            .queries
+            .values()
+            .filter(|writer| writer.sequence < reader.sequence)
+        {
+            let is_read = reader
+                .plan
+                .inputs
+                .iter()
+                .any(|input| input.source.topic == writer.sink.topic);
             if is_read && found.insert(writer.sequence, writer.clone()).is_none() {
                 readers.push(writer);
             }
         }
     }
+
     found.into_values().collect()
 }
 
@@ -68,8 +78,14 @@ impl Server {
         for writer in feeding(query, &self.log.catalogue()) {
             let application = self.application_id(&writer);
             let around = self.cluster.surroundings();
-            let writers =
-                topology(&application, &writer.plan, &Target::Client, &KnownSchemas::new(), &around)?;
+            let writers = topology(
+                &application,
+                &writer.plan,
+                &Target::Client,
+                &KnownSchemas::new(),
+                &around,
+            )?;
+
             select! {
                 () = self.until_halted(&writer, &application, &query.id) => {
                     tracing::warn!("query {} starts without waiting for {}, which does not run", query.id, writer.id);
@@ -107,7 +123,13 @@ impl Server {
     }
 
     async fn member_count(&self, group: &str) -> Result<usize> {
-        match self.cluster.client.describe_streams_groups(&[group]).await?.remove(group) {
+        match self
+            .cluster
+            .client
+            .describe_streams_groups(&[group])
+            .await?
+            .remove(group)
+        {
             Some(Ok(described)) => Ok(described.members.len()),
             _ => Ok(0),
         }
@@ -117,10 +139,17 @@ impl Server {
     async fn until_halted(&self, query: &Persistent, application: &str, waiter: &str) {
         let mut warn_at = Some(self.runtime.clock.now().after(LONG_WAIT));
         loop {
-            let is_active = self.log.catalogue().queries.get(&query.id).is_some_and(|now| !now.is_paused);
-            let running = self.running.with_now(|running| running.get(application).cloned());
-            let has_failed =
-                running.is_some_and(|running| running.report.with_now(|report| report.error.is_some()));
+            let is_active = self
+                .log
+                .catalogue()
+                .queries
+                .get(&query.id)
+                .is_some_and(|now| !now.is_paused);
+            let running = self
+                .running
+                .with_now(|running| running.get(application).cloned());
+            let has_failed = running
+                .is_some_and(|running| running.report.with_now(|report| report.error.is_some()));
             if !is_active || has_failed {
                 return;
             }

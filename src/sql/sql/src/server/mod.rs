@@ -93,7 +93,11 @@ impl Server {
     }
 
     async fn load_and_follow(self: &Arc<Self>) -> Result<(), Error> {
-        let mut retry = LoadRetry::new(&self.runtime, "the SQL server waits to start", FOLLOW_INTERVAL);
+        let mut retry = LoadRetry::new(
+            &self.runtime,
+            "the SQL server waits to start",
+            FOLLOW_INTERVAL,
+        );
         loop {
             match self.load_catalogue().await {
                 Ok(()) => break,
@@ -102,7 +106,8 @@ impl Server {
             }
         }
 
-        self.phase.with_now(|phase| *phase = Phase::Ready.max(*phase));
+        self.phase
+            .with_now(|phase| *phase = Phase::Ready.max(*phase));
         let server = self.clone();
         self.runtime.spawn(Lane::Data, "sql follower", async move {
             while !server.is_stopping() {
@@ -131,7 +136,10 @@ impl Server {
         self.phase.with_now(|phase| *phase = Phase::Stopping);
         self.transient.with_now(BTreeMap::clear);
         self.log.changed.raise();
-        self.log.changed.until(|| self.running.with_now(|running| running.is_empty())).await;
+        self.log
+            .changed
+            .until(|| self.running.with_now(|running| running.is_empty()))
+            .await;
     }
 
     fn is_stopping(&self) -> bool {
@@ -144,7 +152,15 @@ impl Server {
 
     /// What holds for the statements of a session.
     fn properties(&self, catalogue: &Catalogue, session: &Session) -> Properties {
-        let layers = [&self.settings.properties, &catalogue.system, &session.properties];
-        layers.into_iter().flatten().map(|(key, value)| (key.clone(), value.clone())).collect()
+        let layers = [
+            &self.settings.properties,
+            &catalogue.system,
+            &session.properties,
+        ];
+        layers
+            .into_iter()
+            .flatten()
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect()
     }
 }

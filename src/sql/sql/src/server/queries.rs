@@ -4,7 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use milena_client::{CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition};
+use milena_client::{
+    CommittedOffset, CommittedOffsets, Offset, PartitionIndex, TopicName, TopicPartition,
+};
 use milena_machine::exponential_backoff;
 use milena_runtime::{EntryKind, Lane, Shared, io, select};
 use milena_streams::{Streams, Topology, until_caught_up};
@@ -37,7 +39,10 @@ pub struct Report {
 
 impl Report {
     pub fn streams(&self, sequence: i64) -> Option<Arc<Streams>> {
-        self.instance.clone().filter(|(own, _)| *own == sequence).map(|(_, streams)| streams)
+        self.instance
+            .clone()
+            .filter(|(own, _)| *own == sequence)
+            .map(|(_, streams)| streams)
     }
 }
 
@@ -50,22 +55,34 @@ impl Server {
         } else {
             String::new()
         };
-        format!("_confluent-ksql-{}query_{}{suffix}", self.settings.service_id, query.id)
+        format!(
+            "_confluent-ksql-{}query_{}{suffix}",
+            self.settings.service_id, query.id
+        )
     }
 
     /// Starts a task for each query that has none.
     pub(super) fn start_queries(self: &Arc<Self>) {
-        for query in self.log.catalogue().queries.values().filter(|_| !self.is_stopping()) {
+        for query in self
+            .log
+            .catalogue()
+            .queries
+            .values()
+            .filter(|_| !self.is_stopping())
+        {
             let application = self.application_id(query);
             self.running.with_now(|running| {
                 running.entry(application.clone()).or_insert_with(|| {
                     let report = self.runtime.shared(Report::default());
-                    let running =
-                        Arc::new(Running { problems: Problems::new(&self.runtime, Some(&query.id)), report });
+                    let running = Arc::new(Running {
+                        problems: Problems::new(&self.runtime, Some(&query.id)),
+                        report,
+                    });
                     self.runtime.spawn(
                         Lane::Data,
                         "sql query",
-                        self.clone().supervise(query.id.clone(), application, running.clone()),
+                        self.clone()
+                            .supervise(query.id.clone(), application, running.clone()),
                     );
                     running
                 });
@@ -75,41 +92,63 @@ impl Server {
 
     async fn supervise(self: Arc<Self>, id: String, application: String, running: Arc<Running>) {
         let current = || {
-            self.log.catalogue().queries.get(&id).filter(|it| self.application_id(it) == application).cloned()
+            self.log
+                .catalogue()
+                .queries
+                .get(&id)
+                .filter(|it| self.application_id(it) == application)
+                .cloned()
         };
+
         let mut failures = 0;
         while let Some(query) = current().filter(|_| !self.is_stopping()) {
             let is_outdated = || {
                 self.is_stopping()
-                    || current()
-                        .is_none_or(|it| (it.sequence, it.is_paused) != (query.sequence, query.is_paused))
+                    || current().is_none_or(|it| {
+                        (it.sequence, it.is_paused) != (query.sequence, query.is_paused)
+                    })
             };
             if query.is_paused {
                 self.log.changed.until(is_outdated).await;
                 continue;
             }
+
             let started = self.runtime.clock.now();
             let Err(error) = self
-                .run_while_allowed(&query, &application, &running, self.log.changed.until(is_outdated))
+                .run_while_allowed(
+                    &query,
+                    &application,
+                    &running,
+                    self.log.changed.until(is_outdated),
+                )
                 .await
             else {
                 continue;
             };
+
             if self.runtime.clock.now().since(started) > BACKOFF_MAX {
                 failures = 0;
             }
+
             let backoff = exponential_backoff(BACKOFF_MIN, BACKOFF_MAX, failures);
             if !is_outdated() {
                 tracing::warn!("query {id} has failed, and starts again in {backoff:?}: {error}");
             }
-            running
-                .report
-                .with_now(|report| report.error = Some((error.to_string(), self.runtime.clock.wall().get())));
-            _ = self.runtime.timeout(backoff, self.log.changed.until(is_outdated)).await;
+
+            running.report.with_now(|report| {
+                report.error = Some((error.to_string(), self.runtime.clock.wall().get()))
+            });
+            _ = self
+                .runtime
+                .timeout(backoff, self.log.changed.until(is_outdated))
+                .await;
             failures = failures.saturating_add(1);
         }
-        self.running.with_now(|running| running.remove(&application));
+
+        self.running
+            .with_now(|running| running.remove(&application));
         self.log.changed.raise();
+
         if current().is_none()
             && let Err(error) = self.clean_up(&application).await
         {
@@ -158,7 +197,10 @@ impl Server {
                 "ksqlDB started this query, and its state cannot be taken over. Drop its sink and create it again."
             );
         }
-        let around = Surroundings { services: self.cluster.clone(), problems: running.problems.clone() };
+        let around = Surroundings {
+            services: self.cluster.clone(),
+            problems: running.problems.clone(),
+        };
         let topology = persistent_topology(application, query, &around).await?;
         self.commit_start(query, application).await?;
 
@@ -169,9 +211,16 @@ impl Server {
             turn = self.until_turn(query, &topology, &settings) => turn?,
         }
 
-        if self.starts_with_one_thread(query, &topology, &settings).await? {
+        if self
+            .starts_with_one_thread(query, &topology, &settings)
+            .await?
+        {
             let mut single = query.clone();
-            single.command.properties.insert("num.stream.threads".to_owned(), "1".to_owned());
+            single
+                .command
+                .properties
+                .insert("num.stream.threads".to_owned(), "1".to_owned());
+
             let mut caught_up = None;
             let until = async {
                 select! {
@@ -179,8 +228,13 @@ impl Server {
                     outcome = until_caught_up(&self.cluster.client, &topology) => caught_up = Some(outcome),
                 }
             };
-            self.run_instance(&single, topology.clone(), running, until).await?;
-            let Some(outcome) = caught_up else { return Ok(()) };
+            self.run_instance(&single, topology.clone(), running, until)
+                .await?;
+
+            let Some(outcome) = caught_up else {
+                return Ok(());
+            };
+
             outcome?;
         }
         self.run_instance(query, topology, running, outdated).await
@@ -196,16 +250,24 @@ impl Server {
     ) -> Result<()> {
         let failed = |error: milena_streams::StreamsError| Error::Unavailable(error.to_string());
         let config = self.settings.streams_config(&query.command.properties)?;
-        let starting =
-            Streams::start_off_lane(&self.cluster.client, topology, config, &self.cluster.persistent_queries);
+        let starting = Streams::start_off_lane(
+            &self.cluster.client,
+            topology,
+            config,
+            &self.cluster.persistent_queries,
+        );
         let streams = Arc::new(starting.await.map_err(failed)?);
         running.report.with_now(|report| {
-            *report = Report { instance: Some((query.sequence, streams.clone())), error: None }
+            *report = Report {
+                instance: Some((query.sequence, streams.clone())),
+                error: None,
+            }
         });
         select! {
             _ = outdated => {}
             _ = streams.until_stopped() => {}
         }
+
         let closed = streams.close().await;
         running.report.with_now(|report| report.instance = None);
         closed.map_err(failed)
@@ -213,7 +275,8 @@ impl Server {
 
     /// Gives the group the offsets that the topics had at the time of the statement, unless it has some.
     async fn commit_start(&self, query: &Persistent, application: &str) -> Result<()> {
-        let (client, mut offsets) = (&self.cluster.client, CommittedOffsets::new());
+        let client = &self.cluster.client;
+        let mut offsets = CommittedOffsets::new();
         for (topic, partition, offset) in &query.command.start_offsets {
             let at = TopicPartition {
                 topic: crate::source::topic_name(topic)?,
@@ -221,12 +284,20 @@ impl Server {
             };
             offsets.insert(at, CommittedOffset::new(Offset(*offset)));
         }
+
         if offsets.is_empty() {
             return Ok(());
         }
-        match client.committed_offsets(&[application]).await?.remove(application) {
+
+        match client
+            .committed_offsets(&[application])
+            .await?
+            .remove(application)
+        {
             Some(Ok(committed)) if !committed.is_empty() => Ok(()),
-            Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => Err(error.into()),
+            Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
+                Err(error.into())
+            }
             // it fails if another server has joined, which has then committed them
             _ => client
                 .alter_offsets(application, &offsets)
@@ -238,11 +309,19 @@ impl Server {
 
     pub(super) async fn clean_up(&self, application: &str) -> Result<()> {
         let client = &self.cluster.client;
-        self.remove_state(application).await.map_err(|error| Error::Unavailable(error.to_string()))?;
+        self.remove_state(application)
+            .await
+            .map_err(|error| Error::Unavailable(error.to_string()))?;
+
         for attempt in 1..=DELETE_ATTEMPTS {
-            match client.delete_groups(&[application]).await?.remove(application) {
+            match client
+                .delete_groups(&[application])
+                .await?
+                .remove(application)
+            {
                 Some(Err(error))
-                    if error.code() == Some(ErrorCode::NonEmptyGroup) && attempt < DELETE_ATTEMPTS =>
+                    if error.code() == Some(ErrorCode::NonEmptyGroup)
+                        && attempt < DELETE_ATTEMPTS =>
                 {
                     self.runtime.sleep(Duration::from_secs(1)).await;
                 }
@@ -252,6 +331,7 @@ impl Server {
                 _ => break,
             }
         }
+
         let prefix = format!("{application}-");
         let own: Vec<TopicName> = client
             .list_topics()
@@ -263,17 +343,25 @@ impl Server {
         if !own.is_empty() {
             client.delete_topics(&own).await?;
         }
+
         Ok(())
     }
 
     async fn remove_state(&self, application: &str) -> io::Result<()> {
-        let disk = self.runtime.storage.attach(&self.settings.streams.state_dir, true).await?;
-        let (mut directories, mut next) = (vec![application.to_owned()], 0);
+        let disk = self
+            .runtime
+            .storage
+            .attach(&self.settings.streams.state_dir, true)
+            .await?;
+
+        let mut directories = vec![application.to_owned()];
+        let mut next = 0;
         while let Some(directory) = directories.get(next).cloned() {
             let entries = match disk.list(&directory).await {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
                 entries => entries?,
             };
+
             for entry in entries {
                 match (format!("{directory}/{}", entry.name), entry.kind) {
                     (path, EntryKind::Directory) => directories.push(path),
@@ -282,9 +370,11 @@ impl Server {
             }
             next += 1;
         }
+
         for directory in directories.iter().rev() {
             disk.remove_dir(directory).await?;
         }
+
         Ok(())
     }
 }

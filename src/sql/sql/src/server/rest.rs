@@ -32,25 +32,39 @@ fn shown(parsed: &Parsed) -> String {
 
 fn statement_error(error: &Error, text: &str, entities: Vec<Json>) -> Response {
     let (status, mut body) = error_entity(error);
-    (body["@type"], body["statementText"], body["entities"]) =
-        (json!("statement_error"), json!(text), entities.into());
+    body["@type"] = json!("statement_error");
+    body["statementText"] = json!(text);
+    body["entities"] = entities.into();
     reply(status, &body)
 }
 
 /// The statements of a request, and their session. `/query-stream` has other names for both.
 fn statements(body: &[u8], catalogue: &Catalogue) -> Result<(Vec<Parsed>, Session)> {
-    let (request, mut session) = (json_of(body)?, Session::default());
+    let request = json_of(body)?;
+    let mut session = Session::default();
     let Some(text) = request["ksql"].as_str().or(request["sql"].as_str()) else {
         refuse!("The request has no statements in \"ksql\" or \"sql\".");
     };
-    for (key, value) in
-        properties_of(&request["streamsProperties"]).iter().chain(&properties_of(&request["properties"]))
+
+    for (key, value) in properties_of(&request["streamsProperties"])
+        .iter()
+        .chain(&properties_of(&request["properties"]))
     {
         session.set(key, value)?;
     }
-    properties_of(&request["sessionVariables"]).iter().for_each(|(name, value)| session.define(name, value));
+
+    properties_of(&request["sessionVariables"])
+        .iter()
+        .for_each(|(name, value)| session.define(name, value));
+
     Ok((
-        parse(text, &Context { variables: session.variables.clone(), types: catalogue.types.clone() })?,
+        parse(
+            text,
+            &Context {
+                variables: session.variables.clone(),
+                types: catalogue.types.clone(),
+            },
+        )?,
         session,
     ))
 }
@@ -61,7 +75,9 @@ impl Server {
             Ok(parsed) => parsed,
             Err(error) => return Ok(statement_error(&error, "", Vec::new())),
         };
-        let may_wait = statements.iter().any(|parsed| timeout_of(&parsed.statement).is_some());
+        let may_wait = statements
+            .iter()
+            .any(|parsed| timeout_of(&parsed.statement).is_some());
         let Some(this) = self.this.upgrade().filter(|_| may_wait) else {
             return self.execute_all(statements, session, &caller, None).await;
         };
@@ -69,13 +85,19 @@ impl Server {
         // A TIMEOUT may be longer than an HTTP request can otherwise take.
         let place = self.waiting.with_now(|waiting| waiting.admit());
         let (response, sender) = deferred(&self.runtime);
-        self.runtime.spawn(Lane::Data, "sql waiting request", async move {
-            let off_lane = this.cluster.off_lane.clone();
-            let execution = async move { this.execute_all(statements, session, &caller, Some(place)).await };
-            let answer = off_lane.drive(execution).await;
-            // sending fails if the client has gone
-            _ = sender.send(answer.unwrap_or_else(|error| statement_error(&error, "", Vec::new())));
-        });
+        self.runtime
+            .spawn(Lane::Data, "sql waiting request", async move {
+                let off_lane = this.cluster.off_lane.clone();
+                let execution = async move {
+                    this.execute_all(statements, session, &caller, Some(place))
+                        .await
+                };
+                let answer = off_lane.drive(execution).await;
+
+                // sending fails if the client has gone
+                _ = sender
+                    .send(answer.unwrap_or_else(|error| statement_error(&error, "", Vec::new())));
+            });
         Ok(response)
     }
 
@@ -95,6 +117,7 @@ impl Server {
                 Some(place) => place.run(&parsed.statement, execution).await,
                 None => execution.await,
             };
+
             match result {
                 Ok(entity) => entities.extend(entity.map(|mut entity| {
                     entity["statementText"] = json!(shown(parsed));
@@ -108,8 +131,15 @@ impl Server {
         }
 
         // Clients expect one entity for each statement, so the first carries the warnings of the request's properties.
-        if let Some(warnings) = entities.first_mut().and_then(|entity| entity["warnings"].as_array_mut()) {
-            warnings.extend(request_warnings.iter().map(|message| json!({ "message": message })));
+        if let Some(warnings) = entities
+            .first_mut()
+            .and_then(|entity| entity["warnings"].as_array_mut())
+        {
+            warnings.extend(
+                request_warnings
+                    .iter()
+                    .map(|message| json!({ "message": message })),
+            );
         }
         Ok(reply(StatusCode::OK, &entities.into()))
     }
@@ -117,10 +147,12 @@ impl Server {
     async fn query(&self, body: &[u8], caller: Caller, shape: Shape) -> Result<Response> {
         let catalogue = self.log.catch_up().await?;
         let (mut statements, session) = statements(body, &catalogue)?;
-        let (Some(parsed), true, Some(this)) = (statements.pop(), statements.is_empty(), self.this.upgrade())
+        let (Some(parsed), true, Some(this)) =
+            (statements.pop(), statements.is_empty(), self.this.upgrade())
         else {
             refuse!("Expected exactly one statement.");
         };
+
         let text = shown(&parsed);
         Ok(this
             .stream(parsed, catalogue, session, caller, shape)
@@ -131,14 +163,18 @@ impl Server {
     /// The last status of each command id.
     fn statuses(&self) -> Map<String, Json> {
         let status = |(id, outcome): &crate::log::Outcome| match outcome {
-            Ok(it) => {
-                (id.clone(), json!({ "status": "SUCCESS", "message": it.message, "queryId": it.query_id }))
-            }
-            Err(error) => {
-                (id.clone(), json!({ "status": "ERROR", "message": error.to_string(), "queryId": null }))
-            }
+            Ok(it) => (
+                id.clone(),
+                json!({ "status": "SUCCESS", "message": it.message, "queryId": it.query_id }),
+            ),
+            Err(error) => (
+                id.clone(),
+                json!({ "status": "ERROR", "message": error.to_string(), "queryId": null }),
+            ),
         };
-        self.log.outcomes.with_now(|outcomes| outcomes.values().map(status).collect())
+        self.log
+            .outcomes
+            .with_now(|outcomes| outcomes.values().map(status).collect())
     }
 
     async fn health(&self) -> Response {
@@ -147,12 +183,20 @@ impl Server {
         let [ready, kafka] = [is_ready, has_kafka].map(|it| json!({ "isHealthy": it }));
         let details = json!({ "metastore": ready, "commandRunner": ready, "kafka": kafka });
         let state = if is_ready { "READY" } else { "INITIALIZING" };
-        let status = if has_kafka { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-        reply(status, &json!({ "isHealthy": has_kafka, "details": details, "serverState": state }))
+        let status = if has_kafka {
+            StatusCode::OK
+        } else {
+            StatusCode::SERVICE_UNAVAILABLE
+        };
+        reply(
+            status,
+            &json!({ "isHealthy": has_kafka, "details": details, "serverState": state }),
+        )
     }
 
     async fn about(&self, path: &[&str]) -> Result<Option<Json>> {
-        let (cluster, service) = (self.cluster.client.cluster().await.cluster_id, &self.settings.service_id);
+        let cluster = self.cluster.client.cluster().await.cluster_id;
+        let service = &self.settings.service_id;
         let id = json!({ "scope": { "path": [], "clusters": { "kafka-cluster": cluster, "ksql-cluster": service } }, "id": "" });
         Ok(match path {
             [] | ["info"] => {
@@ -163,7 +207,10 @@ impl Server {
             ["v1", "metadata", "id"] => Some(id),
             ["chc", "ready"] => Some(json!({})),
             ["status"] => {
-                let all = self.statuses().into_iter().map(|(id, status)| (id, status["status"].clone()));
+                let all = self
+                    .statuses()
+                    .into_iter()
+                    .map(|(id, status)| (id, status["status"].clone()));
                 Some(json!({ "commandStatuses": Map::from_iter(all) }))
             }
             ["status", id @ ..] => self.statuses().remove(&id.join("/")),
@@ -174,15 +221,25 @@ impl Server {
     }
 
     async fn answer(&self, request: &Request) -> Result<Response> {
-        let Some(target) = Target::parse(request.uri().path()) else { refuse!("The path is not UTF-8.") };
-        let accepted =
-            request.headers().get("accept").and_then(|value| value.to_str().ok()).unwrap_or_default();
+        let Some(target) = Target::parse(request.uri().path()) else {
+            refuse!("The path is not UTF-8.")
+        };
+
+        let accepted = request
+            .headers()
+            .get("accept")
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default();
         let not_found = || self.refusal(StatusCode::NOT_FOUND, "HTTP 404 Not Found");
+
         let caller = Caller::of(request);
         if target.segments().first() == Some(&"status") {
             // the outcomes of all users' statements
-            caller.require(&[Need::cluster(Operation::Describe)]).await?;
+            caller
+                .require(&[Need::cluster(Operation::Describe)])
+                .await?;
         }
+
         match (request.method().as_str(), &target.segments()[..]) {
             ("GET", ["healthcheck"]) => Ok(self.health().await),
             ("GET", ["chc", "live"]) => Ok(reply(StatusCode::OK, &json!({}))),
@@ -227,10 +284,20 @@ impl Service for Server {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
             // Planning and `INSERT … VALUES` evaluate expressions, which must not hold up other requests.
-            let answer = match self.this.upgrade().filter(|_| request.uri().path().starts_with("/ksql")) {
-                Some(this) => self.cluster.off_lane.drive(async move { this.answer(&request).await }).await,
+            let answer = match self
+                .this
+                .upgrade()
+                .filter(|_| request.uri().path().starts_with("/ksql"))
+            {
+                Some(this) => {
+                    self.cluster
+                        .off_lane
+                        .drive(async move { this.answer(&request).await })
+                        .await
+                }
                 None => self.answer(&request).await,
             };
+
             answer.unwrap_or_else(|error| {
                 let (status, body) = error_entity(&error);
                 reply(status, &body)

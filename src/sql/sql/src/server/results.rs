@@ -56,30 +56,51 @@ impl Encoder {
     fn header(&self, columns: &[ResultColumn]) -> String {
         let names = Json::from_iter(columns.iter().map(|column| column.name.as_str()));
         if self.shape == Shape::Entities {
-            let key = |it: &ResultColumn| if it.is_key && self.is_pull { " KEY" } else { "" };
+            let key = |it: &ResultColumn| {
+                if it.is_key && self.is_pull {
+                    " KEY"
+                } else {
+                    ""
+                }
+            };
+
             let schema = Vec::from_iter(
-                columns.iter().map(|it| format!("`{}` {}{}", it.name.replace('`', "``"), it.ty, key(it))),
+                columns
+                    .iter()
+                    .map(|it| format!("`{}` {}{}", it.name.replace('`', "``"), it.ty, key(it))),
             );
             return format!(
                 "[{},\n",
                 json!({ "header": { "queryId": self.id, "schema": schema.join(", "), "columnNames": names } })
             );
         }
+
         let types = Json::from_iter(columns.iter().map(|column| column.ty.to_string()));
         let header = json!({ "queryId": self.id, "columnNames": names, "columnTypes": types });
-        if self.shape == Shape::Array { format!("[{header}") } else { format!("{header}\n") }
+        if self.shape == Shape::Array {
+            format!("[{header}")
+        } else {
+            format!("{header}\n")
+        }
     }
 
     fn encode(&mut self, event: Event) -> String {
         let lines = |rows: Vec<Vec<String>>, [before, after]: [&str; 2]| {
-            String::from_iter(rows.iter().map(|cells| [before, &cells.join(","), after].concat()))
+            String::from_iter(
+                rows.iter()
+                    .map(|cells| [before, &cells.join(","), after].concat()),
+            )
         };
+
         match (event, self.shape) {
             (Event::Columns(columns), _) if !columns.is_empty() => self.header(&columns),
-            (Event::Rows(rows), Shape::Entities) => lines(rows, [r#"{"row":{"columns":["#, "]}},\n"]),
-            (Event::Deleted(rows), Shape::Entities) => {
-                lines(rows, [r#"{"row":{"columns":["#, "],\"tombstone\":true}},\n"])
+            (Event::Rows(rows), Shape::Entities) => {
+                lines(rows, [r#"{"row":{"columns":["#, "]}},\n"])
             }
+            (Event::Deleted(rows), Shape::Entities) => lines(
+                rows,
+                [r#"{"row":{"columns":["#, "],\"tombstone\":true}},\n"],
+            ),
             (Event::Rows(rows), Shape::Delimited) => lines(rows, ["[", "]\n"]),
             (Event::Rows(rows), Shape::Array) => lines(rows, [",[", "]"]),
             (Event::Text(line), _) => line + "\n",
@@ -95,7 +116,10 @@ impl Encoder {
     fn end(&self, outcome: Result<&str>) -> String {
         match (outcome.map_err(|error| error_entity(&error).1), self.shape) {
             (Ok(message), Shape::Entities) => {
-                format!("{}]\n", json!({ "finalMessage": format!("{message}{}", self.warnings) }))
+                format!(
+                    "{}]\n",
+                    json!({ "finalMessage": format!("{message}{}", self.warnings) })
+                )
             }
             (Err(error), Shape::Entities) => format!("{}]\n", json!({ "errorMessage": error })),
             (Ok(_), Shape::Delimited) => String::new(),
@@ -110,7 +134,9 @@ impl Server {
     /// Returns whether there was such a query. Only administrators may close those of other users.
     pub(super) async fn close_transient(&self, id: &str, caller: &Caller) -> Result<bool> {
         let id = id.to_lowercase();
-        let owner = self.transient.with_now(|all| all.get(&id).map(|query| query.caller.clone()));
+        let owner = self
+            .transient
+            .with_now(|all| all.get(&id).map(|query| query.caller.clone()));
         if owner.is_some_and(|owner| owner.principal() != caller.principal()) {
             caller.require(&[Need::cluster(Operation::Alter)]).await?;
         }
@@ -121,15 +147,18 @@ impl Server {
     pub(super) async fn transient_queries(&self, caller: &Caller) -> Result<Vec<Json>> {
         let needs = [Need::cluster(Operation::Alter)];
         let sees_all = caller.grants(&needs).await?.allows(&needs[0]);
-        let is_shown =
-            |(_, it): &(&String, &Transient)| sees_all || it.caller.principal() == caller.principal();
+        let is_shown = |(_, it): &(&String, &Transient)| {
+            sees_all || it.caller.principal() == caller.principal()
+        };
         let describe = |(id, it): (&String, &Transient)| {
             json!({
                 "id": id, "queryString": it.text, "sinks": [], "sinkKafkaTopics": [], "queryType": "PUSH",
                 "statusCount": { "RUNNING": 1 }, "state": "RUNNING",
             })
         };
-        Ok(self.transient.with_now(|all| all.iter().filter(is_shown).map(describe).collect()))
+        Ok(self
+            .transient
+            .with_now(|all| all.iter().filter(is_shown).map(describe).collect()))
     }
 
     /// Fails if the statement fails before its result has started.
@@ -150,21 +179,43 @@ impl Server {
             if is_pull { "query" } else { "transient" },
             self.runtime.entropy.next_u64() >> 1
         );
-        let ((cancel, cancelled), most) = (oneshot::channel(), self.settings.max_client_queries);
-        let transient = Transient { text: parsed.text.clone(), caller: caller.clone(), _cancel: cancel };
-        if !self.transient.with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none()) {
+        let (cancel, cancelled) = oneshot::channel();
+        let most = self.settings.max_client_queries;
+        let transient = Transient {
+            text: parsed.text.clone(),
+            caller: caller.clone(),
+            _cancel: cancel,
+        };
+
+        if !self
+            .transient
+            .with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none())
+        {
             return Err(Error::Unavailable(format!(
                 "Clients run {most} queries already (ksql.max.concurrent.push.queries)."
             )));
         }
-        let ((events, mut received), (finished, outcome)) = (mpsc::channel(2), oneshot::channel());
-        let warnings = session.take_warnings().iter().map(|warning| format!("\n{warning}")).collect();
-        let mut encoder = Encoder { shape, id: id.clone(), is_pull, warnings };
+
+        let (events, mut received) = mpsc::channel(2);
+        let (finished, outcome) = oneshot::channel();
+        let warnings = session
+            .take_warnings()
+            .iter()
+            .map(|warning| format!("\n{warning}"))
+            .collect();
+        let mut encoder = Encoder {
+            shape,
+            id: id.clone(),
+            is_pull,
+            warnings,
+        };
+
         let runtime = self.runtime.clone();
         runtime.spawn(Lane::Data, "sql client query", async move {
             let properties = self.properties(&catalogue, &session);
             let limits = Limits::new(&properties, Some(&self.settings.properties));
-            let (cluster, tables) = (&self.cluster.for_caller(caller), Some(&self.tables));
+            let cluster = &self.cluster.for_caller(caller);
+let tables = Some(&self.tables);
             let run = Run { cluster, catalogue: &catalogue, properties: &properties, limits, tables, events: &events };
             let done = if is_pull { "Pull query complete" } else { "Limit Reached" };
             let outcome = select! {
@@ -175,6 +226,7 @@ impl Server {
             self.transient.with_now(|all| all.remove(&id));
             _ = finished.send(outcome);
         });
+
         let Some(first) = received.recv().await else {
             return Err(outcome
                 .await
@@ -182,6 +234,7 @@ impl Server {
                 .and_then(Result::err)
                 .unwrap_or_else(|| Error::new("The query was terminated.")));
         };
+
         let (response, body) = streamed(&runtime, shape.media_type());
         runtime.spawn(Lane::Data, "sql results", async move {
             let mut next = Some(first);
@@ -191,8 +244,12 @@ impl Server {
                 }
                 next = select! { () = body.closed() => return, event = received.recv() => event };
             }
-            _ = body.send(encoder.end(outcome.await.unwrap_or(Ok(""))).into()).await;
+
+            _ = body
+                .send(encoder.end(outcome.await.unwrap_or(Ok(""))).into())
+                .await;
         });
+
         Ok(response)
     }
 }

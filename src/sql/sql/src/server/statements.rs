@@ -38,43 +38,82 @@ impl Server {
         caller: &Caller,
     ) -> Result<Option<Json>> {
         if session.apply(&parsed.statement)? {
-            let is_set = matches!(parsed.statement, Statement::Set { .. }) && !session.is_queries_file;
-            let warnings = if is_set { session.take_warnings() } else { Vec::new() };
+            let is_set =
+                matches!(parsed.statement, Statement::Set { .. }) && !session.is_queries_file;
+            let warnings = if is_set {
+                session.take_warnings()
+            } else {
+                Vec::new()
+            };
             return Ok((!warnings.is_empty()).then(|| warning(&warnings.join(" "))));
         }
+
         let catalogue = self.log.catch_up().await?;
         if caller.is_limited() {
             let properties = self.properties(&catalogue, session);
-            caller.require(&permissions::of_statement(&parsed.statement, &catalogue, &properties)?).await?;
+            caller
+                .require(&permissions::of_statement(
+                    &parsed.statement,
+                    &catalogue,
+                    &properties,
+                )?)
+                .await?;
         }
+
         Ok(Some(match &parsed.statement {
             Statement::InsertValues(row) => {
                 let source = catalogue.writable(&row.target)?;
                 let values = insert::listed(&source, row, &self.cluster.env())?;
-                self.insert(&source, &row_writer(&*self.cluster, &source).await?, values).await?.await?;
+                self.insert(&source, &row_writer(&*self.cluster, &source).await?, values)
+                    .await?
+                    .await?;
                 return Ok(None);
             }
             Statement::Terminate(Some(id)) if self.close_transient(&id.text, caller).await? => {
                 json!({ "@type": "terminate_query", "queryId": id.text, "wasTerminated": true })
             }
-            Statement::AlterSystem { name, value } if let Some(message) = warning_for(name, value)? => {
+            Statement::AlterSystem { name, value }
+                if let Some(message) = warning_for(name, value)? =>
+            {
                 warning(&message)
             }
             statement if let Some(id) = command_id(statement) => {
-                self.change(&id, parsed, &catalogue, session, caller).await?
+                self.change(&id, parsed, &catalogue, session, caller)
+                    .await?
             }
-            Statement::AssertTopic { exists, topic, properties, .. } => {
-                self.until(&parsed.statement, || self.assert_topic(*exists, topic, properties)).await?;
+            Statement::AssertTopic {
+                exists,
+                topic,
+                properties,
+                ..
+            } => {
+                self.until(&parsed.statement, || {
+                    self.assert_topic(*exists, topic, properties)
+                })
+                .await?;
                 json!({ "@type": "assert_topic", "topicName": topic, "exists": exists })
             }
-            Statement::AssertSchema { exists, subject, id, .. } => {
-                self.until(&parsed.statement, || self.assert_schema(*exists, subject.as_deref(), *id))
-                    .await?;
+            Statement::AssertSchema {
+                exists,
+                subject,
+                id,
+                ..
+            } => {
+                self.until(&parsed.statement, || {
+                    self.assert_schema(*exists, subject.as_deref(), *id)
+                })
+                .await?;
                 json!({ "@type": "assert_schema", "subject": subject, "id": id, "exists": exists })
             }
-            Statement::CreateConnector { kind, name, if_not_exists, properties } => {
+            Statement::CreateConnector {
+                kind,
+                name,
+                if_not_exists,
+                properties,
+            } => {
                 caller.audit(format_args!("creates the connector {:?}", name.text));
-                self.create_connector(*kind, name, *if_not_exists, properties).await?
+                self.create_connector(*kind, name, *if_not_exists, properties)
+                    .await?
             }
             Statement::DropConnector { name, if_exists } => {
                 caller.audit(format_args!("drops the connector {:?}", name.text));
@@ -87,7 +126,10 @@ impl Server {
             Statement::RunScript(_) => {
                 refuse!(parsed.at; "RUN SCRIPT reads a file of the client. Use `milena sql`.")
             }
-            _ => self.inspect(parsed, &visible(caller, &catalogue).await?, session, caller).await?,
+            _ => {
+                self.inspect(parsed, &visible(caller, &catalogue).await?, session, caller)
+                    .await?
+            }
         }))
     }
 
@@ -103,8 +145,12 @@ impl Server {
         match &parsed.statement {
             Statement::DescribeConnector(name) => self.describe_connector(name, catalogue).await,
             Statement::Show(what) => self.show(*what, &cluster, catalogue, session).await,
-            Statement::Describe { name, extended } => self.describe(name, *extended, catalogue).await,
-            Statement::DescribeAll { kind, extended } => self.describe_all(*kind, *extended, catalogue).await,
+            Statement::Describe { name, extended } => {
+                self.describe(name, *extended, catalogue).await
+            }
+            Statement::DescribeAll { kind, extended } => {
+                self.describe_all(*kind, *extended, catalogue).await
+            }
             Statement::ExplainQuery(id) => self.explain_running(id, catalogue),
             Statement::Explain { statement, text } => {
                 let inner = Parsed {
@@ -128,10 +174,18 @@ impl Server {
         values: Vec<(usize, Value)>,
     ) -> Result<Delivery> {
         let ([key, value], time) = insert::record(source, writer, values)?;
-        let (topic, timestamp) = (source.topic.clone(), time.map(Timestamp));
+        let topic = source.topic.clone();
+        let timestamp = time.map(Timestamp);
         Ok(self
             .producer
-            .send(ProducerRecord { topic, partition: None, timestamp, key, value, headers: Vec::new() })
+            .send(ProducerRecord {
+                topic,
+                partition: None,
+                timestamp,
+                key,
+                value,
+                headers: Vec::new(),
+            })
             .await?)
     }
 
@@ -144,12 +198,19 @@ impl Server {
         session: &Session,
         caller: &Caller,
     ) -> Result<Json> {
-        let (properties, most) = (self.properties(catalogue, session), self.settings.max_persistent_queries);
+        let properties = self.properties(catalogue, session);
+        let most = self.settings.max_persistent_queries;
         if catalogue.queries.len() >= most
-            && matches!(parsed.statement, Statement::CreateAs(_) | Statement::InsertInto { .. })
+            && matches!(
+                parsed.statement,
+                Statement::CreateAs(_) | Statement::InsertInto { .. }
+            )
         {
-            refuse!("There are {most} persistent queries already (ksql.query.persistent.active.limit).");
+            refuse!(
+                "There are {most} persistent queries already (ksql.query.persistent.active.limit)."
+            );
         }
+
         let cluster = self.cluster.for_caller(caller.clone());
         let prepared = prepare(&cluster.surroundings(), catalogue, parsed, &properties).await;
         let query = match &parsed.statement {
@@ -157,66 +218,105 @@ impl Server {
             Statement::InsertInto { query, .. } => Some(&**query),
             _ => None,
         };
+
         // "It does not exist" would puzzle a user who has just queried the topic of that name.
         if let (Err(Error::Statement(_)), Some(query)) = (&prepared, query) {
             topic::require_declared(query, cluster.topics().await?.keys(), catalogue)?;
         }
+
         let mut prepared = prepared?;
         let status = |message: &str, query: Option<&str>, sequence: i64| {
             let status = json!({ "status": "SUCCESS", "message": message, "queryId": query });
             json!({ "@type": "currentStatus", "commandId": id, "commandStatus": status, "commandSequenceNumber": sequence })
         };
+
         if prepared.expected.is_skipped {
-            let is_drop =
-                matches!(parsed.statement, Statement::DropSource { .. } | Statement::DropType { .. });
+            let is_drop = matches!(
+                parsed.statement,
+                Statement::DropSource { .. } | Statement::DropType { .. }
+            );
             return Ok(if is_drop {
                 status(&prepared.expected.message, None, -1)
             } else {
                 warning(&prepared.expected.message)
             });
         }
-        for source in prepared.query.iter().flat_map(|query| &query.plan.inputs).map(|input| &input.source) {
+
+        for source in prepared
+            .query
+            .iter()
+            .flat_map(|query| &query.plan.inputs)
+            .map(|input| &input.source)
+        {
             if starts_at_end(source, &properties) {
-                let ends = (0..).zip(offsets(&self.cluster.client, &source.topic, OffsetSpec::Latest).await?);
-                prepared
-                    .command
-                    .start_offsets
-                    .extend(ends.map(|(partition, end)| (source.topic.to_string(), partition, end)));
+                let ends = (0..)
+                    .zip(offsets(&self.cluster.client, &source.topic, OffsetSpec::Latest).await?);
+                prepared.command.start_offsets.extend(
+                    ends.map(|(partition, end)| (source.topic.to_string(), partition, end)),
+                );
             }
         }
-        prepared.command.checked_topics = caller.is_limited().then(|| catalogue.topics_of(&parsed.statement));
+
+        prepared.command.checked_topics = caller
+            .is_limited()
+            .then(|| catalogue.topics_of(&parsed.statement));
         prepared.command.is_from_file = session.is_queries_file;
+
         if let Some(query) = &prepared.query {
-            prepared.command.creator = self.creators.of(caller, &permissions::of_persistent(query)).await?;
+            prepared.command.creator = self
+                .creators
+                .of(caller, &permissions::of_persistent(query))
+                .await?;
         }
+
         caller.audit(format_args!("executes {id}"));
-        let (sequence, applied) = self.log.append(&self.producer, id, &prepared.command).await?;
+        let (sequence, applied) = self
+            .log
+            .append(&self.producer, id, &prepared.command)
+            .await?;
+
         // The queries of a file start when all its statements have been applied.
         if !session.is_queries_file {
             self.this.upgrade().inspect(Server::start_queries);
         }
+
         self.until_closed(catalogue).await;
         match &parsed.statement {
-            Statement::DropSource { name, delete_topic: true, .. } => {
-                self.delete_topic(catalogue, name).await?
-            }
+            Statement::DropSource {
+                name,
+                delete_topic: true,
+                ..
+            } => self.delete_topic(catalogue, name).await?,
             Statement::Terminate(None) => self.transient.with_now(|all| all.clear()),
             _ => {}
         }
-        Ok(status(&applied.message, applied.query_id.as_deref(), sequence))
+
+        Ok(status(
+            &applied.message,
+            applied.query_id.as_deref(),
+            sequence,
+        ))
     }
 
     /// Waits for the queries that ran in `before` and are now terminated, paused or replaced.
     async fn until_closed(&self, before: &Catalogue) {
         let now = self.log.catalogue();
         for old in before.queries.values() {
-            if now.queries.get(&old.id).is_none_or(|new| new.is_paused || new.sequence != old.sequence) {
-                let running =
-                    self.running.with_now(|running| running.get(&self.application_id(old)).cloned());
+            if now
+                .queries
+                .get(&old.id)
+                .is_none_or(|new| new.is_paused || new.sequence != old.sequence)
+            {
+                let running = self
+                    .running
+                    .with_now(|running| running.get(&self.application_id(old)).cloned());
                 if let Some(streams) =
                     running.and_then(|it| it.report.with_now(|report| report.streams(old.sequence)))
                 {
-                    _ = self.runtime.timeout(CLOSE_TIMEOUT, streams.until_stopped()).await;
+                    _ = self
+                        .runtime
+                        .timeout(CLOSE_TIMEOUT, streams.until_stopped())
+                        .await;
                 }
             }
         }
@@ -225,11 +325,21 @@ impl Server {
     /// Also deletes its subjects, softly.
     async fn delete_topic(&self, catalogue: &Catalogue, name: &Name) -> Result<()> {
         let source = catalogue.source(name)?;
-        for deleted in self.cluster.client.delete_topics(std::slice::from_ref(&source.topic)).await? {
+        for deleted in self
+            .cluster
+            .client
+            .delete_topics(std::slice::from_ref(&source.topic))
+            .await?
+        {
             deleted.result.or_else(|it| {
-                if it.code() == Some(ErrorCode::UnknownTopicOrPartition) { Ok(()) } else { Err(it) }
+                if it.code() == Some(ErrorCode::UnknownTopicOrPartition) {
+                    Ok(())
+                } else {
+                    Err(it)
+                }
             })?;
         }
+
         for part in [source.key_part(), source.value_part()]
             .iter()
             .filter(|it| it.encoding.format.in_registry().is_some())
@@ -244,6 +354,7 @@ impl Server {
                 Err(error) => return Err(error.into()),
             }
         }
+
         Ok(())
     }
 }

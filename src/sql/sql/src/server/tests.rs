@@ -20,7 +20,12 @@ const CATALOGUE: &str = "
 
 fn start() -> (Host, Arc<Server>) {
     let host = Host::new(Default::default()).unwrap();
-    let server = Server::new(&host.runtime(), ClusterLogin::from(Vec::new()), Settings::default()).unwrap();
+    let server = Server::new(
+        &host.runtime(),
+        ClusterLogin::from(Vec::new()),
+        Settings::default(),
+    )
+    .unwrap();
     (host, server)
 }
 
@@ -31,15 +36,23 @@ fn entity(statement: &str) -> Json {
     sandbox.run(CATALOGUE).unwrap();
 
     let parsed = parse(statement, &Context::default()).unwrap().remove(0);
-    let answer =
-        host.block_on(server.inspect(&parsed, &sandbox.catalogue, &Session::default(), &Caller::default()));
+    let answer = host.block_on(server.inspect(
+        &parsed,
+        &sandbox.catalogue,
+        &Session::default(),
+        &Caller::default(),
+    ));
     answer.unwrap_or_else(|error| error_entity(&error).1)
 }
 
 /// The two parts of a description that are text for people.
 fn explain(query: &str) -> String {
     let entity = entity(&format!("EXPLAIN {query};"));
-    let text = |field: &str| entity["queryDescription"][field].as_str().unwrap_or_else(|| panic!("{entity}"));
+    let text = |field: &str| {
+        entity["queryDescription"][field]
+            .as_str()
+            .unwrap_or_else(|| panic!("{entity}"))
+    };
     format!("{query}\n\n{}\n{}", text("executionPlan"), text("topology"))
 }
 
@@ -100,7 +113,10 @@ fn entities_of_statements() {
 
 #[test]
 fn a_loading_server_answers_only_about_its_health() {
-    insta::assert_snapshot!(transcript(Phase::Loading, &["GET /healthcheck", "GET /chc/live", "GET /info"]));
+    insta::assert_snapshot!(transcript(
+        Phase::Loading,
+        &["GET /healthcheck", "GET /chc/live", "GET /info"]
+    ));
 }
 
 #[test]

@@ -7,16 +7,44 @@ use crate::query::{Event, ResultColumn};
 
 /// For the entities that are lists: the type, the field with the list, and the fields of an entry.
 const LISTS: [(&str, &str, &[&str]); 10] = [
-    ("streams", "streams", &["name", "topic", "keyFormat", "valueFormat", "isWindowed"]),
-    ("tables", "tables", &["name", "topic", "keyFormat", "valueFormat", "isWindowed"]),
-    ("kafka_topics", "topics", &["name", "partitions", "replicas"]),
-    ("kafka_topics_extended", "topics", &["name", "partitions", "replicas", "consumerGroupCount"]),
-    ("queries", "queries", &["id", "queryType", "state", "sinks", "queryString"]),
+    (
+        "streams",
+        "streams",
+        &["name", "topic", "keyFormat", "valueFormat", "isWindowed"],
+    ),
+    (
+        "tables",
+        "tables",
+        &["name", "topic", "keyFormat", "valueFormat", "isWindowed"],
+    ),
+    (
+        "kafka_topics",
+        "topics",
+        &["name", "partitions", "replicas"],
+    ),
+    (
+        "kafka_topics_extended",
+        "topics",
+        &["name", "partitions", "replicas", "consumerGroupCount"],
+    ),
+    (
+        "queries",
+        "queries",
+        &["id", "queryType", "state", "sinks", "queryString"],
+    ),
     ("function_names", "functions", &["name", "type", "category"]),
     ("properties", "properties", &["name", "value"]),
     ("variables", "variables", &["name", "value"]),
-    ("connector_list", "connectors", &["name", "type", "className", "state"]),
-    ("connector_plugins_list", "connectorsPlugins", &["className", "type", "version"]),
+    (
+        "connector_list",
+        "connectors",
+        &["name", "type", "className", "state"],
+    ),
+    (
+        "connector_plugins_list",
+        "connectorsPlugins",
+        &["className", "type", "version"],
+    ),
 ];
 
 fn items(json: &Json) -> impl Iterator<Item = &Json> {
@@ -33,7 +61,11 @@ fn text(json: &Json) -> String {
 }
 
 fn table(names: &[&str], entries: impl Iterator<Item = Json>) -> Vec<Event> {
-    let column = |name: &&str| ResultColumn { name: (*name).to_owned(), ty: SqlType::Any, is_key: false };
+    let column = |name: &&str| ResultColumn {
+        name: (*name).to_owned(),
+        ty: SqlType::Any,
+        is_key: false,
+    };
     let cell = |entry: &Json, name: &str| match (name, &entry[name]) {
         ("partitions", _) => items(&entry["replicaInfo"]).count().to_string(),
         ("replicas", _) => entry["replicaInfo"][0].to_string(),
@@ -41,14 +73,21 @@ fn table(names: &[&str], entries: impl Iterator<Item = Json>) -> Vec<Event> {
         (_, value) => value.to_string(),
     };
     let rows = entries.map(|entry| names.iter().map(|name| cell(&entry, name)).collect());
-    vec![Event::Columns(names.iter().map(column).collect()), Event::Rows(rows.collect())]
+    vec![
+        Event::Columns(names.iter().map(column).collect()),
+        Event::Rows(rows.collect()),
+    ]
 }
 
 /// A line or more for each of the fields that has a value.
 fn facts(of: &Json, names: &str) -> Vec<Event> {
     let fact = |name: &str| {
         let value = text(&of[name]);
-        let separator = if value.trim_end().contains('\n') { "\n" } else { " " };
+        let separator = if value.trim_end().contains('\n') {
+            "\n"
+        } else {
+            " "
+        };
         Vec::from_iter(
             format!("{name}:{separator}{value}")
                 .lines()
@@ -64,9 +103,15 @@ fn type_text(schema: &Json) -> String {
     match text(&schema["type"]).as_str() {
         "ARRAY" => format!("ARRAY<{}>", type_text(&schema["memberSchema"])),
         "MAP" => format!("MAP<STRING, {}>", type_text(&schema["memberSchema"])),
-        "STRUCT" => format!("STRUCT<{}>", Vec::from_iter(items(&schema["fields"]).map(field)).join(", ")),
+        "STRUCT" => format!(
+            "STRUCT<{}>",
+            Vec::from_iter(items(&schema["fields"]).map(field)).join(", ")
+        ),
         "DECIMAL" => {
-            format!("DECIMAL({}, {})", schema["parameters"]["precision"], schema["parameters"]["scale"])
+            format!(
+                "DECIMAL({}, {})",
+                schema["parameters"]["precision"], schema["parameters"]["scale"]
+            )
         }
         simple => simple.to_owned(),
     }
@@ -84,9 +129,21 @@ fn source(it: &Json) -> Vec<Event> {
             .map(|query| format!("{} ({})", text(&query["id"]), text(&query["state"])))
             .collect();
     }
+
     let extended = "name type topic partitions replication keyFormat valueFormat windowType timestamp readQueries writeQueries \
                     statistics errorStats statement";
-    [facts(&it, if it["extended"] == true { extended } else { "name" }), fields(&it)].concat()
+    [
+        facts(
+            &it,
+            if it["extended"] == true {
+                extended
+            } else {
+                "name"
+            },
+        ),
+        fields(&it),
+    ]
+    .concat()
 }
 
 fn query(it: &Json) -> Vec<Event> {
@@ -96,17 +153,23 @@ fn query(it: &Json) -> Vec<Event> {
 }
 
 pub fn events(entity: &Json) -> Vec<Event> {
-    let (kind, line) = (text(&entity["@type"]), |text: String| vec![Event::Text(text)]);
+    let kind = text(&entity["@type"]);
+    let line = |text: String| vec![Event::Text(text)];
     if let Some((_, list, names)) = LISTS.iter().find(|(name, ..)| *name == kind) {
         return table(names, items(&entity[list]).cloned());
     }
+
     match kind.as_str() {
         "currentStatus" => line(text(&entity["commandStatus"]["message"])),
         "warning_entity" => vec![Event::Warning(text(&entity["message"]))],
         "sourceDescription" => source(&entity["sourceDescription"]),
-        "source_descriptions" => items(&entity["sourceDescriptions"]).flat_map(source).collect(),
+        "source_descriptions" => items(&entity["sourceDescriptions"])
+            .flat_map(source)
+            .collect(),
         "queryDescription" => query(&entity["queryDescription"]),
-        "query_descriptions" => items(&entity["queryDescriptions"]).flat_map(query).collect(),
+        "query_descriptions" => items(&entity["queryDescriptions"])
+            .flat_map(query)
+            .collect(),
         "type_list" => {
             let types = entity["types"].as_object().into_iter().flatten();
             table(
@@ -118,12 +181,18 @@ pub fn events(entity: &Json) -> Vec<Event> {
             let variant = |it: &Json| json!({ "arguments": Json::from_iter(items(&it["arguments"]).map(|it| it["type"].clone())), "result": it["returnType"] });
             [
                 facts(entity, "name type description"),
-                table(&["arguments", "result"], items(&entity["functions"]).map(variant)),
+                table(
+                    &["arguments", "result"],
+                    items(&entity["functions"]).map(variant),
+                ),
             ]
             .concat()
         }
         "connector_description" => {
-            let (status, tasks) = (&entity["status"], items(&entity["status"]["tasks"]).cloned());
+            let (status, tasks) = (
+                &entity["status"],
+                items(&entity["status"]["tasks"]).cloned(),
+            );
             let head = [
                 facts(status, "name type"),
                 facts(&status["connector"], "state trace"),
@@ -132,12 +201,19 @@ pub fn events(entity: &Json) -> Vec<Event> {
             [head.concat(), table(&["id", "state", "trace"], tasks)].concat()
         }
         "connector_info" => {
-            let mut events = line(format!("Created connector {}", text(&entity["info"]["name"])));
-            events
-                .extend(items(&entity["warnings"]).map(|warning| Event::Warning(text(&warning["message"]))));
+            let mut events = line(format!(
+                "Created connector {}",
+                text(&entity["info"]["name"])
+            ));
+            events.extend(
+                items(&entity["warnings"]).map(|warning| Event::Warning(text(&warning["message"]))),
+            );
             events
         }
-        "drop_connector" => line(format!("Dropped connector {}", text(&entity["connectorName"]))),
+        "drop_connector" => line(format!(
+            "Dropped connector {}",
+            text(&entity["connectorName"])
+        )),
         "terminate_query" => line("Query terminated.".to_owned()),
         "assert_topic" | "assert_schema" => line("The assertion holds.".to_owned()),
         _ => line(entity.to_string()),

@@ -27,10 +27,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The statements of a script, each with the line on which it starts. Fails if a quote or comment is not closed.
 pub fn statements(script: &str) -> Result<Vec<(usize, &str)>, Error> {
-    let (mut line, mut counted) = (1, 0);
+    let mut line = 1;
+    let mut counted = 0;
     let place = |text| {
         let start = str::as_ptr(text) as usize - script.as_ptr() as usize;
-        line += script[std::mem::replace(&mut counted, start)..start].matches('\n').count();
+        line += script[std::mem::replace(&mut counted, start)..start]
+            .matches('\n')
+            .count();
         (line, text)
     };
     Ok(split(script)?.into_iter().map(place).collect())
@@ -81,8 +84,15 @@ impl Shell {
     }
 
     async fn send_warnings(&mut self, events: &mpsc::Sender<Event>) {
-        remote::send_all(self.session.take_warnings().into_iter().map(Event::Warning).collect(), events)
-            .await;
+        remote::send_all(
+            self.session
+                .take_warnings()
+                .into_iter()
+                .map(Event::Warning)
+                .collect(),
+            events,
+        )
+        .await;
     }
 
     /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path, for the caller to read.
@@ -96,13 +106,26 @@ impl Shell {
         Box::pin(self.execute(text, events))
     }
 
-    async fn execute(&mut self, text: &str, events: &mpsc::Sender<Event>) -> Result<Option<String>, Error> {
+    async fn execute(
+        &mut self,
+        text: &str,
+        events: &mpsc::Sender<Event>,
+    ) -> Result<Option<String>, Error> {
         // those of the properties that the caller has set
         self.send_warnings(events).await;
-        let mut context = Context { variables: self.session.variables.clone(), ..Context::default() };
+        let mut context = Context {
+            variables: self.session.variables.clone(),
+            ..Context::default()
+        };
+
         // this fails for the names of types, which only the catalogue has
-        let statement = parse(text, &context).map(|mut all| all.pop().map(|parsed| parsed.statement));
-        let wait = statement.as_ref().ok().and_then(|statement| timeout_of(statement.as_ref()?));
+        let statement =
+            parse(text, &context).map(|mut all| all.pop().map(|parsed| parsed.statement));
+        let wait = statement
+            .as_ref()
+            .ok()
+            .and_then(|statement| timeout_of(statement.as_ref()?));
+
         let is_query = match statement {
             Ok(None) => return Ok(None),
             Ok(Some(Statement::RunScript(path))) => return Ok(Some(path)),
@@ -116,18 +139,29 @@ impl Shell {
                     .variables
                     .iter()
                     .map(|(name, value)| serde_json::json!({ "name": name, "value": value }));
-                let entity = serde_json::json!({ "@type": "variables", "variables": Vec::from_iter(rows) });
+                let entity =
+                    serde_json::json!({ "@type": "variables", "variables": Vec::from_iter(rows) });
                 remote::send_all(entities::events(&entity), events).await;
                 return Ok(None);
             }
-            Ok(Some(statement)) => matches!(statement, Statement::Query(_) | Statement::Print { .. }),
-            Err(error) if !error.message.to_lowercase().contains("type") => return Err(error.into()),
-            Err(_) => text.trim_start().get(..6).is_some_and(|word| word.eq_ignore_ascii_case("select")),
+            Ok(Some(statement)) => {
+                matches!(statement, Statement::Query(_) | Statement::Print { .. })
+            }
+            Err(error) if !error.message.to_lowercase().contains("type") => {
+                return Err(error.into());
+            }
+            Err(_) => text
+                .trim_start()
+                .get(..6)
+                .is_some_and(|word| word.eq_ignore_ascii_case("select")),
         };
+
         match &self.local {
             Some((cluster, _)) if is_query => {
-                let (catalogue, properties) = (self.catalogue().await?, &self.session.properties);
+                let catalogue = self.catalogue().await?;
+                let properties = &self.session.properties;
                 context.types = catalogue.types.clone();
+
                 let run = Run {
                     cluster,
                     catalogue: &catalogue,
@@ -147,6 +181,7 @@ impl Shell {
                 remote::execute(&server, text, &self.session, events).await?
             }
         }
+
         Ok(None)
     }
 }

@@ -31,9 +31,14 @@ fn unreachable(error: HttpError) -> Error {
 
 fn refusal(status: StatusCode, body: &[u8]) -> Error {
     let json: Json = serde_json::from_slice(body).unwrap_or_default();
-    let message =
-        json["message"].as_str().map_or_else(|| format!("The server answers {status}."), str::to_owned);
-    if status.is_server_error() { Error::Unavailable(message) } else { Error::new(message) }
+    let message = json["message"]
+        .as_str()
+        .map_or_else(|| format!("The server answers {status}."), str::to_owned);
+    if status.is_server_error() {
+        Error::Unavailable(message)
+    } else {
+        Error::new(message)
+    }
 }
 
 pub async fn send_all(all: Vec<Event>, events: &mpsc::Sender<Event>) {
@@ -48,9 +53,13 @@ pub async fn execute(
     session: &Session,
     events: &mpsc::Sender<Event>,
 ) -> Result<()> {
-    let response = server.send(Method::POST, "/ksql", body(text, session)).await.map_err(unreachable)?;
-    let all =
-        serde_json::from_slice::<Vec<Json>>(response.body()).ok().filter(|_| response.status().is_success());
+    let response = server
+        .send(Method::POST, "/ksql", body(text, session))
+        .await
+        .map_err(unreachable)?;
+    let all = serde_json::from_slice::<Vec<Json>>(response.body())
+        .ok()
+        .filter(|_| response.status().is_success());
     for entity in all.ok_or_else(|| refusal(response.status(), response.body()))? {
         send_all(entities::events(&entity), events).await;
     }
@@ -59,40 +68,58 @@ pub async fn execute(
 
 /// Numbers keep their digits, which `serde_json` would round.
 fn row(line: &[u8]) -> Parsed<Event> {
-    let (mut cells, mut is_deleted) = (Vec::new(), false);
+    let mut cells = Vec::new();
+    let mut is_deleted = false;
     Parser::new(line, false).object(|parser, _| {
         parser.object(|parser, name| {
             if name == b"columns" {
                 return parser.array(|parser| {
-                    parser.raw().map(|cell| cells.push(String::from_utf8_lossy(cell).into_owned()))
+                    parser
+                        .raw()
+                        .map(|cell| cells.push(String::from_utf8_lossy(cell).into_owned()))
                 });
             }
+
             is_deleted |= parser.raw()? == b"true" && name == b"tombstone";
             Ok(())
         })
     })?;
-    Ok(if is_deleted { Event::Deleted(vec![cells]) } else { Event::Rows(vec![cells]) })
+
+    Ok(if is_deleted {
+        Event::Deleted(vec![cells])
+    } else {
+        Event::Rows(vec![cells])
+    })
 }
 
 /// What one line of the response of `/query` says.
 fn line_events(line: &[u8]) -> Result<Vec<Event>> {
     let entity = line.strip_prefix(b"[").unwrap_or(line);
     if entity.starts_with(br#"{"row""#) {
-        return Ok(vec![
-            row(entity).map_err(|why| Error::Unavailable(format!("The server sent a broken row: {why}.")))?,
-        ]);
+        return Ok(vec![row(entity).map_err(|why| {
+            Error::Unavailable(format!("The server sent a broken row: {why}."))
+        })?]);
     } else if !entity.starts_with(b"{") {
         return Ok(Vec::from_iter(
             (line.len() > 1).then(|| Event::Text(String::from_utf8_lossy(line).into_owned())),
         ));
     }
+
     let json: Json = serde_json::from_slice(
-        &entity[..entity.iter().rposition(|byte| *byte == b'}').map_or(0, |at| at + 1)],
+        &entity[..entity
+            .iter()
+            .rposition(|byte| *byte == b'}')
+            .map_or(0, |at| at + 1)],
     )
     .unwrap_or_default();
-    if let Some(message) = json["errorMessage"]["message"].as_str().or(json["message"].as_str()) {
+
+    if let Some(message) = json["errorMessage"]["message"]
+        .as_str()
+        .or(json["message"].as_str())
+    {
         return Err(Error::new(message));
     }
+
     let column = |name: &Json| ResultColumn {
         name: name.as_str().unwrap_or_default().to_owned(),
         ty: SqlType::Any,
@@ -122,18 +149,30 @@ pub async fn query(
         let mut rest = Vec::new();
         let mut receive = |status: StatusCode, piece: &[u8]| {
             rest.extend_from_slice(piece);
-            if let Some(end) = piece.iter().rposition(|byte| *byte == b'\n').filter(|_| status.is_success()) {
+            if let Some(end) = piece
+                .iter()
+                .rposition(|byte| *byte == b'\n')
+                .filter(|_| status.is_success())
+            {
                 let tail = rest.split_off(rest.len() - piece.len() + end + 1);
                 _ = sender.send(std::mem::replace(&mut rest, tail));
             }
+
             rest.len() < LINE_BYTES_MAX
         };
+
         let status = server
             .stream(Method::POST, "/query", body(text, session), &mut receive)
             .await
             .map_err(unreachable)?;
-        if status.is_success() && rest.len() < LINE_BYTES_MAX { Ok(()) } else { Err(refusal(status, &rest)) }
+
+        if status.is_success() && rest.len() < LINE_BYTES_MAX {
+            Ok(())
+        } else {
+            Err(refusal(status, &rest))
+        }
     };
+
     let forward = async {
         while let Some(block) = lines.recv().await {
             for line in block.split(|byte| *byte == b'\n') {
@@ -142,5 +181,7 @@ pub async fn query(
         }
         Ok(())
     };
-    futures_util::future::try_join(request, forward).await.map(drop)
+    futures_util::future::try_join(request, forward)
+        .await
+        .map(drop)
 }

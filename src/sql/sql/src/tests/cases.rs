@@ -33,25 +33,44 @@ struct Line<'a> {
 }
 
 fn line(line: &str) -> Outcome<Line<'_>> {
-    let (topic, rest) = line.split_once(' ').ok_or("a record needs a key and a value")?;
+    let (topic, rest) = line
+        .split_once(' ')
+        .ok_or("a record needs a key and a value")?;
     let mut parser = Parser::new(rest.as_bytes(), false);
     let parts = [parser.raw()?, parser.raw()?];
     let end = parts[1].as_ptr() as usize - rest.as_ptr() as usize + parts[1].len();
-    let mut it = Line { topic, parts, time: None, window: None, headers: Vec::new() };
+
+    let mut it = Line {
+        topic,
+        parts,
+        time: None,
+        window: None,
+        headers: Vec::new(),
+    };
+
     for word in rest[end..].split_whitespace() {
         match word.split_at(1) {
             ("@", time) => it.time = Some(time.parse().map_err(text)?),
             ("w", span) => {
-                it.window = span.split_once("..").and_then(|(a, b)| Some([a.parse().ok()?, b.parse().ok()?]))
+                it.window = span
+                    .split_once("..")
+                    .and_then(|(a, b)| Some([a.parse().ok()?, b.parse().ok()?]))
             }
             ("h", json) => Parser::new(json.as_bytes(), false).object(|parser, key| {
-                let value = parser.value(&SqlType::String)?.as_str().map(|it| Bytes::from(it.to_owned()));
-                it.headers.push(Header { key: Bytes::copy_from_slice(key), value });
+                let value = parser
+                    .value(&SqlType::String)?
+                    .as_str()
+                    .map(|it| Bytes::from(it.to_owned()));
+                it.headers.push(Header {
+                    key: Bytes::copy_from_slice(key),
+                    value,
+                });
                 Ok(())
             })?,
             _ => return Err(format!("what is {word}?")),
         }
     }
+
     Ok(it)
 }
 
@@ -72,7 +91,12 @@ fn encode(part: &Part, writer: &Writer, json: &[u8]) -> Outcome<Option<Bytes>> {
     Ok(match part.encoding.format {
         _ if json == b"null" => None,
         Format::Json => Some(Bytes::copy_from_slice(json)),
-        _ if is_text(part) => Some(Parser::new(json, false).value(&SqlType::String)?.to_string().into()),
+        _ if is_text(part) => Some(
+            Parser::new(json, false)
+                .value(&SqlType::String)?
+                .to_string()
+                .into(),
+        ),
         _ => writer.write(&values(part, json)?)?,
     })
 }
@@ -112,21 +136,36 @@ impl Case {
     fn send(&mut self, it: Line) -> Outcome {
         let [key, value] = match self.source(it.topic) {
             Some(source) => {
-                let writer = now(row_writer(&*self.sandbox.around.services, &source)).map_err(text)?;
+                let writer =
+                    now(row_writer(&*self.sandbox.around.services, &source)).map_err(text)?;
                 let mut key = encode(&source.key_part(), &writer.key, it.parts[0])?;
                 if let Some((window, bounds)) = source.window.zip(it.window) {
                     key = key.map(|key| window.join(&key, bounds).into());
                 }
-                [key, encode(&source.value_part(), &writer.value, it.parts[1])?]
+
+                [
+                    key,
+                    encode(&source.value_part(), &writer.value, it.parts[1])?,
+                ]
             }
-            None => it.parts.map(|json| match serde_json::from_slice::<Option<String>>(json) {
-                Ok(text) => text.map(Bytes::from),
-                Err(_) => Some(Bytes::copy_from_slice(json)),
-            }),
+            None => it.parts.map(
+                |json| match serde_json::from_slice::<Option<String>>(json) {
+                    Ok(text) => text.map(Bytes::from),
+                    Err(_) => Some(Bytes::copy_from_slice(json)),
+                },
+            ),
         };
+
         self.seen.insert(self.sandbox.records.len());
-        let record = StreamRecord { key, value, timestamp: it.time.unwrap_or(0), headers: it.headers };
-        self.sandbox.send(&TopicName::new(it.topic).map_err(text)?, record).map_err(text)
+        let record = StreamRecord {
+            key,
+            value,
+            timestamp: it.time.unwrap_or(0),
+            headers: it.headers,
+        };
+        self.sandbox
+            .send(&TopicName::new(it.topic).map_err(text)?, record)
+            .map_err(text)
     }
 
     fn unseen(&self, topic: &str) -> Option<usize> {
@@ -135,49 +174,82 @@ impl Case {
     }
 
     fn expect(&mut self, it: Line) -> Outcome {
-        let (at, source) =
-            (self.unseen(it.topic).ok_or("there is no record")?, self.source(it.topic).ok_or("no source")?);
+        let at = self.unseen(it.topic).ok_or("there is no record")?;
+        let source = self.source(it.topic).ok_or("no source")?;
         let record = self.sandbox.records[at].1.clone();
         let (row, _) = self.sandbox.read(&source, &record).map_err(text)?;
         self.seen.insert(at);
         self.checked_topics.push(it.topic.to_owned());
+
         let key = source
             .window
             .and_then(|window| window.split(record.key.as_ref()?))
             .map(|it| it.0)
             .or(record.key.as_deref());
+
         let parts = [
             (source.key_part(), ColumnRole::Key, key),
-            (source.value_part(), ColumnRole::Value, record.value.as_deref()),
+            (
+                source.value_part(),
+                ColumnRole::Value,
+                record.value.as_deref(),
+            ),
         ];
+
         for ((part, role, bytes), json) in parts.into_iter().zip(it.parts) {
             let own = Vec::from_iter(source.slots(role).into_iter().map(|slot| row[slot].clone()));
             let (actual, ty) = match bytes {
                 None => (Value::Null, SqlType::Any),
-                Some(bytes) if is_text(&part) => {
-                    (Value::string(String::from_utf8_lossy(bytes)), SqlType::String)
-                }
-                Some(_) => (if part.is_bare() { own[0].clone() } else { Value::structure(own) }, part.ty()),
+                Some(bytes) if is_text(&part) => (
+                    Value::string(String::from_utf8_lossy(bytes)),
+                    SqlType::String,
+                ),
+                Some(_) => (
+                    if part.is_bare() {
+                        own[0].clone()
+                    } else {
+                        Value::structure(own)
+                    },
+                    part.ty(),
+                ),
             };
+
             // the reader skips fields that are no columns
             let mut names_exist = true;
             _ = Parser::new(json, false).object(|parser, name| {
                 names_exist &= part.is_bare()
-                    || part.fields.iter().any(|it| it.name.as_bytes().eq_ignore_ascii_case(name));
+                    || part
+                        .fields
+                        .iter()
+                        .any(|it| it.name.as_bytes().eq_ignore_ascii_case(name));
                 parser.skip()
             });
+
             if !names_exist
-                || !Parser::new(json, false).value(&ty).is_ok_and(|expected| is_close(&expected, &actual))
+                || !Parser::new(json, false)
+                    .value(&ty)
+                    .is_ok_and(|expected| is_close(&expected, &actual))
             {
-                return Err(format!("the {} is {}", part.name(), to_json(&actual, &ty, Times::Numbers)));
+                return Err(format!(
+                    "the {} is {}",
+                    part.name(),
+                    to_json(&actual, &ty, Times::Numbers)
+                ));
             }
         }
-        let window = source.window.and_then(|_| Some([row[3].as_i64()?, row[4].as_i64()?]));
+
+        let window = source
+            .window
+            .and_then(|_| Some([row[3].as_i64()?, row[4].as_i64()?]));
         if it.time.is_some_and(|time| time != record.timestamp.get())
             || it.window.is_some_and(|it| Some(it) != window)
         {
-            return Err(format!("the time is {} and the window {window:?}", record.timestamp.get()));
+            return Err(format!(
+                "the time is {} and the window {window:?}",
+                record.timestamp.get()
+            ));
         }
+
         Ok(())
     }
 
@@ -191,19 +263,30 @@ impl Case {
                 Ok(())
             }
             ("<", rest) => self.expect(line(rest)?),
-            ("=", "") => {
-                self.rows.is_empty().then_some(()).ok_or_else(|| format!("there are rows: {:?}", self.rows))
-            }
+            ("=", "") => self
+                .rows
+                .is_empty()
+                .then_some(())
+                .ok_or_else(|| format!("there are rows: {:?}", self.rows)),
             ("=", rest) => match self.rows.pop_front().map(|cells| cells.join(", ")) {
                 Some(row) if row == rest => Ok(()),
-                row => Err(format!("the row is {}", row.unwrap_or_else(|| "missing".into()))),
+                row => Err(format!(
+                    "the row is {}",
+                    row.unwrap_or_else(|| "missing".into())
+                )),
             },
             ("!", _) => Ok(()),
             ("$", rest) => {
-                let [subject, format, schema] =
-                    rest.splitn(3, ' ').collect::<Vec<_>>().try_into().map_err(|_| "no schema")?;
-                let format =
-                    Format::parse(format).map_err(text)?.in_registry().ok_or("no format of the registry")?;
+                let [subject, format, schema] = rest
+                    .splitn(3, ' ')
+                    .collect::<Vec<_>>()
+                    .try_into()
+                    .map_err(|_| "no schema")?;
+                let format = Format::parse(format)
+                    .map_err(text)?
+                    .in_registry()
+                    .ok_or("no format of the registry")?;
+
                 now(self
                     .sandbox
                     .around
@@ -212,14 +295,22 @@ impl Case {
                 .map(drop)
                 .map_err(text)
             }
-            _ if !self.rows.is_empty() => Err(format!("the query before has more rows: {:?}", self.rows)),
-            _ => match (self.sandbox.run(step).map_err(text), next.strip_prefix('!').map(str::trim)) {
+            _ if !self.rows.is_empty() => {
+                Err(format!("the query before has more rows: {:?}", self.rows))
+            }
+            _ => match (
+                self.sandbox.run(step).map_err(text),
+                next.strip_prefix('!').map(str::trim),
+            ) {
                 (Ok(rows), None) => {
                     self.rows = rows.into();
                     Ok(())
                 }
                 (Ok(_), Some(_)) => Err("it does not fail".to_owned()),
-                (Err(error), expected) => expected.filter(|part| error.contains(part)).map(drop).ok_or(error),
+                (Err(error), expected) => expected
+                    .filter(|part| error.contains(part))
+                    .map(drop)
+                    .ok_or(error),
             },
         }
     }
@@ -227,13 +318,24 @@ impl Case {
 
 fn run(runtime: &milena_runtime::Runtime, steps: &[String]) -> Outcome {
     let (seen, checked_topics, rows) = Default::default();
-    let mut case =
-        Case { sandbox: Sandbox::new(runtime, 1_700_000_000_000), seen, checked_topics, rows, checks: 0 };
+    let mut case = Case {
+        sandbox: Sandbox::new(runtime, 1_700_000_000_000),
+        seen,
+        checked_topics,
+        rows,
+        checks: 0,
+    };
+
     for (at, step) in steps.iter().enumerate() {
         case.step(step, steps.get(at + 1).map_or("", String::as_str))
             .map_err(|why| format!("{step}\n    {why}"))?;
     }
-    match case.checked_topics.iter().find_map(|topic| case.unseen(topic)) {
+
+    match case
+        .checked_topics
+        .iter()
+        .find_map(|topic| case.unseen(topic))
+    {
         Some(at) => Err(format!("one more record: {:?}", case.sandbox.records[at])),
         None if !case.rows.is_empty() => Err(format!("more rows: {:?}", case.rows)),
         None if case.checks == 0 => Err("the case checks nothing".to_owned()),
@@ -244,7 +346,10 @@ fn run(runtime: &milena_runtime::Runtime, steps: &[String]) -> Outcome {
 /// The names and steps of the cases in a file. What stands before the first case starts each of them.
 fn cases(file: &str) -> Vec<(String, Vec<String>)> {
     let mut all = vec![(String::new(), Vec::<String>::new())];
-    for line in file.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#')) {
+    for line in file
+        .lines()
+        .filter(|line| !line.trim().is_empty() && !line.starts_with('#'))
+    {
         let shared = all[0].1.clone();
         let steps = &mut all.last_mut().unwrap().1;
         match (line.strip_prefix("== "), steps.last_mut()) {
@@ -253,11 +358,16 @@ fn cases(file: &str) -> Vec<(String, Vec<String>)> {
             _ => steps.push(line.trim_end().to_owned()),
         }
     }
+
     all.split_off(1)
 }
 
 fn table(counts: &[(String, usize)]) -> String {
-    let rows = String::from_iter(counts.iter().map(|(name, count)| format!("| {name} | {count} |\n")));
+    let rows = String::from_iter(
+        counts
+            .iter()
+            .map(|(name, count)| format!("| {name} | {count} |\n")),
+    );
     format!(
         "| topic | passing cases |\n| --- | --- |\n{rows}| **{} topics** | **{}** |\n",
         counts.len(),
@@ -268,16 +378,23 @@ fn table(counts: &[(String, usize)]) -> String {
 /// `SQL_CASES` names another file or folder of cases. `SQL_COVERAGE=write` updates the table.
 #[test]
 fn the_cases_pass_and_the_docs_count_them() {
-    let (root, chosen) =
-        (Path::new(env!("CARGO_MANIFEST_DIR")), std::env::var("SQL_CASES").ok().map(PathBuf::from));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let chosen = std::env::var("SQL_CASES").ok().map(PathBuf::from);
     let place = chosen.clone().unwrap_or(root.join("cases"));
-    let mut files =
-        std::fs::read_dir(&place).map_or(vec![place], |all| all.map(|entry| entry.unwrap().path()).collect());
+    let mut files = std::fs::read_dir(&place).map_or(vec![place], |all| {
+        all.map(|entry| entry.unwrap().path()).collect()
+    });
     files.sort();
     let host = milena_host::Host::new(Default::default()).unwrap();
-    let (mut counts, mut failed) = (Vec::new(), String::new());
-    for file in files.iter().filter(|file| file.extension().is_none_or(|it| it != "md")) {
-        let (topic, mut passed) = (file.file_stem().unwrap().to_string_lossy().into_owned(), 0);
+
+    let mut counts = Vec::new();
+    let mut failed = String::new();
+    for file in files
+        .iter()
+        .filter(|file| file.extension().is_none_or(|it| it != "md"))
+    {
+        let topic = file.file_stem().unwrap().to_string_lossy().into_owned();
+        let mut passed = 0;
         for (name, steps) in cases(&std::fs::read_to_string(file).unwrap()) {
             match run(&host.runtime(), &steps) {
                 Ok(()) => passed += 1,
@@ -286,12 +403,15 @@ fn the_cases_pass_and_the_docs_count_them() {
         }
         counts.push((topic, passed));
     }
+
     println!("{} cases pass", counts.iter().map(|it| it.1).sum::<usize>());
     assert!(failed.is_empty(), "\n{failed}");
+
     if chosen.is_none() {
         let path = root.join("../../../docs/sql-coverage.md");
         let page = std::fs::read_to_string(&path).unwrap();
         let updated = page[..page.find("| topic | passing").unwrap()].to_owned() + &table(&counts);
+
         if std::env::var("SQL_COVERAGE").is_ok_and(|it| it == "write") {
             std::fs::write(&path, updated).unwrap();
         } else {

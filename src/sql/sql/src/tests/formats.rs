@@ -8,22 +8,38 @@ use crate::format::json_write::{Times, to_json};
 use crate::format::{Encoding, Format, Part, Reader, Writer};
 
 fn part(format: Format, fields: &[(&str, SqlType)]) -> Part {
-    let fields = fields.iter().map(|(name, ty)| Field { name: (*name).to_owned(), ty: ty.clone() }).collect();
-    Part { is_key: false, encoding: Encoding::new(format), fields }
+    let fields = fields
+        .iter()
+        .map(|(name, ty)| Field {
+            name: (*name).to_owned(),
+            ty: ty.clone(),
+        })
+        .collect();
+
+    Part {
+        is_key: false,
+        encoding: Encoding::new(format),
+        fields,
+    }
 }
 
 fn json() -> impl Strategy<Value = serde_json::Value> {
     use serde_json::Value as Json;
+
     let leaf = prop_oneof![
         Just(Json::Null),
         any::<bool>().prop_map(Json::from),
         any::<i64>().prop_map(Json::from),
         any::<String>().prop_map(Json::from)
     ];
+
     leaf.prop_recursive(3, 20, 4, |inner| {
-        let object =
-            prop::collection::btree_map("[a-c\"\\\\\n]{0,12}", inner.clone(), 0..4).prop_map(Json::from_iter);
-        prop_oneof![prop::collection::vec(inner, 0..4).prop_map(Json::from), object]
+        let object = prop::collection::btree_map("[a-c\"\\\\\n]{0,12}", inner.clone(), 0..4)
+            .prop_map(Json::from_iter);
+        prop_oneof![
+            prop::collection::vec(inner, 0..4).prop_map(Json::from),
+            object
+        ]
     })
 }
 
@@ -59,14 +75,20 @@ proptest! {
 
 #[test]
 fn records_have_the_bytes_of_the_specifications() {
-    let (fields, values) = (
-        [("A", SqlType::Int), ("B", SqlType::String), ("C", SqlType::Int)],
-        [Value::Int(150), Value::string("hi"), Value::Null],
-    );
+    let fields = [
+        ("A", SqlType::Int),
+        ("B", SqlType::String),
+        ("C", SqlType::Int),
+    ];
+    let values = [Value::Int(150), Value::string("hi"), Value::Null];
+
     for (format, expected) in [
         (Format::Avro, &b"\0\0\0\0\x07\x02\xac\x02\x02\x04hi\0"[..]),
         (Format::Protobuf, b"\0\0\0\0\x07\0\x08\x96\x01\x12\x02hi"),
-        (Format::JsonSr, b"\0\0\0\0\x07{\"A\":150,\"B\":\"hi\",\"C\":null}"),
+        (
+            Format::JsonSr,
+            b"\0\0\0\0\x07{\"A\":150,\"B\":\"hi\",\"C\":null}",
+        ),
     ] {
         let part = part(format, &fields);
         let writer = Writer::new(&part, Some((7, part.schema("S").unwrap().unwrap()))).unwrap();

@@ -1,6 +1,10 @@
 //! The tests that need no cluster.
 
-#![allow(clippy::disallowed_methods, clippy::disallowed_macros, reason = "tests read their cases from files")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_macros,
+    reason = "tests read their cases from files"
+)]
 
 mod cases;
 mod formats;

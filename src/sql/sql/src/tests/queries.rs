@@ -18,8 +18,19 @@ fn sandbox(script: &str) -> Sandbox {
 
 fn internal_topics(sandbox: &Sandbox, id: &str) -> Vec<String> {
     let plan = Arc::clone(&sandbox.catalogue.query(&Name::exact(id)).unwrap().plan);
-    let topology = topology("q", &plan, &Target::Client, &KnownSchemas::new(), &sandbox.around).unwrap();
-    let topics = topology.subtopologies().iter().flat_map(|part| part.internal_outputs());
+    let topology = topology(
+        "q",
+        &plan,
+        &Target::Client,
+        &KnownSchemas::new(),
+        &sandbox.around,
+    )
+    .unwrap();
+
+    let topics = topology
+        .subtopologies()
+        .iter()
+        .flat_map(|part| part.internal_outputs());
     topics.map(ToString::to_string).collect()
 }
 
@@ -30,35 +41,68 @@ fn a_stored_join_that_compares_bytes_keeps_its_topics() {
          CREATE TABLE t (id INT PRIMARY KEY, b INT) WITH (kafka_topic='t', format='JSON');",
     );
     let join = "SELECT s.id, b FROM s JOIN t ON s.id = t.id";
-    for (sequence, statement) in
-        [(10, format!("CREATE STREAM old AS {join};")), (11, format!("INSERT INTO old {join};"))]
-    {
-        let stored =
-            serde_json::json!({ "statement": statement, "streamsProperties": {}, "startOffsets": [] });
-        sandbox.catalogue.replay(&Command::decode(stored.to_string().as_bytes()).unwrap(), sequence).unwrap();
+    for (sequence, statement) in [
+        (10, format!("CREATE STREAM old AS {join};")),
+        (11, format!("INSERT INTO old {join};")),
+    ] {
+        let stored = serde_json::json!({ "statement": statement, "streamsProperties": {}, "startOffsets": [] });
+        sandbox
+            .catalogue
+            .replay(
+                &Command::decode(stored.to_string().as_bytes()).unwrap(),
+                sequence,
+            )
+            .unwrap();
     }
     sandbox
-        .run(&format!("CREATE OR REPLACE STREAM old AS {join} WHERE b > 0; CREATE STREAM new AS {join};"))
+        .run(&format!(
+            "CREATE OR REPLACE STREAM old AS {join} WHERE b > 0; CREATE STREAM new AS {join};"
+        ))
         .unwrap();
 
-    assert_eq!(internal_topics(&sandbox, "CSAS_OLD_10"), ["q-Source-1-changelog"]);
-    assert_eq!(internal_topics(&sandbox, "INSERTQUERY_11"), ["q-Source-1-changelog"]);
-    let new = ["q-Join-1-repartition", "q-Source-1-repartition", "q-Source-1-changelog"];
+    assert_eq!(
+        internal_topics(&sandbox, "CSAS_OLD_10"),
+        ["q-Source-1-changelog"]
+    );
+    assert_eq!(
+        internal_topics(&sandbox, "INSERTQUERY_11"),
+        ["q-Source-1-changelog"]
+    );
+    let new = [
+        "q-Join-1-repartition",
+        "q-Source-1-repartition",
+        "q-Source-1-changelog",
+    ];
     assert_eq!(internal_topics(&sandbox, "CSAS_NEW_3"), new);
 }
 
 #[test]
 fn each_problem_names_its_record() {
     let expectations = [
-        ("CREATE STREAM o AS SELECT k, 1 / n FROM s", "topic s, partition 0, offset 1: "),
-        ("CREATE STREAM o AS SELECT * FROM s WHERE 1 / n > 0", "topic s, partition 0, offset 1: "),
+        (
+            "CREATE STREAM o AS SELECT k, 1 / n FROM s",
+            "topic s, partition 0, offset 1: ",
+        ),
+        (
+            "CREATE STREAM o AS SELECT * FROM s WHERE 1 / n > 0",
+            "topic s, partition 0, offset 1: ",
+        ),
         (
             "CREATE STREAM o WITH (timestamp='ts') AS SELECT * FROM s",
             "topic s, partition 0, offset 1: the result is skipped",
         ),
-        ("CREATE TABLE o AS SELECT n, SUM(1 / n) FROM s GROUP BY n", "topic s, partition 0, offset 1: "),
-        ("CREATE TABLE o AS SELECT n, 1 / SUM(n) FROM s GROUP BY n", "topic s, partition 0, offset 1: "),
-        ("CREATE TABLE o AS SELECT n, COUNT(*) FROM s GROUP BY n HAVING 1 / SUM(n) > 0", "group (0): "),
+        (
+            "CREATE TABLE o AS SELECT n, SUM(1 / n) FROM s GROUP BY n",
+            "topic s, partition 0, offset 1: ",
+        ),
+        (
+            "CREATE TABLE o AS SELECT n, 1 / SUM(n) FROM s GROUP BY n",
+            "topic s, partition 0, offset 1: ",
+        ),
+        (
+            "CREATE TABLE o AS SELECT n, COUNT(*) FROM s GROUP BY n HAVING 1 / SUM(n) > 0",
+            "group (0): ",
+        ),
         (
             "CREATE TABLE o AS SELECT ts, COUNT(*) FROM s GROUP BY ts",
             "topic s, partition 0, offset 1: its key is null",
@@ -73,6 +117,7 @@ fn each_problem_names_its_record() {
         ),
         ("SELECT 1 / n FROM s", "topic s, partition 0, offset 1: "),
     ];
+
     for (query, expected) in expectations {
         let sandbox = sandbox(&format!(
             "SET 'auto.offset.reset'='earliest';
@@ -84,6 +129,9 @@ fn each_problem_names_its_record() {
              {query};"
         ));
         let (count, first) = sandbox.problems().unwrap_or_default();
-        assert!(count == 1 && first.contains(expected), "{query}: {count} problems, the first: {first}");
+        assert!(
+            count == 1 && first.contains(expected),
+            "{query}: {count} problems, the first: {first}"
+        );
     }
 }

@@ -12,16 +12,27 @@ use crate::query::{Bounds, Scanner};
 use crate::settings::Limits;
 
 fn defined(query: &str) -> (Sandbox, Box<Query>) {
-    let mut sandbox = Sandbox::new(&milena_host::Host::new(Default::default()).unwrap().runtime(), 0);
+    let mut sandbox = Sandbox::new(
+        &milena_host::Host::new(Default::default())
+            .unwrap()
+            .runtime(),
+        0,
+    );
     sandbox
         .run(
             "CREATE STREAM s (n INT) WITH (kafka_topic='s', format='JSON');
         CREATE TABLE t (k INT PRIMARY KEY, n INT) WITH (kafka_topic='t', value_format='JSON')",
         )
         .unwrap();
-    let Statement::Query(query) = parse(query, &Context::default()).unwrap().remove(0).statement else {
+
+    let Statement::Query(query) = parse(query, &Context::default())
+        .unwrap()
+        .remove(0)
+        .statement
+    else {
         panic!("no query")
     };
+
     (sandbox, query)
 }
 
@@ -39,31 +50,64 @@ fn bounds(source: &str, filter: &str) -> Bounds {
 #[test]
 fn only_conditions_that_must_hold_narrow_a_scan() {
     assert_eq!(
-        bounds("S", "ROWTIME > '1970-01-02' AND n = 1 AND 90000000 >= ROWTIME").time,
+        bounds(
+            "S",
+            "ROWTIME > '1970-01-02' AND n = 1 AND 90000000 >= ROWTIME"
+        )
+        .time,
         86_400_001..=90_000_000
     );
-    assert_eq!(bounds("S", "ROWTIME >= UNIX_TIMESTAMP() - 1000").time, 4000..=i64::MAX);
-    assert_eq!(bounds("S", "ROWTIME > 7 OR n = 1").time, i64::MIN..=i64::MAX);
-    assert_eq!(bounds("S", "ROWOFFSET NOT BETWEEN 2 AND 4 AND ROWOFFSET > n").offset, i64::MIN..=i64::MAX);
-    assert_eq!(bounds("T", "ROWOFFSET BETWEEN 2 AND 4").offset, 2..=i64::MAX);
-    assert_eq!(bounds("T", "k = 258").key.as_deref(), Some(&[0, 0, 1, 2][..]));
+
+    assert_eq!(
+        bounds("S", "ROWTIME >= UNIX_TIMESTAMP() - 1000").time,
+        4000..=i64::MAX
+    );
+    assert_eq!(
+        bounds("S", "ROWTIME > 7 OR n = 1").time,
+        i64::MIN..=i64::MAX
+    );
+    assert_eq!(
+        bounds("S", "ROWOFFSET NOT BETWEEN 2 AND 4 AND ROWOFFSET > n").offset,
+        i64::MIN..=i64::MAX
+    );
+    assert_eq!(
+        bounds("T", "ROWOFFSET BETWEEN 2 AND 4").offset,
+        2..=i64::MAX
+    );
+    assert_eq!(
+        bounds("T", "k = 258").key.as_deref(),
+        Some(&[0, 0, 1, 2][..])
+    );
     assert_eq!(bounds("T", "k > 258").key, None);
 }
 
 #[test]
 fn the_latest_value_can_be_in_any_partition() {
-    let (sandbox, query) = defined("SELECT LATEST_BY_OFFSET(n), EARLIEST_BY_OFFSET(n), COUNT(*) FROM s");
-    let (plan, limits) =
-        (sandbox.catalogue.plan(&query, Purpose::Scan).unwrap(), Limits::new(&Default::default(), None));
-    let mut scanner =
-        Scanner::new(Arc::new(plan), limits, Env::new(0, 0), sandbox.around.problems.clone()).unwrap();
+    let (sandbox, query) =
+        defined("SELECT LATEST_BY_OFFSET(n), EARLIEST_BY_OFFSET(n), COUNT(*) FROM s");
+    let plan = sandbox.catalogue.plan(&query, Purpose::Scan).unwrap();
+    let limits = Limits::new(&Default::default(), None);
+    let mut scanner = Scanner::new(
+        Arc::new(plan),
+        limits,
+        Env::new(0, 0),
+        sandbox.around.problems.clone(),
+    )
+    .unwrap();
+
     for (partition, time) in [(0, 20), (1, 30), (2, 10), (3, 25)] {
         let value = Some(format!("{{\"n\":{time}}}").into());
-        let record =
-            Record { offset: Offset(0), timestamp: Timestamp(time), key: None, value, headers: Vec::new() };
+        let record = Record {
+            offset: Offset(0),
+            timestamp: Timestamp(time),
+            key: None,
+            value,
+            headers: Vec::new(),
+        };
         scanner.feed(partition, &record).unwrap();
         scanner.end_partition().unwrap();
     }
+
     scanner.finish().unwrap();
     assert_eq!(scanner.take(), [[30, 10, 4].map(Value::Int)]);
 }

@@ -39,7 +39,11 @@ impl Headers {
         let file = disk.open(path, Open::Read).await?;
         let len = file.len().await?;
         let scan = Scan::new(file, len, base, None).over(true);
-        let mut headers = Headers { scan, here: None, fault: None };
+        let mut headers = Headers {
+            scan,
+            here: None,
+            fault: None,
+        };
         headers.advance().await?;
         Ok(headers)
     }
@@ -65,15 +69,18 @@ impl SwapDirectory<'_> {
         while swap.here.is_some() {
             swap.advance().await?;
         }
+
         // a `.swap` file is synced before it gets its name, so it must be complete
         if let Some(reason) = swap.fault {
             return Ok(Err(format!("it is incomplete: {reason}")));
         }
+
         let end = swap.scan.next_offset();
         let reason = match self.reject_by_names(base, end) {
             None => self.reject_by_batches(base, end, &path).await?,
             reason => reason,
         };
+
         Ok(match reason {
             None => Ok(end),
             Some(reason) => {
@@ -88,48 +95,79 @@ impl SwapDirectory<'_> {
     }
 
     fn segments(&self) -> impl Iterator<Item = Offset> {
-        self.names.iter().filter_map(|name| base_of(name, SegmentFile::Log))
+        self.names
+            .iter()
+            .filter_map(|name| base_of(name, SegmentFile::Log))
     }
 
     fn reject_by_names(&self, base: Offset, end: Offset) -> Option<String> {
         if !self.compacted {
             return Some("this log was never compacted".to_owned());
         }
+
         let exists = |base: &Offset| {
             let name = segment_file(*base, SegmentFile::Log);
-            self.names.iter().any(|known| known.strip_suffix(DELETED_SUFFIX).unwrap_or(known) == name)
+            self.names
+                .iter()
+                .any(|known| known.strip_suffix(DELETED_SUFFIX).unwrap_or(known) == name)
         };
+
         // Kafka splits a segment whose offsets overflow; then several `.swap` files replace one segment
         if !exists(&base) && self.swaps.first().is_none_or(|first| *first == base) {
-            return Some(format!("there is no segment at {base} that it could replace"));
+            return Some(format!(
+                "there is no segment at {base} that it could replace"
+            ));
         }
-        let active = self.segments().max().filter(|active| *active >= end && *active > base);
+
+        let active = self
+            .segments()
+            .max()
+            .filter(|active| *active >= end && *active > base);
         active.is_none().then(|| {
-            format!("it ends at {end}, but no segment follows, and the active segment is never cleaned")
+            format!(
+                "it ends at {end}, but no segment follows, and the active segment is never cleaned"
+            )
         })
     }
 
     /// Compares the batches in the `.swap` file with those of the segments that still exist. A damaged
     /// segment is compared up to the damage.
-    async fn reject_by_batches(&self, base: Offset, end: Offset, path: &str) -> io::Result<Option<String>> {
+    async fn reject_by_batches(
+        &self,
+        base: Offset,
+        end: Offset,
+        path: &str,
+    ) -> io::Result<Option<String>> {
         let mut swap = Headers::open(self.disk, path, base).await?;
-        let mut sources: Vec<Offset> =
-            self.segments().filter(|source| *source == base || *source > base && *source < end).collect();
+        let mut sources: Vec<Offset> = self
+            .segments()
+            .filter(|source| *source == base || *source > base && *source < end)
+            .collect();
         sources.sort_unstable();
+
         for source in sources {
             // batches below this offset come from segments that are already deleted
-            while swap.here.as_ref().is_some_and(|here| here.base_offset < source) {
+            while swap
+                .here
+                .as_ref()
+                .is_some_and(|here| here.base_offset < source)
+            {
                 swap.advance().await?;
             }
+
             let mut old = Headers::open(self.disk, &self.path(source), source).await?;
             if end == base && old.here.is_some() {
-                return Ok(Some(format!("it has no batches, but the segment at {source} has some")));
+                return Ok(Some(format!(
+                    "it has no batches, but the segment at {source} has some"
+                )));
             }
+
             while let (Some(was), Some(is)) = (&old.here, &swap.here) {
                 // Kafka's cleaner rewrites the wrappers of formats v0 and v1
                 if is.magic < MAGIC {
                     break;
                 }
+
                 if is.base_offset < was.base_offset
                     || is.base_offset == was.base_offset && !may_result_from(is, was)
                 {
@@ -138,19 +176,27 @@ impl SwapDirectory<'_> {
                         is.base_offset
                     )));
                 }
+
                 if is.base_offset == was.base_offset {
                     swap.advance().await?;
                 }
+
                 old.advance().await?;
             }
         }
+
         Ok(None)
     }
 }
 
 /// Whether cleaning the batch `was` can result in `is`.
 fn may_result_from(is: &BatchHeader, was: &BatchHeader) -> bool {
-    let same =
-        |header: &BatchHeader| (header.last_offset(), header.producer_id, header.partition_leader_epoch);
+    let same = |header: &BatchHeader| {
+        (
+            header.last_offset(),
+            header.producer_id,
+            header.partition_leader_epoch,
+        )
+    };
     same(is) == same(was)
 }

@@ -93,8 +93,16 @@ impl Log {
             first_timestamp: segment.first_timestamp(),
             max_timestamp: segment.max_timestamp().map(|(newest, _)| newest),
         };
+
         let rolled: Vec<SegmentFacts> = self.rolled.iter().map(facts).collect();
-        measure(&rolled, self.log_start_offset().offset(), cleaned_to, stable, rules, now)
+        measure(
+            &rolled,
+            self.log_start_offset().offset(),
+            cleaned_to,
+            stable,
+            rules,
+            now,
+        )
     }
 
     /// Starts to clean the section `dirt`. For `stable` see [`super::measure`]. Does not read anything yet.
@@ -105,7 +113,11 @@ impl Log {
         rules: CleanRules,
         now: Timestamp,
     ) -> Cleaning {
-        always!(dirt.end <= self.active.base, "the active segment is not cleaned");
+        always!(
+            dirt.end <= self.active.base,
+            "the active segment is not cleaned"
+        );
+
         Cleaning {
             disk: self.disk.clone(),
             dir: self.dir.clone(),
@@ -137,20 +149,36 @@ impl Cleaning {
         memory: KeyMemory,
     ) -> Result<Offset, CleanError> {
         let survey = self.survey(context).await?;
-        if let Some(undecided) = survey.first_undecided().filter(|first| *first < self.dirt.end) {
+        if let Some(undecided) = survey
+            .first_undecided()
+            .filter(|first| *first < self.dirt.end)
+        {
             // the caller did not know about this transaction
-            let mut whole = self.view.rolled.iter().filter(|segment| segment.end <= undecided);
-            self.dirt.end = whole.next_back().map_or(self.dirt.first_dirty, |last| last.end);
+            let mut whole = self
+                .view
+                .rolled
+                .iter()
+                .filter(|segment| segment.end <= undecided);
+            self.dirt.end = whole
+                .next_back()
+                .map_or(self.dirt.first_dirty, |last| last.end);
         }
+
         let transactions = survey.into_transactions();
         if self.dirt.end <= self.dirt.first_dirty {
             return Ok(self.dirt.first_dirty);
         }
+
         let (keys, mapped_to) = self.map_keys(context, memory, transactions.clone()).await?;
-        let segments = self.view.rolled.iter().take_while(|segment| segment.base < mapped_to);
+        let segments = self
+            .view
+            .rolled
+            .iter()
+            .take_while(|segment| segment.base < mapped_to);
         let sizes: Vec<SegmentSize> = segments.map(|segment| size_of(segment)).collect();
         self.groups = groups(&sizes, self.group_limits);
         self.groups.reverse();
+
         self.filter = Some(Filter {
             keys: Arc::new(keys),
             mapped_to,
@@ -163,26 +191,36 @@ impl Cleaning {
             aborted: Vec::new(),
             is_changed: false,
         });
-        always!(mapped_to <= self.stable.max(self.dirt.first_dirty), "nothing unstable is cleaned");
+
+        always!(
+            mapped_to <= self.stable.max(self.dirt.first_dirty),
+            "nothing unstable is cleaned"
+        );
         Ok(mapped_to)
     }
 
     /// Cleans the next group of segments into new, synced files. Returns `None` when all groups are done.
     /// Skips segments from which nothing is removed.
-    pub async fn next_group(&mut self, context: &TaskContext<'_>) -> Result<Option<NewSegment>, CleanError> {
+    pub async fn next_group(
+        &mut self,
+        context: &TaskContext<'_>,
+    ) -> Result<Option<NewSegment>, CleanError> {
         while let Some(count) = self.groups.pop() {
             let from = self.next_segment;
             self.next_segment += count;
             let old = self.view.rolled[from..self.next_segment].to_vec();
             let mut new = self.new_segment(&old).await?;
             let filter = self.filter_mut();
-            (filter.is_changed, filter.aborted) = (false, Vec::new());
+            filter.is_changed = false;
+            filter.aborted = Vec::new();
+
             let mut done = self.clean_into(context, &old, &mut new).await;
             let is_changed = count > 1 || self.filter_mut().is_changed;
             if done.is_ok() && is_changed {
                 let aborted = std::mem::take(&mut self.filter_mut().aborted);
                 done = new.seal(&aborted).await.map_err(CleanError::of_write);
             }
+
             match done {
                 Ok(()) if is_changed => return Ok(Some(new)),
                 Ok(()) => new.discard().await,
@@ -192,22 +230,31 @@ impl Cleaning {
                 }
             }
         }
+
         Ok(None)
     }
 
     fn filter_mut(&mut self) -> &mut Filter {
-        self.filter.as_mut().expect("the filter is set by `prepare`, and no job has it")
+        self.filter
+            .as_mut()
+            .expect("the filter is set by `prepare`, and no job has it")
     }
 
     /// The statistics so far.
     pub fn cleaned(&self) -> Cleaned {
-        self.filter.as_ref().map_or_else(Cleaned::default, |filter| filter.cleaned)
+        self.filter
+            .as_ref()
+            .map_or_else(Cleaned::default, |filter| filter.cleaned)
     }
 
     /// Reads the batch headers up to the stable offset to find aborted and open transactions.
     async fn survey(&self, context: &TaskContext<'_>) -> Result<Survey, CleanError> {
         let mut survey = Survey::default();
-        for segment in self.view.segments().filter(|segment| segment.base < self.stable) {
+        for segment in self
+            .view
+            .segments()
+            .filter(|segment| segment.base < self.stable)
+        {
             check(context)?;
             let mut walk = Walk::from_start(&self.view, segment);
             while !walk.is_at_end() {
@@ -219,13 +266,27 @@ impl Cleaning {
                     survey.data(&header);
                     continue;
                 }
+
                 let mut bytes = vec![0; header.total_len()];
-                segment.file.read_exact_at(position, &mut bytes).await.map_err(CleanError::Read)?;
+                segment
+                    .file
+                    .read_exact_at(position, &mut bytes)
+                    .await
+                    .map_err(CleanError::Read)?;
+
                 let marker = Batch::parse(Bytes::from(bytes)).and_then(|batch| Marker::of(&batch));
-                survey.control(&header, marker.map_err(|error| damaged(header.base_offset, &error))?);
+                survey.control(
+                    &header,
+                    marker.map_err(|error| damaged(header.base_offset, &error))?,
+                );
             }
-            context.throttle.spent(context.runtime, u64::from(segment.size) / 16).await;
+
+            context
+                .throttle
+                .spent(context.runtime, u64::from(segment.size) / 16)
+                .await;
         }
+
         Ok(survey)
     }
 
@@ -236,13 +297,24 @@ impl Cleaning {
         memory: KeyMemory,
         transactions: Transactions,
     ) -> Result<(KeyOffsets, Offset), CleanError> {
-        let dirty = usize::try_from(self.dirt.end.since(self.dirt.first_dirty).max(0)).unwrap_or(usize::MAX);
+        let dirty = usize::try_from(self.dirt.end.since(self.dirt.first_dirty).max(0))
+            .unwrap_or(usize::MAX);
         let keys = KeyOffsets::new(memory.bytes, memory.load_factor, dirty, memory.secret);
         let first_dirty = self.dirt.first_dirty;
-        let mut mapper = Mapper { keys, transactions, codecs: Codecs::new(), first_dirty };
-        let (first_dirty, end) = (self.dirt.first_dirty, self.dirt.end);
-        for segment in
-            self.view.rolled.iter().filter(|segment| segment.base < end && segment.end > first_dirty)
+        let mut mapper = Mapper {
+            keys,
+            transactions,
+            codecs: Codecs::new(),
+            first_dirty,
+        };
+
+        let first_dirty = self.dirt.first_dirty;
+        let end = self.dirt.end;
+        for segment in self
+            .view
+            .rolled
+            .iter()
+            .filter(|segment| segment.base < end && segment.end > first_dirty)
         {
             let mut batches = Batches::of(&self.view, segment);
             while let Some(chunk) = batches.next_chunk(context).await? {
@@ -254,6 +326,7 @@ impl Cleaning {
                     }
                     Ok((mapper, None))
                 };
+
                 let full_at;
                 (mapper, full_at) = context.runtime.blocking(job).await?;
                 if let Some(at) = full_at {
@@ -263,6 +336,7 @@ impl Cleaning {
                 }
             }
         }
+
         Ok((mapper.keys, end))
     }
 
@@ -270,13 +344,31 @@ impl Cleaning {
         let base = old[0].base;
         let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
         let path = format!("{path}{}", super::swap::CLEANED);
-        let file = self.disk.open(&path, Open::Write).await.map_err(CleanError::of_write)?;
+        let file = self
+            .disk
+            .open(&path, Open::Write)
+            .await
+            .map_err(CleanError::of_write)?;
         file.set_len(0).await.map_err(CleanError::of_write)?;
+
         let mut segment = Segment::empty(base, file, self.index_interval_bytes);
         segment.end = old.last().expect("a group has a segment").end;
-        segment.touched = old.iter().map(|segment| segment.touched).max().expect("a group has a segment");
-        let (disk, dir) = (self.disk.clone(), self.dir.clone());
-        Ok(NewSegment { disk, dir, old: old.to_vec(), segment, next: base, cuts: self.cuts })
+        segment.touched = old
+            .iter()
+            .map(|segment| segment.touched)
+            .max()
+            .expect("a group has a segment");
+
+        let disk = self.disk.clone();
+        let dir = self.dir.clone();
+        Ok(NewSegment {
+            disk,
+            dir,
+            old: old.to_vec(),
+            segment,
+            next: base,
+            cuts: self.cuts,
+        })
     }
 
     async fn clean_into(
@@ -302,15 +394,18 @@ impl Cleaning {
                             Err(error) => return (filter, Err(damaged(offset, &error))),
                         }
                     }
+
                     (filter, Ok(left))
                 };
                 let (filter, left) = context.runtime.blocking(job).await;
                 self.filter = Some(filter);
+
                 let left = left?;
                 let written = write(new, &left).await?;
                 context.throttle.spent(context.runtime, written).await;
             }
         }
+
         Ok(())
     }
 }
@@ -329,20 +424,30 @@ impl Mapper {
         let header = &batch.header;
         let wrong = |error: BatchError| damaged(header.base_offset, &error);
         if header.attributes.is_control() {
-            self.transactions.control(header, Marker::of(batch).map_err(wrong)?);
+            self.transactions
+                .control(header, Marker::of(batch).map_err(wrong)?);
             return Ok(None);
         }
+
         // records of aborted transactions do not count as newest values
         if self.transactions.data(header) || header.last_offset() < self.first_dirty {
             return Ok(None);
         }
-        for record in self.codecs.records(batch, &Limits::default()).map_err(wrong)? {
+
+        for record in self
+            .codecs
+            .records(batch, &Limits::default())
+            .map_err(wrong)?
+        {
             let record = record.map_err(wrong)?;
-            let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else { continue };
+            let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else {
+                continue;
+            };
             if !self.keys.put(&key, record.offset) {
                 return Ok(Some(record.offset));
             }
         }
+
         Ok(None)
     }
 }
@@ -354,13 +459,24 @@ async fn write(new: &mut NewSegment, batches: &[Batch]) -> Result<u64, CleanErro
     if bytes == 0 {
         return Ok(0);
     }
+
     if u64::from(segment.size) + bytes > i32::MAX as u64 {
         let reason =
-            "the merged segment would be too large, because the batches compress worse now".to_owned();
-        return Err(CleanError::Damaged { offset: segment.base, reason });
+            "the merged segment would be too large, because the batches compress worse now"
+                .to_owned();
+        return Err(CleanError::Damaged {
+            offset: segment.base,
+            reason,
+        });
     }
+
     let pieces: Vec<Bytes> = batches.iter().map(|batch| batch.bytes.clone()).collect();
-    segment.file.write_at(u64::from(segment.size), &pieces).await.map_err(CleanError::of_write)?;
+    segment
+        .file
+        .write_at(u64::from(segment.size), &pieces)
+        .await
+        .map_err(CleanError::of_write)?;
+
     for batch in batches {
         let len = batch.bytes.len() as u32;
         segment.has_holes |= batch.header.base_offset > *next;
@@ -374,6 +490,7 @@ async fn write(new: &mut NewSegment, batches: &[Batch]) -> Result<u64, CleanErro
         });
         segment.size += len;
     }
+
     Ok(bytes)
 }
 
@@ -387,47 +504,63 @@ struct Batches {
 
 impl Batches {
     fn of(view: &LogView, segment: &Segment) -> Batches {
-        let (file, size) = (segment.file.clone(), u64::from(segment.size));
+        let file = segment.file.clone();
+        let size = u64::from(segment.size);
         let scan = Scan::new(file, size, segment.base, None).over(segment.has_holes);
-        Batches { scan, chain: Chain::within(view, segment, Link::From(segment.base)), size }
+        Batches {
+            scan,
+            chain: Chain::within(view, segment, Link::From(segment.base)),
+            size,
+        }
     }
 
     fn is_at_end(&self) -> bool {
         self.scan.position() == self.size
     }
 
-    async fn next_chunk(&mut self, context: &TaskContext<'_>) -> Result<Option<Vec<Batch>>, CleanError> {
+    async fn next_chunk(
+        &mut self,
+        context: &TaskContext<'_>,
+    ) -> Result<Option<Vec<Batch>>, CleanError> {
         check(context)?;
         let mut chunk = Vec::new();
         let mut bytes = 0;
         while bytes < CHUNK {
             let offset = self.scan.next_offset();
             let damaged = |reason| CleanError::Damaged { offset, reason };
+
             match self.scan.step().await.map_err(CleanError::Read)? {
                 Step::Batch { batch, .. } => {
                     self.chain.follow(&batch.header).map_err(damaged)?;
                     bytes += batch.bytes.len();
                     chunk.push(batch);
                 }
-                Step::Legacy { header, .. } => return Err(CleanError::OldFormat(header.last_offset())),
+                Step::Legacy { header, .. } => {
+                    return Err(CleanError::OldFormat(header.last_offset()));
+                }
                 Step::End => break,
                 Step::Fault(fault) => return Err(damaged(fault.reason().to_owned())),
             }
         }
+
         context.throttle.spent(context.runtime, bytes as u64).await;
         Ok((!chunk.is_empty()).then_some(chunk))
     }
 }
 
 fn check(context: &TaskContext<'_>) -> Result<(), CleanError> {
-    match (context.is_stopped)() {
-        true => Err(CleanError::Stopped("a stop was requested")),
-        false => Ok(()),
+    if (context.is_stopped)() {
+        Err(CleanError::Stopped("a stop was requested"))
+    } else {
+        Ok(())
     }
 }
 
 fn damaged(offset: Offset, error: &BatchError) -> CleanError {
-    CleanError::Damaged { offset, reason: error.to_string() }
+    CleanError::Damaged {
+        offset,
+        reason: error.to_string(),
+    }
 }
 
 fn size_of(segment: &Segment) -> SegmentSize {

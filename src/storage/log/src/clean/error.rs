@@ -40,7 +40,11 @@ impl CleanError {
     /// Converts a write or sync error. A full disk is harmless, because the files written so far are not
     /// used.
     pub fn of_write(error: io::Error) -> CleanError {
-        if crate::is_no_space(&error) { CleanError::NoSpace } else { CleanError::Write(error) }
+        if crate::is_no_space(&error) {
+            CleanError::NoSpace
+        } else {
+            CleanError::Write(error)
+        }
     }
 }
 

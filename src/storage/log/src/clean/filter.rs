@@ -38,10 +38,23 @@ impl LastBatches {
     pub fn of(producers: &Producers, bound: Offset) -> LastBatches {
         let last = |entry: &crate::producers::ProducerEntry| {
             let newest = entry.batches().last().map(|batch| batch.last_offset);
-            let below = entry.batches().map(|batch| batch.last_offset).filter(|last| *last < bound).last();
-            Last { offsets: newest.into_iter().chain(below).collect(), epoch: entry.epoch() }
+            let below = entry
+                .batches()
+                .map(|batch| batch.last_offset)
+                .filter(|last| *last < bound)
+                .last();
+            Last {
+                offsets: newest.into_iter().chain(below).collect(),
+                epoch: entry.epoch(),
+            }
         };
-        LastBatches(producers.entries().map(|(id, entry)| (id, last(entry))).collect())
+
+        LastBatches(
+            producers
+                .entries()
+                .map(|(id, entry)| (id, last(entry)))
+                .collect(),
+        )
     }
 
     fn needs(&self, batch: &Batch) -> bool {
@@ -117,27 +130,45 @@ impl Filter {
             false => self.filter_records(batch, &fate)?,
         };
         self.is_changed |= left.as_ref().is_none_or(|left| left.bytes != before);
+
         if let Some(left) = &left {
             self.cleaned.bytes_kept += left.bytes.len() as u64;
             self.cleaned.records_kept += left.header.records_count.max(0) as u64;
         }
+
         Ok(left)
     }
 
     fn fate(&mut self, batch: &Batch, ends_segment: bool) -> Result<Fate, BatchError> {
         let header = &batch.header;
         let keep_empty = ends_segment || self.last_batches.needs(batch);
+
         if !header.attributes.is_control() {
             // records from `mapped_to` on are not cleaned
             let discard = self.transactions.data(header) && header.last_offset() < self.mapped_to;
-            return Ok(Fate { discard, keep_empty, is_lone_marker: false });
+            return Ok(Fate {
+                discard,
+                keep_empty,
+                is_lone_marker: false,
+            });
         }
+
         let (of_nothing, aborted) = self.transactions.control(header, Marker::of(batch)?);
-        always!(aborted.is_none() || !of_nothing, "an aborted transaction in the index has a marker");
+        always!(
+            aborted.is_none() || !of_nothing,
+            "an aborted transaction in the index has a marker"
+        );
         self.aborted.extend(aborted);
-        let is_over = header.delete_horizon().is_some_and(|horizon| horizon <= self.now);
+
+        let is_over = header
+            .delete_horizon()
+            .is_some_and(|horizon| horizon <= self.now);
         let is_over = is_over && header.last_offset() < self.mapped_to;
-        Ok(Fate { discard: of_nothing && is_over, keep_empty, is_lone_marker: of_nothing })
+        Ok(Fate {
+            discard: of_nothing && is_over,
+            keep_empty,
+            is_lone_marker: of_nothing,
+        })
     }
 
     fn filter_records(&mut self, batch: Batch, fate: &Fate) -> Result<Option<Batch>, BatchError> {
@@ -145,6 +176,7 @@ impl Filter {
         if header.base_offset >= self.mapped_to {
             return Ok(Some(batch));
         }
+
         let mut kept = Vec::new();
         let mut has_tombstone = false;
         let mut last = None;
@@ -152,24 +184,37 @@ impl Filter {
         for (index, record) in (0..).zip(self.codecs.records(&batch, &limits)?) {
             let record = record?;
             if last.is_some_and(|last| last >= record.offset) {
-                return Err(BatchError::Record { index, reason: "its offset is not above the previous one" });
+                return Err(BatchError::Record {
+                    index,
+                    reason: "its offset is not above the previous one",
+                });
             }
+
             last = Some(record.offset);
             if header.attributes.is_control() || self.stays(&record, header.delete_horizon()) {
                 has_tombstone |= record.value.is_none();
                 kept.push(record);
             }
         }
+
         if kept.is_empty() {
             return Ok(fate.keep_empty.then(|| batch.emptied()));
         }
-        let needs_horizon = header.delete_horizon().is_none() && (has_tombstone || fate.is_lone_marker);
+
+        let needs_horizon =
+            header.delete_horizon().is_none() && (has_tombstone || fate.is_lone_marker);
         if kept.len() == header.records_count.max(0) as usize && !needs_horizon {
             return Ok(Some(batch));
         }
+
         let horizon = Timestamp(self.now.get().saturating_add(self.delete_retention_ms));
         let horizon = needs_horizon.then_some(horizon);
-        Ok(Some(batch.retaining(&kept, horizon, &limits, &mut self.codecs)))
+        Ok(Some(batch.retaining(
+            &kept,
+            horizon,
+            &limits,
+            &mut self.codecs,
+        )))
     }
 
     fn stays(&self, record: &Record, horizon: Option<Timestamp>) -> bool {
@@ -177,7 +222,10 @@ impl Filter {
             return true;
         }
         let Some(key) = &record.key else { return false };
-        let is_newest = self.keys.get(key).is_none_or(|newest| record.offset >= newest);
+        let is_newest = self
+            .keys
+            .get(key)
+            .is_none_or(|newest| record.offset >= newest);
         is_newest && (record.value.is_some() || horizon.is_none_or(|horizon| self.now < horizon))
     }
 }

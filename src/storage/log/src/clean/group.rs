@@ -49,12 +49,19 @@ pub fn groups(segments: &[SegmentSize], limits: GroupLimits) -> Vec<usize> {
             if !fits(&joined, limits) {
                 break;
             }
-            (sum, taken) = (joined, taken + 1);
+
+            sum = joined;
+            taken = taken + 1;
         }
+
         groups.push(taken);
         rest = &rest[taken..];
     }
-    always!(groups.iter().sum::<usize>() == segments.len(), "every segment is in one group");
+
+    always!(
+        groups.iter().sum::<usize>() == segments.len(),
+        "every segment is in one group"
+    );
     groups
 }
 
@@ -71,7 +78,10 @@ mod tests {
 
     use super::*;
 
-    const LIMITS: GroupLimits = GroupLimits { bytes: 100, index_bytes: 50 };
+    const LIMITS: GroupLimits = GroupLimits {
+        bytes: 100,
+        index_bytes: 50,
+    };
 
     fn segments(shapes: &[(i64, u64, u64)]) -> Vec<SegmentSize> {
         let mut base = Offset(0);
@@ -94,7 +104,12 @@ mod tests {
         let count = |shapes: &[(i64, u64, u64)]| groups(&segments(shapes), LIMITS);
         assert_eq!(count(&[(1, 50, 1), (1, 50, 1), (1, 1, 1)]), [2, 1]);
         assert_eq!(count(&[(1, 1, 25), (1, 1, 25), (1, 1, 1)]), [2, 1]);
-        assert_eq!(count(&[(1, 500, 1), (1, 1, 1)]), [1, 1], "too large already");
+        assert_eq!(
+            count(&[(1, 500, 1), (1, 1, 1)]),
+            [1, 1],
+            "too large already"
+        );
+
         let far = i64::from(i32::MAX);
         assert_eq!(count(&[(far, 1, 1), (1, 1, 1)]), [1, 1]);
         assert_eq!(count(&[(far - 1, 1, 1), (1, 1, 1)]), [2]);

@@ -33,7 +33,10 @@ struct Slot {
     offset: i64,
 }
 
-const FREE: Slot = Slot { digest: [0; 2], offset: -1 };
+const FREE: Slot = Slot {
+    digest: [0; 2],
+    offset: -1,
+};
 
 impl KeyOffsets {
     /// A map with at most `bytes` of memory, but room for at least one key, that is filled up to
@@ -44,11 +47,21 @@ impl KeyOffsets {
         let fits = ((bytes / ENTRY_LEN) as f64 * load_factor) as usize;
         let max_len = fits.min(keys).max(1);
         let slots = ((max_len as f64 / load_factor) as usize + 1).next_power_of_two();
+
         // rounding up to a power of two must not exceed the allowed memory
-        let slots = if slots * ENTRY_LEN > bytes { (slots / 2).max(2) } else { slots };
+        let slots = if slots * ENTRY_LEN > bytes {
+            (slots / 2).max(2)
+        } else {
+            slots
+        };
         let max_len = max_len.min((slots as f64 * load_factor) as usize).max(1);
         always!(max_len < slots, "a search always meets a free slot");
-        KeyOffsets { secret, slots: vec![FREE; slots], len: 0, max_len }
+        KeyOffsets {
+            secret,
+            slots: vec![FREE; slots],
+            len: 0,
+            max_len,
+        }
     }
 
     /// Sets the offset of `key`, unless a larger one is known. Returns false if the key is new and the map is
@@ -65,7 +78,11 @@ impl KeyOffsets {
             }
             self.len += 1;
         }
-        *slot = Slot { digest, offset: slot.offset.max(offset.get()) };
+
+        *slot = Slot {
+            digest,
+            offset: slot.offset.max(offset.get()),
+        };
         true
     }
 
@@ -137,7 +154,11 @@ mod tests {
         let map = |bytes, keys| KeyOffsets::new(bytes, 0.9, keys, KeySecret([1, 2]));
         assert!(map(1 << 20, usize::MAX).slots.len() * ENTRY_LEN <= 1 << 20);
         assert!(map(1 << 20, 10).slots.len() <= 32);
-        assert_eq!(map(0, usize::MAX).max_len, 1, "so that a cleaning always makes progress");
+        assert_eq!(
+            map(0, usize::MAX).max_len,
+            1,
+            "so that a cleaning always makes progress"
+        );
         assert_eq!(size_of::<Slot>(), ENTRY_LEN);
     }
 }

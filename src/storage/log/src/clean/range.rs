@@ -67,22 +67,43 @@ pub fn measure(
     for pair in rolled.windows(2) {
         always!(pair[0].end == pair[1].base, "segments are contiguous");
     }
+
     // ignore a checkpoint outside the log: the log was truncated below it, or retention deleted beyond it
-    let first_dirty = cleaned_to.filter(|to| (log_start..=active).contains(to)).unwrap_or(log_start);
+    let first_dirty = cleaned_to
+        .filter(|to| (log_start..=active).contains(to))
+        .unwrap_or(log_start);
     let is_young = |segment: &&SegmentFacts| {
         let lag = |at: Timestamp| now.get().saturating_sub(at.get());
-        segment.end > first_dirty && segment.max_timestamp.is_none_or(|at| lag(at) < rules.min_lag_ms)
+        segment.end > first_dirty
+            && segment
+                .max_timestamp
+                .is_none_or(|at| lag(at) < rules.min_lag_ms)
     };
-    let young = rolled.iter().find(is_young).filter(|_| rules.min_lag_ms > 0);
-    let bound = stable.min(young.map_or(active, |segment| segment.base)).min(active);
+
+    let young = rolled
+        .iter()
+        .find(is_young)
+        .filter(|_| rules.min_lag_ms > 0);
+    let bound = stable
+        .min(young.map_or(active, |segment| segment.base))
+        .min(active);
     let whole = rolled.iter().filter(|segment| segment.end <= bound);
-    let end = whole.clone().next_back().map_or(first_dirty, |last| last.end.max(first_dirty));
+    let end = whole
+        .clone()
+        .next_back()
+        .map_or(first_dirty, |last| last.end.max(first_dirty));
     let bytes = |dirty: bool| -> u64 {
-        let wanted = whole.clone().filter(|segment| (segment.end > first_dirty) == dirty);
+        let wanted = whole
+            .clone()
+            .filter(|segment| (segment.end > first_dirty) == dirty);
         wanted.map(|segment| segment.size).sum()
     };
     let oldest = rolled.iter().filter(|segment| segment.end > first_dirty);
-    let oldest = oldest.filter_map(|segment| segment.first_timestamp).filter(|at| at.get() > 0).min();
+    let oldest = oldest
+        .filter_map(|segment| segment.first_timestamp)
+        .filter(|at| at.get() > 0)
+        .min();
+
     let overdue = |at: Timestamp| at.get() < now.get().saturating_sub(rules.max_lag_ms.max(0));
     let dirt = DirtySection {
         first_dirty,
@@ -91,8 +112,15 @@ pub fn measure(
         dirty_bytes: bytes(true),
         is_overdue: oldest.is_some_and(overdue),
     };
-    always!(dirt.end <= stable.max(first_dirty), "nothing above the stable offset is cleaned");
-    always!(dirt.end <= active.max(first_dirty), "the active segment is not cleaned");
+
+    always!(
+        dirt.end <= stable.max(first_dirty),
+        "nothing above the stable offset is cleaned"
+    );
+    always!(
+        dirt.end <= active.max(first_dirty),
+        "the active segment is not cleaned"
+    );
     dirt
 }
 
@@ -100,7 +128,11 @@ impl DirtySection {
     /// The part of the cleanable bytes that is dirty, 0 to 1.
     pub fn ratio(&self) -> f64 {
         let all = self.clean_bytes + self.dirty_bytes;
-        if all == 0 { 0.0 } else { self.dirty_bytes as f64 / all as f64 }
+        if all == 0 {
+            0.0
+        } else {
+            self.dirty_bytes as f64 / all as f64
+        }
     }
 
     /// Whether the log should be cleaned now.
@@ -110,8 +142,12 @@ impl DirtySection {
 }
 
 /// The log with the highest dirty ratio among those that should be cleaned; the first of several equal ones.
-pub fn dirtiest<'a, L>(logs: impl IntoIterator<Item = (L, &'a DirtySection, &'a CleanRules)>) -> Option<L> {
-    let due = logs.into_iter().filter(|(_, dirt, rules)| dirt.is_due(rules));
+pub fn dirtiest<'a, L>(
+    logs: impl IntoIterator<Item = (L, &'a DirtySection, &'a CleanRules)>,
+) -> Option<L> {
+    let due = logs
+        .into_iter()
+        .filter(|(_, dirt, rules)| dirt.is_due(rules));
     let mut best: Option<(L, f64)> = None;
     for (log, dirt, _) in due {
         if best.as_ref().is_none_or(|(_, ratio)| dirt.ratio() > *ratio) {
@@ -125,8 +161,12 @@ pub fn dirtiest<'a, L>(logs: impl IntoIterator<Item = (L, &'a DirtySection, &'a 
 mod tests {
     use super::*;
 
-    const RULES: CleanRules =
-        CleanRules { min_dirty_ratio: 0.5, min_lag_ms: 0, max_lag_ms: i64::MAX, delete_retention_ms: 10 };
+    const RULES: CleanRules = CleanRules {
+        min_dirty_ratio: 0.5,
+        min_lag_ms: 0,
+        max_lag_ms: i64::MAX,
+        delete_retention_ms: 10,
+    };
 
     /// Segments with 10 offsets and 100 bytes each. The timestamps follow the offsets.
     fn rolled(count: i64) -> Vec<SegmentFacts> {
@@ -141,13 +181,24 @@ mod tests {
     }
 
     fn dirt(cleaned_to: Option<i64>, stable: i64, rules: &CleanRules, now: i64) -> DirtySection {
-        measure(&rolled(4), Offset(0), cleaned_to.map(Offset), Offset(stable), rules, Timestamp(now))
+        measure(
+            &rolled(4),
+            Offset(0),
+            cleaned_to.map(Offset),
+            Offset(stable),
+            rules,
+            Timestamp(now),
+        )
     }
 
     #[test]
     fn all_rolled_segments_below_the_stable_offset_can_be_cleaned() {
         let all = dirt(None, 99, &RULES, 1000);
-        assert_eq!((all.first_dirty, all.end, all.dirty_bytes), (Offset(0), Offset(40), 400));
+        assert_eq!(
+            (all.first_dirty, all.end, all.dirty_bytes),
+            (Offset(0), Offset(40), 400)
+        );
+
         // KAFKA-13194: a segment that reaches past the high watermark is not cleaned at all
         assert_eq!(dirt(None, 39, &RULES, 1000).end, Offset(30));
         assert_eq!(dirt(None, 30, &RULES, 1000).end, Offset(30));
@@ -156,29 +207,59 @@ mod tests {
 
     #[test]
     fn a_young_record_protects_its_segment_and_all_later_ones() {
-        let rules = CleanRules { min_lag_ms: 20, ..RULES };
+        let rules = CleanRules {
+            min_lag_ms: 20,
+            ..RULES
+        };
         assert_eq!(dirt(None, 99, &rules, 50).end, Offset(30));
         assert_eq!(dirt(None, 99, &rules, 49).end, Offset(20));
         let mut timeless = rolled(4);
         timeless[1].max_timestamp = None;
-        let left = measure(&timeless, Offset(0), None, Offset(99), &rules, Timestamp(1000));
+
+        let left = measure(
+            &timeless,
+            Offset(0),
+            None,
+            Offset(99),
+            &rules,
+            Timestamp(1000),
+        );
         assert_eq!(left.end, Offset(10));
     }
 
     #[test]
     fn a_log_is_cleaned_when_it_is_dirty_enough_or_overdue() {
-        assert!(!dirt(Some(20), 99, &RULES, 1000).is_due(&RULES), "half is not more than half");
+        assert!(
+            !dirt(Some(20), 99, &RULES, 1000).is_due(&RULES),
+            "half is not more than half"
+        );
         assert!(dirt(Some(10), 99, &RULES, 1000).is_due(&RULES));
-        let rules = CleanRules { max_lag_ms: 900, ..RULES };
+
+        let rules = CleanRules {
+            max_lag_ms: 900,
+            ..RULES
+        };
         assert!(dirt(Some(30), 99, &rules, 932).is_due(&rules));
         assert!(!dirt(Some(30), 99, &rules, 931).is_due(&rules));
-        assert!(!dirt(Some(40), 99, &rules, 9999).is_due(&rules), "nothing is dirty");
+        assert!(
+            !dirt(Some(40), 99, &rules, 9999).is_due(&rules),
+            "nothing is dirty"
+        );
     }
 
     #[test]
     fn a_checkpoint_outside_the_log_is_ignored() {
         let facts = &rolled(4)[1..];
-        let measured = |to| measure(facts, Offset(10), Some(Offset(to)), Offset(99), &RULES, Timestamp(0));
+        let measured = |to| {
+            measure(
+                facts,
+                Offset(10),
+                Some(Offset(to)),
+                Offset(99),
+                &RULES,
+                Timestamp(0),
+            )
+        };
         assert_eq!(measured(5).first_dirty, Offset(10));
         assert_eq!(measured(41).first_dirty, Offset(10));
         assert_eq!(measured(40).first_dirty, Offset(40));
@@ -186,8 +267,16 @@ mod tests {
 
     #[test]
     fn the_dirtiest_log_is_cleaned_first() {
-        let logs = [dirt(Some(20), 99, &RULES, 0), dirt(Some(10), 99, &RULES, 0), dirt(None, 99, &RULES, 0)];
-        let named = || logs.iter().enumerate().map(|(name, dirt)| (name, dirt, &RULES));
+        let logs = [
+            dirt(Some(20), 99, &RULES, 0),
+            dirt(Some(10), 99, &RULES, 0),
+            dirt(None, 99, &RULES, 0),
+        ];
+        let named = || {
+            logs.iter()
+                .enumerate()
+                .map(|(name, dirt)| (name, dirt, &RULES))
+        };
         assert_eq!(dirtiest(named()), Some(2));
         assert_eq!(dirtiest(named().take(2)), Some(1));
         assert_eq!(dirtiest(named().take(1)), None);

@@ -28,14 +28,18 @@ struct Plan {
 fn plan(names: &[String]) -> Plan {
     let of = |name: &str, suffix: &str| {
         let name = name.strip_suffix(suffix)?;
-        KINDS.into_iter().find_map(|kind| Some((kind, base_of(name, kind)?)))
+        KINDS
+            .into_iter()
+            .find_map(|kind| Some((kind, base_of(name, kind)?)))
     };
+
     let mut plan = Plan::default();
     for name in names {
         if let Some((SegmentFile::Log, base)) = of(name, SWAP) {
             plan.finish.push(base);
         }
     }
+
     plan.finish.sort_unstable();
     let is_orphan = |base: &Offset| plan.finish.binary_search(base).is_err();
     let nothing_yet = |name: &&String| {
@@ -47,39 +51,77 @@ fn plan(names: &[String]) -> Plan {
 
 /// Removes the files of an unfinished cleaning, or finishes its swap. Returns whether there was anything to
 /// do. `compacted`: whether the topic is compacted, or was before.
-pub(crate) async fn resume(disk: &Arc<dyn Disk>, dir: &str, compacted: bool) -> Result<bool, LogError> {
+pub(crate) async fn resume(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    compacted: bool,
+) -> Result<bool, LogError> {
     let io = |what| failed(dir, what);
-    let listed = disk.list(dir).await.map_err(io("listing its directory failed"))?;
-    let files = listed.into_iter().filter(|entry| entry.kind == EntryKind::File);
+    let listed = disk
+        .list(dir)
+        .await
+        .map_err(io("listing its directory failed"))?;
+    let files = listed
+        .into_iter()
+        .filter(|entry| entry.kind == EntryKind::File);
     let names: Vec<String> = files.map(|entry| entry.name).collect();
     let plan = plan(&names);
     if plan == Plan::default() {
         return Ok(false);
     }
+
     reachable!("log: the files of a cleaning were found at the start");
+
     // check all files before removing any
-    let directory = SwapDirectory { disk, dir, names: &names, swaps: &plan.finish, compacted };
+    let directory = SwapDirectory {
+        disk,
+        dir,
+        names: &names,
+        swaps: &plan.finish,
+        compacted,
+    };
+
     let mut ends = Vec::with_capacity(plan.finish.len());
     for base in &plan.finish {
-        let end = directory.check(*base).await.map_err(io("reading a cleaned segment failed"))?;
-        let path = format!("{}{SWAP}", join(dir, &segment_file(*base, SegmentFile::Log)));
+        let end = directory
+            .check(*base)
+            .await
+            .map_err(io("reading a cleaned segment failed"))?;
+        let path = format!(
+            "{}{SWAP}",
+            join(dir, &segment_file(*base, SegmentFile::Log))
+        );
         let describe = |reason| {
-            format!("{reason}. Nothing was changed. To open the log without this file, move it away")
+            format!(
+                "{reason}. Nothing was changed. To open the log without this file, move it away"
+            )
         };
-        ends.push(end.map_err(|reason| LogError::BadFile { path, reason: describe(reason) })?);
+        ends.push(end.map_err(|reason| LogError::BadFile {
+            path,
+            reason: describe(reason),
+        })?);
     }
+
     for name in &plan.remove {
         disk.remove(&join(dir, name))
             .await
             .map_err(io("removing the files of an unfinished cleaning failed"))?;
     }
+
     for (base, end) in plan.finish.iter().zip(ends) {
-        let bases = names.iter().filter_map(|name| base_of(name, SegmentFile::Log));
+        let bases = names
+            .iter()
+            .filter_map(|name| base_of(name, SegmentFile::Log));
         let others: Vec<Offset> = bases.filter(|other| other > base && *other < end).collect();
         tracing::warn!(log = dir, %base, %end, "finishing a cleaning that a crash interrupted");
-        finish(disk, dir, *base, &others).await.map_err(io("finishing a cleaning failed"))?;
+        finish(disk, dir, *base, &others)
+            .await
+            .map_err(io("finishing a cleaning failed"))?;
     }
-    disk.sync_dir(dir).await.map_err(io("syncing its directory failed"))?;
+
+    disk.sync_dir(dir)
+        .await
+        .map_err(io("syncing its directory failed"))?;
     Ok(true)
 }
 
@@ -88,8 +130,16 @@ mod tests {
     use super::*;
 
     fn planned(names: &[&str]) -> (Vec<String>, Vec<i64>) {
-        let plan = plan(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>());
-        (plan.remove, plan.finish.into_iter().map(Offset::get).collect())
+        let plan = plan(
+            &names
+                .iter()
+                .map(|name| (*name).to_owned())
+                .collect::<Vec<_>>(),
+        );
+        (
+            plan.remove,
+            plan.finish.into_iter().map(Offset::get).collect(),
+        )
     }
 
     const BASE: &str = "00000000000000000010";
@@ -97,13 +147,18 @@ mod tests {
     #[test]
     fn cleaned_files_are_removed_and_a_swap_with_batches_is_finished() {
         let name = |end: &str| format!("{BASE}{end}");
-        let cleaned = [name(".log.cleaned"), name(".index.cleaned"), name(".timeindex.swap")];
+        let cleaned = [
+            name(".log.cleaned"),
+            name(".index.cleaned"),
+            name(".timeindex.swap"),
+        ];
         let names: Vec<&str> = cleaned.iter().map(String::as_str).collect();
         assert_eq!(
             planned(&names),
             (cleaned.to_vec(), vec![]),
             "without a `.swap` file with batches, the cleaning does not count"
         );
+
         let swap = [name(".log.swap"), name(".timeindex.swap"), name(".log")];
         let names: Vec<&str> = swap.iter().map(String::as_str).collect();
         assert_eq!(planned(&names), (vec![], vec![10]));
@@ -112,7 +167,12 @@ mod tests {
     #[test]
     fn other_files_are_ignored() {
         assert_eq!(
-            planned(&["x.cleaned", "5.log.swap", "00000000000000000010.log", ".swap"]),
+            planned(&[
+                "x.cleaned",
+                "5.log.swap",
+                "00000000000000000010.log",
+                ".swap"
+            ]),
             (vec![], vec![])
         );
     }

@@ -33,8 +33,12 @@ pub const CLEANED: &str = ".cleaned";
 pub const SWAP: &str = ".swap";
 /// The files of a swap, in the order of renaming. The transaction index exists only if it has entries, or
 /// replaces an old one.
-pub(super) const KINDS: [SegmentFile; 4] =
-    [SegmentFile::Index, SegmentFile::TimeIndex, SegmentFile::TxnIndex, SegmentFile::Log];
+pub(super) const KINDS: [SegmentFile; 4] = [
+    SegmentFile::Index,
+    SegmentFile::TimeIndex,
+    SegmentFile::TxnIndex,
+    SegmentFile::Log,
+];
 
 /// A cleaned segment that is ready to replace the old ones. Pass it to [`Log::swap_in`] at once.
 pub struct NewSegment {
@@ -51,17 +55,22 @@ pub struct NewSegment {
 
 impl NewSegment {
     fn path(&self, kind: SegmentFile, suffix: &str) -> String {
-        format!("{}{suffix}", join(&self.dir, &segment_file(self.segment.base, kind)))
+        format!(
+            "{}{suffix}",
+            join(&self.dir, &segment_file(self.segment.base, kind))
+        )
     }
 
     /// Writes the index files and the transaction index with `aborted`, and syncs everything.
     pub(super) async fn seal(&mut self, aborted: &[AbortedTxn]) -> io::Result<()> {
         self.segment.growing_mut().finish();
         self.segment.has_holes |= self.next < self.segment.end;
-        let index = IndexFiles::write_as(&self.disk, &self.dir, self.segment.growing(), CLEANED).await?;
+        let index =
+            IndexFiles::write_as(&self.disk, &self.dir, self.segment.growing(), CLEANED).await?;
         let mut files: Vec<Arc<dyn File>> = vec![self.segment.file.clone()];
         files.extend(index.handles());
         self.segment.index = SegmentIndex::Files(index);
+
         // without a new file, the first segment's transaction index would stay. An empty file replaces it,
         // because if it were deleted, a later attempt to finish the swap could not tell whether the file had
         // been renamed already
@@ -73,9 +82,11 @@ impl NewSegment {
             files.push(index.handle());
             self.segment.aborted = Some(index);
         }
+
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         Ok(())
     }
 
@@ -91,13 +102,17 @@ impl NewSegment {
     }
 
     async fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let is_there = |kind: &SegmentFile| *kind != SegmentFile::TxnIndex || self.segment.aborted.is_some();
+        let is_there =
+            |kind: &SegmentFile| *kind != SegmentFile::TxnIndex || self.segment.aborted.is_some();
         for kind in KINDS.into_iter().filter(is_there) {
             if kind == SegmentFile::Log {
                 self.disk.sync_dir(&self.dir).await?;
             }
-            self.disk.rename(&self.path(kind, from), &self.path(kind, to)).await?;
+            self.disk
+                .rename(&self.path(kind, from), &self.path(kind, to))
+                .await?;
         }
+
         self.disk.sync_dir(&self.dir).await
     }
 }
@@ -107,11 +122,15 @@ impl Log {
     /// oldest segments were deleted), `new` is discarded and the log is unchanged. A disk error fences the
     /// log; when it is opened again it has either the old segments or the new one.
     pub async fn swap_in(&mut self, new: NewSegment) -> Result<(), CleanError> {
-        let at = self.rolled.iter().position(|segment| Arc::ptr_eq(segment, &new.old[0]));
+        let at = self
+            .rolled
+            .iter()
+            .position(|segment| Arc::ptr_eq(segment, &new.old[0]));
         let is_there = |at: usize| {
             let now = self.rolled[at..].iter();
             new.old.len() <= now.len() && now.zip(&new.old).all(|(now, old)| Arc::ptr_eq(now, old))
         };
+
         // a truncation may have removed the newer value because of which an older one was dropped; then the
         // key would be lost
         let is_as_read = self.fenced.is_none() && self.cuts == new.cuts;
@@ -127,8 +146,10 @@ impl Log {
             self.fence(format!("swapping in a cleaned segment failed: {error}"));
             return Err(CleanError::Write(error));
         }
+
         reachable!("log: a cleaned segment was swapped in");
-        let (start, end) = (self.log_start_offset(), self.log_end_offset());
+        let start = self.log_start_offset();
+        let end = self.log_end_offset();
         let count = new.old.len();
         let others: Vec<Offset> = new.old[1..].iter().map(|segment| segment.base).collect();
         self.snapshots.retain(|offset| !others.contains(offset));
@@ -178,15 +199,18 @@ pub(super) async fn finish(
         always!(*other > base);
         remove_segment(disk, dir, *other).await?;
     }
+
     for kind in KINDS {
         if kind == SegmentFile::Log {
             disk.sync_dir(dir).await?;
         }
+
         let path = join(dir, &segment_file(base, kind));
         match disk.rename(&format!("{path}{SWAP}"), &path).await {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
     }
+
     disk.sync_dir(dir).await
 }

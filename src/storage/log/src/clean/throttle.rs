@@ -15,7 +15,11 @@ pub struct Throttle(Shared<Budget>);
 impl Throttle {
     /// `bytes_per_second`: `log.cleaner.io.max.bytes.per.second`. Infinity, zero or less means no limit.
     pub fn new(runtime: &Runtime, bytes_per_second: f64) -> Throttle {
-        let rate = if bytes_per_second > 0.0 { bytes_per_second } else { f64::INFINITY };
+        let rate = if bytes_per_second > 0.0 {
+            bytes_per_second
+        } else {
+            f64::INFINITY
+        };
         Throttle(runtime.shared(Budget::new(rate, runtime.clock.now())))
     }
 

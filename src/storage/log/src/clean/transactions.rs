@@ -28,7 +28,10 @@ pub enum Marker {
 impl Marker {
     /// Reads the control batch `batch`.
     pub fn of(batch: &Batch) -> Result<Marker, BatchError> {
-        let Some(record) = batch.records(&Limits::default())?.next() else { return Ok(Marker::Gone) };
+        let Some(record) = batch.records(&Limits::default())?.next() else {
+            return Ok(Marker::Gone);
+        };
+
         Ok(match read_control(&record?)?.kind {
             ControlRecordType::Abort => Marker::Abort,
             ControlRecordType::Commit => Marker::Commit,
@@ -49,14 +52,19 @@ impl Survey {
     /// Adds the next data batch.
     pub fn data(&mut self, header: &BatchHeader) {
         if header.attributes.is_transactional() {
-            self.open.entry(header.producer_id).or_insert(header.base_offset);
+            self.open
+                .entry(header.producer_id)
+                .or_insert(header.base_offset);
         }
     }
 
     /// Adds the next control batch, which contains `marker`.
     pub fn control(&mut self, header: &BatchHeader, marker: Marker) {
         let ends = matches!(marker, Marker::Abort | Marker::Commit);
-        let Some(first_offset) = self.open.remove(&header.producer_id).filter(|_| ends) else { return };
+        let Some(first_offset) = self.open.remove(&header.producer_id).filter(|_| ends) else {
+            return;
+        };
+
         if marker == Marker::Abort {
             self.aborted.push(AbortedTxn {
                 producer_id: header.producer_id,
@@ -102,6 +110,7 @@ impl Transactions {
         if !header.attributes.is_transactional() {
             return false;
         }
+
         match self.in_aborted.get_mut(&header.producer_id) {
             Some((_, is_met)) => {
                 *is_met = true;
@@ -137,8 +146,13 @@ impl Transactions {
         while let Some(aborted) = self.aborted.get(self.next).filter(has_begun) {
             self.next += 1;
             if aborted.last_offset >= header.base_offset {
-                let before = self.in_aborted.insert(aborted.producer_id, (*aborted, false));
-                always!(before.is_none(), "a producer has one open transaction at a time");
+                let before = self
+                    .in_aborted
+                    .insert(aborted.producer_id, (*aborted, false));
+                always!(
+                    before.is_none(),
+                    "a producer has one open transaction at a time"
+                );
             }
         }
     }
@@ -164,7 +178,12 @@ mod tests {
 
     /// The producer has an aborted transaction at 0 to 1, and a committed one at 2 to 3.
     fn log() -> [(Batch, Option<Marker>); 4] {
-        let end = |committed| Some(EndMarker { committed, coordinator_epoch: 1 });
+        let end = |committed| {
+            Some(EndMarker {
+                committed,
+                coordinator_epoch: 1,
+            })
+        };
         [
             (batch(0, None), None),
             (batch(1, end(false)), Some(Marker::Abort)),
@@ -181,6 +200,7 @@ mod tests {
                 None => survey.data(&batch.header),
             }
         }
+
         assert_eq!(survey.first_undecided(), None);
         let mut walk = survey.into_transactions();
         let mut discarded = Vec::new();
@@ -191,6 +211,7 @@ mod tests {
                 None => {}
             }
         }
+
         discarded
     }
 
@@ -198,6 +219,10 @@ mod tests {
     fn a_pass_that_starts_after_an_aborted_transaction_ignores_it() {
         assert_eq!(discarded_from(0), [Offset(0)]);
         assert_eq!(discarded_from(1), []);
-        assert_eq!(discarded_from(2), [], "the aborted transaction ended before");
+        assert_eq!(
+            discarded_from(2),
+            [],
+            "the aborted transaction ended before"
+        );
     }
 }

@@ -57,10 +57,16 @@ impl DeletionQueue {
     /// Removes `what` after `delay_ms`.
     pub fn delete_later(&self, what: Deletion, delay_ms: i64) {
         match &what {
-            Deletion::File(path) => always!(path.ends_with(DELETED_SUFFIX), "`{path}` was not renamed"),
+            Deletion::File(path) => {
+                always!(path.ends_with(DELETED_SUFFIX), "`{path}` was not renamed")
+            }
             Deletion::Directory(path) => always!(is_deleted_dir(path), "`{path}` was not renamed"),
         }
-        let due = self.clock.now().after(Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0)));
+
+        let due = self
+            .clock
+            .now()
+            .after(Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0)));
         self.state.with_now(|state| {
             state.by_due.insert((due, state.next), what);
             state.next += 1;
@@ -88,6 +94,7 @@ impl DeletionQueue {
             if due <= self.clock.now() {
                 return;
             }
+
             select! {
                 () = self.clock.sleep_until(due) => {}
                 () = self.thrown.until(|| self.first() != Some(due)) => {}
@@ -108,17 +115,22 @@ impl DeletionQueue {
                 }
             }
         }
+
         removed
     }
 
     fn first(&self) -> Option<Instant> {
-        self.state.with_now(|state| state.by_due.first_key_value().map(|((due, _), _)| *due))
+        self.state
+            .with_now(|state| state.by_due.first_key_value().map(|((due, _), _)| *due))
     }
 
     fn pop_due(&self) -> Option<Deletion> {
         let now = self.clock.now();
         self.state.with_now(|state| {
-            let first = state.by_due.first_entry().filter(|first| first.key().0 <= now);
+            let first = state
+                .by_due
+                .first_entry()
+                .filter(|first| first.key().0 <= now);
             first.map(|first| first.remove())
         })
     }
@@ -130,6 +142,7 @@ async fn remove(disk: &Arc<dyn Disk>, what: &Deletion) -> io::Result<()> {
         Deletion::File(path) => disk.remove(path).await,
         Deletion::Directory(path) => remove_tree(disk, path).await,
     };
+
     match removed {
         // it was already removed by an operator
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

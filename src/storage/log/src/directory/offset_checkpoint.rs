@@ -62,6 +62,7 @@ impl OffsetCheckpoint {
         };
         let text = read_text(disk, name).await;
         let is_new = matches!(text, Ok(None));
+
         let known = match text {
             Ok(None) => Ok(BTreeMap::new()),
             // Kafka creates this file empty, and writes it after the first cleaning
@@ -70,11 +71,13 @@ impl OffsetCheckpoint {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.to_string()),
             Err(error) => return Err(failed(error)),
         };
+
         let offsets = match known {
             Ok(offsets) => offsets,
             Err(reason) => {
                 reachable!("log: an offset checkpoint could not be read");
-                let (directory, aside) = (disk.path(), format!("{name}{UNREADABLE}"));
+                let directory = disk.path();
+                let aside = format!("{name}{UNREADABLE}");
                 tracing::warn!(
                     directory,
                     reason,
@@ -84,8 +87,19 @@ impl OffsetCheckpoint {
                 BTreeMap::new()
             }
         };
-        let state = rt.shared(State { offsets, ..State::default() });
-        Ok(OffsetCheckpoint { disk: disk.clone(), name, state, is_new, writing: Arc::default() })
+
+        let state = rt.shared(State {
+            offsets,
+            ..State::default()
+        });
+
+        Ok(OffsetCheckpoint {
+            disk: disk.clone(),
+            name,
+            state,
+            is_new,
+            writing: Arc::default(),
+        })
     }
 
     /// Whether the file did not exist at the start.
@@ -111,7 +125,10 @@ impl OffsetCheckpoint {
 
     /// Sets the offset of the log in `dir`. Durable after the next [`OffsetCheckpoint::flush`].
     pub fn set(&self, dir: &str, offset: Offset) {
-        always!(offset >= Offset::ZERO, "the offsets in a checkpoint are not negative");
+        always!(
+            offset >= Offset::ZERO,
+            "the offsets in a checkpoint are not negative"
+        );
         self.state.with_now(|state| {
             if state.offsets.get(dir) != Some(&offset) {
                 state.offsets.insert(dir.to_owned(), offset);
@@ -133,9 +150,13 @@ impl OffsetCheckpoint {
     /// Removes the log in `dir`, durably. Writes nothing if the file does not have the log.
     pub async fn forget_now(&self, dir: &str) -> io::Result<()> {
         self.forget(dir);
-        match self.state.with_now(|state| state.forgotten.contains_key(dir)) {
-            true => self.flush().await,
-            false => Ok(()),
+        if self
+            .state
+            .with_now(|state| state.forgotten.contains_key(dir))
+        {
+            self.flush().await
+        } else {
+            Ok(())
         }
     }
 
@@ -147,7 +168,9 @@ impl OffsetCheckpoint {
             let gone: Vec<String> = gone.cloned().collect();
             state.offsets.retain(|dir, _| dirs.contains(dir));
             state.changes += u64::from(!gone.is_empty());
-            state.forgotten.extend(gone.iter().map(|dir| (dir.clone(), state.changes)));
+            state
+                .forgotten
+                .extend(gone.iter().map(|dir| (dir.clone(), state.changes)));
             gone
         })
     }
@@ -157,18 +180,28 @@ impl OffsetCheckpoint {
     pub async fn flush(&self) -> io::Result<()> {
         let asked = self.state.with_now(|state| state.changes);
         let _writing = self.writing.lock().await;
-        let (durable, changes, text) = self
-            .state
-            .with_now(|state| (state.changes_durable, state.changes, encode_offsets(&state.offsets)));
+
+        let (durable, changes, text) = self.state.with_now(|state| {
+            (
+                state.changes_durable,
+                state.changes,
+                encode_offsets(&state.offsets),
+            )
+        });
         if durable >= asked {
             return Ok(());
         }
+
         replace(&self.disk, self.name, text.into_bytes()).await?;
         self.state.with_now(|state| {
-            always!(state.changes_durable <= changes, "the file has one writer at a time");
+            always!(
+                state.changes_durable <= changes,
+                "the file has one writer at a time"
+            );
             state.changes_durable = changes;
             state.forgotten.retain(|_, change| *change > changes);
         });
+
         Ok(())
     }
 }

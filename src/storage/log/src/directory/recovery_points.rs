@@ -78,29 +78,45 @@ impl RecoveryPoints {
         let text = match read_text(disk, RECOVERY_POINTS).await {
             Err(error) if error.kind() != io::ErrorKind::InvalidData => {
                 let what = "reading the recovery points failed";
-                return Err(LogError::Io { dir: disk.path().to_owned(), what, error });
+                return Err(LogError::Io {
+                    dir: disk.path().to_owned(),
+                    what,
+                    error,
+                });
             }
             text => text.map_err(|error| error.to_string()),
         };
+
         let decode = |text: String| decode_offsets(&text).map_err(|bad| bad.to_string());
         let written = match text.and_then(|text| text.map_or(Ok(BTreeMap::new()), decode)) {
             Ok(written) => written,
             Err(reason) => {
                 reachable!("log: the recovery points could not be read");
-                let (directory, aside) = (disk.path(), format!("{RECOVERY_POINTS}{UNREADABLE}"));
+                let directory = disk.path();
+                let aside = format!("{RECOVERY_POINTS}{UNREADABLE}");
                 tracing::warn!(
                     directory,
                     reason,
                     "`{RECOVERY_POINTS}` cannot be read and was renamed to `{aside}`: every log is recovered from its start, and \
                      damage may be taken for the incomplete end that a crash leaves"
                 );
+
                 let what = "setting the unreadable recovery points aside failed";
-                let failed = |error| LogError::Io { dir: disk.path().to_owned(), what, error };
+                let failed = |error| LogError::Io {
+                    dir: disk.path().to_owned(),
+                    what,
+                    error,
+                };
                 disk.rename(RECOVERY_POINTS, &aside).await.map_err(failed)?;
                 BTreeMap::new()
             }
         };
-        let state = State { written, ..State::default() };
+
+        let state = State {
+            written,
+            ..State::default()
+        };
+
         let otherwise = "logs start at their first segment, so deleted records may be served again";
         Ok(RecoveryPoints {
             disk: disk.clone(),
@@ -161,21 +177,30 @@ impl RecoveryPoints {
             state.points.insert(dir.to_owned(), point);
             Ok::<_, io::Error>(())
         })?;
+
         // an older copy may be written at this moment
         let _writing = self.writing.lock().await;
         if self.enter(|state| state.written.get(dir).is_some_and(|point| *point > offset)) {
             return self.write().await;
         }
+
         Ok(())
     }
 
     /// Removes the log in `dir` from all checkpoints, durably.
     pub(crate) async fn forget(&self, dir: &str) -> Result<(), LogError> {
-        self.lower(dir, Offset::ZERO).await.map_err(failed(dir, "lowering its recovery point failed"))?;
+        self.lower(dir, Offset::ZERO)
+            .await
+            .map_err(failed(dir, "lowering its recovery point failed"))?;
+
         for checkpoint in [&self.log_starts, &self.cleaned] {
             checkpoint.forget(dir);
-            checkpoint.flush().await.map_err(failed(dir, "forgetting its offsets failed"))?;
+            checkpoint
+                .flush()
+                .await
+                .map_err(failed(dir, "forgetting its offsets failed"))?;
         }
+
         Ok(())
     }
 
@@ -185,7 +210,9 @@ impl RecoveryPoints {
         self.enter(|state| {
             let known = state.written.keys().chain(state.points.keys()).cloned();
             let gone: BTreeSet<String> = known.filter(|dir| !dirs.contains(dir)).collect();
-            state.points.extend(gone.iter().map(|dir| (dir.clone(), Offset::ZERO)));
+            state
+                .points
+                .extend(gone.iter().map(|dir| (dir.clone(), Offset::ZERO)));
             gone.into_iter().collect()
         })
     }
@@ -197,12 +224,16 @@ impl RecoveryPoints {
         let _writing = self.writing.lock().await;
         let is_told = |state: &mut State| {
             state.check_not_fenced()?;
-            let is_told = state.points.iter().all(|(dir, point)| state.written.get(dir) == Some(point));
+            let is_told = state
+                .points
+                .iter()
+                .all(|(dir, point)| state.written.get(dir) == Some(point));
             Ok::<_, io::Error>(is_told && !state.is_in_doubt)
         };
         if self.enter(is_told)? {
             return Ok(());
         }
+
         self.write().await
     }
 
@@ -226,30 +257,51 @@ impl RecoveryPoints {
     async fn write(&self) -> io::Result<()> {
         let copy = self.enter(|state| {
             let mut copy = state.written.clone();
-            copy.extend(state.points.iter().map(|(dir, point)| (dir.clone(), *point)));
+            copy.extend(
+                state
+                    .points
+                    .iter()
+                    .map(|(dir, point)| (dir.clone(), *point)),
+            );
             copy.retain(|_, point| *point > Offset::ZERO);
             state.is_in_doubt = true;
+
             // until the write has ended, the file may have either value, so remember the larger one
             for (dir, point) in &copy {
                 let known = state.written.entry(dir.clone()).or_default();
                 *known = (*known).max(*point);
             }
+
             copy
         });
-        replace(&self.disk, RECOVERY_POINTS, encode_offsets(&copy).into_bytes()).await?;
+
+        replace(
+            &self.disk,
+            RECOVERY_POINTS,
+            encode_offsets(&copy).into_bytes(),
+        )
+        .await?;
+
         self.enter(|state| {
             state.written = copy;
             state.is_in_doubt = false;
             // recovery points of 0 can be removed unless the file has a higher value
-            state.points.retain(|dir, point| *point > Offset::ZERO || state.written.contains_key(dir));
+            state
+                .points
+                .retain(|dir, point| *point > Offset::ZERO || state.written.contains_key(dir));
         });
+
         Ok(())
     }
 }
 
 impl State {
     fn get(&self, dir: &str) -> Offset {
-        self.points.get(dir).or(self.written.get(dir)).copied().unwrap_or(Offset::ZERO)
+        self.points
+            .get(dir)
+            .or(self.written.get(dir))
+            .copied()
+            .unwrap_or(Offset::ZERO)
     }
 
     /// Raises the recovery point of the log in `dir` to `offset`.
@@ -257,6 +309,7 @@ impl State {
         if self.fenced.is_some() {
             return;
         }
+
         match self.points.get_mut(dir) {
             Some(point) => *point = (*point).max(offset),
             None => drop(self.points.insert(dir.to_owned(), offset)),
@@ -266,7 +319,9 @@ impl State {
 
     fn check_not_fenced(&self) -> io::Result<()> {
         match &self.fenced {
-            Some(cause) => Err(io::Error::other(format!("the log directory is fenced: {cause}"))),
+            Some(cause) => Err(io::Error::other(format!(
+                "the log directory is fenced: {cause}"
+            ))),
             None => Ok(()),
         }
     }

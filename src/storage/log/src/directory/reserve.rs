@@ -41,7 +41,12 @@ pub struct Reserve {
 
 impl fmt::Debug for Reserve {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Reserve({} {:?})", self.disk.path(), self.state.with_now(|state| *state))
+        write!(
+            f,
+            "Reserve({} {:?})",
+            self.disk.path(),
+            self.state.with_now(|state| *state)
+        )
     }
 }
 
@@ -49,7 +54,11 @@ impl Reserve {
     /// The reserve of a directory before [`Reserve::fill`] is called: nothing is read-only, and there is
     /// nothing to release.
     pub fn new(rt: &Runtime, disk: &Arc<dyn Disk>) -> Reserve {
-        Reserve { disk: disk.clone(), state: rt.shared(State::None), changing: Arc::default() }
+        Reserve {
+            disk: disk.clone(),
+            state: rt.shared(State::None),
+            changing: Arc::default(),
+        }
     }
 
     /// Whether the disk was full and may still be. Then only data that the cluster cannot work without may be
@@ -65,12 +74,14 @@ impl Reserve {
         if self.state.with_now(|state| *state == State::Held) {
             return Ok(true);
         }
+
         let made = self.make().await;
         let held = matches!(made, Ok(true));
-        let before = self
-            .state
-            .with_now(|state| std::mem::replace(state, if held { State::Held } else { State::Released }));
+        let before = self.state.with_now(|state| {
+            std::mem::replace(state, if held { State::Held } else { State::Released })
+        });
         let directory = self.disk.path();
+
         match before {
             State::Released if held => {
                 reachable!("log: a full disk has space again");
@@ -81,6 +92,7 @@ impl Reserve {
             }
             _ => {}
         }
+
         made
     }
 
@@ -90,12 +102,14 @@ impl Reserve {
         if self.state.with_now(|state| *state != State::Held) {
             return false;
         }
+
         reachable!("log: the reserve was released");
         tracing::warn!(
             directory = self.disk.path(),
             "the disk is full: topics are read-only until there is space; free some, or shorten the retention of topics"
         );
         self.state.with_now(|state| *state = State::Released);
+
         match self.disk.remove(RESERVE).await {
             Ok(()) => true,
             Err(error) => {
@@ -117,19 +131,30 @@ impl Reserve {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
+
         if self.disk.space().await?.free < 2 * RESERVE_BYTES {
             return Ok(false);
         }
+
         match self.write().await {
             Ok(()) => Ok(true),
             Err(error) => {
-                sometimes!("log: the disk filled up while the reserve was made", is_no_space(&error));
+                sometimes!(
+                    "log: the disk filled up while the reserve was made",
+                    is_no_space(&error)
+                );
+
                 // an incomplete reserve only wastes space
                 match self.disk.remove(RESERVE).await {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                     _ => {}
                 }
-                if is_no_space(&error) { Ok(false) } else { Err(error) }
+
+                if is_no_space(&error) {
+                    Ok(false)
+                } else {
+                    Err(error)
+                }
             }
         }
     }
@@ -140,10 +165,15 @@ impl Reserve {
         let zeroes = Bytes::from(vec![0; PIECE]);
         let mut written = 0;
         while written < RESERVE_BYTES {
-            file.write_at(written, std::slice::from_ref(&zeroes)).await?;
+            file.write_at(written, std::slice::from_ref(&zeroes))
+                .await?;
             written += PIECE as u64;
         }
-        always!(written == RESERVE_BYTES, "the size of the reserve is a multiple of the write size");
+
+        always!(
+            written == RESERVE_BYTES,
+            "the size of the reserve is a multiple of the write size"
+        );
         self.disk.sync(&file).await
     }
 }

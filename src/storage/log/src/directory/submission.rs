@@ -35,11 +35,21 @@ impl Writer {
         let id = points.enter(|state| {
             state.writers_ever += 1;
             let writer = state.writers_ever;
-            let syncs = PendingSyncs { writer, taken: VecDeque::new(), taken_ever: 0, lost: None };
+            let syncs = PendingSyncs {
+                writer,
+                taken: VecDeque::new(),
+                taken_ever: 0,
+                lost: None,
+            };
             state.writers.insert(dir.to_owned(), syncs);
             writer
         });
-        Writer { points, dir: dir.to_owned(), id }
+
+        Writer {
+            points,
+            dir: dir.to_owned(),
+            id,
+        }
     }
 
     /// The recovery points of the log directory.
@@ -54,6 +64,7 @@ impl Writer {
             syncs.taken.push_back((syncs.taken_ever, None));
             syncs.taken_ever
         });
+
         Submission {
             points: self.points.clone(),
             dir: self.dir.clone(),
@@ -86,8 +97,13 @@ impl Writer {
     /// Raises the recovery point to `end`, because the writer has synced the log and nothing is pending. Has
     /// no effect if a failed sync of another log has fenced the directory.
     pub(crate) fn raise(&self, end: Offset) {
-        let is_settled = self.enter(|syncs| syncs.taken.is_empty() && syncs.lost.is_none()).unwrap_or(false);
-        always!(is_settled, "the recovery point must not be raised above unsynced data");
+        let is_settled = self
+            .enter(|syncs| syncs.taken.is_empty() && syncs.lost.is_none())
+            .unwrap_or(false);
+        always!(
+            is_settled,
+            "the recovery point must not be raised above unsynced data"
+        );
         self.points.enter(|state| state.raise(&self.dir, end));
     }
 
@@ -97,7 +113,8 @@ impl Writer {
     }
 
     fn enter<T>(&self, enter: impl FnOnce(&mut PendingSyncs) -> T) -> Option<T> {
-        self.points.enter(|state| of_writer(state, &self.dir, self.id).map(enter))
+        self.points
+            .enter(|state| of_writer(state, &self.dir, self.id).map(enter))
     }
 }
 
@@ -117,16 +134,32 @@ impl Submission {
     pub(crate) fn committed(mut self, end: Offset) {
         self.is_settled = true;
         self.points.enter(|state| {
-            let Some(syncs) = of_writer(state, &self.dir, self.writer) else { return };
-            let is_oldest = syncs.taken.front().is_some_and(|(number, _)| *number == self.number);
-            always!(is_oldest, "submissions are committed in the order of creation");
-            if let Some(taken) = syncs.taken.iter_mut().find(|(number, _)| *number == self.number) {
+            let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
+                return;
+            };
+
+            let is_oldest = syncs
+                .taken
+                .front()
+                .is_some_and(|(number, _)| *number == self.number);
+            always!(
+                is_oldest,
+                "submissions are committed in the order of creation"
+            );
+
+            if let Some(taken) = syncs
+                .taken
+                .iter_mut()
+                .find(|(number, _)| *number == self.number)
+            {
                 taken.1 = Some(end);
             }
+
             let mut durable = None;
             while let Some((_, end)) = syncs.taken.pop_front_if(|(_, end)| end.is_some()) {
                 durable = end.max(durable);
             }
+
             if let Some(durable) = durable.filter(|_| syncs.lost.is_none()) {
                 state.raise(&self.dir, durable);
             }
@@ -143,8 +176,11 @@ impl Submission {
         if std::mem::replace(&mut self.is_settled, true) {
             return;
         }
+
         self.points.enter(|state| {
-            let Some(syncs) = of_writer(state, &self.dir, self.writer) else { return };
+            let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
+                return;
+            };
             syncs.taken.retain(|(number, _)| *number != self.number);
             syncs.lost.get_or_insert_with(|| cause.to_owned());
         });
@@ -165,5 +201,8 @@ impl fmt::Debug for Submission {
 
 /// The pending syncs of `writer`, if it is still the log's writer.
 fn of_writer<'a>(state: &'a mut State, dir: &str, writer: u64) -> Option<&'a mut PendingSyncs> {
-    state.writers.get_mut(dir).filter(|syncs| syncs.writer == writer)
+    state
+        .writers
+        .get_mut(dir)
+        .filter(|syncs| syncs.writer == writer)
 }

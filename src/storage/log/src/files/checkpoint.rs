@@ -35,6 +35,7 @@ pub fn lines_of(text: &str) -> Result<Vec<&str>, BadText> {
     if version.trim() != "0" {
         return Err(BadText::Version(version.to_owned()));
     }
+
     let count = lines.next().unwrap_or_default();
     let entries: Vec<&str> = lines.collect();
     if count.trim().parse() != Ok(entries.len()) {
@@ -69,13 +70,16 @@ pub fn decode_offsets(text: &str) -> Result<BTreeMap<String, Offset>, BadText> {
         else {
             return Err(bad());
         };
+
         let partition: i32 = partition.parse().map_err(|_| bad())?;
         let offset: i64 = offset.parse().map_err(|_| bad())?;
         if partition < 0 || offset < 0 {
             return Err(bad());
         }
+
         offsets.insert(format!("{topic}-{partition}"), Offset(offset));
     }
+
     Ok(offsets)
 }
 
@@ -93,8 +97,12 @@ pub async fn replace(disk: &Arc<dyn Disk>, path: &str, content: Vec<u8>) -> io::
 
 /// The whole text at `path`; `None` when there is no such file.
 pub async fn read_text(disk: &Arc<dyn Disk>, path: &str) -> io::Result<Option<String>> {
-    let Some(bytes) = read_bytes(disk, path).await? else { return Ok(None) };
-    String::from_utf8(bytes.into()).map(Some).map_err(|_| invalid(format!("`{path}` is not UTF-8 text")))
+    let Some(bytes) = read_bytes(disk, path).await? else {
+        return Ok(None);
+    };
+    String::from_utf8(bytes.into())
+        .map(Some)
+        .map_err(|_| invalid(format!("`{path}` is not UTF-8 text")))
 }
 
 /// The content of the small file at `path`; `None` if there is no such file.
@@ -103,7 +111,11 @@ pub async fn read_bytes(disk: &Arc<dyn Disk>, path: &str) -> io::Result<Option<B
 }
 
 /// Like `read_bytes`, for a file of up to `most` bytes.
-pub async fn read_bytes_up_to(disk: &Arc<dyn Disk>, path: &str, most: u64) -> io::Result<Option<Bytes>> {
+pub async fn read_bytes_up_to(
+    disk: &Arc<dyn Disk>,
+    path: &str,
+    most: u64,
+) -> io::Result<Option<Bytes>> {
     let file = match disk.open(path, Open::Read).await {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -111,8 +123,11 @@ pub async fn read_bytes_up_to(disk: &Arc<dyn Disk>, path: &str, most: u64) -> io
     };
     let len = file.len().await?;
     if len > most {
-        return Err(invalid(format!("`{path}` has {len} bytes, more than the maximum of {most}")));
+        return Err(invalid(format!(
+            "`{path}` has {len} bytes, more than the maximum of {most}"
+        )));
     }
+
     let mut bytes = vec![0; len as usize];
     let read = file.read_up_to_at(0, &mut bytes).await?;
     bytes.truncate(read);
@@ -129,8 +144,10 @@ mod tests {
 
     #[test]
     fn offsets_are_written_in_kafkas_format() {
-        let offsets =
-            BTreeMap::from([("a-b-1".to_owned(), Offset(7)), ("__cluster_metadata-0".to_owned(), Offset(0))]);
+        let offsets = BTreeMap::from([
+            ("a-b-1".to_owned(), Offset(7)),
+            ("__cluster_metadata-0".to_owned(), Offset(0)),
+        ]);
         let text = encode_offsets(&offsets);
         assert_eq!(text, "0\n2\n__cluster_metadata 0 0\na-b 1 7\n");
         assert_eq!(decode_offsets(&text), Ok(offsets));
@@ -147,9 +164,16 @@ mod tests {
     #[test]
     fn invalid_text_is_rejected_with_a_reason() {
         assert_eq!(decode_offsets("7\n0\n"), Err(BadText::Version("7".into())));
-        assert_eq!(decode_offsets("0\n2\na 0 1\n"), Err(BadText::Count("2".into(), 1)));
+        assert_eq!(
+            decode_offsets("0\n2\na 0 1\n"),
+            Err(BadText::Count("2".into(), 1))
+        );
+
         for line in ["a 0", "a 0 1 2", "a x 1", "a 0 -1", "a -1 1"] {
-            assert_eq!(decode_offsets(&format!("0\n1\n{line}\n")), Err(BadText::Line(line.into())));
+            assert_eq!(
+                decode_offsets(&format!("0\n1\n{line}\n")),
+                Err(BadText::Line(line.into()))
+            );
         }
     }
 }

@@ -16,9 +16,16 @@ const MARK: &str = "milena-copied";
 /// Marks the log in `dir`, durably.
 pub async fn mark(disk: &Arc<dyn Disk>, dir: &str) -> Result<(), LogError> {
     let io = |what| failed(dir, what);
-    let file = disk.open(&join(dir, MARK), Open::Write).await.map_err(io("marking a copy failed"))?;
-    disk.sync(&file).await.map_err(io("marking a copy failed"))?;
-    disk.sync_dir(dir).await.map_err(io("marking a copy failed"))
+    let file = disk
+        .open(&join(dir, MARK), Open::Write)
+        .await
+        .map_err(io("marking a copy failed"))?;
+    disk.sync(&file)
+        .await
+        .map_err(io("marking a copy failed"))?;
+    disk.sync_dir(dir)
+        .await
+        .map_err(io("marking a copy failed"))
 }
 
 /// Whether a log directory with these `entries` has the marker.
@@ -32,5 +39,8 @@ pub async fn unmark(disk: &Arc<dyn Disk>, dir: &str) -> Result<(), LogError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         removed => removed.map_err(failed(dir, "removing the marker of a copied log failed"))?,
     }
-    disk.sync_dir(dir).await.map_err(failed(dir, "removing the marker of a copied log failed"))
+
+    disk.sync_dir(dir)
+        .await
+        .map_err(failed(dir, "removing the marker of a copied log failed"))
 }

@@ -35,32 +35,59 @@ impl MetaProperties {
 
     /// Parses the content of the file, or returns what is wrong with it.
     pub fn decode(text: &str) -> Result<MetaProperties, String> {
-        let lines =
-            text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
+        let lines = text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
         let pairs: Vec<(&str, &str)> = lines
             .filter_map(|line| line.split_once('='))
             .map(|(key, value)| (key.trim(), value.trim()))
             .collect();
+
         let get = |key: &str| {
-            let value = pairs.iter().find(|(name, _)| *name == key).map(|(_, value)| *value);
-            value.filter(|value| !value.is_empty()).ok_or_else(|| format!("`{key}` is missing"))
+            let value = pairs
+                .iter()
+                .find(|(name, _)| *name == key)
+                .map(|(_, value)| *value);
+            value
+                .filter(|value| !value.is_empty())
+                .ok_or_else(|| format!("`{key}` is missing"))
         };
+
         if get("version")? != "1" {
-            return Err(format!("version {} is not supported, only 1 is", get("version")?));
+            return Err(format!(
+                "version {} is not supported, only 1 is",
+                get("version")?
+            ));
         }
-        let node_id =
-            get("node.id")?.parse().map(NodeId).map_err(|_| "`node.id` is not a number".to_owned())?;
+
+        let node_id = get("node.id")?
+            .parse()
+            .map(NodeId)
+            .map_err(|_| "`node.id` is not a number".to_owned())?;
         if node_id.get() < 0 {
-            return Err(format!("`node.id` is {node_id}, but it must not be negative"));
+            return Err(format!(
+                "`node.id` is {node_id}, but it must not be negative"
+            ));
         }
+
         let directory_id = match get("directory.id") {
             Err(_) => UNASSIGNED,
-            Ok(id) => id.parse().map_err(|error| format!("`directory.id`: {error}"))?,
+            Ok(id) => id
+                .parse()
+                .map_err(|error| format!("`directory.id`: {error}"))?,
         };
         if directory_id.is_reserved() && get("directory.id").is_ok() {
-            return Err(format!("`directory.id` is {directory_id}, which is reserved"));
+            return Err(format!(
+                "`directory.id` is {directory_id}, which is reserved"
+            ));
         }
-        Ok(MetaProperties { cluster_id: get("cluster.id")?.to_owned(), node_id, directory_id })
+
+        Ok(MetaProperties {
+            cluster_id: get("cluster.id")?.to_owned(),
+            node_id,
+            directory_id,
+        })
     }
 
     /// Writes the file durably.
@@ -70,13 +97,18 @@ impl MetaProperties {
 
     /// Reads the file; `None` if it does not exist, so that the directory is not formatted.
     pub async fn read(disk: &Arc<dyn Disk>) -> Result<Option<MetaProperties>, LogError> {
-        let text = read_text(disk, META_PROPERTIES).await.map_err(|error| LogError::Io {
-            dir: disk.path().to_owned(),
-            what: "reading meta.properties failed",
-            error,
-        })?;
+        let text = read_text(disk, META_PROPERTIES)
+            .await
+            .map_err(|error| LogError::Io {
+                dir: disk.path().to_owned(),
+                what: "reading meta.properties failed",
+                error,
+            })?;
         let Some(text) = text else { return Ok(None) };
-        let bad = |reason| LogError::BadFile { path: format!("{}/{META_PROPERTIES}", disk.path()), reason };
+        let bad = |reason| LogError::BadFile {
+            path: format!("{}/{META_PROPERTIES}", disk.path()),
+            reason,
+        };
         MetaProperties::decode(&text).map(Some).map_err(bad)
     }
 }
@@ -95,6 +127,7 @@ mod tests {
             directory_id: "JEXY6aqzQY-32P5TStzaFg".parse().unwrap(),
         };
         assert_eq!(MetaProperties::decode(&meta.encode()), Ok(meta.clone()));
+
         let kafkas = "#\n#Sat Nov 21 08:00:00 UTC 2026\ncluster.id=MkU3OEVBNTcwNTJENDM2Qg\n\
             directory.id=JEXY6aqzQY-32P5TStzaFg\nnode.id=3\nversion=1\n";
         assert_eq!(MetaProperties::decode(kafkas), Ok(meta));
@@ -103,19 +136,34 @@ mod tests {
     #[test]
     fn a_directory_of_an_older_kafka_has_no_id_yet() {
         let without = TEXT.replace("directory.id=JEXY6aqzQY-32P5TStzaFg\n", "");
-        assert_eq!(MetaProperties::decode(&without).unwrap().directory_id, UNASSIGNED);
+        assert_eq!(
+            MetaProperties::decode(&without).unwrap().directory_id,
+            UNASSIGNED
+        );
+
         let reserved = TEXT.replace("JEXY6aqzQY-32P5TStzaFg", &UNASSIGNED.to_string());
-        assert!(MetaProperties::decode(&reserved).unwrap_err().contains("reserved"));
+        assert!(
+            MetaProperties::decode(&reserved)
+                .unwrap_err()
+                .contains("reserved")
+        );
     }
 
     #[test]
     fn the_error_names_the_missing_key() {
         assert!(MetaProperties::decode(TEXT).is_ok());
         for key in ["version", "node.id", "cluster.id"] {
-            let without: String =
-                TEXT.lines().filter(|line| !line.starts_with(key)).map(|line| format!("{line}\n")).collect();
-            assert!(MetaProperties::decode(&without).unwrap_err().contains(key), "{key}");
+            let without: String = TEXT
+                .lines()
+                .filter(|line| !line.starts_with(key))
+                .map(|line| format!("{line}\n"))
+                .collect();
+            assert!(
+                MetaProperties::decode(&without).unwrap_err().contains(key),
+                "{key}"
+            );
         }
+
         let other = MetaProperties::decode(&TEXT.replace("version=1", "version=0"));
         assert!(other.unwrap_err().contains("version 0"));
         assert!(MetaProperties::decode(&TEXT.replace("=3", "=-3")).is_err());

@@ -21,20 +21,34 @@ pub fn decode(text: &str) -> Result<TopicId, String> {
     let mut lines = text.lines();
     let first = lines.next().unwrap_or_default();
     if first.strip_prefix("version: ").map(str::trim) != Some("0") {
-        return Err(format!("its first line should be `version: 0`, not {first:?}"));
+        return Err(format!(
+            "its first line should be `version: 0`, not {first:?}"
+        ));
     }
-    let id = lines.next().and_then(|line| line.strip_prefix("topic_id: "));
+
+    let id = lines
+        .next()
+        .and_then(|line| line.strip_prefix("topic_id: "));
     let id = id.ok_or("its second line should be `topic_id: ` and an id")?;
-    let id: TopicId = id.trim().parse().map_err(|error: milena_types::InvalidUuid| error.to_string())?;
+    let id: TopicId = id
+        .trim()
+        .parse()
+        .map_err(|error: milena_types::InvalidUuid| error.to_string())?;
     if id.is_zero() {
         return Err("its topic id is the reserved id for no topic".into());
     }
+
     Ok(id)
 }
 
 /// Writes the file durably, and syncs all other names in `dir` too.
 pub async fn write(disk: &Arc<dyn Disk>, dir: &str, topic_id: TopicId) -> io::Result<()> {
-    replace(disk, &join(dir, PARTITION_METADATA), encode(topic_id).into_bytes()).await
+    replace(
+        disk,
+        &join(dir, PARTITION_METADATA),
+        encode(topic_id).into_bytes(),
+    )
+    .await
 }
 
 /// Reads the file; `None` if it does not exist.
@@ -45,11 +59,16 @@ pub async fn read(disk: &Arc<dyn Disk>, dir: &str) -> Result<Option<TopicId>, Lo
         Ok(None) => return Ok(None),
         // the file is corrupted, and reading it again does not help
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-            return Err(LogError::BadFile { path, reason: error.to_string() });
+            return Err(LogError::BadFile {
+                path,
+                reason: error.to_string(),
+            });
         }
         Err(error) => return Err(failed(dir, "reading partition.metadata failed")(error)),
     };
-    decode(&text).map(Some).map_err(|reason| LogError::BadFile { path, reason })
+    decode(&text)
+        .map(Some)
+        .map_err(|reason| LogError::BadFile { path, reason })
 }
 
 #[cfg(test)]
@@ -66,6 +85,7 @@ mod tests {
             Ok(TopicId::ONE),
             "as Kafka writes it"
         );
+
         for bad in [
             "",
             "version: 1\n",

@@ -25,7 +25,11 @@ impl Log {
             }
             Err(error) => {
                 self.fence(format!("closing failed: {error}"));
-                Err(LogError::Io { dir: self.dir.clone(), what: "closing it failed", error })
+                Err(LogError::Io {
+                    dir: self.dir.clone(),
+                    what: "closing it failed",
+                    error,
+                })
             }
         }
     }
@@ -34,16 +38,23 @@ impl Log {
         let mut ended = self.active.clone();
         let other_files = self.finish(&mut ended).await?;
         self.take_snapshot().await?;
-        let mut files: Vec<Arc<dyn File>> = std::mem::take(&mut self.unsynced).into_values().collect();
+
+        let mut files: Vec<Arc<dyn File>> =
+            std::mem::take(&mut self.unsynced).into_values().collect();
         if self.config.preallocate {
-            self.active.file.set_len(u64::from(self.active.size)).await?;
+            self.active
+                .file
+                .set_len(u64::from(self.active.size))
+                .await?;
             files.push(self.active.file.clone());
         }
+
         files.extend(other_files);
         files.append(&mut self.unsynced_others);
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.write_epochs(&self.epochs).await?;
         self.unsynced_dirs.clear();
         self.disk.sync_dir(&self.dir).await

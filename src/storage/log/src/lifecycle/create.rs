@@ -30,22 +30,39 @@ impl Log {
             Ok(entries) => check_unfinished(disk, points, dir, &entries).await?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 forget(points, dir).await?;
-                disk.create_dir(dir).await.map_err(io("creating its directory failed"))?;
+                disk.create_dir(dir)
+                    .await
+                    .map_err(io("creating its directory failed"))?;
             }
             Err(error) => return Err(io("listing its directory failed")(error)),
         }
+
         let path = join(dir, &segment_file(Offset::ZERO, SegmentFile::Log));
-        let file = disk.open(&path, Open::Write).await.map_err(io("creating its first segment failed"))?;
-        file.set_len(0).await.map_err(io("creating its first segment failed"))?;
-        disk.sync(&file).await.map_err(io("syncing its first segment failed"))?;
+        let file = disk
+            .open(&path, Open::Write)
+            .await
+            .map_err(io("creating its first segment failed"))?;
+        file.set_len(0)
+            .await
+            .map_err(io("creating its first segment failed"))?;
+        disk.sync(&file)
+            .await
+            .map_err(io("syncing its first segment failed"))?;
+
         // written last, because the log is complete when this file exists; this also syncs `dir`
         partition_metadata::write(disk, dir, topic_id)
             .await
             .map_err(io("writing partition.metadata failed"))?;
-        disk.sync_dir(parent(dir)).await.map_err(io("syncing its parent directory failed"))?;
+        disk.sync_dir(parent(dir))
+            .await
+            .map_err(io("syncing its parent directory failed"))?;
+
         if config.preallocate {
-            preallocate(&file, config.segment_bytes).await.map_err(io("preallocating a segment failed"))?;
+            preallocate(&file, config.segment_bytes)
+                .await
+                .map_err(io("preallocating a segment failed"))?;
         }
+
         Ok(Log {
             disk: disk.clone(),
             dir: dir.to_owned(),
@@ -88,10 +105,14 @@ async fn check_unfinished(
     dir: &str,
     entries: &[Entry],
 ) -> Result<(), LogError> {
-    if entries.iter().any(|entry| entry.name == PARTITION_METADATA) || holds_bytes(disk, dir, entries).await?
+    if entries.iter().any(|entry| entry.name == PARTITION_METADATA)
+        || holds_bytes(disk, dir, entries).await?
     {
-        return Err(LogError::Exists { dir: dir.to_owned() });
+        return Err(LogError::Exists {
+            dir: dir.to_owned(),
+        });
     }
+
     match points.get(dir) {
         Offset::ZERO => Ok(()),
         recovery_point => Err(LogError::Damaged {
@@ -119,11 +140,15 @@ pub(crate) async fn holds_bytes(
     for Entry { name, .. } in entries {
         if base_of(name, SegmentFile::Log).is_some() {
             let path = join(dir, name);
-            let file = disk.open(&path, Open::Read).await.map_err(io("opening a segment failed"))?;
+            let file = disk
+                .open(&path, Open::Read)
+                .await
+                .map_err(io("opening a segment failed"))?;
             if file.len().await.map_err(io("measuring a segment failed"))? > 0 {
                 return Ok(true);
             }
         }
     }
+
     Ok(false)
 }

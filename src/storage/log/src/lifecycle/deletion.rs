@@ -17,8 +17,9 @@ use crate::directory::deletion_queue::Deletion;
 use crate::error::failed;
 use crate::files::partition_metadata;
 use crate::names::{
-    CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES, RECOVERY_POINTS,
-    STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, last_name_of, parent,
+    CLEANER_OFFSETS, DELETED_DIR_SUFFIX, HIGH_WATERMARKS, LOG_STARTS, META_PROPERTIES,
+    RECOVERY_POINTS, STRAY_DIR_SUFFIX, is_deleted_dir, is_future_dir, is_stray_dir, last_name_of,
+    parent,
 };
 use crate::open::unexpected_files::is_known;
 use crate::{Log, LogError, RESERVE, RecoveryPoints, UNREADABLE};
@@ -63,9 +64,16 @@ impl Log {
     /// Deletes the log; `unique` makes its new directory name unique. Its pending syncs must have ended. When
     /// this returns, the old directory name can be used again.
     pub async fn delete(self, unique: Uuid) -> Result<(), LogError> {
-        always!(self.pending_syncs() == 0, "a deleted log has no pending syncs");
-        let (disk, dir) = (self.disk.clone(), self.dir.clone());
-        let (points, delay_ms) = (self.writer.points().clone(), self.config.file_delete_delay_ms);
+        always!(
+            self.pending_syncs() == 0,
+            "a deleted log has no pending syncs"
+        );
+
+        let disk = self.disk.clone();
+        let dir = self.dir.clone();
+        let points = self.writer.points().clone();
+        let delay_ms = self.config.file_delete_delay_ms;
+
         // without the log's writer, no recovery point of this log can be raised
         drop(self);
         delete_dir(&disk, &points, &dir, unique, delay_ms).await
@@ -82,7 +90,9 @@ pub async fn delete_dir(
 ) -> Result<(), LogError> {
     reachable!("log: a log was deleted");
     let last_name = take_away(disk, points, dir, unique, DELETED_DIR_SUFFIX).await?;
-    points.deletion_queue().delete_later(Deletion::Directory(last_name), delay_ms);
+    points
+        .deletion_queue()
+        .delete_later(Deletion::Directory(last_name), delay_ms);
     Ok(())
 }
 
@@ -106,8 +116,13 @@ async fn take_away(
     suffix: &'static str,
 ) -> Result<String, LogError> {
     let last_name = last_name_of(dir, unique, suffix);
-    disk.rename(dir, &last_name).await.map_err(failed(dir, "renaming its directory failed"))?;
-    disk.sync_dir(parent(dir)).await.map_err(failed(dir, "syncing its parent directory failed"))?;
+    disk.rename(dir, &last_name)
+        .await
+        .map_err(failed(dir, "renaming its directory failed"))?;
+    disk.sync_dir(parent(dir))
+        .await
+        .map_err(failed(dir, "syncing its parent directory failed"))?;
+
     match points.forget(dir).await {
         Ok(()) => Ok(last_name),
         Err(LogError::Io { error, .. }) if crate::is_no_space(&error) => {
@@ -130,15 +145,21 @@ pub async fn prepare_rename(
     dir: &str,
     cleaned: Option<Offset>,
 ) -> Result<Offset, LogError> {
-    let (end, start) = (points.get(from), points.log_starts().get(from));
+    let end = points.get(from);
+    let start = points.log_starts().get(from);
     points.forget(dir).await?;
     points.forget(from).await?;
+
     for (checkpoint, offset) in [(points.log_starts(), start), (points.cleaned(), cleaned)] {
         if let Some(offset) = offset {
             checkpoint.set(dir, offset);
-            checkpoint.flush().await.map_err(failed(dir, "writing its offsets failed"))?;
+            checkpoint
+                .flush()
+                .await
+                .map_err(failed(dir, "writing its offsets failed"))?;
         }
     }
+
     Ok(end)
 }
 
@@ -149,8 +170,12 @@ pub async fn rename_log(
     (from, dir): (&str, &str),
     end: Offset,
 ) -> Result<(), LogError> {
-    disk.rename(from, dir).await.map_err(failed(dir, "renaming its directory failed"))?;
-    disk.sync_dir(parent(dir)).await.map_err(failed(dir, "syncing its parent directory failed"))?;
+    disk.rename(from, dir)
+        .await
+        .map_err(failed(dir, "renaming its directory failed"))?;
+    disk.sync_dir(parent(dir))
+        .await
+        .map_err(failed(dir, "syncing its parent directory failed"))?;
     points.enter(|state| state.raise(dir, end));
     Ok(())
 }
@@ -158,7 +183,11 @@ pub async fn rename_log(
 /// Lists the directories at the root of a log directory with their kinds, and the files that do not belong
 /// there.
 pub async fn survey(disk: &Arc<dyn Disk>) -> Result<Vec<(String, RootEntry)>, LogError> {
-    let entries = disk.list("").await.map_err(failed(disk.path(), "listing it failed"))?;
+    let entries = disk
+        .list("")
+        .await
+        .map_err(failed(disk.path(), "listing it failed"))?;
+
     let mut found = Vec::new();
     for Entry { name, kind } in entries {
         if kind == EntryKind::Directory {
@@ -173,6 +202,7 @@ pub async fn survey(disk: &Arc<dyn Disk>) -> Result<Vec<(String, RootEntry)>, Lo
             found.push((name, RootEntry::StrayFile));
         }
     }
+
     Ok(found)
 }
 
@@ -190,19 +220,29 @@ pub async fn what_is(disk: &Arc<dyn Disk>, name: &str) -> Result<RootEntry, LogE
     if !is_log_name(name) {
         return Ok(RootEntry::Foreign);
     }
+
     match partition_metadata::read(disk, name).await {
         Ok(Some(topic_id)) => Ok(RootEntry::Log(topic_id)),
         Ok(None) => {
-            let entries = disk.list(name).await.map_err(failed(name, "listing its directory failed"))?;
+            let entries = disk
+                .list(name)
+                .await
+                .map_err(failed(name, "listing its directory failed"))?;
+
             let is_file = |entry: &Entry| entry.kind == EntryKind::File;
             Ok(match () {
                 // an unfinished log may be deleted, so the directory must not contain anything else
-                () if entries.iter().all(|entry| is_file(entry) && is_of_creation(&entry.name))
+                () if entries
+                    .iter()
+                    .all(|entry| is_file(entry) && is_of_creation(&entry.name))
                     && !holds_bytes(disk, name, &entries).await? =>
                 {
                     RootEntry::Unfinished
                 }
-                () if entries.iter().any(|entry| is_file(entry) && is_known(&entry.name)) => {
+                () if entries
+                    .iter()
+                    .any(|entry| is_file(entry) && is_known(&entry.name)) =>
+                {
                     RootEntry::UnknownTopic
                 }
                 () => RootEntry::Foreign,
@@ -214,14 +254,22 @@ pub async fn what_is(disk: &Arc<dyn Disk>, name: &str) -> Result<RootEntry, LogE
 }
 
 fn is_log_name(name: &str) -> bool {
-    let Some((topic, partition)) = name.rsplit_once('-') else { return false };
-    let is_index = partition.parse::<i32>().is_ok_and(|index| index >= 0 && index.to_string() == partition);
+    let Some((topic, partition)) = name.rsplit_once('-') else {
+        return false;
+    };
+
+    let is_index = partition
+        .parse::<i32>()
+        .is_ok_and(|index| index >= 0 && index.to_string() == partition);
     is_index && TopicName::new(topic).is_ok()
 }
 
 fn is_root_file(name: &str) -> bool {
     // the file itself, its temporary file, or an unreadable one that was set aside
-    let name = [".tmp", UNREADABLE].into_iter().find_map(|suffix| name.strip_suffix(suffix)).unwrap_or(name);
+    let name = [".tmp", UNREADABLE]
+        .into_iter()
+        .find_map(|suffix| name.strip_suffix(suffix))
+        .unwrap_or(name);
     ROOT_FILES.contains(&name)
 }
 
@@ -244,7 +292,14 @@ mod tests {
         ] {
             assert!(is_root_file(name), "{name}");
         }
-        for name in ["letters.txt", "meta.properties.bak", "00000000000000000000.log", ".tmp", ""] {
+
+        for name in [
+            "letters.txt",
+            "meta.properties.bak",
+            "00000000000000000000.log",
+            ".tmp",
+            "",
+        ] {
             assert!(!is_root_file(name), "{name}");
         }
     }
@@ -254,9 +309,17 @@ mod tests {
         for name in ["orders-0", "a-b-12", "__cluster_metadata-0"] {
             assert!(is_log_name(name), "{name}");
         }
-        for name in
-            ["lost+found", "orders", "orders-", "orders-x", "orders-01", "orders--1x", "or ders-1", "-3"]
-        {
+
+        for name in [
+            "lost+found",
+            "orders",
+            "orders-",
+            "orders-x",
+            "orders-01",
+            "orders--1x",
+            "or ders-1",
+            "-3",
+        ] {
             assert!(!is_log_name(name), "{name}");
         }
     }

@@ -39,31 +39,62 @@ macro_rules! adopted {
 impl Opener<'_> {
     /// Adopts the segment at `base`, which was synced completely and ends at `next`. `epochs` comes from the
     /// checkpoint, which has no checksum, so it is compared with the batches that are read.
-    pub async fn adopt(&self, base: Offset, next: Offset, epochs: &LeaderEpochs) -> Adopted<Segment> {
+    pub async fn adopt(
+        &self,
+        base: Offset,
+        next: Offset,
+        epochs: &LeaderEpochs,
+    ) -> Adopted<Segment> {
         always!(base <= next);
-        let file = self.disk.open(&self.path(base, SegmentFile::Log), self.how).await?;
+        let file = self
+            .disk
+            .open(&self.path(base, SegmentFile::Log), self.how)
+            .await?;
         let len = file.len().await?;
         if len > i32::MAX as u64 {
             return Ok(Err(format!("a segment of {len} bytes")));
         }
-        let offsets = adopted!(self.entries::<OffsetEntry>(base, SegmentFile::Index).await?);
-        let times = adopted!(self.entries::<TimeEntry>(base, SegmentFile::TimeIndex).await?);
+
+        let offsets = adopted!(
+            self.entries::<OffsetEntry>(base, SegmentFile::Index)
+                .await?
+        );
+        let times = adopted!(
+            self.entries::<TimeEntry>(base, SegmentFile::TimeIndex)
+                .await?
+        );
         let span = next.since(base);
+
         let last = offsets.last().await?;
-        if let Some(last) =
-            last.filter(|last| i64::from(last.relative_offset) >= span || u64::from(last.position) >= len)
-        {
-            let (offset, position) = (base.plus(i64::from(last.relative_offset)), last.position);
+        if let Some(last) = last.filter(|last| {
+            i64::from(last.relative_offset) >= span || u64::from(last.position) >= len
+        }) {
+            let offset = base.plus(i64::from(last.relative_offset));
+            let position = last.position;
             let reason = format!(
                 "the last index entry has offset {offset} and position {position}, but the segment ends at offset {next} and has {len} bytes"
             );
             return Ok(Err(reason));
         }
+
         adopted!(check_times(&times, span).await?);
         let aborted = adopted!(TxnIndex::adopt(self.disk, self.dir, base, next).await?);
-        let (size, touched, has_holes) = (len as u32, self.now, self.config.compacted);
-        let unread = SegmentIndex::Growing(IndexBuilder::new(base, self.config.index_interval_bytes));
-        let mut segment = Segment { base, end: next, size, file, index: unread, aborted, has_holes, touched };
+        let size = len as u32;
+        let touched = self.now;
+        let has_holes = self.config.compacted;
+        let unread =
+            SegmentIndex::Growing(IndexBuilder::new(base, self.config.index_interval_bytes));
+        let mut segment = Segment {
+            base,
+            end: next,
+            size,
+            file,
+            index: unread,
+            aborted,
+            has_holes,
+            touched,
+        };
+
         let first = match size {
             0 => None,
             _ => {
@@ -73,20 +104,30 @@ impl Opener<'_> {
             }
         };
         segment.index = SegmentIndex::Files(IndexFiles::adopt(base, offsets, times, first).await?);
+
         let end = adopted!(self.end_of(&segment, last, epochs).await?);
         if end != next && !(self.config.compacted && end < next) {
-            return Ok(Err(format!("it ends at {end}, but the next segment starts at {next}")));
+            return Ok(Err(format!(
+                "it ends at {end}, but the next segment starts at {next}"
+            )));
         }
+
         Ok(Ok(segment))
     }
 
     /// Like `adopt`, for the active segment of a cleanly closed log that ended at `end`. The segment can be
     /// appended to.
-    pub async fn adopt_active(&self, base: Offset, end: Offset, epochs: &LeaderEpochs) -> Adopted<Segment> {
+    pub async fn adopt_active(
+        &self,
+        base: Offset,
+        end: Offset,
+        epochs: &LeaderEpochs,
+    ) -> Adopted<Segment> {
         let mut segment = adopted!(self.adopt(base, end, epochs).await?);
         let SegmentIndex::Files(files) = &segment.index else {
             return Ok(Err("it has no index files".into()));
         };
+
         let offsets = files.offsets().all().await?;
         let times = files.times().all().await?;
         let first = files.first_timestamp();
@@ -107,8 +148,11 @@ impl Opener<'_> {
         };
         let len = file.len().await?;
         if len % T::LEN as u64 != 0 || len > i32::MAX as u64 {
-            return Ok(Err(format!("`{path}` has {len} bytes, which is not a valid index size")));
+            return Ok(Err(format!(
+                "`{path}` has {len} bytes, which is not a valid index size"
+            )));
         }
+
         Ok(Ok(Entries::new(file, (len / T::LEN as u64) as u32)))
     }
 
@@ -124,10 +168,12 @@ impl Opener<'_> {
         let mut end = segment.base;
         let mut longest = 0;
         let unindexed_max = UNINDEXED_MAX.max(u64::from(self.config.index_interval_bytes));
+
         while walk.position < u64::from(segment.size) {
             let is_first = walk.position == u64::from(start);
             let header: BatchHeader = adopted!(to_adopted(walk.header(end).await)?);
             adopted!(check_epoch(epochs, &header));
+
             // the header of a wrapper of format v0 or v1 has only the last offset
             let may_skip = self.config.compacted || header.magic != MAGIC;
             let in_order = header.base_offset == end || may_skip && header.base_offset > end;
@@ -136,26 +182,38 @@ impl Opener<'_> {
                 None => in_order,
             };
             if !follows || header.base_offset < segment.base {
-                return Ok(Err(format!("found a batch at offset {}, expected {end}", header.base_offset)));
+                return Ok(Err(format!(
+                    "found a batch at offset {}, expected {end}",
+                    header.base_offset
+                )));
             }
+
             if walk.position - u64::from(start) > unindexed_max + longest {
                 return Ok(Err("its index is missing entries".into()));
             }
+
             end = header.next_offset();
             longest = longest.max(header.total_len() as u64);
             walk.position += header.total_len() as u64;
         }
+
         Ok(Ok(end))
     }
 }
 
 /// Checks that a batch has the leader epoch that is known for its offset, if there is one.
 fn check_epoch(epochs: &LeaderEpochs, header: &BatchHeader) -> Result<(), String> {
-    let (at, epoch) = (header.base_offset, header.partition_leader_epoch);
-    match epochs.epoch_at(at).filter(|known| epoch.get() >= 0 && *known != epoch) {
+    let at = header.base_offset;
+    let epoch = header.partition_leader_epoch;
+    match epochs
+        .epoch_at(at)
+        .filter(|known| epoch.get() >= 0 && *known != epoch)
+    {
         Some(known) => {
             reachable!("log: the leader epoch checkpoint did not match the batches");
-            Err(format!("the batch at offset {at} has leader epoch {epoch}, but the checkpoint has {known}"))
+            Err(format!(
+                "the batch at offset {at} has leader epoch {epoch}, but the checkpoint has {known}"
+            ))
         }
         None => Ok(()),
     }
@@ -163,15 +221,21 @@ fn check_epoch(epochs: &LeaderEpochs, header: &BatchHeader) -> Result<(), String
 
 /// Checks the first and last entry of a time index, as Kafka does.
 async fn check_times(times: &Entries<TimeEntry>, span: i64) -> Adopted<()> {
-    let Some(last) = times.last().await? else { return Ok(Ok(())) };
+    let Some(last) = times.last().await? else {
+        return Ok(Ok(()));
+    };
+
     let first = times.get(0).await?;
     if i64::from(last.relative_offset) >= span || last.timestamp < first.timestamp {
-        let (begin, end, past) = (first.timestamp, last.timestamp, last.relative_offset);
+        let begin = first.timestamp;
+        let end = last.timestamp;
+        let past = last.relative_offset;
         let reason = format!(
             "the time index goes from {begin} to {end} and has relative offset {past}, but the segment has only {span} offsets"
         );
         return Ok(Err(reason));
     }
+
     Ok(Ok(()))
 }
 

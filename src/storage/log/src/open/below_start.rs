@@ -22,18 +22,27 @@ impl Opener<'_> {
     ) -> io::Result<(Findings, Vec<Offset>)> {
         let (below, served) = bases.split_at(below_start(bases, start));
         let is_told = match served.first().filter(|_| !below.is_empty()) {
-            Some(first) => snapshots::at(self.disk, self.dir, *first, self.now).await?.is_some(),
+            Some(first) => snapshots::at(self.disk, self.dir, *first, self.now)
+                .await?
+                .is_some(),
             None => true,
         };
+
         if !is_told {
             let found = self.find(bases, is_clean).await?;
-            if found.unscanned.first().is_none_or(|behind| behind.base > served[0]) {
+            if found
+                .unscanned
+                .first()
+                .is_none_or(|behind| behind.base > served[0])
+            {
                 reachable!("log: segments below the log start were read for their producers");
                 return Ok((found, Vec::new()));
             }
+
             reachable!("log: segments below the log start were damaged");
             tracing::warn!(log = self.dir, %start, "the producers of records below the log start are not known, because the segments there are damaged");
         }
+
         Ok((self.find(served, is_clean).await?, below.to_vec()))
     }
 
@@ -43,8 +52,13 @@ impl Opener<'_> {
         if gone.is_empty() {
             return Ok(());
         }
-        always!(gone.iter().all(|base| *base < first), "the newest segment stays");
+
+        always!(
+            gone.iter().all(|base| *base < first),
+            "the newest segment stays"
+        );
         reachable!("log: segments below the log start were removed at open");
+
         // only this snapshot still has the producers of the removed records, so sync it again whatever
         // happened before
         snapshots::secure(self.disk, self.dir, first, self.now).await?;

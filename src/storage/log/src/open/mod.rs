@@ -28,7 +28,8 @@ use crate::error::failed;
 use crate::files::checkpoint::{read_text, replace};
 use crate::files::partition_metadata;
 use crate::names::{
-    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of, join, segment_file, segment_of,
+    DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, LOG_STARTS, SegmentFile, base_of, join, segment_file,
+    segment_of,
 };
 use crate::open::rebuild::Findings;
 use crate::open::recovery::{Damage, Plan, plan};
@@ -70,8 +71,14 @@ impl RecoveryReport {
     /// Marks the cases that a simulation campaign must cover.
     fn mark(&self) {
         sometimes!("log: recovery cut a torn tail", self.cut_reason.is_some());
-        sometimes!("log: a log was opened without reading all of it", self.segments_adopted > 0);
-        sometimes!("log: recovery cut intact batches behind a torn one", self.intact_beyond_cut > 0);
+        sometimes!(
+            "log: a log was opened without reading all of it",
+            self.segments_adopted > 0
+        );
+        sometimes!(
+            "log: recovery cut intact batches behind a torn one",
+            self.intact_beyond_cut > 0
+        );
     }
 }
 
@@ -91,8 +98,10 @@ impl Log {
                 return Ok(opened);
             }
         }
-        let error =
-            io::Error::other(format!("its content changed between reads, {READS_MAX} times in a row"));
+
+        let error = io::Error::other(format!(
+            "its content changed between reads, {READS_MAX} times in a row"
+        ));
         Err(failed(dir, "making its tail durable failed")(error))
     }
 
@@ -105,44 +114,78 @@ impl Log {
         config: LogConfig,
         now: Timestamp,
     ) -> Result<Option<(Log, RecoveryReport)>, LogError> {
-        let (io, config) = (|what| failed(dir, what), with_holes(config, points, dir));
+        let io = |what| failed(dir, what);
+        let config = with_holes(config, points, dir);
         clean::resume::resume(disk, dir, config.compacted).await?;
         let recovery_point = points.get(dir);
         let start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
-        let entries = disk.list(dir).await.map_err(io("listing its directory failed"))?;
+        let entries = disk
+            .list(dir)
+            .await
+            .map_err(io("listing its directory failed"))?;
         warn_about_unknown_files(dir, &entries);
+
         let bases = of_kind(&entries, SegmentFile::Log);
         let topic_id = partition_metadata::read(disk, dir).await?;
         let is_clean = topic_id.is_some() && points.was_closed_cleanly(dir);
+
         // no recovery point is known for a log that was copied here by hand, or whose checkpoint was deleted
         let is_known = recovery_point > Offset::ZERO;
         let cleaned_to = points.cleaned().get(dir).unwrap_or(Offset::ZERO);
-        let no_loss_below = match is_known || !is_clean {
+        let no_loss_below = if is_known || !is_clean {
             // the cleaner syncs what it cleaned before it writes its checkpoint
-            true => cleaned_to.max(recovery_point),
-            false => OFFSET_MAX,
+            cleaned_to.max(recovery_point)
+        } else {
+            OFFSET_MAX
         };
-        let opener =
-            Opener { disk, dir, config, now, how: Open::Write, recovery_point, no_loss_below, cleaned_to };
+
+        let opener = Opener {
+            disk,
+            dir,
+            config,
+            now,
+            how: Open::Write,
+            recovery_point,
+            no_loss_below,
+            cleaned_to,
+        };
+
         let found = match topic_id {
             Some(_) => opener.find_served(&bases, start, is_clean).await,
-            None => opener.scan_all(&bases, Findings::default()).await.map(|found| (found, Vec::new())),
+            None => opener
+                .scan_all(&bases, Findings::default())
+                .await
+                .map(|found| (found, Vec::new())),
         };
         let (mut found, below) = found.map_err(io("reading its segments failed"))?;
         let Some(topic_id) = topic_id else {
             return Err(incomplete(dir, &found, recovery_point));
         };
+
         let plan = opener.judge(&found, start, (is_clean, is_known))?;
         let removed = remove_deleted(disk, dir, &entries).await;
         removed.map_err(io("removing deleted segments failed"))?;
-        let rewritten = opener.apply_plan(&mut found, &plan, (start, &below)).await?;
-        let Some(bytes_rewritten) = rewritten else { return Ok(None) };
+        let rewritten = opener
+            .apply_plan(&mut found, &plan, (start, &below))
+            .await?;
+        let Some(bytes_rewritten) = rewritten else {
+            return Ok(None);
+        };
+
         let mut log = opener.log(topic_id, &mut found, points);
-        opener.begin_at(&mut log, start, below).await.map_err(io("starting over at its log start failed"))?;
-        log.write_epochs(&log.epochs).await.map_err(io("writing its leader epochs failed"))?;
-        log.bound_cleaned(points).await.map_err(io("writing up to where it was cleaned failed"))?;
+        opener
+            .begin_at(&mut log, start, below)
+            .await
+            .map_err(io("starting over at its log start failed"))?;
+        log.write_epochs(&log.epochs)
+            .await
+            .map_err(io("writing its leader epochs failed"))?;
+        log.bound_cleaned(points)
+            .await
+            .map_err(io("writing up to where it was cleaned failed"))?;
         log.check_invariants();
         log.writer.raise(log.active.end);
+
         let report = RecoveryReport {
             log_start_offset: log.log_start_offset(),
             log_end_offset: log.log_end_offset(),
@@ -168,8 +211,13 @@ impl Log {
         config: LogConfig,
     ) -> Result<Option<LogView>, LogError> {
         let io = |what| failed(dir, what);
-        let bases = list(disk, dir, SegmentFile::Log).await.map_err(io("listing its directory failed"))?;
-        let (now, how, recovery_point) = (Timestamp::NONE, Open::Read, Offset::ZERO);
+        let bases = list(disk, dir, SegmentFile::Log)
+            .await
+            .map_err(io("listing its directory failed"))?;
+
+        let now = Timestamp::NONE;
+        let how = Open::Read;
+        let recovery_point = Offset::ZERO;
         let opener = Opener {
             disk,
             dir,
@@ -180,10 +228,20 @@ impl Log {
             no_loss_below: recovery_point,
             cleaned_to: Offset::ZERO,
         };
-        let mut found =
-            opener.scan_all(&bases, Findings::default()).await.map_err(io("reading its segments failed"))?;
-        let Some(active) = found.segments.pop() else { return Ok(None) };
-        let start = found.segments.first().map_or(active.base, |first| first.base);
+
+        let mut found = opener
+            .scan_all(&bases, Findings::default())
+            .await
+            .map_err(io("reading its segments failed"))?;
+        let Some(active) = found.segments.pop() else {
+            return Ok(None);
+        };
+
+        let start = found
+            .segments
+            .first()
+            .map_or(active.base, |first| first.base);
+
         Ok(Some(LogView {
             log_start_offset: LogStartOffset(start),
             log_end_offset: LogEndOffset(active.end),
@@ -199,9 +257,13 @@ impl Log {
     /// log has lost its tail or the checkpoint is corrupted, and later records were never cleaned.
     async fn bound_cleaned(&self, points: &RecoveryPoints) -> io::Result<()> {
         let cleaned = points.cleaned();
-        let Some(known) = cleaned.get(&self.dir).filter(|known| *known > self.active.end) else {
+        let Some(known) = cleaned
+            .get(&self.dir)
+            .filter(|known| *known > self.active.end)
+        else {
             return Ok(());
         };
+
         reachable!("log: a log ended below its cleaner checkpoint");
         tracing::warn!(log = %self.dir, cleaned = %known, end = %self.active.end,
             "the log ends below its cleaner checkpoint, so it is cleaned from its start again");
@@ -213,6 +275,7 @@ impl Log {
     pub(crate) async fn write_epochs(&self, epochs: &LeaderEpochs) -> io::Result<()> {
         let path = join(&self.dir, LEADER_EPOCH_CHECKPOINT);
         let text = epochs.encode();
+
         // an unreadable checkpoint is replaced too, because the epochs come from the log
         let known = match read_text(&self.disk, &path).await {
             Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
@@ -227,7 +290,10 @@ impl Log {
 
 /// A log that was cleaned once has holes, whatever its topic's current settings are.
 fn with_holes(config: LogConfig, points: &RecoveryPoints, dir: &str) -> LogConfig {
-    LogConfig { compacted: config.compacted || points.cleaned().get(dir).is_some(), ..config }
+    LogConfig {
+        compacted: config.compacted || points.cleaned().get(dir).is_some(),
+        ..config
+    }
 }
 
 /// The common parameters of the steps of opening a log.
@@ -258,22 +324,42 @@ impl Opener<'_> {
     ) -> Result<Plan, LogError> {
         let damaged = |damage| damaged(self.dir, self.recovery_point, damage);
         let plan = if found.is_adopted_whole() {
-            let end = found.segments.last().map_or(Offset::ZERO, |active| active.end);
-            always!(end == self.recovery_point, "a log that was not read ends at its recovery point");
-            Plan { keep: 0, end, cut: None }
+            let end = found
+                .segments
+                .last()
+                .map_or(Offset::ZERO, |active| active.end);
+            always!(
+                end == self.recovery_point,
+                "a log that was not read ends at its recovery point"
+            );
+            Plan {
+                keep: 0,
+                end,
+                cut: None,
+            }
         } else {
             let is_torn = !is_clean && is_known;
-            let plan = plan(&found.scanned, &found.unscanned, self.recovery_point, is_torn);
+            let plan = plan(
+                &found.scanned,
+                &found.unscanned,
+                self.recovery_point,
+                is_torn,
+            );
             let plan = plan.map_err(damaged)?;
             always!(plan.keep + found.adopted == found.segments.len());
             plan
         };
+
         if is_clean && start > plan.end {
             let reason = format!(
                 "it was closed cleanly and ends there, but `{LOG_STARTS}` has the start offset {start} (correct that line)"
             );
-            return Err(damaged(Damage { offset: plan.end, reason }));
+            return Err(damaged(Damage {
+                offset: plan.end,
+                reason,
+            }));
         }
+
         Ok(plan)
     }
 
@@ -286,25 +372,41 @@ impl Opener<'_> {
         (start, below): (Offset, &[Offset]),
     ) -> Result<Option<u64>, LogError> {
         let io = |what| failed(self.dir, what);
+
         // first, because on a full disk nothing else may succeed
         if start <= plan.end {
-            let first = found.segments.first().map_or(Offset::ZERO, |first| first.base);
+            let first = found
+                .segments
+                .first()
+                .map_or(Offset::ZERO, |first| first.base);
             let removed = self.remove_below(below, first).await;
             removed.map_err(io("removing segments below its start offset failed"))?;
         }
+
         for copy in &found.copies {
             let why = "it is a copy of another segment under a wrong name";
-            self.set_aside(*copy, why).await.map_err(io("setting a copied segment aside failed"))?;
+            self.set_aside(*copy, why)
+                .await
+                .map_err(io("setting a copied segment aside failed"))?;
         }
+
         if let Some(cut) = &plan.cut {
-            self.cut(found, cut).await.map_err(io("cutting a torn tail failed"))?;
+            self.cut(found, cut)
+                .await
+                .map_err(io("cutting a torn tail failed"))?;
         }
-        let rewritten = self.sync_kept(found).await.map_err(io("syncing what was kept failed"))?;
+
+        let rewritten = self
+            .sync_kept(found)
+            .await
+            .map_err(io("syncing what was kept failed"))?;
+
         if rewritten.is_some() {
             self.rebuild_files(found)
                 .await
                 .map_err(io("rebuilding the files derived from its segments failed"))?;
         }
+
         Ok(rewritten)
     }
 
@@ -317,8 +419,16 @@ impl Opener<'_> {
             topic_id,
             config: self.config,
             writer: Writer::new(points.clone(), self.dir),
-            start: found.segments.first().map_or(active.base, |first| first.base),
-            rolled: Arc::new(std::mem::take(&mut found.segments).into_iter().map(Arc::new).collect()),
+            start: found
+                .segments
+                .first()
+                .map_or(active.base, |first| first.base),
+            rolled: Arc::new(
+                std::mem::take(&mut found.segments)
+                    .into_iter()
+                    .map(Arc::new)
+                    .collect(),
+            ),
             active,
             active_created: self.now,
             epochs: Arc::new(std::mem::take(&mut found.epochs)),
@@ -337,14 +447,21 @@ impl Opener<'_> {
     /// Sets the log start offset to `start`, which is durable, or to the first segment's base offset if that
     /// is larger. A log that ends below `start` restarts there. Its batches and the segments `below` are set
     /// aside, because only that one number says that they were deleted.
-    async fn begin_at(&self, log: &mut Log, start: Offset, mut below: Vec<Offset>) -> io::Result<()> {
+    async fn begin_at(
+        &self,
+        log: &mut Log,
+        start: Offset,
+        mut below: Vec<Offset>,
+    ) -> io::Result<()> {
         if start <= log.active.end {
             log.start_at(start.max(log.start));
             return Ok(());
         }
+
         below.append(&mut log.restart_empty(start).await?);
         for base in below {
-            self.set_aside(base, "it ends below the log start offset").await?;
+            self.set_aside(base, "it ends below the log start offset")
+                .await?;
         }
         self.disk.sync_dir(self.dir).await
     }
@@ -370,28 +487,42 @@ async fn remove_deleted(disk: &Arc<dyn Disk>, dir: &str, entries: &[Entry]) -> i
 }
 
 /// The offsets in the names of the files of `kind` in `dir`, ascending. Other files are ignored.
-pub(crate) async fn list(disk: &Arc<dyn Disk>, dir: &str, kind: SegmentFile) -> io::Result<Vec<Offset>> {
+pub(crate) async fn list(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    kind: SegmentFile,
+) -> io::Result<Vec<Offset>> {
     Ok(of_kind(&disk.list(dir).await?, kind))
 }
 
 /// Like `list`, for entries that were already listed.
 pub(crate) fn of_kind(entries: &[Entry], kind: SegmentFile) -> Vec<Offset> {
     let files = entries.iter().filter(|entry| entry.kind == EntryKind::File);
-    let mut offsets: Vec<Offset> = files.filter_map(|entry| base_of(&entry.name, kind)).collect();
+    let mut offsets: Vec<Offset> = files
+        .filter_map(|entry| base_of(&entry.name, kind))
+        .collect();
     offsets.sort_unstable();
     offsets
 }
 
 fn damaged(dir: &str, recovery_point: Offset, damage: Damage) -> LogError {
-    LogError::Damaged { dir: dir.to_owned(), offset: damage.offset, recovery_point, reason: damage.reason }
+    LogError::Damaged {
+        dir: dir.to_owned(),
+        offset: damage.offset,
+        recovery_point,
+        reason: damage.reason,
+    }
 }
 
 /// The error for a log without `partition.metadata`.
 fn incomplete(dir: &str, found: &Findings, recovery_point: Offset) -> LogError {
     let empty = found.scanned.iter().all(|segment| segment.len == 0) && found.unscanned.is_empty();
     if empty && recovery_point == Offset::ZERO {
-        return LogError::Incomplete { dir: dir.to_owned() };
+        return LogError::Incomplete {
+            dir: dir.to_owned(),
+        };
     }
+
     LogError::BadFile {
         path: join(dir, crate::names::PARTITION_METADATA),
         reason: "it is missing, so the topic of these records is unknown".into(),

@@ -83,16 +83,23 @@ impl Opener<'_> {
         let entries = self.disk.list(self.dir).await?;
         let known = of_kind(&entries, SegmentFile::Snapshot);
         found.batches_alone = of_kind(&entries, SegmentFile::Batches);
-        found.batches_alone.retain(|offset| known.binary_search(offset).is_err());
+        found
+            .batches_alone
+            .retain(|offset| known.binary_search(offset).is_err());
+
         // newer snapshots may not be synced, or are of records that are lost
-        (found.snapshots, found.snapshots_in_doubt) = known
-            .into_iter()
-            .partition(|offset| *offset < self.recovery_point || is_clean && *offset == self.recovery_point);
+        (found.snapshots, found.snapshots_in_doubt) = known.into_iter().partition(|offset| {
+            *offset < self.recovery_point || is_clean && *offset == self.recovery_point
+        });
         let Some(epochs) = self.read_epochs().await? else {
             self.restore_deleted_producers(bases, &mut found).await?;
             return self.scan_all(bases, found).await;
         };
-        for pair in bases.windows(2).take(trusted_segments(bases, self.recovery_point, is_clean)) {
+
+        for pair in bases
+            .windows(2)
+            .take(trusted_segments(bases, self.recovery_point, is_clean))
+        {
             match self.adopt(pair[0], pair[1], &epochs).await? {
                 Ok(segment) => found.segments.push(segment),
                 Err(reason) => {
@@ -101,39 +108,59 @@ impl Opener<'_> {
                 }
             }
         }
-        if let Some(next) = bases.get(found.segments.len()).filter(|next| **next >= self.recovery_point)
+
+        if let Some(next) = bases
+            .get(found.segments.len())
+            .filter(|next| **next >= self.recovery_point)
             && self.is_misnamed(*next).await?
         {
             // the next segment is a misnamed copy, so the last adopted segment is the end of the log and must
             // be read
             found.segments.pop();
         }
+
         found.adopted = found.segments.len();
         found.epochs = epochs;
         if is_clean && self.adopt_tail(bases, &mut found).await? {
             return Ok(found);
         }
+
         let first = bases.get(found.adopted).copied().unwrap_or(Offset::ZERO);
         found.epochs.truncate_from_end(first);
+
         if found.adopted > 0 {
             let start = bases[0];
-            let (known, producers) =
-                snapshots::newest(self.disk, self.dir, &mut found.snapshots, (start, first), self.now)
-                    .await?;
+            let (known, producers) = snapshots::newest(
+                self.disk,
+                self.dir,
+                &mut found.snapshots,
+                (start, first),
+                self.now,
+            )
+            .await?;
             found.producers = producers;
-            self.forget_compacted_transactions(known, &mut found).await?;
+            self.forget_compacted_transactions(known, &mut found)
+                .await?;
             self.update_producers(known, &mut found).await?;
         } else {
             self.restore_deleted_producers(bases, &mut found).await?;
         }
+
         self.scan_all(&bases[found.adopted..], found).await
     }
 
     /// Restores the producers of deleted records before the first segment. Only the snapshot at that segment
     /// has them, whatever the recovery point is. It was synced before the records were deleted. A snapshot of
     /// records that a crash took is removed when the log is opened after the crash.
-    async fn restore_deleted_producers(&self, bases: &[Offset], found: &mut Findings) -> io::Result<()> {
-        let Some(first) = bases.first().copied() else { return Ok(()) };
+    async fn restore_deleted_producers(
+        &self,
+        bases: &[Offset],
+        found: &mut Findings,
+    ) -> io::Result<()> {
+        let Some(first) = bases.first().copied() else {
+            return Ok(());
+        };
+
         let is_in_doubt = found.snapshots_in_doubt.contains(&first);
         if !is_in_doubt && !found.snapshots.contains(&first) {
             return Ok(());
@@ -142,30 +169,42 @@ impl Opener<'_> {
             found.snapshots.remove(&first);
             return Ok(());
         };
+
         found.producers = producers;
         if is_in_doubt {
-            reachable!("log: producers of deleted records came from a snapshot above the recovery point");
+            reachable!(
+                "log: producers of deleted records came from a snapshot above the recovery point"
+            );
             // write it again, like all data above the recovery point
             found.states.push((first, found.producers.clone()));
         }
+
         self.forget_compacted_transactions(first, found).await
     }
 
     /// Corrects the producers, which come from the snapshot at `at`.
-    async fn forget_compacted_transactions(&self, at: Offset, found: &mut Findings) -> io::Result<()> {
+    async fn forget_compacted_transactions(
+        &self,
+        at: Offset,
+        found: &mut Findings,
+    ) -> io::Result<()> {
         if !self.config.compacted {
             return Ok(());
         }
-        compacted_transactions::forget(&mut found.producers, at, &found.segments, self.cleaned_to).await
+        compacted_transactions::forget(&mut found.producers, at, &found.segments, self.cleaned_to)
+            .await
     }
 
     /// Adopts the active segment of a cleanly closed log. Returns false if the segment must be read.
     async fn adopt_tail(&self, bases: &[Offset], found: &mut Findings) -> io::Result<bool> {
         let end = self.recovery_point;
-        let Some(base) = bases.last().copied() else { return Ok(false) };
+        let Some(base) = bases.last().copied() else {
+            return Ok(false);
+        };
         if found.adopted + 1 != bases.len() || base > end {
             return Ok(false);
         }
+
         let segment = match self.adopt_active(base, end, &found.epochs).await? {
             Ok(segment) => segment,
             Err(reason) => {
@@ -173,14 +212,18 @@ impl Opener<'_> {
                 return Ok(false);
             }
         };
+
         let bounds = (end, end);
         let (_, producers) =
             snapshots::newest(self.disk, self.dir, &mut found.snapshots, bounds, self.now).await?;
+
         // a log without records has no snapshot
         if end > bases[0] && !found.snapshots.contains(&end) {
             return Ok(false);
         }
+
         found.producers = producers;
+
         // an epoch that was assigned but has no records is not known to other processes
         found.epochs.truncate_from_end(end);
         found.segments.push(segment);
@@ -205,36 +248,54 @@ impl Opener<'_> {
             Ok(Some(text)) => LeaderEpochs::decode(&text).map_err(|bad| bad.to_string()),
             Err(reason) => Err(reason),
         };
+
         if let Err(reason) = &epochs {
-            tracing::warn!(path, reason, "the leader epochs are read from the log instead");
+            tracing::warn!(
+                path,
+                reason,
+                "the leader epochs are read from the log instead"
+            );
         }
+
         Ok(epochs.ok())
     }
 
     /// Updates the producers from the adopted segments after the snapshot at `known`.
     async fn update_producers(&self, known: Offset, found: &mut Findings) -> io::Result<()> {
-        let behind: Vec<Segment> =
-            found.segments.iter().filter(|segment| segment.end > known).cloned().collect();
+        let behind: Vec<Segment> = found
+            .segments
+            .iter()
+            .filter(|segment| segment.end > known)
+            .cloned()
+            .collect();
+
         for segment in behind {
             let len = u64::from(segment.size);
-            let mut scan =
-                Scan::new(segment.file.clone(), len, segment.base, None).over(self.config.compacted);
+            let mut scan = Scan::new(segment.file.clone(), len, segment.base, None)
+                .over(self.config.compacted);
             found.bytes_scanned += len;
+
             loop {
                 match scan.step().await? {
                     Step::Batch { batch, .. } if batch.header.base_offset >= known => {
                         let base = batch.header.base_offset;
-                        found.producers.learn(&ProducerBatch::of(&batch), base, self.now);
+                        found
+                            .producers
+                            .learn(&ProducerBatch::of(&batch), base, self.now);
                     }
                     Step::Batch { .. } | Step::Legacy { .. } => {}
                     Step::End => break,
                     Step::Fault(fault) => {
-                        match scan.step_over(self.recovery_point, Some(segment.end)).await? {
-                            Some((_, header)) => {
-                                found.damaged.insert(header.base_offset..header.next_offset())
-                            }
+                        match scan
+                            .step_over(self.recovery_point, Some(segment.end))
+                            .await?
+                        {
+                            Some((_, header)) => found
+                                .damaged
+                                .insert(header.base_offset..header.next_offset()),
                             None => {
-                                let (segment, reason) = (segment.base, fault.reason());
+                                let segment = segment.base;
+                                let reason = fault.reason();
                                 tracing::warn!(log = self.dir, %segment, reason, "the producers in the rest of this segment are not known");
                                 break;
                             }
@@ -243,6 +304,7 @@ impl Opener<'_> {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -250,17 +312,26 @@ impl Opener<'_> {
     pub async fn scan_all(&self, bases: &[Offset], mut found: Findings) -> io::Result<Findings> {
         for (number, base) in bases.iter().enumerate() {
             self.extend_over_hole(&mut found, *base);
-            let is_within = found.scanned.last().is_some_and(|last| last.fault.is_none() && *base < last.end);
+            let is_within = found
+                .scanned
+                .last()
+                .is_some_and(|last| last.fault.is_none() && *base < last.end);
             if is_within && self.is_misnamed(*base).await? {
                 found.copies.push(*base);
                 continue;
             }
-            let follows = found.scanned.last().is_none_or(|last| last.fault.is_none() && last.end == *base);
+
+            let follows = found
+                .scanned
+                .last()
+                .is_none_or(|last| last.fault.is_none() && last.end == *base);
+
             // the first segment is always read, because after adopted segments it may contain synced data
             if !follows || !found.scanned.is_empty() && self.is_misnamed(*base).await? {
                 self.examine_rest(&bases[number..], &mut found).await?;
                 break;
             }
+
             if number > 0
                 && let Some(full) = found.segments.last_mut()
             {
@@ -268,24 +339,32 @@ impl Opener<'_> {
                 self.keep_or_drop(full, &mut found.indexes);
                 found.states.push((*base, found.producers.clone()));
             }
-            self.scan(*base, bases.get(number + 1).copied(), &mut found).await?;
+
+            self.scan(*base, bases.get(number + 1).copied(), &mut found)
+                .await?;
         }
+
         Ok(found)
     }
 
     /// Whether the segment at `base` starts with a complete batch that belongs before `base`.
     async fn is_misnamed(&self, base: Offset) -> io::Result<bool> {
-        let file = self.disk.open(&self.path(base, SegmentFile::Log), Open::Read).await?;
+        let file = self
+            .disk
+            .open(&self.path(base, SegmentFile::Log), Open::Read)
+            .await?;
         let len = file.len().await?;
         let mut offset = [0; size_of::<i64>()];
         if len < offset.len() as u64 {
             return Ok(false);
         }
+
         // read the whole batch only if its offset is too low
         file.read_exact_at(0, &mut offset).await?;
         if Offset(i64::from_be_bytes(offset)) >= base {
             return Ok(false);
         }
+
         let first = Scan::new(file, len, base, None).intact_here().await?;
         Ok(first.is_some_and(|first| first.base_offset < base))
     }
@@ -293,73 +372,113 @@ impl Opener<'_> {
     /// Examines the segments at `bases`, which follow a fault or a gap, without using them.
     async fn examine_rest(&self, bases: &[Offset], found: &mut Findings) -> io::Result<()> {
         for base in bases.iter().copied() {
-            let file = self.disk.open(&self.path(base, SegmentFile::Log), Open::Read).await?;
+            let file = self
+                .disk
+                .open(&self.path(base, SegmentFile::Log), Open::Read)
+                .await?;
             let len = file.len().await?;
             let mut scan = Scan::new(file, len, base, None);
             let is_unknown = scan.is_unknown_here().await?;
             let intact = scan.count_intact_behind().await?;
             let is_misnamed = self.is_misnamed(base).await?;
-            found.unscanned.push(UnscannedSegment { base, intact, is_unknown, is_misnamed });
+            found.unscanned.push(UnscannedSegment {
+                base,
+                intact,
+                is_unknown,
+                is_misnamed,
+            });
             found.bytes_beyond += len;
             found.intact_beyond += intact;
         }
+
         Ok(())
     }
 
     /// Extends the last segment to `next` if only the cleaner can have removed the offsets between: Kafka's
     /// cleaner removes offsets at the end of a segment (KAFKA-17076).
     fn extend_over_hole(&self, found: &mut Findings, next: Offset) {
-        let (Some(scanned), Some(segment)) = (found.scanned.last_mut(), found.segments.last_mut()) else {
+        let (Some(scanned), Some(segment)) = (found.scanned.last_mut(), found.segments.last_mut())
+        else {
             return;
         };
+
         let is_hole = scanned.fault.is_none() && scanned.end < next && next <= self.no_loss_below;
         if self.config.compacted && is_hole {
-            (scanned.end, segment.end, segment.has_holes) = (next, next, true);
+            scanned.end = next;
+            segment.end = next;
+            segment.has_holes = true;
         }
     }
 
-    async fn scan(&self, base: Offset, next: Option<Offset>, found: &mut Findings) -> io::Result<()> {
-        let file = self.disk.open(&self.path(base, SegmentFile::Log), self.how).await?;
+    async fn scan(
+        &self,
+        base: Offset,
+        next: Option<Offset>,
+        found: &mut Findings,
+    ) -> io::Result<()> {
+        let file = self
+            .disk
+            .open(&self.path(base, SegmentFile::Log), self.how)
+            .await?;
         let len = file.len().await?;
         let mut segment = Segment::empty(base, file.clone(), self.config.index_interval_bytes);
-        let (mut aborted, mut first_unsynced) = (Vec::new(), (0, base));
+        let mut aborted = Vec::new();
+        let mut first_unsynced = (0, base);
+
         // positions in an index have 31 bits, so no log has data after that
         let mut scan = Scan::new(file, len.min(i32::MAX as u64), base, found.epochs.latest())
             .over(self.config.compacted);
-        let mut fault = (len > i32::MAX as u64).then(|| Fault::Torn(format!("a segment of {len} bytes")));
+        let mut fault =
+            (len > i32::MAX as u64).then(|| Fault::Torn(format!("a segment of {len} bytes")));
         loop {
             let (position, header) = match scan.step().await? {
                 Step::Batch { position, batch } => {
-                    let ended =
-                        found.producers.learn(&ProducerBatch::of(&batch), batch.header.base_offset, self.now);
+                    let ended = found.producers.learn(
+                        &ProducerBatch::of(&batch),
+                        batch.header.base_offset,
+                        self.now,
+                    );
                     aborted.extend(ended.and_then(|ended| ended.aborted()));
                     (position, batch.header)
                 }
-                Step::Legacy { position, header, .. } => (position, header),
+                Step::Legacy {
+                    position, header, ..
+                } => (position, header),
                 Step::End => break,
-                Step::Fault(found_fault) => match scan.step_over(self.recovery_point, next).await? {
-                    Some((position, header)) => {
-                        found.damaged.insert(header.base_offset..header.next_offset());
-                        (position, header)
+                Step::Fault(found_fault) => {
+                    match scan.step_over(self.recovery_point, next).await? {
+                        Some((position, header)) => {
+                            found
+                                .damaged
+                                .insert(header.base_offset..header.next_offset());
+                            (position, header)
+                        }
+                        None => {
+                            fault = Some(found_fault);
+                            break;
+                        }
                     }
-                    None => {
-                        fault = Some(found_fault);
-                        break;
-                    }
-                },
+                }
             };
+
             if header.last_offset().since(base) > i64::from(i32::MAX) {
-                let reason = format!("offset {} is out of the segment's range", header.last_offset());
+                let reason = format!(
+                    "offset {} is out of the segment's range",
+                    header.last_offset()
+                );
                 fault = Some(Fault::Torn(reason));
                 break;
             }
+
             segment.growing_mut().batch(BatchShape {
                 position: position as u32,
                 len: header.total_len() as u32,
                 last_offset: header.last_offset(),
                 max_timestamp: header.max_timestamp,
             });
-            found.epochs.assign(header.partition_leader_epoch, header.base_offset);
+            found
+                .epochs
+                .assign(header.partition_leader_epoch, header.base_offset);
             segment.size = scan.position() as u32;
             segment.end = scan.next_offset();
             segment.has_holes = scan.has_holes();
@@ -368,17 +487,28 @@ impl Opener<'_> {
                 first_unsynced = (scan.position(), segment.end);
             }
         }
+
         let good_len = u64::from(segment.size);
         if matches!(fault, Some(Fault::Torn(_))) && good_len == 0 && self.is_misnamed(base).await? {
-            fault =
-                Some(Fault::Misnamed(format!("segment {base} starts with a batch that has a lower offset")));
+            fault = Some(Fault::Misnamed(format!(
+                "segment {base} starts with a batch that has a lower offset"
+            )));
         }
+
         found.bytes_scanned += len;
         if fault.is_some() {
             found.intact_beyond += scan.count_intact_behind().await?;
             found.bytes_beyond += len - good_len;
         }
-        found.scanned.push(ScannedSegment { base, len, good_len, end: segment.end, fault });
+
+        found.scanned.push(ScannedSegment {
+            base,
+            len,
+            good_len,
+            end: segment.end,
+            fault,
+        });
+
         found.segments.push(segment);
         found.aborted.push(aborted);
         found.first_unsynced.push(first_unsynced);
@@ -391,15 +521,19 @@ impl Opener<'_> {
         let last = found.segments.last().expect("a cut leaves a segment");
         tracing::warn!(log = self.dir, end = %last.end, bytes = found.bytes_beyond,
             intact = found.intact_beyond, reason = %cut.reason, "truncated the incomplete end of the log");
+
         for base in cut.remove.iter().rev() {
-            match cut.aside.contains(base) {
-                true => {
-                    self.set_aside(*base, "it is after the end of the log, and a crash does not explain it")
-                        .await?
-                }
-                false => remove_segment(self.disk, self.dir, *base).await?,
+            if cut.aside.contains(base) {
+                self.set_aside(
+                    *base,
+                    "it is after the end of the log, and a crash does not explain it",
+                )
+                .await?
+            } else {
+                remove_segment(self.disk, self.dir, *base).await?
             }
         }
+
         self.disk.sync_dir(self.dir).await?;
         last.file.set_len(cut.len).await?;
         self.disk.sync(&last.file).await
@@ -415,23 +549,37 @@ impl Opener<'_> {
                 "a segment was set aside; remove the file when it is not needed"
             );
         }
+
         Ok(())
     }
 
     async fn first_segment(&self) -> io::Result<Segment> {
-        let file = self.disk.open(&self.path(Offset::ZERO, SegmentFile::Log), Open::New).await?;
-        Ok(Segment::empty(Offset::ZERO, file, self.config.index_interval_bytes))
+        let file = self
+            .disk
+            .open(&self.path(Offset::ZERO, SegmentFile::Log), Open::New)
+            .await?;
+        Ok(Segment::empty(
+            Offset::ZERO,
+            file,
+            self.config.index_interval_bytes,
+        ))
     }
 
     /// Writes the batches of a segment again, in place, from the first one above the recovery point on. Then
     /// a sync writes them to the disk, whatever happened to earlier syncs. The cache may drop data of a
     /// failed sync at any time, so only batches that can be read again are written. `None` if some cannot.
-    async fn rewrite(&self, segment: &Segment, (from, next): (u64, Offset)) -> io::Result<Option<u64>> {
+    async fn rewrite(
+        &self,
+        segment: &Segment,
+        (from, next): (u64, Offset),
+    ) -> io::Result<Option<u64>> {
         let to = u64::from(segment.size);
         always!(from <= to, "the first unsynced batch is before the end");
+
         let scan = Scan::new(segment.file.clone(), to, next, None);
         let mut scan = scan.over(self.config.compacted).from(from);
-        let (mut written, mut pieces) = (from, Vec::new());
+        let mut written = from;
+        let mut pieces = Vec::new();
         loop {
             match scan.step().await? {
                 Step::Batch { batch, .. } => pieces.push(batch.bytes),
@@ -444,15 +592,24 @@ impl Opener<'_> {
                     return Ok(None);
                 }
             }
+
             if scan.position() - written >= CHUNK as u64 {
-                segment.file.write_at(written, &std::mem::take(&mut pieces)).await?;
+                segment
+                    .file
+                    .write_at(written, &std::mem::take(&mut pieces))
+                    .await?;
                 written = scan.position();
             }
         }
-        always!(scan.next_offset() <= segment.end, "the segment has no more than before");
+
+        always!(
+            scan.next_offset() <= segment.end,
+            "the segment has no more than before"
+        );
         if !pieces.is_empty() {
             segment.file.write_at(written, &pieces).await?;
         }
+
         Ok(Some(to - from))
     }
 
@@ -463,9 +620,11 @@ impl Opener<'_> {
         if found.is_adopted_whole() {
             return Ok(Some(0));
         }
+
         if found.segments.is_empty() {
             found.segments.push(self.first_segment().await?);
         }
+
         let mut rewritten = 0;
         let mut files = Vec::new();
         let scanned = &found.segments[found.adopted..];
@@ -473,6 +632,7 @@ impl Opener<'_> {
             if segment.end < self.recovery_point {
                 continue;
             }
+
             if segment.end > self.recovery_point
                 && let Some(first_unsynced) = found.first_unsynced.get(number)
             {
@@ -482,20 +642,24 @@ impl Opener<'_> {
                     None => return Ok(None),
                 }
             }
+
             files.push(segment.file.clone());
         }
+
         // also set the length, because a truncation whose sync failed would be undone by the next power loss
         let last = found.segments.last().expect("at least one segment");
         last.file.set_len(u64::from(last.size)).await?;
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.disk.sync_dir(self.dir).await?;
         if self.recovery_point == Offset::ZERO {
             // after an interrupted creation, the name of the log's directory may not be durable yet. If there
             // is a recovery point, it is, because the checkpoint is synced with the same parent directory
             self.disk.sync_dir(parent(self.dir)).await?;
         }
+
         Ok(Some(rewritten))
     }
 
@@ -503,32 +667,47 @@ impl Opener<'_> {
     /// on.
     pub async fn rebuild_files(&self, found: &mut Findings) -> io::Result<()> {
         let bases: Vec<Offset> = found.segments.iter().map(|segment| segment.base).collect();
-        let end = found.segments.last().map_or(Offset::ZERO, |active| active.end);
+        let end = found
+            .segments
+            .last()
+            .map_or(Offset::ZERO, |active| active.end);
         let in_doubt = std::mem::take(&mut found.snapshots_in_doubt);
+
         // the snapshot at the end of the log is written again, like those at the start of segments, because a
         // readable file may not be on the disk
         if in_doubt.contains(&end) && !bases.contains(&end) {
             found.states.push((end, found.producers.clone()));
         }
+
         let is_rewritten = |offset: &Offset| found.states.iter().any(|(state, _)| state == offset);
         let lost = in_doubt.into_iter().filter(|offset| !is_rewritten(offset));
-        for offset in lost.chain(snapshots::strays(&found.snapshots, &bases)).collect::<Vec<_>>() {
+        for offset in lost
+            .chain(snapshots::strays(&found.snapshots, &bases))
+            .collect::<Vec<_>>()
+        {
             snapshots::remove_at(self.disk, self.dir, offset).await?;
             found.snapshots.remove(&offset);
         }
+
         // the removal of their snapshots is durable: `sync_kept` synced the names, or the clean shutdown did
         for offset in std::mem::take(&mut found.batches_alone) {
             snapshots::remove_batches(self.disk, self.dir, offset).await?;
         }
+
         if found.is_adopted_whole() {
             return Ok(());
         }
+
         let mut derived_files = Vec::new();
         let aborted = std::mem::take(&mut found.aborted);
         let last = found.segments.len() - 1;
+
         for (number, segment) in found.segments.iter_mut().enumerate().skip(found.adopted) {
-            let aborted = aborted.get(number - found.adopted).map_or(&[][..], Vec::as_slice);
+            let aborted = aborted
+                .get(number - found.adopted)
+                .map_or(&[][..], Vec::as_slice);
             self.restore_index(segment, &mut found.indexes).await?;
+
             if number == last {
                 segment.aborted = self.write_aborted(segment.base, aborted).await?;
             } else if segment.end >= self.recovery_point || !self.matches(segment, aborted).await? {
@@ -538,47 +717,70 @@ impl Opener<'_> {
                 segment.aborted = self.write_aborted(segment.base, aborted).await?;
                 found.rebuilt += usize::from(segment.end < self.recovery_point);
             }
+
             if let SegmentIndex::Files(files) = &segment.index {
                 derived_files.extend(files.handles());
             }
+
             derived_files.extend(segment.aborted.as_ref().map(TxnIndex::handle));
         }
+
         for (base, producers) in std::mem::take(&mut found.states) {
             if found.snapshots.insert(base) {
-                derived_files.extend(snapshots::write(self.disk, self.dir, base, &producers).await?);
+                derived_files
+                    .extend(snapshots::write(self.disk, self.dir, base, &producers).await?);
             }
         }
+
         for result in self.disk.sync_many(&derived_files).await {
             result?;
         }
+
         self.disk.sync_dir(self.dir).await
     }
 
     /// Whether the derived files of a rolled segment match its batches. If so, the segment uses them.
     async fn matches(&self, segment: &mut Segment, aborted: &[AbortedTxn]) -> io::Result<bool> {
-        let (index, base) = (segment.growing().clone(), segment.base);
+        let index = segment.growing().clone();
+        let base = segment.base;
         let aborted: Vec<u8> = aborted.iter().flat_map(AbortedTxn::encode).collect();
-        let (offsets, times) = (index::encode_offsets(index.offsets()), index::encode_times(index.times()));
-        let DerivedFile::Same(offsets) = self.compare_file(base, SegmentFile::Index, &offsets).await? else {
+        let offsets = index::encode_offsets(index.offsets());
+        let times = index::encode_times(index.times());
+        let DerivedFile::Same(offsets) = self
+            .compare_file(base, SegmentFile::Index, &offsets)
+            .await?
+        else {
             return Ok(false);
         };
-        let DerivedFile::Same(times) = self.compare_file(base, SegmentFile::TimeIndex, &times).await? else {
+
+        let DerivedFile::Same(times) = self
+            .compare_file(base, SegmentFile::TimeIndex, &times)
+            .await?
+        else {
             return Ok(false);
         };
-        match self.compare_file(base, SegmentFile::TxnIndex, &aborted).await? {
+
+        match self
+            .compare_file(base, SegmentFile::TxnIndex, &aborted)
+            .await?
+        {
             DerivedFile::Missing if aborted.is_empty() => {}
             DerivedFile::Same(_) => {
                 let adopted = TxnIndex::adopt(self.disk, self.dir, base, segment.end).await?;
-                let Ok(adopted) = adopted else { return Ok(false) };
+                let Ok(adopted) = adopted else {
+                    return Ok(false);
+                };
                 segment.aborted = adopted;
             }
             // an unexpected file counts as wrong too, because the next opening would trust it
             DerivedFile::Missing | DerivedFile::Other => return Ok(false),
         }
+
         let offsets = Entries::new(offsets, index.offsets().len() as u32);
         let times = Entries::new(times, index.times().len() as u32);
-        segment.index =
-            SegmentIndex::Files(IndexFiles::adopt(base, offsets, times, index.first_timestamp()).await?);
+        segment.index = SegmentIndex::Files(
+            IndexFiles::adopt(base, offsets, times, index.first_timestamp()).await?,
+        );
         Ok(true)
     }
 
@@ -590,19 +792,35 @@ impl Opener<'_> {
         expected: &[u8],
     ) -> io::Result<DerivedFile> {
         let file = match self.disk.open(&self.path(base, kind), Open::Read).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(DerivedFile::Missing),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(DerivedFile::Missing);
+            }
             file => file?,
         };
+
         // read one more byte to detect a longer file
         let mut content = vec![0; expected.len() + 1];
         let read = file.read_up_to_at(0, &mut content).await?;
-        Ok(if content[..read] == *expected { DerivedFile::Same(file) } else { DerivedFile::Other })
+        Ok(if content[..read] == *expected {
+            DerivedFile::Same(file)
+        } else {
+            DerivedFile::Other
+        })
     }
 
-    async fn write_aborted(&self, base: Offset, aborted: &[AbortedTxn]) -> io::Result<Option<TxnIndex>> {
+    async fn write_aborted(
+        &self,
+        base: Offset,
+        aborted: &[AbortedTxn],
+    ) -> io::Result<Option<TxnIndex>> {
         if aborted.is_empty() {
-            return TxnIndex::remove(self.disk, self.dir, base).await.map(|()| None);
+            return TxnIndex::remove(self.disk, self.dir, base)
+                .await
+                .map(|()| None);
         }
-        TxnIndex::write_as(self.disk, &self.path(base, SegmentFile::TxnIndex), aborted).await.map(Some)
+
+        TxnIndex::write_as(self.disk, &self.path(base, SegmentFile::TxnIndex), aborted)
+            .await
+            .map(Some)
     }
 }

@@ -74,7 +74,8 @@ pub struct Damage {
 /// the log was closed cleanly. The last segment is never included, because only its batches show where it
 /// ends.
 pub fn trusted_segments(bases: &[Offset], recovery_point: Offset, is_clean: bool) -> usize {
-    let is_vouched = |next: &&Offset| **next < recovery_point || is_clean && **next == recovery_point;
+    let is_vouched =
+        |next: &&Offset| **next < recovery_point || is_clean && **next == recovery_point;
     bases.iter().skip(1).take_while(is_vouched).count()
 }
 
@@ -88,32 +89,68 @@ pub fn plan(
     is_torn: bool,
 ) -> Result<Plan, Damage> {
     for pair in scanned.windows(2) {
-        always!(pair[0].fault.is_none() && pair[0].end == pair[1].base, "reading stops at a fault or a gap");
+        always!(
+            pair[0].fault.is_none() && pair[0].end == pair[1].base,
+            "reading stops at a fault or a gap"
+        );
     }
+
     let Some(last) = scanned.last() else {
         always!(unscanned.is_empty());
         return empty(recovery_point);
     };
+
     always!(last.good_len <= last.len);
     always!(last.fault.is_some() || last.good_len == last.len);
     if let Some(reason) = last.fault.as_ref().and_then(unexplained) {
-        return Err(Damage { offset: last.end, reason });
+        return Err(Damage {
+            offset: last.end,
+            reason,
+        });
     }
+
     let gap = unscanned.first().map(|next| {
-        format!("the log ends at offset {}, but the next segment starts at {}", last.end, next.base)
+        format!(
+            "the log ends at offset {}, but the next segment starts at {}",
+            last.end, next.base
+        )
     });
-    let reason = last.fault.as_ref().map(|fault| fault.reason().to_owned()).or(gap);
+    let reason = last
+        .fault
+        .as_ref()
+        .map(|fault| fault.reason().to_owned())
+        .or(gap);
+
     // if a segment starts too early, all data from its base offset on is ambiguous
-    let trusted_end = unscanned.first().map_or(last.end, |next| last.end.min(next.base));
+    let trusted_end = unscanned
+        .first()
+        .map_or(last.end, |next| last.end.min(next.base));
     if trusted_end < recovery_point {
         let reason = reason.unwrap_or_else(|| format!("the log ends at offset {}", last.end));
-        return Err(Damage { offset: trusted_end, reason });
+        return Err(Damage {
+            offset: trusted_end,
+            reason,
+        });
     }
+
     let is_unexplained = |segment: &&UnscannedSegment| is_unexplained(segment, last.end, is_torn);
-    let aside: Vec<Offset> = unscanned.iter().filter(is_unexplained).map(|segment| segment.base).collect();
+    let aside: Vec<Offset> = unscanned
+        .iter()
+        .filter(is_unexplained)
+        .map(|segment| segment.base)
+        .collect();
     let remove = unscanned.iter().map(|segment| segment.base).collect();
-    let cut = reason.map(|reason| Cut { len: last.good_len, remove, aside, reason });
-    Ok(Plan { keep: scanned.len(), end: last.end, cut })
+    let cut = reason.map(|reason| Cut {
+        len: last.good_len,
+        remove,
+        aside,
+        reason,
+    });
+    Ok(Plan {
+        keep: scanned.len(),
+        end: last.end,
+        cut,
+    })
 }
 
 /// Whether a crash cannot have left this segment after the end of the log. Complete batches after an
@@ -121,7 +158,9 @@ pub fn plan(
 /// of the log, below the segment's base offset or of an unknown version are not, and a cleanly closed log has
 /// no incomplete end.
 fn is_unexplained(segment: &UnscannedSegment, end: Offset, is_torn: bool) -> bool {
-    segment.is_unknown || segment.is_misnamed || segment.intact > 0 && (!is_torn || segment.base < end)
+    segment.is_unknown
+        || segment.is_misnamed
+        || segment.intact > 0 && (!is_torn || segment.base < end)
 }
 
 /// Describes a fault that a crash cannot cause, wherever the recovery point is.
@@ -142,9 +181,17 @@ fn unexplained(fault: &Fault) -> Option<String> {
 
 fn empty(recovery_point: Offset) -> Result<Plan, Damage> {
     if recovery_point > Offset::ZERO {
-        return Err(Damage { offset: Offset::ZERO, reason: "all its segments are missing".into() });
+        return Err(Damage {
+            offset: Offset::ZERO,
+            reason: "all its segments are missing".into(),
+        });
     }
-    Ok(Plan { keep: 0, end: Offset::ZERO, cut: None })
+
+    Ok(Plan {
+        keep: 0,
+        end: Offset::ZERO,
+        cut: None,
+    })
 }
 
 #[cfg(test)]
@@ -153,23 +200,39 @@ mod tests {
 
     fn segment(base: i64, end: i64) -> ScannedSegment {
         let len = 100 * (end - base) as u64;
-        ScannedSegment { base: Offset(base), len, good_len: len, end: Offset(end), fault: None }
+        ScannedSegment {
+            base: Offset(base),
+            len,
+            good_len: len,
+            end: Offset(end),
+            fault: None,
+        }
     }
 
     fn torn(base: i64, end: i64) -> ScannedSegment {
         let whole = segment(base, end);
-        ScannedSegment { len: whole.len + 77, fault: Some(Fault::Torn("torn".into())), ..whole }
+        ScannedSegment {
+            len: whole.len + 77,
+            fault: Some(Fault::Torn("torn".into())),
+            ..whole
+        }
     }
 
     fn unscanned(base: i64) -> UnscannedSegment {
-        UnscannedSegment { base: Offset(base), intact: 3, is_unknown: false, is_misnamed: false }
+        UnscannedSegment {
+            base: Offset(base),
+            intact: 3,
+            is_unknown: false,
+            is_misnamed: false,
+        }
     }
 
     #[test]
     fn segments_below_the_recovery_point_are_trusted_except_the_last_one() {
         let bases = [0, 10, 20].map(Offset);
-        let vouched =
-            |is_clean| [0, 9, 10, 15, 20, 99].map(|point| trusted_segments(&bases, Offset(point), is_clean));
+        let vouched = |is_clean| {
+            [0, 9, 10, 15, 20, 99].map(|point| trusted_segments(&bases, Offset(point), is_clean))
+        };
         assert_eq!(vouched(false), [0, 0, 0, 1, 1, 2]);
         assert_eq!(vouched(true), [0, 0, 1, 1, 2, 2]);
         assert_eq!(trusted_segments(&[], Offset(5), true), 0);
@@ -178,13 +241,25 @@ mod tests {
     #[test]
     fn a_complete_log_is_unchanged() {
         let plan = plan(&[segment(0, 10), segment(10, 20)], &[], Offset(20), true).unwrap();
-        assert_eq!(plan, Plan { keep: 2, end: Offset(20), cut: None });
+        assert_eq!(
+            plan,
+            Plan {
+                keep: 2,
+                end: Offset(20),
+                cut: None
+            }
+        );
     }
 
     #[test]
     fn an_incomplete_end_above_the_recovery_point_is_truncated_across_segments() {
-        let plan =
-            plan(&[segment(0, 10), torn(10, 15)], &[unscanned(20), unscanned(30)], Offset(15), true).unwrap();
+        let plan = plan(
+            &[segment(0, 10), torn(10, 15)],
+            &[unscanned(20), unscanned(30)],
+            Offset(15),
+            true,
+        )
+        .unwrap();
         let cut = plan.cut.unwrap();
         assert_eq!((plan.keep, plan.end, cut.len), (2, Offset(15), 500));
         assert_eq!(cut.remove, [Offset(20), Offset(30)]);
@@ -192,16 +267,38 @@ mod tests {
 
     #[test]
     fn a_fault_below_the_recovery_point_is_damage() {
-        let damage = plan(&[segment(0, 10), torn(10, 15)], &[unscanned(20)], Offset(16), true).unwrap_err();
-        assert_eq!(damage, Damage { offset: Offset(15), reason: "torn".into() });
+        let damage = plan(
+            &[segment(0, 10), torn(10, 15)],
+            &[unscanned(20)],
+            Offset(16),
+            true,
+        )
+        .unwrap_err();
+
+        assert_eq!(
+            damage,
+            Damage {
+                offset: Offset(15),
+                reason: "torn".into()
+            }
+        );
     }
 
     #[test]
     fn a_gap_within_a_segment_is_damage_wherever_the_recovery_point_is() {
-        let gap = ScannedSegment { fault: Some(Fault::Gap("later".into())), ..torn(10, 15) };
+        let gap = ScannedSegment {
+            fault: Some(Fault::Gap("later".into())),
+            ..torn(10, 15)
+        };
+
         for point in [0, 12, 15] {
-            let damage =
-                plan(&[segment(0, 10), gap.clone()], &[unscanned(20)], Offset(point), true).unwrap_err();
+            let damage = plan(
+                &[segment(0, 10), gap.clone()],
+                &[unscanned(20)],
+                Offset(point),
+                true,
+            )
+            .unwrap_err();
             assert_eq!(damage.offset, Offset(15));
             assert!(damage.reason.starts_with("later"), "{}", damage.reason);
         }
@@ -209,9 +306,14 @@ mod tests {
 
     #[test]
     fn a_batch_of_an_unknown_version_is_damage_wherever_the_recovery_point_is() {
-        let unknown = ScannedSegment { fault: Some(Fault::Unknown("version 3".into())), ..torn(10, 15) };
+        let unknown = ScannedSegment {
+            fault: Some(Fault::Unknown("version 3".into())),
+            ..torn(10, 15)
+        };
+
         for point in [0, 15, 16] {
-            let damage = plan(&[segment(0, 10), unknown.clone()], &[], Offset(point), true).unwrap_err();
+            let damage =
+                plan(&[segment(0, 10), unknown.clone()], &[], Offset(point), true).unwrap_err();
             assert_eq!(damage.offset, Offset(15));
             assert!(damage.reason.starts_with("version 3"), "{}", damage.reason);
         }
@@ -219,50 +321,116 @@ mod tests {
 
     #[test]
     fn a_missing_segment_is_damage_only_below_the_recovery_point() {
-        assert_eq!(plan(&[segment(0, 10)], &[unscanned(20)], Offset(10), true).unwrap().end, Offset(10));
         assert_eq!(
-            plan(&[segment(0, 10)], &[unscanned(20)], Offset(11), true).unwrap_err().offset,
+            plan(&[segment(0, 10)], &[unscanned(20)], Offset(10), true)
+                .unwrap()
+                .end,
+            Offset(10)
+        );
+        assert_eq!(
+            plan(&[segment(0, 10)], &[unscanned(20)], Offset(11), true)
+                .unwrap_err()
+                .offset,
             Offset(10)
         );
     }
 
     #[test]
     fn a_log_that_ends_before_its_recovery_point_is_damaged() {
-        assert_eq!(plan(&[segment(0, 10)], &[], Offset(11), true).unwrap_err().offset, Offset(10));
+        assert_eq!(
+            plan(&[segment(0, 10)], &[], Offset(11), true)
+                .unwrap_err()
+                .offset,
+            Offset(10)
+        );
         assert!(plan(&[], &[], Offset(1), true).is_err());
         assert_eq!(plan(&[], &[], Offset(0), true).unwrap().keep, 0);
     }
 
     #[test]
     fn the_overlap_of_two_segments_is_not_trusted() {
-        assert_eq!(plan(&[segment(0, 10)], &[unscanned(5)], Offset(6), true).unwrap_err().offset, Offset(5));
-        assert_eq!(plan(&[segment(0, 10)], &[unscanned(5)], Offset(5), true).unwrap().end, Offset(10));
+        assert_eq!(
+            plan(&[segment(0, 10)], &[unscanned(5)], Offset(6), true)
+                .unwrap_err()
+                .offset,
+            Offset(5)
+        );
+        assert_eq!(
+            plan(&[segment(0, 10)], &[unscanned(5)], Offset(5), true)
+                .unwrap()
+                .end,
+            Offset(10)
+        );
     }
 
     #[test]
     fn a_segment_after_the_end_is_set_aside_if_a_crash_does_not_explain_it() {
         let aside = |segment: UnscannedSegment, is_torn| {
-            let plan = plan(&[self::segment(0, 10), torn(10, 15)], &[segment], Offset(0), is_torn);
+            let plan = plan(
+                &[self::segment(0, 10), torn(10, 15)],
+                &[segment],
+                Offset(0),
+                is_torn,
+            );
             let cut = plan.unwrap().cut.unwrap();
-            assert_eq!(cut.remove, [segment.base], "it is no longer part of the log");
+            assert_eq!(
+                cut.remove,
+                [segment.base],
+                "it is no longer part of the log"
+            );
             cut.aside == cut.remove
         };
-        assert!(!aside(unscanned(15), true) && !aside(unscanned(90), true), "a power loss can leave these");
-        assert!(aside(unscanned(90), false), "a cleanly closed log has no incomplete end");
-        assert!(aside(unscanned(14), true), "it overlaps");
+
         assert!(
-            aside(UnscannedSegment { is_misnamed: true, ..unscanned(15) }, true),
+            !aside(unscanned(15), true) && !aside(unscanned(90), true),
+            "a power loss can leave these"
+        );
+        assert!(
+            aside(unscanned(90), false),
+            "a cleanly closed log has no incomplete end"
+        );
+        assert!(aside(unscanned(14), true), "it overlaps");
+
+        assert!(
+            aside(
+                UnscannedSegment {
+                    is_misnamed: true,
+                    ..unscanned(15)
+                },
+                true
+            ),
             "it is a copy of another segment"
         );
+
         for is_torn in [false, true] {
-            assert!(aside(UnscannedSegment { intact: 0, is_unknown: true, ..unscanned(90) }, is_torn));
-            assert!(!aside(UnscannedSegment { intact: 0, ..unscanned(90) }, is_torn), "it has no batches");
+            assert!(aside(
+                UnscannedSegment {
+                    intact: 0,
+                    is_unknown: true,
+                    ..unscanned(90)
+                },
+                is_torn
+            ));
+
+            assert!(
+                !aside(
+                    UnscannedSegment {
+                        intact: 0,
+                        ..unscanned(90)
+                    },
+                    is_torn
+                ),
+                "it has no batches"
+            );
         }
     }
 
     #[test]
     fn a_last_segment_without_complete_batches_becomes_empty() {
         let plan = plan(&[segment(0, 10), torn(10, 10)], &[], Offset(10), true).unwrap();
-        assert_eq!((plan.keep, plan.end, plan.cut.unwrap().len), (2, Offset(10), 0));
+        assert_eq!(
+            (plan.keep, plan.end, plan.cut.unwrap().len),
+            (2, Offset(10), 0)
+        );
     }
 }

@@ -36,10 +36,13 @@ impl Opener<'_> {
             kept.bytes += bytes;
             return;
         }
+
         reachable!("log: an index was dropped to save memory while a log was read");
         kept.dropped.insert(segment.base);
-        segment.index =
-            SegmentIndex::Growing(IndexBuilder::new(segment.base, self.config.index_interval_bytes));
+        segment.index = SegmentIndex::Growing(IndexBuilder::new(
+            segment.base,
+            self.config.index_interval_bytes,
+        ));
     }
 
     /// Builds the index of a segment again if it was dropped.
@@ -47,7 +50,12 @@ impl Opener<'_> {
         if !kept.dropped.remove(&segment.base) {
             return Ok(());
         }
-        always!(segment.growing().offsets().is_empty(), "the index was dropped");
+
+        always!(
+            segment.growing().offsets().is_empty(),
+            "the index was dropped"
+        );
+
         let mut index = IndexBuilder::new(segment.base, self.config.index_interval_bytes);
         let mut walk = Walk::new(segment, 0);
         let mut end = segment.base;
@@ -59,6 +67,7 @@ impl Opener<'_> {
                     reason: format!("found a batch that ends at offset {}", header.last_offset()),
                 }));
             }
+
             end = header.next_offset();
             index.batch(BatchShape {
                 position: position as u32,
@@ -67,6 +76,7 @@ impl Opener<'_> {
                 max_timestamp: header.max_timestamp,
             });
         }
+
         index.finish();
         segment.index = SegmentIndex::Growing(index);
         Ok(())

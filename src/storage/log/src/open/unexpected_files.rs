@@ -9,8 +9,8 @@ use milena_types::Offset;
 
 use crate::clean::{CLEANED, SWAP};
 use crate::names::{
-    ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, SegmentFile, is_aside, join,
-    segment_file, segment_of,
+    ASIDE_SUFFIX, DELETED_SUFFIX, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, SegmentFile,
+    is_aside, join, segment_file, segment_of,
 };
 use crate::segment::remove::remove_segment;
 
@@ -22,21 +22,35 @@ const NAMES_MAX: usize = 10;
 
 /// Removes the segment at `base` from the log, but keeps its batches in a file with another name, which is
 /// returned. A segment without bytes is deleted. Durable with the directory's next sync.
-pub(crate) async fn set_aside(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<Option<String>> {
+pub(crate) async fn set_aside(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    base: Offset,
+) -> io::Result<Option<String>> {
     let path = join(dir, &segment_file(base, SegmentFile::Log));
     let is_empty = disk.open(&path, Open::Read).await?.len().await? == 0;
     let mut aside = None;
     if !is_empty {
-        let names: Vec<String> = disk.list(dir).await?.into_iter().map(|entry| entry.name).collect();
+        let names: Vec<String> = disk
+            .list(dir)
+            .await?
+            .into_iter()
+            .map(|entry| entry.name)
+            .collect();
         let file = segment_file(base, SegmentFile::Log);
-        let free = (1..=ASIDE_MAX).map(|number| aside_name(&file, number)).find(|name| !names.contains(name));
+        let free = (1..=ASIDE_MAX)
+            .map(|number| aside_name(&file, number))
+            .find(|name| !names.contains(name));
         let name = free.ok_or_else(|| {
-            io::Error::other(format!("{ASIDE_MAX} set-aside copies of segment `{file}` exist: remove some"))
+            io::Error::other(format!(
+                "{ASIDE_MAX} set-aside copies of segment `{file}` exist: remove some"
+            ))
         })?;
         disk.rename(&path, &join(dir, &name)).await?;
         reachable!("log: a segment was kept aside");
         aside = Some(name);
     }
+
     remove_segment(disk, dir, base).await?;
     Ok(aside)
 }
@@ -51,18 +65,25 @@ fn aside_name(file: &str, number: usize) -> String {
 
 /// Logs one warning with the unknown `entries` of `dir`. They are left alone.
 pub(crate) fn warn_about_unknown_files(dir: &str, entries: &[Entry]) {
-    let is_unknown =
-        |name: &str, kind: EntryKind| kind != EntryKind::File || !is_known(name) && !is_of_metadata(name);
+    let is_unknown = |name: &str, kind: EntryKind| {
+        kind != EntryKind::File || !is_known(name) && !is_of_metadata(name)
+    };
     let strangers: Vec<&str> = entries
         .iter()
         .filter(|entry| is_unknown(&entry.name, entry.kind))
         .map(|entry| entry.name.as_str())
         .collect();
+
     if !strangers.is_empty() {
         reachable!("log: a log's directory had unknown files");
         let names = strangers[..strangers.len().min(NAMES_MAX)].join(", ");
         let count = strangers.len();
-        tracing::warn!(log = dir, count, names, "unknown files in the log's directory are ignored");
+        tracing::warn!(
+            log = dir,
+            count,
+            names,
+            "unknown files in the log's directory are ignored"
+        );
     }
 }
 
@@ -72,16 +93,28 @@ pub(crate) fn is_known(name: &str) -> bool {
     if [LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA].contains(&whole) || is_aside(name) {
         return true;
     }
+
     let on_its_way = [DELETED_SUFFIX, CLEANED, SWAP];
-    let whole = on_its_way.iter().find_map(|suffix| whole.strip_suffix(suffix)).unwrap_or(whole);
+    let whole = on_its_way
+        .iter()
+        .find_map(|suffix| whole.strip_suffix(suffix))
+        .unwrap_or(whole);
     let base = segment_of(whole);
-    base.is_some_and(|base| SegmentFile::ALL.iter().any(|kind| segment_file(base, *kind) == whole))
+    base.is_some_and(|base| {
+        SegmentFile::ALL
+            .iter()
+            .any(|kind| segment_file(base, *kind) == whole)
+    })
 }
 
 /// Whether the metadata log may also have such a file.
 fn is_of_metadata(name: &str) -> bool {
     let whole = name.strip_suffix(".tmp").unwrap_or(name);
-    whole == "quorum-state" || whole.strip_suffix(DELETED_SUFFIX).unwrap_or(whole).ends_with(".checkpoint")
+    whole == "quorum-state"
+        || whole
+            .strip_suffix(DELETED_SUFFIX)
+            .unwrap_or(whole)
+            .ends_with(".checkpoint")
 }
 
 #[cfg(test)]
@@ -91,6 +124,7 @@ mod tests {
     #[test]
     fn only_the_files_of_a_log_are_known_including_temporary_ones() {
         const BASE: &str = "00000000000000000010";
+
         for known in [
             ".log",
             ".index",
@@ -102,15 +136,33 @@ mod tests {
         ] {
             assert!(is_known(&format!("{BASE}{known}")), "{known}");
         }
-        for known in ["leader-epoch-checkpoint", "leader-epoch-checkpoint.tmp", "partition.metadata"] {
+
+        for known in [
+            "leader-epoch-checkpoint",
+            "leader-epoch-checkpoint.tmp",
+            "partition.metadata",
+        ] {
             assert!(is_known(known), "{known}");
         }
+
         for number in [1, 2, ASIDE_MAX] {
             assert!(is_known(&aside_name(&format!("{BASE}.log"), number)));
         }
-        for stranger in ["notes.txt", "12.log", "10.log.deleted", &format!("{BASE}.log.old"), BASE, ""] {
-            assert!(!is_known(stranger) && !is_of_metadata(stranger), "{stranger}");
+
+        for stranger in [
+            "notes.txt",
+            "12.log",
+            "10.log.deleted",
+            &format!("{BASE}.log.old"),
+            BASE,
+            "",
+        ] {
+            assert!(
+                !is_known(stranger) && !is_of_metadata(stranger),
+                "{stranger}"
+            );
         }
+
         assert!(is_of_metadata("quorum-state"));
         assert!(is_of_metadata("00000000000000000000-0000000000.checkpoint"));
     }

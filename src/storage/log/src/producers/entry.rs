@@ -69,7 +69,9 @@ impl ProducerEntry {
 
     /// The last sequence of this epoch, or -1.
     pub fn last_sequence(&self) -> Sequence {
-        self.batches.back().map_or(Sequence::NONE, |batch| batch.last_sequence)
+        self.batches
+            .back()
+            .map_or(Sequence::NONE, |batch| batch.last_sequence)
     }
 
     /// The largest timestamp of the newest batch.
@@ -100,8 +102,10 @@ impl ProducerEntry {
         if batch.epoch != self.epoch || batch.is_control {
             return None;
         }
+
         let same = |known: &&BatchMetadata| {
-            known.first_sequence == batch.first_sequence && known.last_sequence == batch.last_sequence
+            known.first_sequence == batch.first_sequence
+                && known.last_sequence == batch.last_sequence
         };
         self.batches.iter().find(same).copied()
     }
@@ -111,8 +115,18 @@ impl ProducerEntry {
         if batch.is_control {
             return Ok(());
         }
-        let last = if batch.epoch == self.epoch { self.last_sequence() } else { Sequence::NONE };
-        let expected = if last == Sequence::NONE { Sequence(0) } else { last.plus(1) };
+
+        let last = if batch.epoch == self.epoch {
+            self.last_sequence()
+        } else {
+            Sequence::NONE
+        };
+        let expected = if last == Sequence::NONE {
+            Sequence(0)
+        } else {
+            last.plus(1)
+        };
+
         if batch.first_sequence != expected {
             return Err(AppendError::OutOfOrderSequence {
                 producer_id: batch.producer_id,
@@ -120,18 +134,28 @@ impl ProducerEntry {
                 last: self.last_sequence(),
             });
         }
+
         if self.transaction_start.is_some() && !batch.is_transactional {
-            return Err(AppendError::InvalidTxnState { producer_id: batch.producer_id });
+            return Err(AppendError::InvalidTxnState {
+                producer_id: batch.producer_id,
+            });
         }
+
         Ok(())
     }
 
     /// Rejects the batch of a producer, or the marker of a coordinator, that was replaced.
     pub(super) fn check_epochs(&self, batch: &ProducerBatch) -> Result<(), AppendError> {
-        let (producer_id, epoch) = (batch.producer_id, batch.epoch);
+        let producer_id = batch.producer_id;
+        let epoch = batch.epoch;
         if epoch < self.epoch {
-            return Err(AppendError::InvalidProducerEpoch { producer_id, epoch, current: self.epoch });
+            return Err(AppendError::InvalidProducerEpoch {
+                producer_id,
+                epoch,
+                current: self.epoch,
+            });
         }
+
         match batch.marker {
             Some(marker) if marker.coordinator_epoch < self.coordinator_epoch => {
                 Err(AppendError::CoordinatorFenced {
@@ -146,28 +170,39 @@ impl ProducerEntry {
 
     /// Updates the state with a batch at `base`. Returns the first offset of the transaction that it ends, if
     /// any.
-    pub(super) fn learn(&mut self, batch: &ProducerBatch, base: Offset, now: Timestamp) -> Option<Offset> {
+    pub(super) fn learn(
+        &mut self,
+        batch: &ProducerBatch,
+        base: Offset,
+        now: Timestamp,
+    ) -> Option<Offset> {
         if batch.is_control && batch.marker.is_none() {
             // compaction removed its records, and the transaction that it ended with them
             return None;
         }
+
         if batch.epoch != self.epoch {
             self.batches.clear();
             self.epoch = batch.epoch;
         }
+
         self.last_timestamp = batch.max_timestamp;
+
         // setting the clock back must not make a producer look older
         self.last_seen = self.last_seen.max(now);
         if let Some(marker) = batch.marker {
             self.coordinator_epoch = marker.coordinator_epoch;
             return self.transaction_start.take();
         }
+
         if batch.is_transactional && self.transaction_start.is_none() {
             self.transaction_start = Some(base);
         }
+
         if self.batches.len() == BATCHES_RETAINED {
             self.batches.pop_front();
         }
+
         self.batches.push_back(BatchMetadata {
             first_sequence: batch.first_sequence,
             last_sequence: batch.last_sequence,
@@ -176,6 +211,7 @@ impl ProducerEntry {
             max_timestamp: batch.max_timestamp,
             log_append_time: batch.log_append_time,
         });
+
         always!(self.batches.len() <= BATCHES_RETAINED);
         None
     }
@@ -194,7 +230,14 @@ impl ProducerEntry {
         now: Timestamp,
     ) -> ProducerEntry {
         always!(batches.len() <= BATCHES_RETAINED);
-        ProducerEntry { epoch, batches, last_timestamp, last_seen: now, coordinator_epoch, transaction_start }
+        ProducerEntry {
+            epoch,
+            batches,
+            last_timestamp,
+            last_seen: now,
+            coordinator_epoch,
+            transaction_start,
+        }
     }
 
     /// Adds the older batches from the `.batches` file, if the last of them is the batch in the snapshot.
@@ -210,6 +253,7 @@ impl ProducerEntry {
     }
 
     pub(super) fn is_expired(&self, now: Timestamp, expiration_ms: i64) -> bool {
-        self.transaction_start.is_none() && now.get().saturating_sub(self.last_seen.get()) >= expiration_ms
+        self.transaction_start.is_none()
+            && now.get().saturating_sub(self.last_seen.get()) >= expiration_ms
     }
 }

@@ -35,8 +35,13 @@ impl Producers {
     /// Decides about a marker. A late one must not end a later transaction (KIP-1228): with `raises_epoch`, a
     /// transaction that is open in the epoch of the marker is a later one.
     pub fn judge_marker(&self, new: &NewMarker) -> Result<MarkerVerdict, AppendError> {
-        let Some(entry) = self.get(new.producer_id) else { return Ok(MarkerVerdict::Append) };
-        let (current, coordinator_epoch) = (entry.epoch(), new.marker.coordinator_epoch);
+        let Some(entry) = self.get(new.producer_id) else {
+            return Ok(MarkerVerdict::Append);
+        };
+
+        let current = entry.epoch();
+        let coordinator_epoch = new.marker.coordinator_epoch;
+
         let is_open = entry.transaction_start().is_some();
         if new.epoch < current || (new.epoch == current && is_open && new.raises_epoch) {
             sometimes!("a marker came too late for its transaction");
@@ -46,6 +51,7 @@ impl Producers {
                 current,
             });
         }
+
         if coordinator_epoch < entry.coordinator_epoch() {
             return Err(AppendError::CoordinatorFenced {
                 producer_id: new.producer_id,
@@ -53,10 +59,12 @@ impl Producers {
                 current: entry.coordinator_epoch(),
             });
         }
+
         let is_known = new.raises_epoch || coordinator_epoch == entry.coordinator_epoch();
-        match new.epoch == current && !is_open && is_known {
-            true => Ok(MarkerVerdict::Written),
-            false => Ok(MarkerVerdict::Append),
+        if new.epoch == current && !is_open && is_known {
+            Ok(MarkerVerdict::Written)
+        } else {
+            Ok(MarkerVerdict::Append)
         }
     }
 }
@@ -86,44 +94,76 @@ mod tests {
     }
 
     fn marker(coordinator_epoch: i32) -> EndMarker {
-        EndMarker { committed: true, coordinator_epoch }
+        EndMarker {
+            committed: true,
+            coordinator_epoch,
+        }
     }
 
     /// The verdict about a marker after these batches: `None` for an error.
-    fn judge(batches: &[ProducerBatch], epoch: i16, of: i32, raises_epoch: bool) -> Option<MarkerVerdict> {
+    fn judge(
+        batches: &[ProducerBatch],
+        epoch: i16,
+        of: i32,
+        raises_epoch: bool,
+    ) -> Option<MarkerVerdict> {
         let mut producers = Producers::default();
         for (at, batch) in (0..).zip(batches) {
             producers.learn(batch, Offset(at), Timestamp(1));
         }
-        let new =
-            NewMarker { producer_id: ID, epoch: ProducerEpoch(epoch), marker: marker(of), raises_epoch };
+
+        let new = NewMarker {
+            producer_id: ID,
+            epoch: ProducerEpoch(epoch),
+            marker: marker(of),
+            raises_epoch,
+        };
         producers.judge_marker(&new).ok()
     }
 
     #[test]
     fn markers_of_version_2_end_only_their_own_transaction() {
         use MarkerVerdict::{Append, Written};
+
         let open = [batch(3, None)];
         assert_eq!(judge(&[], 4, 1, true), Some(Append));
         assert_eq!(judge(&open, 4, 1, true), Some(Append));
         let ended = [batch(3, None), batch(4, Some(marker(1)))];
         assert_eq!(judge(&ended, 4, 1, true), Some(Written), "it is sent again");
-        assert_eq!(judge(&ended, 4, 2, true), Some(Written), "by another coordinator");
-        assert_eq!(judge(&ended, 4, 0, true), None, "by a coordinator that was replaced");
+        assert_eq!(
+            judge(&ended, 4, 2, true),
+            Some(Written),
+            "by another coordinator"
+        );
+        assert_eq!(
+            judge(&ended, 4, 0, true),
+            None,
+            "by a coordinator that was replaced"
+        );
+
         let next = [batch(3, None), batch(4, Some(marker(1))), batch(4, None)];
-        assert_eq!(judge(&next, 4, 1, true), None, "the next transaction is open");
+        assert_eq!(
+            judge(&next, 4, 1, true),
+            None,
+            "the next transaction is open"
+        );
         assert_eq!(judge(&next, 5, 1, true), Some(Append));
     }
 
     #[test]
     fn markers_of_version_1_have_the_epoch_of_their_transaction() {
         use MarkerVerdict::{Append, Written};
+
         let open = [batch(3, None)];
         assert_eq!(judge(&open, 3, 1, false), Some(Append));
         assert_eq!(judge(&open, 2, 1, false), None);
         let ended = [batch(3, None), batch(3, Some(marker(1)))];
         assert_eq!(judge(&ended, 3, 1, false), Some(Written));
-        assert_eq!(judge(&ended, 3, 2, false), Some(Append), "it fences the last coordinator");
+        assert_eq!(
+            judge(&ended, 3, 2, false),
+            Some(Append),
+            "it fences the last coordinator"
+        );
         assert_eq!(judge(&ended, 3, 0, false), None);
     }
 }

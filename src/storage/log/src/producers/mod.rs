@@ -65,9 +65,13 @@ impl ProducerBatch {
         let header = &batch.header;
         let mut producer = ProducerBatch::of_header(header);
         if producer.is_control && producer.producer_id.is_idempotent() {
-            let first = batch.records(&Limits::default()).ok().and_then(|mut records| records.next()?.ok());
+            let first = batch
+                .records(&Limits::default())
+                .ok()
+                .and_then(|mut records| records.next()?.ok());
             producer.marker = first.and_then(|record| read_end_marker(&record).ok().flatten());
         }
+
         producer
     }
 
@@ -123,7 +127,12 @@ impl Producers {
 
     /// Updates the state with a batch at `base` that is already in the log. `now` is this node's wall clock,
     /// not the batch's timestamp. Returns the transaction that the batch ends, if any.
-    pub fn learn(&mut self, batch: &ProducerBatch, base: Offset, now: Timestamp) -> Option<EndedTxn> {
+    pub fn learn(
+        &mut self,
+        batch: &ProducerBatch,
+        base: Offset,
+        now: Timestamp,
+    ) -> Option<EndedTxn> {
         let mut pending = self.start_append();
         pending.learn(self, batch, base, now);
         let ended = pending.ended().first().copied();
@@ -138,6 +147,7 @@ impl Producers {
             let known = before.entries.get(id);
             known.inspect(|known| entry.copy_age(known)).is_some()
         });
+
         let entries = &self.entries;
         Arc::make_mut(&mut self.transactions).retain(|id| entries.contains_key(&id));
         self.check_invariants();
@@ -156,7 +166,8 @@ impl Producers {
     /// This uses the node's clock. Kafka uses the timestamp of the newest batch, so it removes a producer of
     /// old data at once, and at every restart, and then appends its retries twice.
     pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
-        self.entries.retain(|_, entry| !entry.is_expired(now, expiration_ms));
+        self.entries
+            .retain(|_, entry| !entry.is_expired(now, expiration_ms));
         self.check_invariants();
     }
 

@@ -31,38 +31,70 @@ impl PendingProducers {
         if !batch.producer_id.is_idempotent() {
             return Ok(Verdict::Append);
         }
+
         // a producer without state (new, expired, or with deleted records) may start with any epoch and
         // sequence (KIP-360)
-        let entry = self.touched.get(&batch.producer_id).or_else(|| known.get(batch.producer_id));
-        let Some(entry) = entry else { return Ok(Verdict::Append) };
+        let entry = self
+            .touched
+            .get(&batch.producer_id)
+            .or_else(|| known.get(batch.producer_id));
+        let Some(entry) = entry else {
+            return Ok(Verdict::Append);
+        };
         if let Some(duplicate) = entry.duplicate_of(batch) {
             return Ok(Verdict::Duplicate(duplicate));
         }
+
         entry.check(batch)?;
         Ok(Verdict::Append)
     }
 
     /// Checks the batch of a coordinator. Its batches have no sequences, so only the epochs count.
-    pub fn check_epochs(&self, known: &Producers, batch: &ProducerBatch) -> Result<(), AppendError> {
-        let entry = self.touched.get(&batch.producer_id).or_else(|| known.get(batch.producer_id));
-        entry.filter(|_| batch.producer_id.is_idempotent()).map_or(Ok(()), |entry| entry.check_epochs(batch))
+    pub fn check_epochs(
+        &self,
+        known: &Producers,
+        batch: &ProducerBatch,
+    ) -> Result<(), AppendError> {
+        let entry = self
+            .touched
+            .get(&batch.producer_id)
+            .or_else(|| known.get(batch.producer_id));
+        entry
+            .filter(|_| batch.producer_id.is_idempotent())
+            .map_or(Ok(()), |entry| entry.check_epochs(batch))
     }
 
     /// Updates the state with a batch that will be written at `base`.
-    pub fn learn(&mut self, known: &Producers, batch: &ProducerBatch, base: Offset, now: Timestamp) {
+    pub fn learn(
+        &mut self,
+        known: &Producers,
+        batch: &ProducerBatch,
+        base: Offset,
+        now: Timestamp,
+    ) {
         let id = batch.producer_id;
         if !id.is_idempotent() {
             return;
         }
-        let entry = self.touched.entry(id).or_insert_with(|| known.get(id).cloned().unwrap_or_default());
+
+        let entry = self
+            .touched
+            .entry(id)
+            .or_insert_with(|| known.get(id).cloned().unwrap_or_default());
         let was_open = entry.transaction_start();
         let ended = entry.learn(batch, base, now);
-        if let Some(start) = entry.transaction_start().filter(|start| Some(*start) != was_open) {
+
+        if let Some(start) = entry
+            .transaction_start()
+            .filter(|start| Some(*start) != was_open)
+        {
             Arc::make_mut(&mut self.transactions).begin(start, id);
         }
+
         if let (Some(start), Some(marker)) = (ended, batch.marker) {
             let transactions = Arc::make_mut(&mut self.transactions);
-            self.ended.push(transactions.end(id, start, base, !marker.committed));
+            self.ended
+                .push(transactions.end(id, start, base, !marker.committed));
         }
     }
 

@@ -26,15 +26,20 @@ impl Producers {
         bytes.put_i16(VERSION);
         bytes.put_u32(0);
         bytes.put_u32(crc32c(snapshot));
+
         for (id, entry) in self.entries() {
             let batches: Vec<&BatchMetadata> = entry.batches().collect();
-            let is_told = batches.iter().all(|batch| batch.log_append_time == Timestamp::NONE);
+            let is_told = batches
+                .iter()
+                .all(|batch| batch.log_append_time == Timestamp::NONE);
             if is_told && batches.len() < 2 {
                 continue;
             }
+
             bytes.put_i64(id.get());
             bytes.put_i16(entry.epoch().get());
             bytes.put_u8(batches.len() as u8);
+
             for batch in batches {
                 bytes.put_i32(batch.first_sequence.get());
                 bytes.put_i32(batch.last_sequence.get());
@@ -44,9 +49,11 @@ impl Producers {
                 bytes.put_i64(batch.log_append_time.get());
             }
         }
+
         if bytes.len() == HEAD {
             return None;
         }
+
         let crc = crc32c(&bytes[6..]);
         bytes[2..6].copy_from_slice(&crc.to_be_bytes());
         Some(bytes.into())
@@ -65,19 +72,30 @@ impl Producers {
         if rest.get_u32() != crc32c(snapshot) {
             return Err("it belongs to another snapshot");
         }
+
         while rest.len() >= PRODUCER {
-            let (id, epoch, count) = (ProducerId(rest.get_i64()), rest.get_i16(), rest.get_u8() as usize);
+            let id = ProducerId(rest.get_i64());
+            let epoch = rest.get_i16();
+            let count = rest.get_u8() as usize;
             if count > BATCHES_RETAINED || rest.len() < count * BATCH {
                 return Err("it is truncated");
             }
+
             let batches: VecDeque<BatchMetadata> = (0..count).map(|_| batch(&mut rest)).collect();
-            if let Some(entry) =
-                self.entries.get_mut(&id).filter(|entry| entry.epoch() == ProducerEpoch(epoch))
+            if let Some(entry) = self
+                .entries
+                .get_mut(&id)
+                .filter(|entry| entry.epoch() == ProducerEpoch(epoch))
             {
                 entry.remember(batches);
             }
         }
-        if rest.is_empty() { Ok(()) } else { Err("it is truncated") }
+
+        if rest.is_empty() {
+            Ok(())
+        } else {
+            Err("it is truncated")
+        }
     }
 }
 

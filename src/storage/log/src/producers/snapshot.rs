@@ -41,12 +41,21 @@ pub enum BadSnapshot {
 impl Producers {
     /// The content of the file.
     pub fn encode_snapshot(&self) -> Bytes {
-        let entries = self.entries.iter().map(|(id, entry)| encode_entry(*id, entry)).collect();
-        let snapshot = ProducerSnapshot { crc: 0, producer_entries: entries };
-        let body = milena_wire::encode(&snapshot, VERSION).expect("fewer producers than an array may have");
+        let entries = self
+            .entries
+            .iter()
+            .map(|(id, entry)| encode_entry(*id, entry))
+            .collect();
+        let snapshot = ProducerSnapshot {
+            crc: 0,
+            producer_entries: entries,
+        };
+        let body = milena_wire::encode(&snapshot, VERSION)
+            .expect("fewer producers than an array may have");
         let mut bytes = Vec::with_capacity(2 + body.len());
         bytes.extend_from_slice(&VERSION.to_be_bytes());
         bytes.extend_from_slice(&body);
+
         let crc = crc32c(&bytes[HEAD..]);
         bytes[2..HEAD].copy_from_slice(&crc.to_be_bytes());
         bytes.into()
@@ -54,29 +63,43 @@ impl Producers {
 
     /// Decodes the snapshot at `offset`. `now` is this node's wall clock, from which the age of the producers
     /// counts.
-    pub fn decode_snapshot(bytes: &Bytes, offset: Offset, now: Timestamp) -> Result<Producers, BadSnapshot> {
+    pub fn decode_snapshot(
+        bytes: &Bytes,
+        offset: Offset,
+        now: Timestamp,
+    ) -> Result<Producers, BadSnapshot> {
         let Some((head, rest)) = bytes.split_first_chunk::<HEAD>() else {
             return Err(BadSnapshot::Short(bytes.len()));
         };
+
         let version = i16::from_be_bytes([head[0], head[1]]);
         if version != VERSION {
             return Err(BadSnapshot::Version(version));
         }
-        let (said, computed) = (u32::from_be_bytes([head[2], head[3], head[4], head[5]]), crc32c(rest));
+
+        let said = u32::from_be_bytes([head[2], head[3], head[4], head[5]]);
+        let computed = crc32c(rest);
         if said != computed {
             return Err(BadSnapshot::Crc { computed, said });
         }
+
         let snapshot: ProducerSnapshot = milena_wire::decode(bytes.slice(2..), VERSION)
             .map_err(|error| BadSnapshot::Content(error.to_string()))?;
         let mut producers = Producers::default();
         let transactions = Arc::make_mut(&mut producers.transactions);
+
         for known in &snapshot.producer_entries {
             let (id, entry) = decode_entry(known, offset, now)?;
-            let is_new = entry.transaction_start().is_none_or(|start| transactions.restore(start, id));
+            let is_new = entry
+                .transaction_start()
+                .is_none_or(|start| transactions.restore(start, id));
             if !is_new || producers.entries.insert(id, entry).is_some() {
-                return Err(BadSnapshot::Content(format!("producer {id} contradicts another entry")));
+                return Err(BadSnapshot::Content(format!(
+                    "producer {id} contradicts another entry"
+                )));
             }
         }
+
         Ok(producers)
     }
 }
@@ -105,13 +128,15 @@ fn decode_entry(
     if !id.is_idempotent() {
         return bad("a negative id");
     }
+
     let mut batches = VecDeque::new();
     if known.last_offset >= 0 {
-        let is_within =
-            known.last_offset < offset.get() && (0..=known.last_offset).contains(&known.offset_delta.into());
+        let is_within = known.last_offset < offset.get()
+            && (0..=known.last_offset).contains(&known.offset_delta.into());
         if !is_within || known.last_sequence < 0 {
             return bad("an impossible last batch");
         }
+
         let last_offset = Offset(known.last_offset);
         batches.push_back(BatchMetadata {
             first_sequence: before(Sequence(known.last_sequence), known.offset_delta),
@@ -122,10 +147,13 @@ fn decode_entry(
             log_append_time: Timestamp::NONE,
         });
     }
+
     if known.current_txn_first_offset >= offset.get() {
         return bad("a transaction that starts after the snapshot");
     }
-    let start = (known.current_txn_first_offset >= 0).then_some(Offset(known.current_txn_first_offset));
+
+    let start =
+        (known.current_txn_first_offset >= 0).then_some(Offset(known.current_txn_first_offset));
     let entry = ProducerEntry::restored(
         ProducerEpoch(known.epoch),
         Timestamp(known.timestamp),

@@ -24,8 +24,16 @@ fn batch(epoch: i16, first: i32, count: i32) -> ProducerBatch {
 }
 
 fn marker(epoch: i16, committed: bool, coordinator_epoch: i32) -> ProducerBatch {
-    let marker = Some(EndMarker { committed, coordinator_epoch });
-    ProducerBatch { is_transactional: true, is_control: true, marker, ..batch(epoch, 0, 1) }
+    let marker = Some(EndMarker {
+        committed,
+        coordinator_epoch,
+    });
+    ProducerBatch {
+        is_transactional: true,
+        is_control: true,
+        marker,
+        ..batch(epoch, 0, 1)
+    }
 }
 
 /// A log without data that appends the batches that pass the checks.
@@ -37,7 +45,11 @@ struct Sink {
 
 impl Sink {
     fn append(&mut self, batch: ProducerBatch) -> Result<(i64, bool), AppendError> {
-        match self.producers.start_append().check(&self.producers, &batch)? {
+        match self
+            .producers
+            .start_append()
+            .check(&self.producers, &batch)?
+        {
             Verdict::Duplicate(known) => Ok((known.first_offset.get(), true)),
             Verdict::Append => {
                 let base = self.end;
@@ -57,13 +69,27 @@ fn is_gap(result: Result<(i64, bool), AppendError>) -> bool {
 fn a_retry_of_one_of_the_last_five_batches_gets_its_first_offsets() {
     let mut sink = Sink::default();
     for n in 0..7 {
-        assert_eq!(sink.append(batch(0, n * 3, 3)), Ok((i64::from(n) * 3, false)));
+        assert_eq!(
+            sink.append(batch(0, n * 3, 3)),
+            Ok((i64::from(n) * 3, false))
+        );
     }
+
     for n in 2..7 {
-        assert_eq!(sink.append(batch(0, n * 3, 3)), Ok((i64::from(n) * 3, true)));
+        assert_eq!(
+            sink.append(batch(0, n * 3, 3)),
+            Ok((i64::from(n) * 3, true))
+        );
     }
-    assert!(is_gap(sink.append(batch(0, 3, 3))), "the sixth last is forgotten");
-    assert!(is_gap(sink.append(batch(0, 6, 2))), "only the same sequence range is a retry");
+
+    assert!(
+        is_gap(sink.append(batch(0, 3, 3))),
+        "the sixth last is forgotten"
+    );
+    assert!(
+        is_gap(sink.append(batch(0, 6, 2))),
+        "only the same sequence range is a retry"
+    );
 }
 
 #[test]
@@ -88,10 +114,21 @@ fn a_new_epoch_starts_at_zero_and_fences_the_old_one() {
     sink.append(batch(1, 0, 5)).unwrap();
     assert!(is_gap(sink.append(batch(2, 5, 1))));
     sink.append(batch(2, 0, 5)).unwrap();
+
     let fenced = sink.append(batch(1, 5, 1)).unwrap_err();
-    assert!(matches!(fenced, AppendError::InvalidProducerEpoch { current: ProducerEpoch(2), .. }));
+    assert!(matches!(
+        fenced,
+        AppendError::InvalidProducerEpoch {
+            current: ProducerEpoch(2),
+            ..
+        }
+    ));
+
     assert!(
-        matches!(sink.append(batch(1, 0, 5)), Err(AppendError::InvalidProducerEpoch { .. })),
+        matches!(
+            sink.append(batch(1, 0, 5)),
+            Err(AppendError::InvalidProducerEpoch { .. })
+        ),
         "retries are fenced too"
     );
 }
@@ -116,7 +153,11 @@ fn sequences_wrap_to_zero() {
 fn inactive_producers_expire_unless_they_have_an_open_transaction() {
     let mut sink = Sink::default();
     sink.append(batch(0, 0, 1)).unwrap();
-    let open = ProducerBatch { producer_id: ProducerId(8), is_transactional: true, ..batch(0, 0, 1) };
+    let open = ProducerBatch {
+        producer_id: ProducerId(8),
+        is_transactional: true,
+        ..batch(0, 0, 1)
+    };
     sink.append(open).unwrap();
     sink.producers.expire(Timestamp(1099), 100);
     assert_eq!(sink.producers.entries().count(), 2);
@@ -128,33 +169,69 @@ fn inactive_producers_expire_unless_they_have_an_open_transaction() {
 #[test]
 fn a_non_transactional_batch_is_rejected_during_a_transaction() {
     let mut sink = Sink::default();
-    sink.append(ProducerBatch { is_transactional: true, ..batch(0, 0, 1) }).unwrap();
-    assert_eq!(sink.append(batch(0, 1, 1)), Err(AppendError::InvalidTxnState { producer_id: ID }));
+    sink.append(ProducerBatch {
+        is_transactional: true,
+        ..batch(0, 0, 1)
+    })
+    .unwrap();
+    assert_eq!(
+        sink.append(batch(0, 1, 1)),
+        Err(AppendError::InvalidTxnState { producer_id: ID })
+    );
+
     let marker = marker(1, true, 0);
     sink.append(marker).unwrap();
-    assert!(is_gap(sink.append(batch(1, 1, 1))), "a new epoch starts at sequence zero, even after a marker");
+    assert!(
+        is_gap(sink.append(batch(1, 1, 1))),
+        "a new epoch starts at sequence zero, even after a marker"
+    );
     assert!(sink.append(batch(1, 0, 1)).is_ok());
 }
 
 #[test]
 fn markers_with_an_old_coordinator_or_producer_epoch_are_rejected() {
     let mut sink = Sink::default();
-    sink.append(ProducerBatch { is_transactional: true, ..batch(3, 0, 2) }).unwrap();
+    sink.append(ProducerBatch {
+        is_transactional: true,
+        ..batch(3, 0, 2)
+    })
+    .unwrap();
     assert_eq!(sink.producers.transactions().first_open(), Some(Offset(0)));
     sink.append(marker(3, false, 7)).unwrap();
     assert_eq!(sink.producers.transactions().first_open(), None);
+
     let fenced = sink.append(marker(3, true, 6)).unwrap_err();
-    assert_eq!(fenced, AppendError::CoordinatorFenced { producer_id: ID, epoch: 6, current: 7 });
-    assert!(matches!(sink.append(marker(2, true, 8)), Err(AppendError::InvalidProducerEpoch { .. })));
+    assert_eq!(
+        fenced,
+        AppendError::CoordinatorFenced {
+            producer_id: ID,
+            epoch: 6,
+            current: 7
+        }
+    );
+
+    assert!(matches!(
+        sink.append(marker(2, true, 8)),
+        Err(AppendError::InvalidProducerEpoch { .. })
+    ));
     sink.append(marker(3, true, 7)).unwrap();
 }
 
 #[test]
 fn a_marker_without_records_changes_nothing() {
     let mut sink = Sink::default();
-    sink.append(ProducerBatch { is_transactional: true, ..batch(0, 0, 1) }).unwrap();
+    sink.append(ProducerBatch {
+        is_transactional: true,
+        ..batch(0, 0, 1)
+    })
+    .unwrap();
+
     let before = sink.producers.clone();
-    sink.append(ProducerBatch { marker: None, ..marker(1, true, 1) }).unwrap();
+    sink.append(ProducerBatch {
+        marker: None,
+        ..marker(1, true, 1)
+    })
+    .unwrap();
     assert_eq!(sink.producers, before);
 }
 
@@ -166,17 +243,33 @@ fn any_sink(steps: &[(i64, u8, i32)]) -> Sink {
         let epoch = known.map_or(ProducerEpoch(0), ProducerEntry::epoch);
         let is_open = known.is_some_and(|known| known.transaction_start().is_some());
         let last = known.map_or(Sequence::NONE, ProducerEntry::last_sequence);
-        let first = if last == Sequence::NONE { Sequence(0) } else { last.plus(1) };
+        let first = if last == Sequence::NONE {
+            Sequence(0)
+        } else {
+            last.plus(1)
+        };
+
         let next = match kind {
-            0 if is_open => ProducerBatch { producer_id: id, ..marker(epoch.get(), *count % 2 == 0, *count) },
-            1 if is_open => ProducerBatch { producer_id: id, ..marker(epoch.get() + 1, false, 99) },
+            0 if is_open => ProducerBatch {
+                producer_id: id,
+                ..marker(epoch.get(), *count % 2 == 0, *count)
+            },
+            1 if is_open => ProducerBatch {
+                producer_id: id,
+                ..marker(epoch.get() + 1, false, 99)
+            },
             kind => {
                 let is_transactional = is_open || kind % 2 == 0;
-                ProducerBatch { producer_id: id, is_transactional, ..batch(epoch.get(), first.get(), *count) }
+                ProducerBatch {
+                    producer_id: id,
+                    is_transactional,
+                    ..batch(epoch.get(), first.get(), *count)
+                }
             }
         };
         let _ = sink.append(next);
     }
+
     sink
 }
 

@@ -58,9 +58,17 @@ impl Transactions {
     /// The last stable offset for this high watermark: the limit for read_committed consumers. A transaction
     /// whose marker is at or above the high watermark counts as open.
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
-        let unreplicated = self.unreplicated.iter().find(|(_, marker)| **marker >= high_watermark);
-        let unstable = self.first_open().into_iter().chain(unreplicated.map(|(first, _)| *first));
-        unstable.min().map_or(high_watermark, |first| first.min(high_watermark))
+        let unreplicated = self
+            .unreplicated
+            .iter()
+            .find(|(_, marker)| **marker >= high_watermark);
+        let unstable = self
+            .first_open()
+            .into_iter()
+            .chain(unreplicated.map(|(first, _)| *first));
+        unstable
+            .min()
+            .map_or(high_watermark, |first| first.min(high_watermark))
     }
 
     pub(super) fn begin(&mut self, first: Offset, producer_id: ProducerId) {
@@ -76,18 +84,31 @@ impl Transactions {
         is_aborted: bool,
     ) -> EndedTxn {
         let was_open = self.open.remove(&first);
-        always!(was_open == Some(producer_id), "an ended transaction was open before");
+        always!(
+            was_open == Some(producer_id),
+            "an ended transaction was open before"
+        );
         self.unreplicated.insert(first, marker);
+
         let last_stable_offset = self.first_open().unwrap_or(marker.next());
-        EndedTxn { producer_id, first_offset: first, last_offset: marker, last_stable_offset, is_aborted }
+        EndedTxn {
+            producer_id,
+            first_offset: first,
+            last_offset: marker,
+            last_stable_offset,
+            is_aborted,
+        }
     }
 
     pub(super) fn has_replicated(&self, high_watermark: Offset) -> bool {
-        self.unreplicated.values().any(|marker| *marker < high_watermark)
+        self.unreplicated
+            .values()
+            .any(|marker| *marker < high_watermark)
     }
 
     pub(super) fn replicated_up_to(&mut self, high_watermark: Offset) {
-        self.unreplicated.retain(|_, marker| *marker >= high_watermark);
+        self.unreplicated
+            .retain(|_, marker| *marker >= high_watermark);
     }
 
     pub(super) fn retain(&mut self, is_known: impl Fn(ProducerId) -> bool) {
@@ -110,12 +131,21 @@ mod tests {
         transactions.begin(Offset(8), ProducerId(2));
         assert_eq!(transactions.last_stable_offset(Offset(20)), Offset(5));
         assert_eq!(transactions.last_stable_offset(Offset(3)), Offset(3));
+
         let ended = transactions.end(ProducerId(1), Offset(5), Offset(10), true);
         assert_eq!(ended.last_stable_offset, Offset(8));
-        assert_eq!(transactions.last_stable_offset(Offset(10)), Offset(5), "the marker is not replicated");
+        assert_eq!(
+            transactions.last_stable_offset(Offset(10)),
+            Offset(5),
+            "the marker is not replicated"
+        );
         assert_eq!(transactions.last_stable_offset(Offset(11)), Offset(8));
+
         let ended = transactions.end(ProducerId(2), Offset(8), Offset(12), false);
-        assert_eq!((ended.last_stable_offset, ended.aborted()), (Offset(13), None));
+        assert_eq!(
+            (ended.last_stable_offset, ended.aborted()),
+            (Offset(13), None)
+        );
         assert_eq!(transactions.last_stable_offset(Offset(20)), Offset(20));
         transactions.replicated_up_to(Offset(11));
         assert_eq!(transactions.last_stable_offset(Offset(12)), Offset(8));

@@ -21,6 +21,7 @@ impl LogView {
                 break;
             }
         }
+
         Ok(found)
     }
 }

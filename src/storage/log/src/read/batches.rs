@@ -30,28 +30,50 @@ impl LogView {
         at_least_one: bool,
     ) -> Result<FileSlice, ReadError> {
         let file = self.segment_of(from)?.file.clone();
-        let nothing =
-            FileSlice { file, position: 0, len: 0, base_offset: from, next_offset: from, more: false };
+        let nothing = FileSlice {
+            file,
+            position: 0,
+            len: 0,
+            base_offset: from,
+            next_offset: from,
+            more: false,
+        };
         if from >= below.min(self.log_end_offset.offset()) {
             return Ok(nothing);
         }
+
         let whole = below;
         let below = self.damaged.bound(from, below)?;
+
         // compaction may have removed all offsets after the last record; new records follow later
         let Some((segment, mut walk, start, first)) = self.first_batch(from).await? else {
             return Ok(nothing);
         };
-        let nothing = FileSlice { file: segment.file.clone(), ..nothing };
+
+        let nothing = FileSlice {
+            file: segment.file.clone(),
+            ..nothing
+        };
         if first.last_offset() >= below {
             return Ok(nothing);
         }
+
         let first_end = start + first.total_len() as u64;
         let limit = start.saturating_add(max_bytes as u64);
         if first_end > limit && !at_least_one {
-            return Ok(FileSlice { position: start, base_offset: first.base_offset, more: true, ..nothing });
+            return Ok(FileSlice {
+                position: start,
+                base_offset: first.base_offset,
+                more: true,
+                ..nothing
+            });
         }
-        let End { end, next_offset, more } =
-            end_of_read(segment, &mut walk, (start, first), limit, below).await?;
+
+        let End {
+            end,
+            next_offset,
+            more,
+        } = end_of_read(segment, &mut walk, (start, first), limit, below).await?;
         always!(
             end >= first_end && end <= limit.max(first_end),
             "a slice has complete batches and respects its limit"
@@ -60,6 +82,7 @@ impl LogView {
             from < next_offset && next_offset <= below,
             "a slice contains the requested offset and ends below the bound"
         );
+
         Ok(FileSlice {
             position: start,
             len: (end - start) as usize,
@@ -76,19 +99,28 @@ impl LogView {
         let mut segment = self.segment_of(from)?;
         loop {
             // the index only makes this faster; without it, the result is the same
-            let mut walk = match buggify!("log: a read without the index") {
-                true => Walk::from_start(self, segment),
-                false => Walk::towards(self, segment, from).await?,
+            let mut walk = if buggify!("log: a read without the index") {
+                Walk::from_start(self, segment)
+            } else {
+                Walk::towards(self, segment, from).await?
             };
-            let found = walk.find_or_end(from, |header| header.last_offset() >= from).await?;
+            let found = walk
+                .find_or_end(from, |header| header.last_offset() >= from)
+                .await?;
             let hole = segment.has_holes || from < segment.base;
+
             match found {
                 // no checksum covers a base offset, so it may be corrupted. The header of a wrapper of format
                 // v0 or v1 has only the last offset, so it cannot be checked
                 Some((_, first)) if first.base_offset > from && !hole && first.magic == MAGIC => {
-                    let reason =
-                        format!("the batch at offset {} does not follow the previous one", first.base_offset);
-                    return Err(ReadError::Corrupt { offset: from, reason });
+                    let reason = format!(
+                        "the batch at offset {} does not follow the previous one",
+                        first.base_offset
+                    );
+                    return Err(ReadError::Corrupt {
+                        offset: from,
+                        reason,
+                    });
                 }
                 Some((start, first)) => return Ok(Some((segment, walk, start, first))),
                 None if hole && segment.end < self.log_end_offset.offset() => {
@@ -127,30 +159,50 @@ async fn end_of_read(
     let (mut last, mut last_header) = first;
     let left = usize::try_from(limit.saturating_sub(walk.position)).unwrap_or(usize::MAX);
     walk.widen(WINDOW.min(left.saturating_add(HEADER_LEN)));
+
     loop {
         let end = walk.position;
-        let here = |more| End { end, next_offset: last_header.next_offset(), more };
+        let here = |more| End {
+            end,
+            next_offset: last_header.next_offset(),
+            more,
+        };
         if last_header.next_offset() >= below {
             return Ok(here(false));
         }
         if walk.may_end() {
             return Ok(here(segment.end < below));
         }
-        let next = match walk.is_at_end() {
-            true => Err(ends_early(segment.end)),
-            false => walk.next(last_header.base_offset).await,
+
+        let next = if walk.is_at_end() {
+            Err(ends_early(segment.end))
+        } else {
+            walk.next(last_header.base_offset).await
         };
+
         match next {
             Ok((_, header)) if header.last_offset() >= below => return Ok(here(false)),
             Ok(_) if walk.position > limit => return Ok(here(true)),
-            Ok((start, header)) => (last, last_header) = (start, header),
+            Ok((start, header)) => {
+                last = start;
+                last_header = header;
+            }
             Err(error @ ReadError::Corrupt { .. }) => {
                 reachable!("log: a read ended before a batch that does not belong there");
                 if is_intact(segment, last, &last_header).await? {
                     return Ok(here(true));
                 }
-                let before = End { end: last, next_offset: last_header.base_offset, more: true };
-                return if last == first.0 { Err(error) } else { Ok(before) };
+
+                let before = End {
+                    end: last,
+                    next_offset: last_header.base_offset,
+                    more: true,
+                };
+                return if last == first.0 {
+                    Err(error)
+                } else {
+                    Ok(before)
+                };
             }
             Err(error) => return Err(error),
         }
@@ -159,14 +211,20 @@ async fn end_of_read(
 
 /// Whether the batch at `position` passes its checksum. The next header does not fit, and either of them may
 /// be corrupted.
-async fn is_intact(segment: &Segment, position: u64, header: &BatchHeader) -> Result<bool, ReadError> {
+async fn is_intact(
+    segment: &Segment,
+    position: u64,
+    header: &BatchHeader,
+) -> Result<bool, ReadError> {
     if header.total_len() > CHECKED_MAX {
         return Ok(false);
     }
+
     let mut bytes = BytesMut::zeroed(header.total_len());
     if segment.file.read_up_to_at(position, &mut bytes).await? < header.total_len() {
         return Ok(false);
     }
+
     let batch = StoredBatch::split_first(&mut bytes.freeze());
     Ok(matches!(batch, Ok(Some(batch)) if batch.check_crc().is_ok()))
 }

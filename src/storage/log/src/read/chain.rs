@@ -43,12 +43,23 @@ impl Chain {
         next: Link,
     ) -> Chain {
         always!(base <= end, "a segment does not end before its start");
-        Chain { epochs: epochs.clone(), base, end, has_holes, next }
+        Chain {
+            epochs: epochs.clone(),
+            base,
+            end,
+            has_holes,
+            next,
+        }
     }
 
     /// The position before a batch of `segment` about which `next` is known.
     pub fn within(view: &LogView, segment: &Segment, next: Link) -> Chain {
-        Chain::new(&view.epochs, (segment.base, segment.end), segment.has_holes, next)
+        Chain::new(
+            &view.epochs,
+            (segment.base, segment.end),
+            segment.has_holes,
+            next,
+        )
     }
 
     /// Whether the segment may end at this position.
@@ -58,13 +69,16 @@ impl Chain {
 
     /// Moves past the batch with this header. If the batch does not belong here, returns the reason.
     pub fn follow(&mut self, header: &BatchHeader) -> Result<(), String> {
-        let (base, epoch) = (header.base_offset, header.partition_leader_epoch);
+        let base = header.base_offset;
+        let epoch = header.partition_leader_epoch;
+
         // the header of a wrapper of format v0 or v1 has only the last offset, and no epoch
         let is_legacy = header.magic != MAGIC;
         let fits = match self.next {
             Link::From(next) => base == next || base > next && (self.has_holes || is_legacy),
             Link::EndsBy(last) => base >= self.base && header.last_offset() <= last,
         };
+
         if !fits {
             return Err(match self.next {
                 Link::From(next) => format!("found a batch at offset {base}, expected {next}"),
@@ -74,16 +88,24 @@ impl Chain {
                 ),
             });
         }
+
         if header.next_offset() > self.end {
             return Err(format!(
                 "the batch at offset {base} ends after its segment, which ends at {}",
                 self.end
             ));
         }
-        let known = self.epochs.epoch_at(base).filter(|known| !is_legacy && *known != epoch);
+
+        let known = self
+            .epochs
+            .epoch_at(base)
+            .filter(|known| !is_legacy && *known != epoch);
         if let Some(known) = known {
-            return Err(format!("the batch at offset {base} has leader epoch {epoch}, expected {known}"));
+            return Err(format!(
+                "the batch at offset {base} has leader epoch {epoch}, expected {known}"
+            ));
         }
+
         self.next = Link::From(header.next_offset());
         Ok(())
     }
@@ -120,10 +142,17 @@ mod tests {
     fn a_batch_must_have_the_next_offset_and_the_right_leader_epoch() {
         let mut chain = chain(false, Link::From(Offset(10)));
         chain.follow(&header(10, 10, 2)).unwrap();
-        assert!(chain.follow(&header(20, 1, 2)).is_err(), "offset 20 belongs to epoch 5");
+        assert!(
+            chain.follow(&header(20, 1, 2)).is_err(),
+            "offset 20 belongs to epoch 5"
+        );
         assert!(chain.follow(&header(21, 1, 5)).is_err());
         assert!(chain.follow(&header(19, 1, 2)).is_err());
-        assert_eq!(chain.next, Link::From(Offset(20)), "a rejected batch changes nothing");
+        assert_eq!(
+            chain.next,
+            Link::From(Offset(20)),
+            "a rejected batch changes nothing"
+        );
         chain.follow(&header(20, 20, 5)).unwrap();
         assert!(chain.may_end());
     }
@@ -133,17 +162,27 @@ mod tests {
         let mut chain = chain(true, Link::From(Offset(12)));
         assert!(chain.follow(&header(11, 1, 2)).is_err());
         chain.follow(&header(25, 1, 5)).unwrap();
-        assert!(chain.follow(&header(38, 3, 5)).is_err(), "the segment ends at 40");
+        assert!(
+            chain.follow(&header(38, 3, 5)).is_err(),
+            "the segment ends at 40"
+        );
         assert!(chain.may_end());
     }
 
     #[test]
     fn a_batch_after_an_index_entry_ends_at_or_before_its_offset() {
-        assert!(chain(false, Link::EndsBy(Offset(25))).follow(&header(24, 3, 5)).is_err());
         assert!(
-            chain(false, Link::EndsBy(Offset(25))).follow(&header(9, 1, 2)).is_err(),
+            chain(false, Link::EndsBy(Offset(25)))
+                .follow(&header(24, 3, 5))
+                .is_err()
+        );
+        assert!(
+            chain(false, Link::EndsBy(Offset(25)))
+                .follow(&header(9, 1, 2))
+                .is_err(),
             "before its segment"
         );
+
         let mut chain = chain(false, Link::EndsBy(Offset(25)));
         chain.follow(&header(24, 2, 5)).unwrap();
         assert!(!chain.may_end());

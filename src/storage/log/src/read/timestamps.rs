@@ -22,9 +22,13 @@ impl LogView {
     ) -> Result<Option<(Timestamp, Offset, LeaderEpoch)>, ReadError> {
         let served_from = self.log_start_offset.offset();
         for segment in self.segments().filter(|segment| segment.base < below) {
-            if segment.max_timestamp().is_none_or(|(newest, _)| newest < timestamp) {
+            if segment
+                .max_timestamp()
+                .is_none_or(|(newest, _)| newest < timestamp)
+            {
                 continue;
             }
+
             let start = segment.offset_for_timestamp(timestamp).await?;
             let mut walk = Walk::towards(self, segment, start).await?;
             while !walk.is_at_end() {
@@ -35,6 +39,7 @@ impl LogView {
                 if header.last_offset() < served_from {
                     continue;
                 }
+
                 if header.max_timestamp >= timestamp {
                     let wanted = move |at, offset| at >= timestamp && offset >= served_from;
                     let found = record(off_lane, segment, position, &header, wanted).await?;
@@ -45,6 +50,7 @@ impl LogView {
                 }
             }
         }
+
         Ok(None)
     }
 
@@ -56,7 +62,10 @@ impl LogView {
     ) -> Result<Option<(Timestamp, Offset, LeaderEpoch)>, ReadError> {
         let served_from = self.log_start_offset.offset();
         let mut best: Option<(Timestamp, Offset, &Segment)> = None;
-        for segment in self.segments().filter(|segment| segment.base < below && segment.size > 0) {
+        for segment in self
+            .segments()
+            .filter(|segment| segment.base < below && segment.size > 0)
+        {
             let newest = if segment.base < served_from {
                 newest_between(off_lane, self, segment, served_from, below).await?
             } else if segment.end <= below {
@@ -64,15 +73,22 @@ impl LogView {
             } else {
                 newest_below(segment, below).await?
             };
+
             if let Some((at, offset)) = newest
                 && best.is_none_or(|(best, ..)| at > best)
             {
                 best = Some((at, offset, segment));
             }
         }
-        let Some((newest, offset, segment)) = best else { return Ok(None) };
+
+        let Some((newest, offset, segment)) = best else {
+            return Ok(None);
+        };
+
         let mut walk = Walk::towards(self, segment, offset).await?;
-        let (position, header) = walk.find(offset, |header| header.last_offset() >= offset).await?;
+        let (position, header) = walk
+            .find(offset, |header| header.last_offset() >= offset)
+            .await?;
         let wanted = move |at, offset| at >= newest && offset >= served_from;
         let found = record(off_lane, segment, position, &header, wanted).await?;
         Ok(found.map(|(at, offset)| (at, offset, header.partition_leader_epoch)))
@@ -81,7 +97,10 @@ impl LogView {
 
 /// The largest timestamp of a segment's batches that end below `below`, and the last offset of the first
 /// batch that has it.
-async fn newest_below(segment: &Segment, below: Offset) -> Result<Option<(Timestamp, Offset)>, ReadError> {
+async fn newest_below(
+    segment: &Segment,
+    below: Offset,
+) -> Result<Option<(Timestamp, Offset)>, ReadError> {
     // the time index covers every batch up to the last indexed one below the bound
     let (from, seen) = segment.indexed_below(below).await?;
     let mut newest = seen.map(|time| (time.timestamp, segment.at(time.relative_offset)));
@@ -91,10 +110,12 @@ async fn newest_below(segment: &Segment, below: Offset) -> Result<Option<(Timest
         if header.last_offset() >= below {
             break;
         }
+
         if header.max_timestamp > newest.map_or(Timestamp::NONE, |(at, _)| at) {
             newest = Some((header.max_timestamp, header.last_offset()));
         }
     }
+
     Ok(newest)
 }
 
@@ -115,17 +136,21 @@ async fn newest_between(
         if header.last_offset() >= below {
             break;
         }
+
         let known = newest.map_or(Timestamp::NONE, |(at, _)| at);
         if header.last_offset() < from || header.max_timestamp <= known {
             continue;
         }
+
         // the header of a wrapper of format v0 or v1 has only the last offset
-        let here = match header.base_offset < from || header.magic != MAGIC {
-            true => newest_record(off_lane, segment, position, &header, from).await?,
-            false => Some((header.max_timestamp, header.last_offset())),
+        let here = if header.base_offset < from || header.magic != MAGIC {
+            newest_record(off_lane, segment, position, &header, from).await?
+        } else {
+            Some((header.max_timestamp, header.last_offset()))
         };
         newest = here.filter(|(at, _)| *at > known).or(newest);
     }
+
     Ok(newest)
 }
 
@@ -147,6 +172,7 @@ async fn newest_record(
             }
             false
         })?;
+
         Ok(newest.get())
     })
     .await
@@ -160,8 +186,10 @@ async fn record(
     header: &BatchHeader,
     wanted: impl Fn(Timestamp, Offset) -> bool + Send + 'static,
 ) -> Result<Option<(Timestamp, Offset)>, ReadError> {
-    ask(off_lane, segment, position, header, move |batch| find_record(batch, &Limits::default(), wanted))
-        .await
+    ask(off_lane, segment, position, header, move |batch| {
+        find_record(batch, &Limits::default(), wanted)
+    })
+    .await
 }
 
 /// Reads the batch at `position` and applies `find` to it.
@@ -174,6 +202,7 @@ async fn ask<T: Send + 'static>(
 ) -> Result<T, ReadError> {
     let base = header.base_offset;
     let corrupt = move |error| ReadError::corrupt(base, error);
+
     let slice = FileSlice {
         file: segment.file.clone(),
         position,
@@ -186,9 +215,14 @@ async fn ask<T: Send + 'static>(
     let batch = StoredBatch::split_first(&mut bytes).map_err(corrupt)?;
     let batch = batch.ok_or_else(|| corrupt(BatchError::NoBatch))?;
     batch.check_crc().map_err(corrupt)?;
-    let is_plain =
-        header.magic == MAGIC && header.attributes.compression().map_err(corrupt)? == Compression::None;
+
+    let is_plain = header.magic == MAGIC
+        && header.attributes.compression().map_err(corrupt)? == Compression::None;
     let find = move || find(&batch);
-    let found = if is_plain { find() } else { off_lane.run(find).await };
+    let found = if is_plain {
+        find()
+    } else {
+        off_lane.run(find).await
+    };
     found.map_err(corrupt)
 }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use milena_probe::{always, reachable};
 use milena_runtime::{File, io};
-use milena_types::{HighWatermark, LastStableOffset, LeaderEpoch, LogEndOffset, LogStartOffset, Offset};
+use milena_types::{
+    HighWatermark, LastStableOffset, LeaderEpoch, LogEndOffset, LogStartOffset, Offset,
+};
 
 use crate::ReadError;
 use crate::damage::Damaged;
@@ -64,7 +66,10 @@ impl FileSlice {
 impl LogView {
     /// Whether some of the offsets that should be served are known to be damaged. Reads of them fail.
     pub fn is_damaged(&self) -> bool {
-        self.damaged.ranges().last().is_some_and(|range| range.end > self.log_start_offset.offset())
+        self.damaged
+            .ranges()
+            .last()
+            .is_some_and(|range| range.end > self.log_start_offset.offset())
     }
 
     /// The leader epoch of the record at `offset`.
@@ -74,7 +79,8 @@ impl LogView {
 
     /// The largest known epoch up to `epoch`, and its end offset: the answer to OffsetsForLeaderEpoch.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
-        self.epochs.end_offset_for(epoch, self.log_end_offset.offset())
+        self.epochs
+            .end_offset_for(epoch, self.log_end_offset.offset())
     }
 
     /// Like [`LogView::end_offset_for_epoch`], but for a follower, whose log must become identical. If
@@ -83,9 +89,12 @@ impl LogView {
     /// the log start offset.
     pub fn end_offset_for_follower(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         let start = self.log_start_offset.offset();
-        let is_lost = |first: &EpochStart| epoch.get() >= 0 && epoch < first.epoch && first.start > start;
+        let is_lost =
+            |first: &EpochStart| epoch.get() >= 0 && epoch < first.epoch && first.start > start;
         if self.epochs.entries().first().is_some_and(is_lost) {
-            reachable!("log: the end of an epoch was unknown because compaction had removed its records");
+            reachable!(
+                "log: the end of an epoch was unknown because compaction had removed its records"
+            );
             return Some((epoch, start));
         }
         self.end_offset_for_epoch(epoch)
@@ -105,7 +114,9 @@ impl LogView {
     /// below it belongs to a transaction that is open or whose end is not replicated (KIP-98).
     pub fn last_stable_offset(&self, high_watermark: HighWatermark) -> LastStableOffset {
         // DeleteRecords may have deleted the first records of an open transaction
-        let stable = self.transactions.last_stable_offset(high_watermark.offset());
+        let stable = self
+            .transactions
+            .last_stable_offset(high_watermark.offset());
         let stable = stable.max(self.log_start_offset.offset());
         always!(stable <= high_watermark.offset());
         LastStableOffset(stable)
@@ -117,19 +128,26 @@ impl LogView {
     }
 
     pub(crate) fn segments(&self) -> impl Iterator<Item = &Segment> {
-        self.rolled.iter().map(|segment| &**segment).chain([&self.active])
+        self.rolled
+            .iter()
+            .map(|segment| &**segment)
+            .chain([&self.active])
     }
 
     /// The segment that contains `offset`, or would contain it.
     pub(crate) fn segment_of(&self, offset: Offset) -> Result<&Segment, ReadError> {
-        let (start, end) = (self.log_start_offset.offset(), self.log_end_offset.offset());
+        let start = self.log_start_offset.offset();
+        let end = self.log_end_offset.offset();
         if offset < start || offset > end {
             return Err(ReadError::OffsetOutOfRange { offset, start, end });
         }
         if offset >= self.active.base {
             return Ok(&self.active);
         }
-        let after = self.rolled.partition_point(|segment| segment.base <= offset);
+
+        let after = self
+            .rolled
+            .partition_point(|segment| segment.base <= offset);
         Ok(&self.rolled[after - 1])
     }
 }

@@ -53,7 +53,10 @@ impl Walk {
     /// A walk from `position`, where a batch starts about which `next` is known. [`Walk::next`] fails if a
     /// header does not fit.
     fn chained(view: &LogView, segment: &Segment, position: u32, next: Link) -> Walk {
-        Walk { chain: Some(Chain::within(view, segment, next)), ..Walk::new(segment, position) }
+        Walk {
+            chain: Some(Chain::within(view, segment, next)),
+            ..Walk::new(segment, position)
+        }
     }
 
     /// A walk with checked headers from the start of the segment.
@@ -63,29 +66,42 @@ impl Walk {
 
     /// A walk with checked headers that starts near `offset`: at an index entry, or at a known batch after
     /// damage. Both are verified, so a corrupted index only makes the walk longer.
-    pub async fn towards(view: &LogView, segment: &Segment, offset: Offset) -> Result<Walk, ReadError> {
+    pub async fn towards(
+        view: &LogView,
+        segment: &Segment,
+        offset: Offset,
+    ) -> Result<Walk, ReadError> {
         let resume = view.damaged.resume_before(segment.base, offset);
         let mut upto = offset;
         for _ in 0..HINTS_MAX {
             let entry = segment.entry_for(upto).await?;
             let last = entry.map(|entry| segment.at(entry.relative_offset));
-            if let Some((next, position)) = resume.filter(|(next, _)| last.is_none_or(|last| last < *next)) {
+            if let Some((next, position)) =
+                resume.filter(|(next, _)| last.is_none_or(|last| last < *next))
+            {
                 let walk = Walk::chained(view, segment, position, Link::From(next));
                 if let Some(walk) = walk.if_it_fits(offset).await? {
                     return Ok(walk);
                 }
             }
-            let (Some(entry), Some(last)) = (entry, last) else { break };
+
+            let (Some(entry), Some(last)) = (entry, last) else {
+                break;
+            };
+
             let walk = Walk::chained(view, segment, entry.position, Link::EndsBy(last));
             if let Some(walk) = walk.if_it_fits(offset).await? {
                 return Ok(walk);
             }
+
             reachable!("log: an index entry did not point at its batch");
             if last <= segment.base {
                 break;
             }
+
             upto = last.plus(-1);
         }
+
         Ok(Walk::from_start(view, segment))
     }
 
@@ -93,7 +109,9 @@ impl Walk {
     async fn if_it_fits(mut self, offset: Offset) -> Result<Option<Walk>, ReadError> {
         let chain = self.chain.clone();
         match self.header(offset).await {
-            Ok(header) if chain.is_none_or(|mut chain| chain.follow(&header).is_ok()) => Ok(Some(self)),
+            Ok(header) if chain.is_none_or(|mut chain| chain.follow(&header).is_ok()) => {
+                Ok(Some(self))
+            }
             Ok(_) | Err(ReadError::Corrupt { .. }) => Ok(None),
             Err(error) => Err(error),
         }
@@ -121,7 +139,9 @@ impl Walk {
         for_offset: Offset,
         wanted: impl Fn(&BatchHeader) -> bool,
     ) -> Result<(u64, BatchHeader), ReadError> {
-        self.find_or_end(for_offset, wanted).await?.ok_or_else(|| ends_early(for_offset))
+        self.find_or_end(for_offset, wanted)
+            .await?
+            .ok_or_else(|| ends_early(for_offset))
     }
 
     /// Like [`Walk::find`], but returns `None` if there is no such batch.
@@ -145,8 +165,12 @@ impl Walk {
         let header = self.header(for_offset).await?;
         if let Some(chain) = &mut self.chain {
             let follows = chain.follow(&header);
-            follows.map_err(|reason| ReadError::Corrupt { offset: for_offset, reason })?;
+            follows.map_err(|reason| ReadError::Corrupt {
+                offset: for_offset,
+                reason,
+            })?;
         }
+
         let position = self.position;
         self.last_len = header.total_len();
         self.position += header.total_len() as u64;
@@ -156,20 +180,34 @@ impl Walk {
     /// The header at the current position, which must be in the segment. For a wrapper of format v0 or v1,
     /// the base offset is the last offset.
     pub async fn header(&mut self, for_offset: Offset) -> Result<BatchHeader, ReadError> {
-        let corrupt = |reason: String| ReadError::Corrupt { offset: for_offset, reason };
+        let corrupt = |reason: String| ReadError::Corrupt {
+            offset: for_offset,
+            reason,
+        };
         let left = self.size.saturating_sub(self.position);
         if left < STORED_LEN_MIN as u64 {
-            return Err(corrupt(format!("no whole header at position {}", self.position)));
+            return Err(corrupt(format!(
+                "no whole header at position {}",
+                self.position
+            )));
         }
+
         let end = self.position + left.min(HEADER_LEN as u64);
         if self.position < self.chunk_at || end > self.chunk_at + self.chunk.len() as u64 {
-            let want = if self.last_len >= LONG_BATCH { HEADER_LEN } else { self.window };
+            let want = if self.last_len >= LONG_BATCH {
+                HEADER_LEN
+            } else {
+                self.window
+            };
             self.chunk.resize((want as u64).min(left) as usize, 0);
             self.chunk_at = self.position;
-            let (file, mut chunk) = (self.file.clone(), std::mem::take(&mut self.chunk));
+
+            let file = self.file.clone();
+            let mut chunk = std::mem::take(&mut self.chunk);
             let read = file.read_up_to_at(self.position, &mut chunk).await?;
             chunk.truncate(read);
             self.chunk = chunk;
+
             let file_end = self.position + read as u64;
             if file_end < end {
                 reachable!("log: a segment's file was too short");
@@ -179,15 +217,17 @@ impl Walk {
                 )));
             }
         }
+
         let within = (self.position - self.chunk_at) as usize;
-        let header =
-            parse_stored_header(&self.chunk[within..]).map_err(|error| corrupt(error.to_string()))?;
+        let header = parse_stored_header(&self.chunk[within..])
+            .map_err(|error| corrupt(error.to_string()))?;
         if self.position + header.total_len() as u64 > self.size {
             return Err(corrupt(format!(
                 "the batch at position {} is longer than its segment",
                 self.position
             )));
         }
+
         Ok(header)
     }
 }

@@ -23,16 +23,26 @@ impl Entries {
     /// The entries of the segment at `base`.
     pub fn new(base: Offset, offsets: Vec<OffsetEntry>, times: Vec<TimeEntry>) -> Entries {
         let newest = Timestamp::NONE;
-        Entries { base, offsets: offsets.into(), times: times.into(), newest, wrong: None }
+        Entries {
+            base,
+            offsets: offsets.into(),
+            times: times.into(),
+            newest,
+            wrong: None,
+        }
     }
 
     /// Checks the entries of the segment's next batch.
     pub fn batch(&mut self, batch: &BatchShape) {
         self.newest = self.newest.max(batch.max_timestamp);
         let end = u64::from(batch.position) + u64::from(batch.len);
-        while let Some(entry) = self.offsets.front().filter(|entry| u64::from(entry.position) < end) {
-            let is_right =
-                entry.position == batch.position && self.at(entry.relative_offset) >= batch.last_offset;
+        while let Some(entry) = self
+            .offsets
+            .front()
+            .filter(|entry| u64::from(entry.position) < end)
+        {
+            let is_right = entry.position == batch.position
+                && self.at(entry.relative_offset) >= batch.last_offset;
             let entry = *entry;
             self.answer(is_right, || {
                 format!(
@@ -42,12 +52,18 @@ impl Entries {
             });
             self.offsets.pop_front();
         }
-        while let Some(entry) =
-            self.times.front().filter(|entry| self.at(entry.relative_offset) <= batch.last_offset)
+
+        while let Some(entry) = self
+            .times
+            .front()
+            .filter(|entry| self.at(entry.relative_offset) <= batch.last_offset)
         {
             let is_right = entry.timestamp == batch.max_timestamp && entry.timestamp == self.newest;
-            let (entry, newest) = (*entry, self.newest);
-            self.answer(is_right, || format!("{entry:?}, but the largest timestamp is {newest}"));
+            let entry = *entry;
+            let newest = self.newest;
+            self.answer(is_right, || {
+                format!("{entry:?}, but the largest timestamp is {newest}")
+            });
             self.times.pop_front();
         }
     }
@@ -59,7 +75,11 @@ impl Entries {
 
     /// Drops the offset entries below `position`.
     pub fn skip_to(&mut self, position: u32) {
-        while self.offsets.front().is_some_and(|entry| entry.position < position) {
+        while self
+            .offsets
+            .front()
+            .is_some_and(|entry| entry.position < position)
+        {
             self.offsets.pop_front();
         }
     }
@@ -67,7 +87,9 @@ impl Entries {
     /// Ends the check and returns the first error.
     pub fn finish(mut self) -> Option<String> {
         let left = self.offsets.len() + self.times.len();
-        self.answer(left == 0, || format!("{left} entries are after the end of the segment"));
+        self.answer(left == 0, || {
+            format!("{left} entries are after the end of the segment")
+        });
         self.wrong
     }
 

@@ -32,7 +32,9 @@ impl Log {
     pub fn begin_scrub(&self, base: Offset) -> Option<Scrub> {
         let segment = match self.closed_at(base) {
             Some(at) => self.rolled[at].clone(),
-            None if self.active.base == base && self.active.size > 0 => Arc::new(self.active.clone()),
+            None if self.active.base == base && self.active.size > 0 => {
+                Arc::new(self.active.clone())
+            }
             None => return None,
         };
         Some(Scrub::new(self, segment))
@@ -45,16 +47,24 @@ impl Log {
     pub fn apply_scrub(&mut self, scrubbed: Scrubbed) -> usize {
         let at = self.closed_at(scrubbed.base);
         let segment = at.map_or(&self.active, |at| &*self.rolled[at]);
-        let (base, end) = (segment.base, segment.end);
+        let base = segment.base;
+        let end = segment.end;
         let is_same = base == scrubbed.base && Arc::ptr_eq(&segment.file, &scrubbed.file);
         if self.cuts != scrubbed.cuts || !is_same {
             reachable!("log: a segment had changed when its scrub ended");
             return 0;
         }
+
         let mut fresh = 0;
-        for Damage { offsets, resume, reason } in scrubbed.damage {
+        for Damage {
+            offsets,
+            resume,
+            reason,
+        } in scrubbed.damage
+        {
             always!(offsets.start >= base && offsets.end <= end);
-            let is_known = self.damaged.covers(&offsets) || offsets.end <= self.log_start_offset().offset();
+            let is_known =
+                self.damaged.covers(&offsets) || offsets.end <= self.log_start_offset().offset();
             if !is_known {
                 reachable!("log: the scrubber found damage");
                 tracing::error!(log = %self.dir, segment = %scrubbed.base, reason, "the scrubber found damage");
@@ -62,19 +72,27 @@ impl Log {
                 fresh += 1;
             }
         }
+
         if let Some((at, (index, reason))) = at.zip(scrubbed.right_index) {
             reachable!("log: the scrubber found a wrong index");
             tracing::error!(log = %self.dir, segment = %scrubbed.base, reason,
                 "an index file does not match the batches. It is replaced in memory until the next start. To have it built again, \
                  stop the broker and remove the .index and .timeindex files of this segment");
-            let segment = Segment { index: SegmentIndex::Growing(index), ..(*self.rolled[at]).clone() };
+
+            let segment = Segment {
+                index: SegmentIndex::Growing(index),
+                ..(*self.rolled[at]).clone()
+            };
             Arc::make_mut(&mut self.rolled)[at] = Arc::new(segment);
         }
+
         self.check_invariants();
         fresh
     }
 
     fn closed_at(&self, base: Offset) -> Option<usize> {
-        self.rolled.binary_search_by_key(&base, |segment| segment.base).ok()
+        self.rolled
+            .binary_search_by_key(&base, |segment| segment.base)
+            .ok()
     }
 }

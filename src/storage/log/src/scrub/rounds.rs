@@ -40,7 +40,11 @@ pub struct Rounds {
 impl Rounds {
     /// The first round may begin at once, because it is unknown when the segments were last scrubbed.
     pub fn new(interval: Duration, now: Instant) -> Rounds {
-        Rounds { interval, due: now, left: VecDeque::new() }
+        Rounds {
+            interval,
+            due: now,
+            left: VecDeque::new(),
+        }
     }
 
     /// What to do now.
@@ -48,15 +52,21 @@ impl Rounds {
         if let Some(target) = self.left.pop_front() {
             return Next::Scrub(target);
         }
-        match now >= self.due {
-            true => Next::Begin,
-            false => Next::Wait(self.due.since(now)),
+
+        if now >= self.due {
+            Next::Begin
+        } else {
+            Next::Wait(self.due.since(now))
         }
     }
 
     /// Begins a round with the segments `there`.
     pub fn begin(&mut self, now: Instant, there: impl IntoIterator<Item = Target>) {
-        always!(self.left.is_empty() && now >= self.due, "a round begins after the previous one has ended");
+        always!(
+            self.left.is_empty() && now >= self.due,
+            "a round begins after the previous one has ended"
+        );
+
         let mut targets: Vec<Target> = there.into_iter().collect();
         targets.sort_unstable();
         targets.dedup();
@@ -73,7 +83,10 @@ mod tests {
 
     fn target(partition: i32, base: i64) -> Target {
         Target {
-            partition: TopicIdPartition { topic_id: Uuid::ONE, partition: PartitionIndex(partition) },
+            partition: TopicIdPartition {
+                topic_id: Uuid::ONE,
+                partition: PartitionIndex(partition),
+            },
             base: Offset(base),
         }
     }

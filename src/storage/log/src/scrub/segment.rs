@@ -67,8 +67,14 @@ impl Scrubbed {
 
 impl Scrub {
     pub(super) fn new(log: &Log, segment: Arc<Segment>) -> Scrub {
-        let (cuts, index_interval_bytes) = (log.cuts, log.config.index_interval_bytes);
-        Scrub { view: log.view(), segment, cuts, index_interval_bytes }
+        let cuts = log.cuts;
+        let index_interval_bytes = log.config.index_interval_bytes;
+        Scrub {
+            view: log.view(),
+            segment,
+            cuts,
+            index_interval_bytes,
+        }
     }
 
     /// Reads the segment. `None` if a stop was requested. Fails if the disk does.
@@ -79,6 +85,7 @@ impl Scrub {
         let mut entries = Entries::new(segment.base, offsets.clone(), times);
         let mut index = IndexBuilder::new(segment.base, self.index_interval_bytes);
         let mut damage = Vec::new();
+
         // a lost or misdirected write leaves the file shorter than it should be
         let in_file = segment.file.len().await?.min(u64::from(segment.size));
         let mut scan = self.scan_from(0, segment.base, in_file);
@@ -88,7 +95,10 @@ impl Scrub {
             if (context.is_stopped)() {
                 return Ok(None);
             }
-            let (position, expected) = (scan.position(), scan.next_offset());
+
+            let position = scan.position();
+            let expected = scan.next_offset();
+
             let reason = match self.judge(&mut scan, &mut chain).await? {
                 Judged::Fits(header) => {
                     let shape = shape(position, &header);
@@ -102,26 +112,42 @@ impl Scrub {
                 Judged::End => break,
                 Judged::Wrong(reason) => reason,
             };
+
             if expected >= segment.end {
                 break;
             }
-            let found = self.behind((position, in_file), expected, &offsets, context).await?;
+
+            let found = self
+                .behind((position, in_file), expected, &offsets, context)
+                .await?;
             let end = found.map_or(segment.end, |(offset, _)| offset);
             let resume = found.map(|(_, position)| position);
-            damage.push(Damage { offsets: expected..end, resume, reason });
+            damage.push(Damage {
+                offsets: expected..end,
+                resume,
+                reason,
+            });
             entries.forget_times();
+
             let Some((next, position)) = found else {
                 entries.skip_to(u32::MAX);
                 break;
             };
+
             entries.skip_to(position);
             scan = self.scan_from(u64::from(position), next, in_file);
             chain = self.chain_from(next);
         }
+
         index.finish();
         sometimes!("a segment was scrubbed");
         sometimes!("a scrub read more than a few batches", segment.size > 2_000);
-        always!(damage.windows(2).all(|two| two[0].offsets.end <= two[1].offsets.start));
+        always!(
+            damage
+                .windows(2)
+                .all(|two| two[0].offsets.end <= two[1].offsets.start)
+        );
+
         let wrong = entries.finish().filter(|_| is_on_disk);
         let right_index = wrong.map(|reason| (index, reason));
         Ok(Some(Scrubbed {
@@ -136,7 +162,10 @@ impl Scrub {
 
     /// The entries of the index files; `None` if they are in memory, or if the files have become shorter.
     async fn index_files(&self) -> io::Result<Option<(Vec<OffsetEntry>, Vec<TimeEntry>)>> {
-        let SegmentIndex::Files(files) = &self.segment.index else { return Ok(None) };
+        let SegmentIndex::Files(files) = &self.segment.index else {
+            return Ok(None);
+        };
+
         let both = async { Ok((files.offsets().all().await?, files.times().all().await?)) };
         match both.await {
             Err(error) if io::Error::kind(&error) == io::ErrorKind::UnexpectedEof => Ok(None),
@@ -163,7 +192,9 @@ impl Scrub {
             Step::End => return Ok(Judged::Wrong("the segment ends too early".to_owned())),
             Step::Fault(fault) => return Ok(Judged::Wrong(fault.reason().to_owned())),
         };
-        Ok(chain.follow(&header).map_or_else(Judged::Wrong, |()| Judged::Fits(header)))
+        Ok(chain
+            .follow(&header)
+            .map_or_else(Judged::Wrong, |()| Judged::Fits(header)))
     }
 
     /// The offset and position of the first identifiable batch after damage at `position`, where `expected`
@@ -175,13 +206,26 @@ impl Scrub {
         offsets: &[OffsetEntry],
         context: &TaskContext<'_>,
     ) -> io::Result<Option<(Offset, u32)>> {
-        let told =
-            self.scan_from(position, expected, in_file).length_here().await?.map(|len| position + len as u64);
+        let told = self
+            .scan_from(position, expected, in_file)
+            .length_here()
+            .await?
+            .map(|len| position + len as u64);
         if told == Some(in_file) && in_file == u64::from(self.segment.size) {
             return Ok(None);
         }
-        let indexed = offsets.iter().map(|entry| u64::from(entry.position)).filter(|at| *at > position);
-        for place in told.into_iter().chain(indexed).filter(|place| *place < in_file).take(PLACES_MAX) {
+
+        let indexed = offsets
+            .iter()
+            .map(|entry| u64::from(entry.position))
+            .filter(|at| *at > position);
+
+        for place in told
+            .into_iter()
+            .chain(indexed)
+            .filter(|place| *place < in_file)
+            .take(PLACES_MAX)
+        {
             let scan = self.scan_from(place, expected, in_file);
             if let Some(header) = scan.intact_here().await? {
                 let follows = header.magic == MAGIC && header.base_offset > expected;
@@ -189,8 +233,13 @@ impl Scrub {
                     return Ok(Some((header.base_offset, place as u32)));
                 }
             }
-            context.throttle.spent(context.runtime, crate::segment::scan::CHUNK as u64).await;
+
+            context
+                .throttle
+                .spent(context.runtime, crate::segment::scan::CHUNK as u64)
+                .await;
         }
+
         Ok(None)
     }
 }

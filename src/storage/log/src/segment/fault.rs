@@ -21,9 +21,10 @@ impl Fault {
     /// The description of the fault.
     pub fn reason(&self) -> &str {
         match self {
-            Fault::Torn(reason) | Fault::Gap(reason) | Fault::Unknown(reason) | Fault::Misnamed(reason) => {
-                reason
-            }
+            Fault::Torn(reason)
+            | Fault::Gap(reason)
+            | Fault::Unknown(reason)
+            | Fault::Misnamed(reason) => reason,
         }
     }
 }

@@ -52,14 +52,29 @@ impl Segment {
     pub fn empty(base: Offset, file: Arc<dyn File>, index_interval_bytes: u32) -> Segment {
         let index = SegmentIndex::Growing(IndexBuilder::new(base, index_interval_bytes));
         let touched = Timestamp(i64::MAX);
-        Segment { base, end: base, size: 0, file, index, aborted: None, has_holes: false, touched }
+        Segment {
+            base,
+            end: base,
+            size: 0,
+            file,
+            index,
+            aborted: None,
+            has_holes: false,
+            touched,
+        }
     }
 
     /// The facts that retention needs.
     pub fn age(&self) -> SegmentAge {
         // Kafka uses the modification time of the file instead, which `Disk` does not provide
-        let newest = self.max_timestamp().map_or(self.touched, |(newest, _)| newest);
-        SegmentAge { end: self.end, size: u64::from(self.size), newest }
+        let newest = self
+            .max_timestamp()
+            .map_or(self.touched, |(newest, _)| newest);
+        SegmentAge {
+            end: self.end,
+            size: u64::from(self.size),
+            newest,
+        }
     }
 
     /// The index of a segment that is still being built.
@@ -98,14 +113,18 @@ impl Segment {
     pub fn entries(&self) -> (usize, usize) {
         match &self.index {
             SegmentIndex::Growing(index) => (index.offsets().len(), index.times().len()),
-            SegmentIndex::Files(files) => (files.offsets().len as usize, files.times().len as usize),
+            SegmentIndex::Files(files) => {
+                (files.offsets().len as usize, files.times().len as usize)
+            }
         }
     }
 
     /// The last indexed batch that starts at or before `offset`: a hint where a scan can start.
     pub async fn entry_for(&self, offset: Offset) -> io::Result<Option<OffsetEntry>> {
         match &self.index {
-            SegmentIndex::Growing(index) => Ok(index::entry_for(index.offsets(), self.base, offset)),
+            SegmentIndex::Growing(index) => {
+                Ok(index::entry_for(index.offsets(), self.base, offset))
+            }
             SegmentIndex::Files(files) => {
                 // an entry has the last offset of its batch, so a batch with an entry up to `offset` starts
                 // no later
@@ -118,26 +137,43 @@ impl Segment {
     /// The offset where a scan for the first record with at least this timestamp can start. A hint.
     pub async fn offset_for_timestamp(&self, timestamp: Timestamp) -> io::Result<Offset> {
         match &self.index {
-            SegmentIndex::Growing(index) => {
-                Ok(index::offset_for_timestamp(index.times(), self.base, timestamp))
-            }
+            SegmentIndex::Growing(index) => Ok(index::offset_for_timestamp(
+                index.times(),
+                self.base,
+                timestamp,
+            )),
             SegmentIndex::Files(files) => {
-                let found = hint(files.times().last_where(|entry| entry.timestamp <= timestamp).await)?;
+                let found = hint(
+                    files
+                        .times()
+                        .last_where(|entry| entry.timestamp <= timestamp)
+                        .await,
+                )?;
                 Ok(found.map_or(self.base, |entry| self.at(entry.relative_offset)))
             }
         }
     }
 
     /// The last indexed batch that ends below `below`, and the largest timestamp up to it.
-    pub async fn indexed_below(&self, below: Offset) -> io::Result<(Option<OffsetEntry>, Option<TimeEntry>)> {
+    pub async fn indexed_below(
+        &self,
+        below: Offset,
+    ) -> io::Result<(Option<OffsetEntry>, Option<TimeEntry>)> {
         let is_below = |entry: OffsetEntry| self.at(entry.relative_offset) < below;
         match &self.index {
             SegmentIndex::Growing(index) => {
                 let offsets = index.offsets();
-                let entry = offsets.partition_point(is_below).checked_sub(1).map(|last| offsets.get(last));
-                let Some(entry) = entry else { return Ok((None, None)) };
+                let entry = offsets
+                    .partition_point(is_below)
+                    .checked_sub(1)
+                    .map(|last| offsets.get(last));
+                let Some(entry) = entry else {
+                    return Ok((None, None));
+                };
+
                 let times = index.times();
-                let seen = times.partition_point(|time| time.relative_offset <= entry.relative_offset);
+                let seen =
+                    times.partition_point(|time| time.relative_offset <= entry.relative_offset);
                 Ok((Some(entry), seen.checked_sub(1).map(|last| times.get(last))))
             }
             SegmentIndex::Files(files) => {

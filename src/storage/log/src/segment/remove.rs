@@ -8,7 +8,11 @@ use milena_types::Offset;
 use crate::names::{SegmentFile, join, segment_file};
 
 /// Removes a segment's files, the batches last, so that there are never index files without batches.
-pub(crate) async fn remove_segment(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<()> {
+pub(crate) async fn remove_segment(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    base: Offset,
+) -> io::Result<()> {
     for kind in SegmentFile::BESIDE.into_iter().chain([SegmentFile::Log]) {
         match disk.remove(&join(dir, &segment_file(base, kind))).await {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -19,7 +23,11 @@ pub(crate) async fn remove_segment(disk: &Arc<dyn Disk>, dir: &str, base: Offset
 }
 
 /// Removes the segments at `gone`, oldest first, durably.
-pub(crate) async fn remove_segments(disk: &Arc<dyn Disk>, dir: &str, gone: &[Offset]) -> io::Result<()> {
+pub(crate) async fn remove_segments(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    gone: &[Offset],
+) -> io::Result<()> {
     for base in gone {
         remove_segment(disk, dir, *base).await?;
     }

@@ -60,34 +60,59 @@ impl Scan {
     /// Scans the first `len` bytes of `file`. The first batch must have the offset `next`, and a leader epoch
     /// of at least `epoch`.
     pub fn new(file: Arc<dyn File>, len: u64, next: Offset, epoch: Option<LeaderEpoch>) -> Scan {
-        let (position, buffer) = (0, Bytes::new());
-        Scan { file, len, position, buffer, next, epoch, may_have_holes: false, has_holes: false }
+        let position = 0;
+        let buffer = Bytes::new();
+        Scan {
+            file,
+            len,
+            position,
+            buffer,
+            next,
+            epoch,
+            may_have_holes: false,
+            has_holes: false,
+        }
     }
 
     /// Sets whether the log is compacted. If so, offsets may be missing between batches.
     pub fn over(self, compacted: bool) -> Scan {
-        Scan { may_have_holes: compacted, ..self }
+        Scan {
+            may_have_holes: compacted,
+            ..self
+        }
     }
 
     /// Continues at `position`, where a batch starts.
     pub fn from(self, position: u64) -> Scan {
-        Scan { position, buffer: Bytes::new(), ..self }
+        Scan {
+            position,
+            buffer: Bytes::new(),
+            ..self
+        }
     }
 
     /// The length in the header of the batch at this position; `None` if it is not readable.
     pub async fn length_here(mut self) -> io::Result<Option<usize>> {
-        Ok(self.batch_here().await?.ok().map(|(header, _)| header.total_len()))
+        Ok(self
+            .batch_here()
+            .await?
+            .ok()
+            .map(|(header, _)| header.total_len()))
     }
 
     /// The header of the batch at this position if its checksum is correct, whatever its offset.
     pub async fn intact_here(mut self) -> io::Result<Option<BatchHeader>> {
         let here = self.batch_here().await?;
-        Ok(here.ok().and_then(|(header, batch)| checked(header, &batch).ok()))
+        Ok(here
+            .ok()
+            .and_then(|(header, batch)| checked(header, &batch).ok()))
     }
 
     /// Whether there is a batch of an unknown format at this position.
     pub async fn is_unknown_here(&mut self) -> io::Result<bool> {
-        Ok(self.position < self.len && self.batch_here().await?.is_err() && self.unknown_here().is_some())
+        Ok(self.position < self.len
+            && self.batch_here().await?.is_err()
+            && self.unknown_here().is_some())
     }
 
     /// Whether offsets were missing between the batches so far.
@@ -110,6 +135,7 @@ impl Scan {
         if self.position == self.len {
             return Ok(Step::End);
         }
+
         let (header, batch) = match self.batch_here().await? {
             Ok((header, batch)) => match checked(header, &batch) {
                 Ok(header) => (header, batch),
@@ -120,29 +146,48 @@ impl Scan {
                 return Ok(Step::Fault(unknown.unwrap_or(Fault::Torn(reason))));
             }
         };
+
         let is_hole = header.base_offset > self.next && self.may_have_holes;
         if header.base_offset != self.next && !is_hole {
-            let reason = format!("found offset {}, expected {}", header.base_offset, self.next);
-            return Ok(Step::Fault(match header.base_offset > self.next {
-                true => Fault::Gap(reason),
-                false => Fault::Torn(reason),
+            let reason = format!(
+                "found offset {}, expected {}",
+                header.base_offset, self.next
+            );
+            return Ok(Step::Fault(if header.base_offset > self.next {
+                Fault::Gap(reason)
+            } else {
+                Fault::Torn(reason)
             }));
         }
+
         // the CRC does not cover the leader epoch, so the only possible check is that it does not decrease
         // (KIP-101). Formats before v2 have no epoch
-        let is_older = |epoch: &LeaderEpoch| header.magic == MAGIC && header.partition_leader_epoch < *epoch;
+        let is_older =
+            |epoch: &LeaderEpoch| header.magic == MAGIC && header.partition_leader_epoch < *epoch;
         if let Some(epoch) = self.epoch.filter(is_older) {
-            let reason = format!("found leader epoch {} after {epoch}", header.partition_leader_epoch);
+            let reason = format!(
+                "found leader epoch {} after {epoch}",
+                header.partition_leader_epoch
+            );
             return Ok(Step::Fault(Fault::Torn(reason)));
         }
-        self.epoch = Some(header.partition_leader_epoch).filter(|epoch| epoch.get() >= 0).or(self.epoch);
+
+        self.epoch = Some(header.partition_leader_epoch)
+            .filter(|epoch| epoch.get() >= 0)
+            .or(self.epoch);
         self.has_holes |= is_hole;
+
         let position = self.position;
         self.pass(&header);
         self.next = header.next_offset();
+
         Ok(match batch {
             StoredBatch::V2(batch) => Step::Batch { position, batch },
-            StoredBatch::Legacy(batch) => Step::Legacy { position, header, bytes: batch.bytes },
+            StoredBatch::Legacy(batch) => Step::Legacy {
+                position,
+                header,
+                bytes: batch.bytes,
+            },
         })
     }
 
@@ -155,7 +200,10 @@ impl Scan {
         next_base: Option<Offset>,
     ) -> io::Result<Option<(u64, BatchHeader)>> {
         // the first offset of a corrupted wrapper is unknown
-        let Ok((header, StoredBatch::V2(_))) = self.batch_here().await? else { return Ok(None) };
+        let Ok((header, StoredBatch::V2(_))) = self.batch_here().await? else {
+            return Ok(None);
+        };
+
         let epoch = header.partition_leader_epoch;
         let fits = header.base_offset == self.next
             && header.next_offset() > self.next
@@ -164,18 +212,26 @@ impl Scan {
         if !fits {
             return Ok(None);
         }
-        let (position, buffer) = (self.position, self.buffer.clone());
+
+        let position = self.position;
+        let buffer = self.buffer.clone();
         self.pass(&header);
-        let is_followed = match self.position == self.len {
-            true => next_base == Some(header.next_offset()),
-            false => self.batch_here().await?.is_ok_and(|(behind, batch)| {
-                checked(behind, &batch).is_ok_and(|behind| behind.base_offset == header.next_offset())
-            }),
+
+        let is_followed = if self.position == self.len {
+            next_base == Some(header.next_offset())
+        } else {
+            self.batch_here().await?.is_ok_and(|(behind, batch)| {
+                checked(behind, &batch)
+                    .is_ok_and(|behind| behind.base_offset == header.next_offset())
+            })
         };
+
         if !is_followed {
-            (self.position, self.buffer) = (position, buffer);
+            self.position = position;
+            self.buffer = buffer;
             return Ok(None);
         }
+
         self.next = header.next_offset();
         Ok(Some((position, header)))
     }
@@ -185,10 +241,13 @@ impl Scan {
     pub async fn count_intact_behind(&mut self) -> io::Result<u64> {
         let mut intact = 0;
         while self.position < self.len {
-            let Ok((header, batch)) = self.batch_here().await? else { break };
+            let Ok((header, batch)) = self.batch_here().await? else {
+                break;
+            };
             intact += u64::from(batch.check_crc().is_ok());
             self.pass(&header);
         }
+
         Ok(intact)
     }
 
@@ -197,8 +256,10 @@ impl Scan {
     /// file has the complete batch.
     fn unknown_here(&self) -> Option<String> {
         let mut head = self.buffer.get(..STORED_LEN_MIN)?;
-        let (offset, length) = (Offset(head.get_i64()), head.get_i32());
+        let offset = Offset(head.get_i64());
+        let length = head.get_i32();
         head.advance(size_of::<i32>());
+
         let magic = head.get_i8();
         let is_whole = u64::try_from(length).is_ok_and(|length| length <= self.len - self.position);
         let is_next = offset == self.next || self.may_have_holes && offset > self.next && is_whole;
@@ -219,6 +280,7 @@ impl Scan {
         if left < STORED_LEN_MIN as u64 {
             return Ok(Err(format!("the last {left} bytes are less than a batch")));
         }
+
         self.fill(left.min(HEADER_LEN as u64) as usize).await?;
         let header = match parse_stored_header(&self.buffer) {
             Ok(header) => header,
@@ -230,6 +292,7 @@ impl Scan {
                 "found a batch of {total} bytes, but the file has only {left} bytes left"
             )));
         }
+
         self.fill(total).await?;
         let found = StoredBatch::split_first(&mut self.buffer.slice(..total));
         Ok(match found {
@@ -244,12 +307,15 @@ impl Scan {
         if self.buffer.len() >= need {
             return Ok(());
         }
+
         let left = usize::try_from(self.len - self.position).unwrap_or(usize::MAX);
         let want = need.max(CHUNK).min(left);
         let mut bytes = BytesMut::zeroed(want);
         let have = self.buffer.len();
         bytes[..have].copy_from_slice(&self.buffer);
-        self.file.read_exact_at(self.position + have as u64, &mut bytes[have..]).await?;
+        self.file
+            .read_exact_at(self.position + have as u64, &mut bytes[have..])
+            .await?;
         self.buffer = bytes.freeze();
         Ok(())
     }
@@ -262,12 +328,18 @@ fn checked(mut header: BatchHeader, batch: &StoredBatch) -> Result<BatchHeader, 
     if header.magic == MAGIC {
         return Ok(header);
     }
+
     reachable!("log: a segment holds messages of a format before v2");
-    let (first, last) = (batch.first_offset(&Limits::default())?, batch.last_offset());
-    let delta = i32::try_from(last.since(first)).ok().filter(|delta| *delta >= 0);
-    let delta =
-        delta.ok_or(BatchError::Legacy("the last offset in a wrapper differs from its own offset"))?;
-    (header.base_offset, header.last_offset_delta) = (first, delta);
+    let first = batch.first_offset(&Limits::default())?;
+    let last = batch.last_offset();
+    let delta = i32::try_from(last.since(first))
+        .ok()
+        .filter(|delta| *delta >= 0);
+    let delta = delta.ok_or(BatchError::Legacy(
+        "the last offset in a wrapper differs from its own offset",
+    ))?;
+    header.base_offset = first;
+    header.last_offset_delta = delta;
     always!(header.last_offset() == last);
     Ok(header)
 }

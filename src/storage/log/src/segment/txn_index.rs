@@ -46,6 +46,7 @@ impl AbortedTxn {
         for (field, place) in fields.iter().zip(bytes[2..].chunks_exact_mut(8)) {
             place.copy_from_slice(&field.to_be_bytes());
         }
+
         bytes
     }
 
@@ -54,6 +55,7 @@ impl AbortedTxn {
         if i16::from_be_bytes([bytes[0], bytes[1]]) != VERSION {
             return None;
         }
+
         let field = |number: usize| {
             let at = 2 + number * 8;
             i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
@@ -77,24 +79,37 @@ pub struct TxnIndex {
 impl TxnIndex {
     /// Creates or empties the file of the segment at `base`.
     pub async fn create(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<TxnIndex> {
-        TxnIndex::write_as(disk, &join(dir, &segment_file(base, SegmentFile::TxnIndex)), &[]).await
+        TxnIndex::write_as(
+            disk,
+            &join(dir, &segment_file(base, SegmentFile::TxnIndex)),
+            &[],
+        )
+        .await
     }
 
     /// Writes `entries` as the only content of the file at `path`. The caller syncs the file.
-    pub async fn write_as(disk: &Arc<dyn Disk>, path: &str, entries: &[AbortedTxn]) -> io::Result<TxnIndex> {
+    pub async fn write_as(
+        disk: &Arc<dyn Disk>,
+        path: &str,
+        entries: &[AbortedTxn],
+    ) -> io::Result<TxnIndex> {
         let file = disk.open(path, Open::Write).await?;
         file.set_len(0).await?;
         let index = TxnIndex { file, len: 0 };
         if entries.is_empty() {
             return Ok(index);
         }
+
         index.write(entries).await?;
         Ok(index.grown(entries.len()))
     }
 
     /// Removes the file of the segment at `base`, if it exists.
     pub async fn remove(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<()> {
-        match disk.remove(&join(dir, &segment_file(base, SegmentFile::TxnIndex))).await {
+        match disk
+            .remove(&join(dir, &segment_file(base, SegmentFile::TxnIndex)))
+            .await
+        {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
         }
@@ -109,6 +124,7 @@ impl TxnIndex {
         end: Offset,
     ) -> io::Result<Result<Option<TxnIndex>, String>> {
         let path = join(dir, &segment_file(base, SegmentFile::TxnIndex));
+
         // opening the file for writing would create it
         let file = match disk.open(&path, Open::Read).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Ok(None)),
@@ -118,8 +134,11 @@ impl TxnIndex {
         let bytes = file.len().await?;
         let len = u32::try_from(bytes / ABORTED_TXN_LEN as u64).unwrap_or(u32::MAX);
         if u64::from(len) * ABORTED_TXN_LEN as u64 != bytes {
-            return Ok(Err(format!("`{path}` has {bytes} bytes, which is not a multiple of the entry size")));
+            return Ok(Err(format!(
+                "`{path}` has {bytes} bytes, which is not a multiple of the entry size"
+            )));
         }
+
         let index = TxnIndex { file, len };
         let mut last = None;
         let mut at = 0;
@@ -135,13 +154,18 @@ impl TxnIndex {
                         // value that is too high would hide later entries
                         && (Offset::ZERO..=entry.last_offset.next()).contains(&entry.last_stable_offset)
                 };
+
                 let Some(entry) = AbortedTxn::decode(entry).filter(fits) else {
-                    return Ok(Err(format!("entry {at} of `{path}` does not fit its segment")));
+                    return Ok(Err(format!(
+                        "entry {at} of `{path}` does not fit its segment"
+                    )));
                 };
+
                 last = Some(entry.last_offset);
                 at += 1;
             }
         }
+
         Ok(Ok(Some(index)))
     }
 
@@ -170,17 +194,25 @@ impl TxnIndex {
 
     /// The index with `count` more entries, which were already written.
     pub fn grown(&self, count: usize) -> TxnIndex {
-        TxnIndex { file: self.file.clone(), len: self.len + count as u32 }
+        TxnIndex {
+            file: self.file.clone(),
+            len: self.len + count as u32,
+        }
     }
 
     /// The index after its segment was truncated to `end`.
     pub async fn ends_below(&self, end: Offset) -> io::Result<TxnIndex> {
-        Ok(TxnIndex { file: self.file.clone(), len: self.below(end).await? })
+        Ok(TxnIndex {
+            file: self.file.clone(),
+            len: self.below(end).await?,
+        })
     }
 
     /// Removes entries that were written but do not count.
     pub async fn trim(&self) -> io::Result<()> {
-        self.file.set_len(u64::from(self.len) * ABORTED_TXN_LEN as u64).await
+        self.file
+            .set_len(u64::from(self.len) * ABORTED_TXN_LEN as u64)
+            .await
     }
 
     /// The entry at `index`; `None` if its version is not supported.
@@ -195,13 +227,16 @@ impl TxnIndex {
     /// The bytes of up to `BLOCK` entries, starting at `at`.
     async fn block(&self, at: u32) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; (self.len - at).min(BLOCK) as usize * ABORTED_TXN_LEN];
-        self.file.read_exact_at(u64::from(at) * ABORTED_TXN_LEN as u64, &mut bytes).await?;
+        self.file
+            .read_exact_at(u64::from(at) * ABORTED_TXN_LEN as u64, &mut bytes)
+            .await?;
         Ok(bytes)
     }
 
     /// The number of entries whose marker is below `offset`. The entries are in the order of their markers.
     async fn below(&self, offset: Offset) -> io::Result<u32> {
-        let (mut low, mut high) = (0, self.len);
+        let mut low = 0;
+        let mut high = self.len;
         while low < high {
             let middle = low + (high - low) / 2;
             match self.get(middle).await? {
@@ -209,6 +244,7 @@ impl TxnIndex {
                 _ => high = middle,
             }
         }
+
         Ok(low)
     }
 
@@ -225,18 +261,26 @@ impl TxnIndex {
             let block = self.block(at).await?;
             for entry in block.as_chunks::<ABORTED_TXN_LEN>().0 {
                 let Some(entry) = AbortedTxn::decode(entry) else {
-                    let reason = "an entry of the transaction index has an unsupported version".to_owned();
-                    return Err(ReadError::Corrupt { offset: from, reason });
+                    let reason =
+                        "an entry of the transaction index has an unsupported version".to_owned();
+                    return Err(ReadError::Corrupt {
+                        offset: from,
+                        reason,
+                    });
                 };
+
                 if entry.last_offset >= from && entry.first_offset < upto {
                     found.push(entry);
                 }
+
                 if entry.last_stable_offset >= upto {
                     return Ok(true);
                 }
             }
+
             at += BLOCK;
         }
+
         Ok(false)
     }
 }
@@ -258,6 +302,7 @@ mod tests {
         for field in 1..=4i64 {
             expected.extend_from_slice(&field.to_be_bytes());
         }
+
         assert_eq!(bytes[..], expected);
         assert_eq!(AbortedTxn::decode(&bytes), Some(entry));
         let mut other = bytes;

@@ -68,6 +68,7 @@ impl Log {
         let mut base = self.active.end;
         for batch in &batches {
             let producer = ProducerBatch::of(batch);
+
             // a client sends one batch per partition, so if one of several is a duplicate, the whole append
             // is a retry
             if let Verdict::Duplicate(known) = pending.check(&self.producers, &producer)? {
@@ -79,9 +80,11 @@ impl Log {
                     log_append_time: known.log_append_time,
                 });
             }
+
             pending.learn(&self.producers, &producer, base, now);
             base = base.plus(i64::from(producer.last_offset_delta) + 1);
         }
+
         self.write_batches(batches, pending, epoch, now).await
     }
 
@@ -126,7 +129,10 @@ impl Log {
         let placed = place(batches, epoch, self.active.end);
         let limit = self.config.segment_bytes.min(i32::MAX as u32);
         if placed.bytes > u64::from(limit) {
-            return Err(AppendError::TooLarge { bytes: placed.bytes, limit });
+            return Err(AppendError::TooLarge {
+                bytes: placed.bytes,
+                limit,
+            });
         }
         self.write(placed, pending, now).await
     }
@@ -135,7 +141,11 @@ impl Log {
     /// directly follow the log, but in a log that may be compacted, offsets may be missing. The CRC is
     /// checked. The producer state is updated but not checked. `now` is this node's wall clock. For batches
     /// from a partition's leader, see [`Log::append_as_follower`].
-    pub async fn append_raw(&mut self, bytes: Bytes, now: Timestamp) -> Result<Appended, AppendError> {
+    pub async fn append_raw(
+        &mut self,
+        bytes: Bytes,
+        now: Timestamp,
+    ) -> Result<Appended, AppendError> {
         let judged = self.judge(bytes, (self.active.end, self.config.compacted), now)?;
         if judged.has_holes {
             self.note_holes().await?;
@@ -154,35 +164,69 @@ impl Log {
         if self.fenced.is_some() {
             return Err(self.storage_error());
         }
-        let mut placed =
-            Placed { headers: Vec::new(), pieces: vec![bytes.clone()], bytes: bytes.len() as u64 };
-        let (mut rest, mut epoch, mut has_holes) = (bytes, self.latest_epoch(), false);
+
+        let mut placed = Placed {
+            headers: Vec::new(),
+            pieces: vec![bytes.clone()],
+            bytes: bytes.len() as u64,
+        };
+
+        let mut rest = bytes;
+        let mut epoch = self.latest_epoch();
+        let mut has_holes = false;
         let mut pending = self.producers.start_append();
         while !rest.is_empty() {
             let invalid = |error: milena_batch::BatchError| AppendError::Invalid(error.to_string());
             let batch = Batch::split_first(&mut rest).map_err(invalid)?;
-            let batch = batch.ok_or_else(|| AppendError::Invalid("the bytes end within a batch".into()))?;
+            let batch =
+                batch.ok_or_else(|| AppendError::Invalid("the bytes end within a batch".into()))?;
             batch.check_crc().map_err(invalid)?;
+
             let header = batch.header;
             let is_hole = header.base_offset > next && may_have_holes;
             if header.base_offset != next && !is_hole {
-                return Err(AppendError::NotContiguous { offset: header.base_offset, end: next });
+                return Err(AppendError::NotContiguous {
+                    offset: header.base_offset,
+                    end: next,
+                });
             }
+
             if let Some(latest) = epoch.filter(|latest| header.partition_leader_epoch < *latest) {
-                return Err(AppendError::StaleLeaderEpoch { epoch: header.partition_leader_epoch, latest });
+                return Err(AppendError::StaleLeaderEpoch {
+                    epoch: header.partition_leader_epoch,
+                    latest,
+                });
             }
+
             if header.last_offset() > OFFSET_MAX {
-                return Err(AppendError::OffsetRange { offset: header.last_offset(), base: Offset::ZERO });
+                return Err(AppendError::OffsetRange {
+                    offset: header.last_offset(),
+                    base: Offset::ZERO,
+                });
             }
-            epoch = Some(header.partition_leader_epoch).filter(|epoch| epoch.get() >= 0).or(epoch);
+
+            epoch = Some(header.partition_leader_epoch)
+                .filter(|epoch| epoch.get() >= 0)
+                .or(epoch);
             has_holes |= is_hole;
             next = header.next_offset();
-            pending.learn(&self.producers, &ProducerBatch::of(&batch), header.base_offset, now);
+            pending.learn(
+                &self.producers,
+                &ProducerBatch::of(&batch),
+                header.base_offset,
+                now,
+            );
             placed.headers.push(header);
         }
-        match placed.headers.is_empty() {
-            true => Err(AppendError::Invalid("nothing to append".into())),
-            false => Ok(CheckedBatches { placed, pending, has_holes }),
+
+        if placed.headers.is_empty() {
+            Err(AppendError::Invalid("nothing to append".into()))
+        } else {
+            Ok(CheckedBatches {
+                placed,
+                pending,
+                has_holes,
+            })
         }
     }
 
@@ -210,24 +254,43 @@ impl Log {
     ) -> Result<Appended, AppendError> {
         // another node's batches may be longer than this node's `segment.bytes`
         let limit = i32::MAX as u32;
-        let bytes = u32::try_from(placed.bytes).ok().filter(|bytes| *bytes <= limit);
-        let bytes = bytes.ok_or(AppendError::TooLarge { bytes: placed.bytes, limit })?;
-        let (first, last) = (placed.headers[0], placed.headers[placed.headers.len() - 1]);
+        let bytes = u32::try_from(placed.bytes)
+            .ok()
+            .filter(|bytes| *bytes <= limit);
+        let bytes = bytes.ok_or(AppendError::TooLarge {
+            bytes: placed.bytes,
+            limit,
+        })?;
+        let first = placed.headers[0];
+        let last = placed.headers[placed.headers.len() - 1];
         always!(
             first.base_offset == self.active.end
                 || self.config.compacted && first.base_offset > self.active.end
         );
-        let max_timestamp = placed.headers.iter().map(|header| header.max_timestamp).max();
+
+        let max_timestamp = placed
+            .headers
+            .iter()
+            .map(|header| header.max_timestamp)
+            .max();
         let incoming = Incoming {
             bytes,
             last_offset: last.last_offset(),
             max_timestamp: max_timestamp.expect("at least one batch"),
         };
         let is_due = roll_before(&self.config, &self.active_shape(), &incoming, now).is_some();
-        let base = if is_due { self.active.end } else { self.active.base };
+        let base = if is_due {
+            self.active.end
+        } else {
+            self.active.base
+        };
         if !reaches(base, last.last_offset()) {
-            return Err(AppendError::OffsetRange { offset: last.last_offset(), base });
+            return Err(AppendError::OffsetRange {
+                offset: last.last_offset(),
+                base,
+            });
         }
+
         // rolling is allowed before any batch, so segment boundaries may be anywhere
         if (is_due || (self.active.size > 0 && buggify!("log: a roll before it is due")))
             && let Err(error) = self.roll(now).await
@@ -236,27 +299,45 @@ impl Log {
             // were written
             return Err(self.append_failed("rolling a segment failed", &error));
         }
-        let aborted: Vec<AbortedTxn> = pending.ended().iter().filter_map(EndedTxn::aborted).collect();
+
+        let aborted: Vec<AbortedTxn> = pending
+            .ended()
+            .iter()
+            .filter_map(EndedTxn::aborted)
+            .collect();
+
         let txn_index = match self.index_aborted(&aborted).await {
             Ok(txn_index) => txn_index,
             // the entries written so far do not count; the next ones overwrite them
-            Err(error) => return Err(self.append_failed("writing a transaction index failed", &error)),
+            Err(error) => {
+                return Err(self.append_failed("writing a transaction index failed", &error));
+            }
         };
-        let written = self.active.file.write_at(u64::from(self.active.size), &placed.pieces).await;
+
+        let written = self
+            .active
+            .file
+            .write_at(u64::from(self.active.size), &placed.pieces)
+            .await;
+
         match written {
             Ok(()) => {}
             Err(error) if is_no_space(&error) => return Err(self.undo_write().await),
             Err(error) => return Err(self.fence_io("an append failed", &error)),
         }
+
         for header in &placed.headers {
             self.take_in(header);
         }
+
         self.active.touched = now;
         self.active.aborted = txn_index;
         self.producers.apply(pending);
-        self.unsynced.insert(self.active.base, self.active.file.clone());
+        self.unsynced
+            .insert(self.active.base, self.active.file.clone());
         self.check_invariants();
         always!(self.active.end == last.next_offset());
+
         Ok(Appended {
             base_offset: first.base_offset,
             last_offset: last.last_offset(),
@@ -274,6 +355,7 @@ impl Log {
         if aborted.is_empty() {
             return Ok(self.active.aborted.clone());
         }
+
         reachable!("log: a transaction was aborted");
         let index = match &self.active.aborted {
             Some(index) => index.clone(),
@@ -286,12 +368,13 @@ impl Log {
     /// Handles an error before any byte of an append was written: without disk space the append is rejected,
     /// otherwise the log is fenced.
     pub(crate) fn append_failed(&mut self, what: &'static str, error: &io::Error) -> AppendError {
-        match is_no_space(error) {
-            true => {
-                tracing::warn!(log = %self.dir, end = %self.active.end, what, "no space left: an append was rejected");
-                AppendError::NoSpace { dir: self.dir.clone() }
+        if is_no_space(error) {
+            tracing::warn!(log = %self.dir, end = %self.active.end, what, "no space left: an append was rejected");
+            AppendError::NoSpace {
+                dir: self.dir.clone(),
             }
-            false => self.fence_io(what, error),
+        } else {
+            self.fence_io(what, error)
         }
     }
 
@@ -304,9 +387,15 @@ impl Log {
             Ok(()) => self.disk.sync(&self.active.file).await,
             Err(error) => Err(error),
         };
+
         match cut {
-            Ok(()) => AppendError::NoSpace { dir: self.dir.clone() },
-            Err(error) => self.fence_io("cutting off an append for which there was no space failed", &error),
+            Ok(()) => AppendError::NoSpace {
+                dir: self.dir.clone(),
+            },
+            Err(error) => self.fence_io(
+                "cutting off an append for which there was no space failed",
+                &error,
+            ),
         }
     }
 
@@ -323,8 +412,10 @@ impl Log {
         self.active.size += len;
         self.active.has_holes |= header.base_offset > self.active.end;
         self.active.end = header.next_offset();
+
         if self.epochs.latest() != Some(header.partition_leader_epoch) {
-            Arc::make_mut(&mut self.epochs).assign(header.partition_leader_epoch, header.base_offset);
+            Arc::make_mut(&mut self.epochs)
+                .assign(header.partition_leader_epoch, header.base_offset);
         }
     }
 
@@ -345,21 +436,25 @@ impl Log {
     pub(crate) async fn roll(&mut self, now: Timestamp) -> io::Result<()> {
         always!(self.active.size > 0, "an empty segment is not rolled");
         reachable!("log: a segment was rolled");
+
         // the current segment stays active until the file of the new one exists
         let mut full = self.active.clone();
         let other_files = self.finish(&mut full).await?;
         self.take_snapshot().await?;
         self.write_epochs(&self.epochs).await?;
+
         let base = full.end;
         let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
         let file = self.disk.open(&path, Open::New).await?;
         self.unsynced_others.extend(other_files);
+
         if self.config.preallocate {
             // the unused part of the preallocated file is released with the next sync
             full.file.set_len(u64::from(full.size)).await?;
             self.unsynced.insert(full.base, full.file.clone());
             preallocate(&file, self.config.segment_bytes).await?;
         }
+
         let next = Segment::empty(base, file, self.config.index_interval_bytes);
         self.active = next;
         Arc::make_mut(&mut self.rolled).push(Arc::new(full));
@@ -377,6 +472,7 @@ impl Log {
         let files = IndexFiles::write(&self.disk, &self.dir, &index).await?;
         let mut handles = files.handles().to_vec();
         segment.index = SegmentIndex::Files(files);
+
         match &segment.aborted {
             Some(aborted) => {
                 aborted.trim().await?;
@@ -385,6 +481,7 @@ impl Log {
             // a file that a power loss left from an earlier segment of this name would be trusted
             None => TxnIndex::remove(&self.disk, &self.dir, segment.base).await?,
         }
+
         Ok(handles)
     }
 }
@@ -400,14 +497,24 @@ pub(crate) async fn preallocate(file: &Arc<dyn File>, bytes: u32) -> io::Result<
 
 /// Assigns offsets to `batches`, starting at `base`.
 fn place(batches: Vec<Batch>, epoch: LeaderEpoch, base: Offset) -> Placed {
-    let mut placed = Placed { headers: Vec::new(), pieces: Vec::new(), bytes: 0 };
+    let mut placed = Placed {
+        headers: Vec::new(),
+        pieces: Vec::new(),
+        bytes: 0,
+    };
+
     let mut next = base;
     for batch in batches {
-        let header = BatchHeader { base_offset: next, partition_leader_epoch: epoch, ..batch.header };
+        let header = BatchHeader {
+            base_offset: next,
+            partition_leader_epoch: epoch,
+            ..batch.header
+        };
         placed.bytes += batch.bytes.len() as u64;
         placed.pieces.extend(batch.placed_at(next, epoch));
         next = header.next_offset();
         placed.headers.push(header);
     }
+
     placed
 }

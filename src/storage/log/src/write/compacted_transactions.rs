@@ -29,6 +29,7 @@ pub(crate) async fn forget(
             producers.forget_transaction(producer_id);
         }
     }
+
     Ok(())
 }
 
@@ -38,13 +39,24 @@ async fn has_batch(
     producer_id: ProducerId,
     range: std::ops::Range<Offset>,
 ) -> io::Result<bool> {
-    for segment in segments.iter().filter(|segment| segment.end > range.start && segment.base < range.end) {
-        let mut scan =
-            Scan::new(segment.file.clone(), u64::from(segment.size), segment.base, None).over(true);
+    for segment in segments
+        .iter()
+        .filter(|segment| segment.end > range.start && segment.base < range.end)
+    {
+        let mut scan = Scan::new(
+            segment.file.clone(),
+            u64::from(segment.size),
+            segment.base,
+            None,
+        )
+        .over(true);
+
         loop {
             match scan.step().await? {
                 Step::Batch { batch, .. } => {
-                    if batch.header.producer_id == producer_id && range.contains(&batch.header.base_offset) {
+                    if batch.header.producer_id == producer_id
+                        && range.contains(&batch.header.base_offset)
+                    {
                         return Ok(true);
                     }
                 }
@@ -54,5 +66,6 @@ async fn has_batch(
             }
         }
     }
+
     Ok(false)
 }

@@ -41,13 +41,20 @@ impl Log {
         if self.epochs.entries().last().is_some_and(begins_later) {
             Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
         }
+
         let first = Batch::split_first(&mut bytes.clone());
         let first = first.map_err(|error| AppendError::Invalid(error.to_string()))?;
-        let contains_start = first.map(|batch| batch.header).filter(|first| self.contains_start(first));
-        let Some(first) = contains_start else { return self.append_after_end(bytes, now).await };
+        let contains_start = first
+            .map(|batch| batch.header)
+            .filter(|first| self.contains_start(first));
+        let Some(first) = contains_start else {
+            return self.append_after_end(bytes, now).await;
+        };
+
         // check everything before anything changes
         self.judge(bytes.clone(), (first.base_offset, true), now)?;
         let before = self.restart_before(first.base_offset, now).await?;
+
         match self.append_after_end(bytes, now).await {
             Ok(appended) => self.finish_restart(&before).await.map(|()| appended),
             Err(error) => {
@@ -59,15 +66,22 @@ impl Log {
 
     /// Whether the log is empty and its start offset lies inside the batch `first`, after its first record.
     fn contains_start(&self, first: &BatchHeader) -> bool {
-        self.start == self.active.end && first.base_offset < self.start && first.next_offset() > self.start
+        self.start == self.active.end
+            && first.base_offset < self.start
+            && first.next_offset() > self.start
     }
 
     /// Appends batches at or after the log end offset.
-    async fn append_after_end(&mut self, bytes: Bytes, now: Timestamp) -> Result<Appended, AppendError> {
+    async fn append_after_end(
+        &mut self,
+        bytes: Bytes,
+        now: Timestamp,
+    ) -> Result<Appended, AppendError> {
         let mut judged = self.judge(bytes.clone(), (self.active.end, true), now)?;
         if judged.has_holes {
             self.note_holes().await?;
         }
+
         if let Some(to) = self.beyond_segment_range(&judged) {
             self.jump_to(to, now).await?;
             judged = self.judge(bytes, (to, true), now)?;
@@ -79,22 +93,31 @@ impl Log {
     /// offset.
     fn beyond_segment_range(&self, judged: &CheckedBatches) -> Option<Offset> {
         let headers = &judged.placed.headers;
-        let (first, last) = (headers[0].base_offset, headers[headers.len() - 1].last_offset());
+        let first = headers[0].base_offset;
+        let last = headers[headers.len() - 1].last_offset();
         (!reaches(self.active.end, last) && reaches(first, last)).then_some(first)
     }
 
     /// Makes an empty log start at `base`, before its log start offset, so that the batch that contains the
     /// start offset can be appended. The old files stay until the batch is written, so after a crash the log
     /// is unchanged.
-    async fn restart_before(&mut self, base: Offset, now: Timestamp) -> Result<Before, AppendError> {
+    async fn restart_before(
+        &mut self,
+        base: Offset,
+        now: Timestamp,
+    ) -> Result<Before, AppendError> {
         always!(self.start == self.active.end && base < self.start);
         self.check_can_restart()?;
         self.delete_all(now).await?;
         always!(base < self.active.base && self.rolled.is_empty());
+
         let next = match self.empty_segment(base).await {
             Ok(next) => next,
-            Err(error) => return Err(self.append_failed("beginning with an earlier batch failed", &error)),
+            Err(error) => {
+                return Err(self.append_failed("beginning with an earlier batch failed", &error));
+            }
         };
+
         Ok(Before {
             active: std::mem::replace(&mut self.active, next),
             start: std::mem::replace(&mut self.start, base),
@@ -111,11 +134,14 @@ impl Log {
         let path = join(&self.dir, &segment_file(base, SegmentFile::Log));
         let file = self.disk.open(&path, Open::Write).await?;
         file.set_len(0).await?;
-        let mut files = snapshots::write(&self.disk, &self.dir, base, &Producers::default()).await?;
+
+        let mut files =
+            snapshots::write(&self.disk, &self.dir, base, &Producers::default()).await?;
         files.push(file.clone());
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.disk.sync_dir(&self.dir).await?;
         Ok(Segment::empty(base, file, self.config.index_interval_bytes))
     }
@@ -125,18 +151,26 @@ impl Log {
         reachable!("log: a log began with the batch that it starts in");
         self.unsynced.remove(&before.active.base);
         self.start_at(before.start);
+
         match self.remove_before(before).await {
             Ok(()) => Ok(()),
-            Err(error) => Err(self.fence_io("removing the segment that a log began with failed", &error)),
+            Err(error) => {
+                Err(self.fence_io("removing the segment that a log began with failed", &error))
+            }
         }
     }
 
     /// Removes the old segment and its snapshots, durably. If they came back after a crash, they would pass
     /// for the start of the log.
     async fn remove_before(&self, before: &Before) -> io::Result<()> {
-        for snapshot in before.snapshots.iter().filter(|offset| !self.snapshots.contains(offset)) {
+        for snapshot in before
+            .snapshots
+            .iter()
+            .filter(|offset| !self.snapshots.contains(offset))
+        {
             snapshots::remove_at(&self.disk, &self.dir, *snapshot).await?;
         }
+
         remove_segments(&self.disk, &self.dir, &[before.active.base]).await
     }
 
@@ -150,9 +184,10 @@ impl Log {
 
     /// Deletes all segments below the log start offset, so that one empty segment is left.
     async fn delete_all(&mut self, now: Timestamp) -> Result<(), AppendError> {
-        let deleted = match self.active.size > 0 {
-            true => self.roll_to_delete(now).await,
-            false => Ok(true),
+        let deleted = if self.active.size > 0 {
+            self.roll_to_delete(now).await
+        } else {
+            Ok(true)
         };
         let deleted = match deleted {
             Ok(true) => self.retain(self.active.end, now).await.map(drop),
@@ -160,10 +195,13 @@ impl Log {
             Err(error) => Err(error),
         };
         let is_bare = self.rolled.is_empty() && self.active.size == 0 && self.gone.is_empty();
+
         match deleted {
             Ok(()) if is_bare => Ok(()),
             // segments that a full disk kept from being deleted are deleted later
-            _ if self.fenced.is_none() => Err(AppendError::NoSpace { dir: self.dir.clone() }),
+            _ if self.fenced.is_none() => Err(AppendError::NoSpace {
+                dir: self.dir.clone(),
+            }),
             _ => Err(self.storage_error()),
         }
     }
@@ -173,6 +211,7 @@ impl Log {
         always!(to > self.active.end);
         self.check_can_restart()?;
         reachable!("log: more offsets were missing than a segment can span");
+
         if self.start == self.active.end {
             return match self.restart_at(to).await {
                 Ok(()) => Ok(()),
@@ -180,18 +219,24 @@ impl Log {
                 Err(_) => Err(self.storage_error()),
             };
         }
+
         let mut full = self.active.clone();
         let prepared = self.prepare_jump(&mut full, to).await;
         let (next, files) = match prepared {
             Ok(prepared) => prepared,
             // only files outside the log were written so far
             Err(error) => {
-                return Err(self.append_failed("starting a segment after missing offsets failed", &error));
+                return Err(
+                    self.append_failed("starting a segment after missing offsets failed", &error)
+                );
             }
         };
+
         match self.jump(full, next, files, now).await {
             Ok(()) => Ok(()),
-            Err(error) => Err(self.fence_io("starting a segment after missing offsets failed", &error)),
+            Err(error) => {
+                Err(self.fence_io("starting a segment after missing offsets failed", &error))
+            }
         }
     }
 
@@ -206,13 +251,17 @@ impl Log {
         if full.size > 0 {
             files.append(&mut self.finish(full).await?);
         }
+
         self.write_epochs(&self.epochs).await?;
         let path = join(&self.dir, &segment_file(to, SegmentFile::Log));
         let file = self.disk.open(&path, Open::Write).await?;
         file.set_len(0).await?;
         files.push(file.clone());
         files.append(&mut snapshots::write(&self.disk, &self.dir, to, &self.producers).await?);
-        Ok((Segment::empty(to, file, self.config.index_interval_bytes), files))
+        Ok((
+            Segment::empty(to, file, self.config.index_interval_bytes),
+            files,
+        ))
     }
 
     /// Ends the active segment where the `next` one starts. Only the recovery point can tell such a gap from
@@ -230,21 +279,28 @@ impl Log {
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.unsynced_dirs.insert(self.dir.clone());
         for dir in std::mem::take(&mut self.unsynced_dirs) {
             self.disk.sync_dir(&dir).await?;
         }
+
         self.snapshots.insert(to);
+
         // the next sync notifies the requests that wait for this offset to be durable
         self.unsynced.insert(to, next.file.clone());
         self.active = next;
         self.active_created = now;
-        (full.end, full.has_holes) = (to, true);
-        match full.size > 0 {
-            true => Arc::make_mut(&mut self.rolled).push(Arc::new(full)),
+        full.end = to;
+        full.has_holes = true;
+
+        if full.size > 0 {
+            Arc::make_mut(&mut self.rolled).push(Arc::new(full))
+        } else {
             // an empty segment is removed, and the previous one ends here instead
-            false => self.extend_last_to(to, full.base).await?,
+            self.extend_last_to(to, full.base).await?
         }
+
         self.check_invariants();
         self.writer.raise(to);
         let points = self.writer.points();
@@ -252,15 +308,19 @@ impl Log {
         if points.reserve().release_if_full(&written).await {
             written = points.flush().await;
         }
+
         written
     }
 
     /// Removes the empty segment at `empty`. The previous segment now ends at `to`.
     async fn extend_last_to(&mut self, to: Offset, empty: Offset) -> io::Result<()> {
         let rolled = Arc::make_mut(&mut self.rolled);
-        let last = rolled.last_mut().expect("a log with records has a segment with records");
+        let last = rolled
+            .last_mut()
+            .expect("a log with records has a segment with records");
         let last = Arc::make_mut(last);
-        (last.end, last.has_holes) = (to, true);
+        last.end = to;
+        last.has_holes = true;
         self.snapshots.remove(&empty);
         remove_segments(&self.disk, &self.dir, &[empty]).await
     }

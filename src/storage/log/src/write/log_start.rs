@@ -19,7 +19,9 @@ use crate::{Log, LogError};
 /// The number of segments at the front that a log starting at `start` does not need. `bases`: the base
 /// offsets of all segments, ascending. The newest segment always stays. Pure.
 pub fn below_start(bases: &[Offset], start: Offset) -> usize {
-    bases.partition_point(|base| *base <= start).saturating_sub(1)
+    bases
+        .partition_point(|base| *base <= start)
+        .saturating_sub(1)
 }
 
 impl Log {
@@ -39,25 +41,41 @@ impl Log {
         self.check_not_fenced()?;
         if to > high_watermark {
             let dir = self.dir.clone();
-            return Err(LogError::StartAboveHighWatermark { dir, high_watermark, offset: to });
+            return Err(LogError::StartAboveHighWatermark {
+                dir,
+                high_watermark,
+                offset: to,
+            });
         }
-        always!(high_watermark <= self.active.end, "the high watermark is not above the log end offset");
+
+        always!(
+            high_watermark <= self.active.end,
+            "the high watermark is not above the log end offset"
+        );
         if to <= self.start {
             return Ok(self.log_start_offset());
         }
+
         let points = self.writer.points();
         points.log_starts().set(&self.dir, to);
+
         let mut written = points.log_starts().flush().await;
         if points.reserve().release_if_full(&written).await {
             // this deletion is what frees space on the full disk
             written = points.log_starts().flush().await;
         }
+
         if let Err(error) = written {
             // the file may now have either value; the higher one only deletes what the request asked to
             // delete
             let dir = self.dir.clone();
-            return Err(LogError::Io { dir, what: "writing its log start offset failed", error });
+            return Err(LogError::Io {
+                dir,
+                what: "writing its log start offset failed",
+                error,
+            });
         }
+
         reachable!("log: the log start was raised");
         self.start_at(to);
         Ok(self.log_start_offset())
@@ -68,9 +86,13 @@ impl Log {
     /// ([`LogError::SyncPending`]) or if the disk is full ([`LogError::NoSpace`]); then the log is unchanged.
     pub async fn restart_at(&mut self, at: Offset) -> Result<(), LogError> {
         self.check_no_pending_syncs()?;
-        always!(at > self.active.end, "a log restarts only above its end offset, not at {at}");
+        always!(
+            at > self.active.end,
+            "a log restarts only above its end offset, not at {at}"
+        );
         self.cuts += 1;
         let points = self.writer.points().clone();
+
         // after a crash from here on, the log ends below its start offset, and the next opening restarts it
         // there
         points.log_starts().set(&self.dir, at);
@@ -78,25 +100,38 @@ impl Log {
         if points.reserve().release_if_full(&begun).await {
             begun = self.start_durably_at(at).await;
         }
+
         if begun.as_ref().is_err_and(crate::is_no_space) {
             // if the checkpoint already has `at`, the next opening restarts the log, which is fine because
             // the leader no longer has its records
             points.log_starts().set(&self.dir, self.start);
+
             // the file must go, because the log may later create a segment with this name
             match remove_segment(&self.disk, &self.dir, at).await {
-                Ok(()) => return Err(LogError::NoSpace { dir: self.dir.clone() }),
+                Ok(()) => {
+                    return Err(LogError::NoSpace {
+                        dir: self.dir.clone(),
+                    });
+                }
                 Err(error) => begun = Err(error),
             }
         }
+
         let removed = match begun {
             Ok(gone) => remove_segments(&self.disk, &self.dir, &gone).await,
             Err(error) => Err(error),
         };
+
         if let Err(error) = removed {
             self.fence(format!("restarting the log failed: {error}"));
             let what = "restarting it at another offset failed";
-            return Err(LogError::Io { dir: self.dir.clone(), what, error });
+            return Err(LogError::Io {
+                dir: self.dir.clone(),
+                what,
+                error,
+            });
         }
+
         reachable!("log: a log restarted above its end offset");
         Ok(())
     }
@@ -109,7 +144,10 @@ impl Log {
     /// Sets the log start offset to `start`, which is already durable.
     pub(crate) fn start_at(&mut self, start: Offset) {
         always!(start >= self.start, "the log start offset never decreases");
-        always!(start <= self.active.end, "the log start offset is not above the log end offset");
+        always!(
+            start <= self.active.end,
+            "the log start offset is not above the log end offset"
+        );
         self.start = start;
         Arc::make_mut(&mut self.epochs).truncate_from_start(start);
         self.check_invariants();
@@ -119,34 +157,49 @@ impl Log {
     /// left it with an end offset below its start offset. Durable when it returns. Returns the old segments,
     /// which the caller removes.
     pub(crate) async fn restart_empty(&mut self, start: Offset) -> io::Result<Vec<Offset>> {
-        always!(self.active.end < start, "the log has no records above its start offset");
+        always!(
+            self.active.end < start,
+            "the log has no records above its start offset"
+        );
         tracing::warn!(log = %self.dir, end = %self.active.end, %start, "the log ends below its log start offset and restarts there");
+
         let path = join(&self.dir, &segment_file(start, SegmentFile::Log));
         let file = self.disk.open(&path, Open::Write).await?;
         file.set_len(0).await?;
+
         // with this snapshot, segments that come back below the start are not read for their producers
-        let mut files = snapshots::write(&self.disk, &self.dir, start, &Producers::default()).await?;
+        let mut files =
+            snapshots::write(&self.disk, &self.dir, start, &Producers::default()).await?;
         files.push(file.clone());
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.disk.sync_dir(&self.dir).await?;
+
         // until here, a full disk leaves the log unchanged
         self.producers = Producers::default();
         let empty = Segment::empty(start, file, self.config.index_interval_bytes);
         let active = std::mem::replace(&mut self.active, empty);
         let rolled = std::mem::take(&mut self.rolled);
+
         // the old segments are now below the start offset, so the next opening removes them after a crash
-        let gone = rolled.iter().map(|segment| segment.base).chain([active.base]).collect();
+        let gone = rolled
+            .iter()
+            .map(|segment| segment.base)
+            .chain([active.base])
+            .collect();
         let snapshots = std::mem::replace(&mut self.snapshots, BTreeSet::from([start]));
         for snapshot in snapshots.into_iter().filter(|offset| *offset != start) {
             snapshots::remove_at(&self.disk, &self.dir, snapshot).await?;
         }
+
         self.unsynced_others.clear();
         self.damaged = Arc::default();
         self.unsynced.clear();
         self.unsynced_dirs.clear();
         self.start = start;
+
         // the next records have their own epoch
         self.epochs = Arc::default();
         self.check_invariants();

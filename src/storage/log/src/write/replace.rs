@@ -12,17 +12,23 @@ impl Log {
     /// topic. Durable when it returns. After a crash in between, there is no log.
     pub async fn replace(self, unique: Uuid) -> Result<Log, LogError> {
         reachable!("log: a log was replaced by an empty one");
-        let (disk, points, dir) = (self.disk.clone(), self.writer.points().clone(), self.dir.clone());
-        let (topic_id, config, cuts) = (self.topic_id, self.config, self.cuts);
+        let disk = self.disk.clone();
+        let points = self.writer.points().clone();
+        let dir = self.dir.clone();
+        let topic_id = self.topic_id;
+        let config = self.config;
+        let cuts = self.cuts;
         self.delete(unique).await?;
         let mut created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
+
         // the old log is already deleted, and the new one takes little space
-        let is_full =
-            |error: &LogError| matches!(error, LogError::Io { error, .. } if crate::is_no_space(error));
+        let is_full = |error: &LogError| matches!(error, LogError::Io { error, .. } if crate::is_no_space(error));
         if created.as_ref().is_err_and(is_full) && points.reserve().release().await {
             created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
         }
+
         let mut log = created?;
+
         // facts about the old log must not be applied to the new one
         log.cuts = cuts + 1;
         Ok(log)

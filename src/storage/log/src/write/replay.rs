@@ -58,34 +58,80 @@ enum Here {
 impl Log {
     /// The state of the log if it ended at `offset`, which must be in the log. It is computed from the newest
     /// snapshot at or before the last remaining segment, and the records after it.
-    pub(crate) async fn replay(&mut self, offset: Offset) -> io::Result<Result<Replayed, InDamage>> {
-        let mut segments: Vec<Segment> = self.rolled.iter().map(|segment| (**segment).clone()).collect();
+    pub(crate) async fn replay(
+        &mut self,
+        offset: Offset,
+    ) -> io::Result<Result<Replayed, InDamage>> {
+        let mut segments: Vec<Segment> = self
+            .rolled
+            .iter()
+            .map(|segment| (**segment).clone())
+            .collect();
         segments.push(self.active.clone());
+
         let keep = segments.partition_point(|segment| segment.base <= offset);
         segments.truncate(keep);
-        let mut last = segments.last().expect("the log starts at or before the offset").clone();
+        let mut last = segments
+            .last()
+            .expect("the log starts at or before the offset")
+            .clone();
+
         let bounds = (segments[0].base, last.base);
-        let (known, mut producers) =
-            snapshots::newest(&self.disk, &self.dir, &mut self.snapshots, bounds, Timestamp::NONE).await?;
+        let (known, mut producers) = snapshots::newest(
+            &self.disk,
+            &self.dir,
+            &mut self.snapshots,
+            bounds,
+            Timestamp::NONE,
+        )
+        .await?;
+
         if self.config.compacted {
-            let cleaned_to = self.writer.points().cleaned().get(&self.dir).unwrap_or(Offset::ZERO);
+            let cleaned_to = self
+                .writer
+                .points()
+                .cleaned()
+                .get(&self.dir)
+                .unwrap_or(Offset::ZERO);
             compacted_transactions::forget(&mut producers, known, &segments, cleaned_to).await?;
         }
+
         let cut = last.base;
-        let mut replay = Replay { log: self, offset, known, producers, damaged: Vec::new() };
-        for segment in segments.iter().filter(|segment| segment.end > known || segment.base == cut) {
+        let mut replay = Replay {
+            log: self,
+            offset,
+            known,
+            producers,
+            damaged: Vec::new(),
+        };
+
+        for segment in segments
+            .iter()
+            .filter(|segment| segment.end > known || segment.base == cut)
+        {
             match replay.segment(segment, segment.base == cut).await? {
                 Ok(replayed) => last = replayed,
                 Err(lost) => return Ok(Err(lost)),
             }
         }
-        let Replay { mut producers, damaged, .. } = replay;
+
+        let Replay {
+            mut producers,
+            damaged,
+            ..
+        } = replay;
         if let Some(aborted) = last.aborted.take() {
             last.aborted = Some(aborted.ends_below(last.end).await?);
         }
+
         producers.restore_age(&self.producers);
         always!(last.base == cut && last.end <= offset);
-        Ok(Ok(Replayed { last, keep, producers, damaged }))
+        Ok(Ok(Replayed {
+            last,
+            keep,
+            producers,
+            damaged,
+        }))
     }
 }
 
@@ -101,14 +147,31 @@ struct Replay<'a> {
 impl Replay<'_> {
     /// Reads `segment` up to the offset, and returns it in its new state. `is_cut`: it is the last remaining
     /// segment.
-    async fn segment(&mut self, segment: &Segment, is_cut: bool) -> io::Result<Result<Segment, InDamage>> {
+    async fn segment(
+        &mut self,
+        segment: &Segment,
+        is_cut: bool,
+    ) -> io::Result<Result<Segment, InDamage>> {
         let index = IndexBuilder::new(segment.base, self.log.config.index_interval_bytes);
         let index = SegmentIndex::Growing(index);
-        let (size, end, has_holes) = (0, segment.base, false);
-        let mut last = Segment { size, end, has_holes, index, ..segment.clone() };
+        let size = 0;
+        let end = segment.base;
+        let has_holes = false;
+        let mut last = Segment {
+            size,
+            end,
+            has_holes,
+            index,
+            ..segment.clone()
+        };
+
         // a file that is too short has lost data
         let len = u32::try_from(segment.file.len().await?).unwrap_or(u32::MAX);
-        let segment = &Segment { size: segment.size.min(len), ..segment.clone() };
+        let segment = &Segment {
+            size: segment.size.min(len),
+            ..segment.clone()
+        };
+
         let mut scan = self.scan(segment, 0, segment.base);
         loop {
             let from = scan.next_offset();
@@ -117,14 +180,17 @@ impl Replay<'_> {
                     if header.next_offset() > self.offset {
                         break;
                     }
+
                     if let Some(producer) = producer.filter(|_| header.base_offset >= self.known) {
-                        self.producers.learn(&producer, header.base_offset, Timestamp::NONE);
+                        self.producers
+                            .learn(&producer, header.base_offset, Timestamp::NONE);
                     }
                     (position, header)
                 }
                 Here::Rotten(_, header) if header.next_offset() > self.offset => break,
                 Here::Rotten(position, header) => {
-                    self.damaged.push((header.base_offset..header.next_offset(), None));
+                    self.damaged
+                        .push((header.base_offset..header.next_offset(), None));
                     (position, header)
                 }
                 Here::Gap(to, place) => {
@@ -134,14 +200,19 @@ impl Replay<'_> {
                 }
                 Here::End => break,
                 Here::Lost(reason) if is_cut && self.offset > self.log.start => {
-                    return Ok(Err(InDamage { offset: from.max(self.log.start), reason }));
+                    return Ok(Err(InDamage {
+                        offset: from.max(self.log.start),
+                        reason,
+                    }));
                 }
                 Here::Lost(reason) => {
-                    let (log, segment) = (&self.log.dir, segment.base);
+                    let log = &self.log.dir;
+                    let segment = segment.base;
                     tracing::warn!(%log, %segment, reason, "the producers in the rest of this segment are not known");
                     break;
                 }
             };
+
             last.growing_mut().batch(BatchShape {
                 position: position as u32,
                 len: header.total_len() as u32,
@@ -152,6 +223,7 @@ impl Replay<'_> {
             last.end = scan.next_offset();
             last.has_holes |= header.base_offset > from;
         }
+
         Ok(Ok(last))
     }
 
@@ -168,18 +240,26 @@ impl Replay<'_> {
 
     /// Reads the data at the position of `scan` in `segment`, and moves the scan after it.
     async fn here(&self, scan: &mut Scan, segment: &Segment) -> io::Result<Here> {
-        let (position, from) = (scan.position(), scan.next_offset());
+        let position = scan.position();
+        let from = scan.next_offset();
         let reason = match scan.step().await? {
             Step::Batch { position, batch } => {
                 let header = batch.header;
                 if self.has_right_epoch(&header) {
-                    return Ok(Here::Batch(position, header, Some(ProducerBatch::of(&batch))));
+                    return Ok(Here::Batch(
+                        position,
+                        header,
+                        Some(ProducerBatch::of(&batch)),
+                    ));
                 }
+
                 // do not compare the next batches with this one
                 *scan = self.scan(segment, scan.position(), scan.next_offset());
                 return Ok(Here::Rotten(position, header));
             }
-            Step::Legacy { position, header, .. } => return Ok(Here::Batch(position, header, None)),
+            Step::Legacy {
+                position, header, ..
+            } => return Ok(Here::Batch(position, header, None)),
             Step::End if from < segment.end.min(self.offset) && !segment.has_holes => {
                 "the segment ends too early".to_owned()
             }
@@ -187,11 +267,15 @@ impl Replay<'_> {
             Step::Fault(_) if from >= self.offset => return Ok(Here::End),
             Step::Fault(fault) => fault.reason().to_owned(),
         };
+
         reachable!("log: a truncation met damage");
         let is_end = scan.position() == u64::from(segment.size);
-        if !is_end && let Some((position, header)) = scan.step_over(segment.end, Some(segment.end)).await? {
+        if !is_end
+            && let Some((position, header)) = scan.step_over(segment.end, Some(segment.end)).await?
+        {
             return Ok(Here::Rotten(position, header));
         }
+
         match self.behind(segment, position, from).await? {
             Some((place, next)) if next <= self.offset => {
                 *scan = self.scan(segment, u64::from(place), next);
@@ -211,26 +295,35 @@ impl Replay<'_> {
     ) -> io::Result<Option<(u32, Offset)>> {
         let mut places: Vec<u32> = self.log.damaged.resumes(from..segment.end).collect();
         places.extend(match &segment.index {
-            SegmentIndex::Growing(index) => index.offsets().iter().map(|entry| entry.position).collect(),
+            SegmentIndex::Growing(index) => {
+                index.offsets().iter().map(|entry| entry.position).collect()
+            }
             // index entries are hints
-            SegmentIndex::Files(files) => files
-                .offsets()
-                .all()
-                .await
-                .map_or_else(|_| Vec::new(), |entries| entries.iter().map(|entry| entry.position).collect()),
+            SegmentIndex::Files(files) => files.offsets().all().await.map_or_else(
+                |_| Vec::new(),
+                |entries| entries.iter().map(|entry| entry.position).collect(),
+            ),
         });
+
         places.retain(|place| u64::from(*place) > position && *place < segment.size);
         places.sort_unstable();
         places.dedup();
+
         for place in places.into_iter().take(PLACES_MAX) {
-            let found = self.scan(segment, u64::from(place), from).intact_here().await?;
+            let found = self
+                .scan(segment, u64::from(place), from)
+                .intact_here()
+                .await?;
             let follows = |header: &BatchHeader| {
-                header.magic == MAGIC && header.base_offset > from && header.next_offset() <= segment.end
+                header.magic == MAGIC
+                    && header.base_offset > from
+                    && header.next_offset() <= segment.end
             };
             if let Some(header) = found.filter(follows) {
                 return Ok(Some((place, header.base_offset)));
             }
         }
+
         Ok(None)
     }
 }

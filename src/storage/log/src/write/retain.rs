@@ -35,32 +35,60 @@ impl Log {
     /// deletion, publish a new view to readers.
     pub async fn retain(&mut self, bound: Offset, now: Timestamp) -> Result<Retained, LogError> {
         self.check_not_fenced()?;
-        always!(bound <= self.active.end, "the high watermark is not above the log end offset");
+        always!(
+            bound <= self.active.end,
+            "the high watermark is not above the log end offset"
+        );
+
         if !self.queue_deletions().await {
             // deleting more segments now could leave the old ones with a gap after them
-            return Ok(Retained { plan: Plan::default(), log_start_offset: self.log_start_offset() });
+            return Ok(Retained {
+                plan: Plan::default(),
+                log_start_offset: self.log_start_offset(),
+            });
         }
+
         let ages: Vec<SegmentAge> = self.segments().map(Segment::age).collect();
         let mut plan = plan(&ages, self.start, bound, self.config.retention, now);
         if plan.roll_active && !self.roll_to_delete(now).await? {
-            plan = Plan { delete: plan.delete - 1, roll_active: false, ..plan };
+            plan = Plan {
+                delete: plan.delete - 1,
+                roll_active: false,
+                ..plan
+            };
         }
+
         if plan.delete > 0 {
-            let first_kept = self.segments().nth(plan.delete).expect("the active segment stays").base;
+            let first_kept = self
+                .segments()
+                .nth(plan.delete)
+                .expect("the active segment stays")
+                .base;
+
             // appends may have rolled the segment again while its snapshot was still being synced
-            self.sync_snapshot(first_kept).await.map_err(|error| self.fence_retention(error))?;
+            self.sync_snapshot(first_kept)
+                .await
+                .map_err(|error| self.fence_retention(error))?;
             self.raise_start(first_kept, bound).await?;
+
             let gone = self.detach(plan.delete);
             tracing::info!(log = %self.dir, start = %self.start, segments = gone.len(), below_start = plan.below_start,
                 by_size = plan.by_size, by_time = plan.by_time, "segments deleted");
             self.gone.extend(gone);
             self.queue_deletions().await;
         }
-        Ok(Retained { plan, log_start_offset: self.log_start_offset() })
+
+        Ok(Retained {
+            plan,
+            log_start_offset: self.log_start_offset(),
+        })
     }
 
     fn segments(&self) -> impl Iterator<Item = &Segment> {
-        self.rolled.iter().map(|segment| &**segment).chain([&self.active])
+        self.rolled
+            .iter()
+            .map(|segment| &**segment)
+            .chain([&self.active])
     }
 
     /// Starts a new segment, durably. If the old segments were deleted without it, the log would lose its
@@ -71,28 +99,48 @@ impl Log {
             Err(error) if crate::is_no_space(&error) => return Ok(false),
             Err(error) => return Err(self.fence_retention(error)),
         }
+
         reachable!("log: the active segment was rolled to be deleted");
-        let (disk, dir) = (self.disk.clone(), self.dir.clone());
+        let disk = self.disk.clone();
+        let dir = self.dir.clone();
+
         match disk.sync(&self.active.file).await {
             Ok(()) => {}
             Err(error) => return Err(self.fence_retention(error)),
         }
-        disk.sync_dir(&dir).await.map_err(|error| self.fence_retention(error))?;
+
+        disk.sync_dir(&dir)
+            .await
+            .map_err(|error| self.fence_retention(error))?;
         Ok(true)
     }
 
     fn fence_retention(&mut self, error: io::Error) -> LogError {
         self.fence(format!("rolling a segment failed: {error}"));
-        LogError::Io { dir: self.dir.clone(), what: "rolling a segment failed", error }
+        LogError::Io {
+            dir: self.dir.clone(),
+            what: "rolling a segment failed",
+            error,
+        }
     }
 
     /// Removes the `count` oldest segments from the view for readers.
     fn detach(&mut self, count: usize) -> Vec<Offset> {
-        always!(count <= self.rolled.len(), "the active segment is never detached");
-        let gone: Vec<Offset> =
-            Arc::make_mut(&mut self.rolled).drain(..count).map(|segment| segment.base).collect();
+        always!(
+            count <= self.rolled.len(),
+            "the active segment is never detached"
+        );
+
+        let gone: Vec<Offset> = Arc::make_mut(&mut self.rolled)
+            .drain(..count)
+            .map(|segment| segment.base)
+            .collect();
         self.snapshots.retain(|offset| !gone.contains(offset));
-        always!(self.segments().next().is_some_and(|first| first.base <= self.start));
+        always!(
+            self.segments()
+                .next()
+                .is_some_and(|first| first.base <= self.start)
+        );
         self.check_invariants();
         gone
     }
@@ -103,6 +151,7 @@ impl Log {
         if self.gone.is_empty() {
             return true;
         }
+
         match self.rename_gone().await {
             Ok(()) => self.gone.clear(),
             Err(error) => {
@@ -120,12 +169,14 @@ impl Log {
             if !is_gone || entry.kind != EntryKind::File || has_last_name {
                 continue;
             }
+
             let path = join(&self.dir, &entry.name);
             let last_name = format!("{path}{DELETED_SUFFIX}");
             self.disk.rename(&path, &last_name).await?;
             let trash = self.writer.points().deletion_queue();
             trash.delete_later(Deletion::File(last_name), self.config.file_delete_delay_ms);
         }
+
         Ok(())
     }
 }

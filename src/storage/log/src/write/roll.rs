@@ -55,11 +55,16 @@ pub fn jitter_ms(config: &LogConfig, dir: &str, base: Offset) -> i64 {
     if bound <= 0 {
         return 0;
     }
+
     let digits = base.get().to_be_bytes();
+
     // FNV-1a: the quality of the hash does not matter, but it must be the same on every machine
-    let hash = dir.bytes().chain(digits).fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    });
+    let hash = dir
+        .bytes()
+        .chain(digits)
+        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+        });
     (hash >> 1) as i64 % bound
 }
 
@@ -77,6 +82,7 @@ pub fn roll_before(
     if u64::from(active.size) + u64::from(incoming.bytes) > u64::from(config.segment_bytes) {
         return Some(Roll::Size);
     }
+
     let waited = match active.first_timestamp {
         Some(first) if first.get() >= 0 => incoming.max_timestamp.get().saturating_sub(first.get()),
         _ => now.get().saturating_sub(active.created.get()),
@@ -84,6 +90,7 @@ pub fn roll_before(
     if waited > config.segment_ms - active.jitter_ms {
         return Some(Roll::Time);
     }
+
     // the last slot of the time index is reserved for the entry that rolling adds
     let index_full = active.index_entries >= (config.segment_index_bytes / 8) as usize;
     let time_full = active.time_entries + 1 >= (config.segment_index_bytes / 12) as usize;
@@ -93,6 +100,7 @@ pub fn roll_before(
     if !reaches(active.base, incoming.last_offset) {
         return Some(Roll::OffsetRange);
     }
+
     None
 }
 
@@ -122,8 +130,11 @@ mod tests {
         index_entries: 1,
         time_entries: 1,
     };
-    const INCOMING: Incoming =
-        Incoming { bytes: 100, last_offset: Offset(20), max_timestamp: Timestamp(1050) };
+    const INCOMING: Incoming = Incoming {
+        bytes: 100,
+        last_offset: Offset(20),
+        max_timestamp: Timestamp(1050),
+    };
 
     fn decide(active: ActiveShape, incoming: Incoming) -> Option<Roll> {
         roll_before(&CONFIG, &active, &incoming, Timestamp(2000))
@@ -132,17 +143,60 @@ mod tests {
     #[test]
     fn a_segment_can_be_filled_to_the_last_byte() {
         assert_eq!(decide(ACTIVE, INCOMING), None);
-        assert_eq!(decide(ACTIVE, Incoming { bytes: 101, ..INCOMING }), Some(Roll::Size));
+        assert_eq!(
+            decide(
+                ACTIVE,
+                Incoming {
+                    bytes: 101,
+                    ..INCOMING
+                }
+            ),
+            Some(Roll::Size)
+        );
     }
 
     #[test]
     fn time_is_measured_between_timestamps_or_by_the_clock_without_them() {
-        assert_eq!(decide(ACTIVE, Incoming { max_timestamp: Timestamp(1051), ..INCOMING }), Some(Roll::Time));
-        assert_eq!(decide(ACTIVE, Incoming { max_timestamp: Timestamp(5), ..INCOMING }), None);
-        assert_eq!(decide(ActiveShape { first_timestamp: None, ..ACTIVE }, INCOMING), Some(Roll::Time));
         assert_eq!(
             decide(
-                ActiveShape { first_timestamp: Some(Timestamp(-1)), created: Timestamp(1990), ..ACTIVE },
+                ACTIVE,
+                Incoming {
+                    max_timestamp: Timestamp(1051),
+                    ..INCOMING
+                }
+            ),
+            Some(Roll::Time)
+        );
+
+        assert_eq!(
+            decide(
+                ACTIVE,
+                Incoming {
+                    max_timestamp: Timestamp(5),
+                    ..INCOMING
+                }
+            ),
+            None
+        );
+
+        assert_eq!(
+            decide(
+                ActiveShape {
+                    first_timestamp: None,
+                    ..ACTIVE
+                },
+                INCOMING
+            ),
+            Some(Roll::Time)
+        );
+
+        assert_eq!(
+            decide(
+                ActiveShape {
+                    first_timestamp: Some(Timestamp(-1)),
+                    created: Timestamp(1990),
+                    ..ACTIVE
+                },
                 INCOMING
             ),
             None
@@ -151,29 +205,113 @@ mod tests {
 
     #[test]
     fn jitter_stays_below_its_limit_and_differs_between_partitions() {
-        let config = LogConfig { segment_ms: 1000, segment_jitter_ms: 300, ..CONFIG };
-        let drawn: Vec<i64> =
-            (0..50).map(|n| jitter_ms(&config, &format!("orders-{n}"), Offset(7))).collect();
+        let config = LogConfig {
+            segment_ms: 1000,
+            segment_jitter_ms: 300,
+            ..CONFIG
+        };
+        let drawn: Vec<i64> = (0..50)
+            .map(|n| jitter_ms(&config, &format!("orders-{n}"), Offset(7)))
+            .collect();
         assert!(drawn.iter().all(|jitter| (0..300).contains(jitter)));
-        assert!(drawn.iter().any(|jitter| *jitter < 100) && drawn.iter().any(|jitter| *jitter > 200));
+        assert!(
+            drawn.iter().any(|jitter| *jitter < 100) && drawn.iter().any(|jitter| *jitter > 200)
+        );
         assert_eq!(jitter_ms(&CONFIG, "orders-0", Offset(7)), 0);
-        let early = ActiveShape { jitter_ms: 10, ..ACTIVE };
-        assert_eq!(decide(early, Incoming { max_timestamp: Timestamp(1041), ..INCOMING }), Some(Roll::Time));
-        assert_eq!(decide(early, Incoming { max_timestamp: Timestamp(1040), ..INCOMING }), None);
+
+        let early = ActiveShape {
+            jitter_ms: 10,
+            ..ACTIVE
+        };
+
+        assert_eq!(
+            decide(
+                early,
+                Incoming {
+                    max_timestamp: Timestamp(1041),
+                    ..INCOMING
+                }
+            ),
+            Some(Roll::Time)
+        );
+
+        assert_eq!(
+            decide(
+                early,
+                Incoming {
+                    max_timestamp: Timestamp(1040),
+                    ..INCOMING
+                }
+            ),
+            None
+        );
     }
 
     #[test]
     fn full_indexes_and_large_relative_offsets_cause_a_roll() {
-        assert_eq!(decide(ActiveShape { index_entries: 15, ..ACTIVE }, INCOMING), Some(Roll::IndexFull));
-        assert_eq!(decide(ActiveShape { time_entries: 9, ..ACTIVE }, INCOMING), Some(Roll::IndexFull));
+        assert_eq!(
+            decide(
+                ActiveShape {
+                    index_entries: 15,
+                    ..ACTIVE
+                },
+                INCOMING
+            ),
+            Some(Roll::IndexFull)
+        );
+
+        assert_eq!(
+            decide(
+                ActiveShape {
+                    time_entries: 9,
+                    ..ACTIVE
+                },
+                INCOMING
+            ),
+            Some(Roll::IndexFull)
+        );
+
         let far = Offset(10 + i64::from(i32::MAX));
-        assert_eq!(decide(ACTIVE, Incoming { last_offset: far, ..INCOMING }), None);
-        assert_eq!(decide(ACTIVE, Incoming { last_offset: far.next(), ..INCOMING }), Some(Roll::OffsetRange));
+        assert_eq!(
+            decide(
+                ACTIVE,
+                Incoming {
+                    last_offset: far,
+                    ..INCOMING
+                }
+            ),
+            None
+        );
+
+        assert_eq!(
+            decide(
+                ACTIVE,
+                Incoming {
+                    last_offset: far.next(),
+                    ..INCOMING
+                }
+            ),
+            Some(Roll::OffsetRange)
+        );
     }
 
     #[test]
     fn an_empty_segment_is_never_rolled() {
-        let empty = ActiveShape { size: 0, first_timestamp: None, ..ACTIVE };
-        assert_eq!(decide(empty, Incoming { bytes: 5000, ..INCOMING }), None);
+        let empty = ActiveShape {
+            size: 0,
+            first_timestamp: None,
+            ..ACTIVE
+        };
+
+        assert_eq!(
+            decide(
+                empty,
+                Incoming {
+                    bytes: 5000,
+                    ..INCOMING
+                }
+            ),
+            None
+        );
     }
 }

@@ -37,7 +37,10 @@ pub(crate) async fn write(
     let snapshot = producers.encode_snapshot();
     let mut files = Vec::new();
     let retained = producers.encode_retained(&snapshot);
-    for (kind, content) in [(SegmentFile::Batches, retained), (SegmentFile::Snapshot, Some(snapshot))] {
+    for (kind, content) in [
+        (SegmentFile::Batches, retained),
+        (SegmentFile::Snapshot, Some(snapshot)),
+    ] {
         let path = join(dir, &segment_file(offset, kind));
         match content {
             Some(content) => {
@@ -50,6 +53,7 @@ pub(crate) async fn write(
             None => remove(disk, &path).await?,
         }
     }
+
     Ok(files)
 }
 
@@ -69,6 +73,7 @@ pub(crate) async fn newest(
             Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
             bytes => bytes.ok().flatten().unwrap_or_default(),
         };
+
         match Producers::decode_snapshot(&bytes, offset, now) {
             Ok(mut producers) => {
                 let retained = join(dir, &segment_file(offset, SegmentFile::Batches));
@@ -85,6 +90,7 @@ pub(crate) async fn newest(
             }
         }
     }
+
     Ok((start, Producers::default()))
 }
 
@@ -99,6 +105,7 @@ async fn take_in_retained(
         bytes => bytes.ok().flatten(),
     };
     let Some(bytes) = bytes else { return Ok(()) };
+
     if let Err(reason) = producers.decode_retained(snapshot, &bytes) {
         tracing::warn!(
             path,
@@ -106,6 +113,7 @@ async fn take_in_retained(
             "the file cannot be used: only retries of each producer's last batch are recognised"
         );
     }
+
     Ok(())
 }
 
@@ -129,22 +137,41 @@ pub(crate) async fn secure(
     offset: Offset,
     now: Timestamp,
 ) -> io::Result<bool> {
-    let Some(producers) = at(disk, dir, offset, now).await? else { return Ok(false) };
-    for result in disk.sync_many(&write(disk, dir, offset, &producers).await?).await {
+    let Some(producers) = at(disk, dir, offset, now).await? else {
+        return Ok(false);
+    };
+
+    for result in disk
+        .sync_many(&write(disk, dir, offset, &producers).await?)
+        .await
+    {
         result?;
     }
+
     disk.sync_dir(dir).await?;
     Ok(true)
 }
 
 /// Removes the snapshot at `offset`. A later opening of the log removes its `.batches` ([`remove_batches`]).
 pub(crate) async fn remove_at(disk: &Arc<dyn Disk>, dir: &str, offset: Offset) -> io::Result<()> {
-    remove(disk, &join(dir, &segment_file(offset, SegmentFile::Snapshot))).await
+    remove(
+        disk,
+        &join(dir, &segment_file(offset, SegmentFile::Snapshot)),
+    )
+    .await
 }
 
 /// Removes the `.batches` at `offset`, whose snapshot was removed durably before.
-pub(crate) async fn remove_batches(disk: &Arc<dyn Disk>, dir: &str, offset: Offset) -> io::Result<()> {
-    remove(disk, &join(dir, &segment_file(offset, SegmentFile::Batches))).await
+pub(crate) async fn remove_batches(
+    disk: &Arc<dyn Disk>,
+    dir: &str,
+    offset: Offset,
+) -> io::Result<()> {
+    remove(
+        disk,
+        &join(dir, &segment_file(offset, SegmentFile::Batches)),
+    )
+    .await
 }
 
 async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
@@ -157,11 +184,19 @@ async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
 /// The snapshots that a log with segments at `bases` does not need, as in Kafka: those without a segment,
 /// except the newest one if it is after the start of every segment.
 pub(crate) fn strays(snapshots: &BTreeSet<Offset>, bases: &[Offset]) -> Vec<Offset> {
-    let mut strays: Vec<Offset> =
-        snapshots.iter().copied().filter(|offset| bases.binary_search(offset).is_err()).collect();
-    if strays.last().is_some_and(|newest| bases.last().is_none_or(|last| newest > last)) {
+    let mut strays: Vec<Offset> = snapshots
+        .iter()
+        .copied()
+        .filter(|offset| bases.binary_search(offset).is_err())
+        .collect();
+
+    if strays
+        .last()
+        .is_some_and(|newest| bases.last().is_none_or(|last| newest > last))
+    {
         strays.pop();
     }
+
     strays
 }
 
@@ -171,16 +206,23 @@ impl Log {
         if !self.snapshots.contains(&offset) {
             return Ok(());
         }
+
         let mut files = Vec::new();
         for kind in [SegmentFile::Snapshot, SegmentFile::Batches] {
-            match self.disk.open(&join(&self.dir, &segment_file(offset, kind)), Open::Read).await {
+            match self
+                .disk
+                .open(&join(&self.dir, &segment_file(offset, kind)), Open::Read)
+                .await
+            {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 file => files.push(file?),
             }
         }
+
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.disk.sync_dir(&self.dir).await
     }
 
@@ -189,10 +231,14 @@ impl Log {
     /// its `.batches`. The producers of deleted records are included.
     pub(crate) async fn take_snapshot(&mut self) -> io::Result<()> {
         let end = self.active.end;
-        let first = self.rolled.first().map_or(self.active.base, |first| first.base);
+        let first = self
+            .rolled
+            .first()
+            .map_or(self.active.base, |first| first.base);
         if end == first {
             return Ok(());
         }
+
         let files = write(&self.disk, &self.dir, end, &self.producers).await?;
         self.unsynced_others.extend(files);
         self.unsynced_dirs.insert(self.dir.clone());
@@ -209,8 +255,14 @@ mod tests {
     fn snapshots_of_segments_and_the_newest_one_stay() {
         let offsets = |list: &[i64]| list.iter().copied().map(Offset).collect::<BTreeSet<_>>();
         let bases: Vec<Offset> = [0, 10, 20].map(Offset).to_vec();
-        assert_eq!(strays(&offsets(&[5, 10, 15, 20, 25]), &bases), [Offset(5), Offset(15)]);
-        assert_eq!(strays(&offsets(&[10, 15, 20, 23, 25]), &bases), [Offset(15), Offset(23)]);
+        assert_eq!(
+            strays(&offsets(&[5, 10, 15, 20, 25]), &bases),
+            [Offset(5), Offset(15)]
+        );
+        assert_eq!(
+            strays(&offsets(&[10, 15, 20, 23, 25]), &bases),
+            [Offset(15), Offset(23)]
+        );
         assert_eq!(strays(&offsets(&[5, 15]), &bases), [Offset(5), Offset(15)]);
         assert!(strays(&offsets(&[]), &bases).is_empty());
     }

@@ -24,28 +24,45 @@ impl Log {
         self.check_no_pending_syncs()?;
         let start = self.log_start_offset().offset();
         if offset < start {
-            return Err(LogError::TruncateBelowStart { dir: self.dir.clone(), start, offset });
+            return Err(LogError::TruncateBelowStart {
+                dir: self.dir.clone(),
+                start,
+                offset,
+            });
         }
+
         if offset >= self.active.end {
             // remove an epoch that this node led without records, because records of another leader will
             // follow
             match self.remove_epochs_from(self.active.end).await {
                 Ok(()) => Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end),
                 Err(error) if crate::is_no_space(&error) => {
-                    return Err(LogError::NoSpace { dir: self.dir.clone() });
+                    return Err(LogError::NoSpace {
+                        dir: self.dir.clone(),
+                    });
                 }
                 Err(error) => {
                     self.fence(format!("writing its leader epochs failed: {error}"));
                     let what = "writing its leader epochs failed";
-                    return Err(LogError::Io { dir: self.dir.clone(), what, error });
+                    return Err(LogError::Io {
+                        dir: self.dir.clone(),
+                        what,
+                        error,
+                    });
                 }
             }
+
             return Ok(self.log_end_offset());
         }
+
         let replayed = match self.replay(offset).await {
             Ok(Ok(replayed)) => replayed,
             Ok(Err(InDamage { offset, reason })) => {
-                return Err(LogError::TruncateInDamage { dir: self.dir.clone(), offset, reason });
+                return Err(LogError::TruncateInDamage {
+                    dir: self.dir.clone(),
+                    offset,
+                    reason,
+                });
             }
             Err(error) => {
                 return Err(LogError::ReadFailed {
@@ -55,23 +72,33 @@ impl Log {
                 });
             }
         };
+
         self.cuts += 1;
         let end = replayed.last.end;
         let mut said = self.lower_checkpoints(end).await;
         if self.writer.points().reserve().release_if_full(&said).await {
             said = self.lower_checkpoints(end).await;
         }
+
         let cut = match said {
             Err(error) if crate::is_no_space(&error) => {
-                return Err(LogError::NoSpace { dir: self.dir.clone() });
+                return Err(LogError::NoSpace {
+                    dir: self.dir.clone(),
+                });
             }
             Ok(()) => self.cut_to(replayed).await,
             Err(error) => Err(error),
         };
+
         if let Err(error) = cut {
             self.fence(format!("truncating failed: {error}"));
-            return Err(LogError::Io { dir: self.dir.clone(), what: "truncating it failed", error });
+            return Err(LogError::Io {
+                dir: self.dir.clone(),
+                what: "truncating it failed",
+                error,
+            });
         }
+
         self.check_invariants();
         Ok(self.log_end_offset())
     }
@@ -81,11 +108,13 @@ impl Log {
     async fn lower_checkpoints(&self, end: Offset) -> io::Result<()> {
         // after a crash, the recovery point must not be above the new end of the log
         self.writer.lower(end).await?;
+
         // records that are appended from here on were not cleaned
         let cleaned = self.writer.points().cleaned();
         if cleaned.get(&self.dir).is_some_and(|to| to > end) {
             cleaned.set(&self.dir, end);
         }
+
         cleaned.flush().await?;
         self.remove_epochs_from(end).await
     }
@@ -102,41 +131,55 @@ impl Log {
     }
 
     async fn cut_to(&mut self, replayed: Replayed) -> io::Result<()> {
-        let Replayed { mut last, keep, producers, damaged } = replayed;
+        let Replayed {
+            mut last,
+            keep,
+            producers,
+            damaged,
+        } = replayed;
         for base in self.segment_bases()[keep..].iter().rev() {
             remove_segment(&self.disk, &self.dir, *base).await?;
         }
+
         for snapshot in self.snapshots.split_off(&last.end.next()) {
             snapshots::remove_at(&self.disk, &self.dir, snapshot).await?;
         }
+
         self.disk.sync_dir(&self.dir).await?;
         last.file.set_len(u64::from(last.size)).await?;
         let mut files: Vec<_> = std::mem::take(&mut self.unsynced).into_values().collect();
         files.push(last.file.clone());
         files.append(&mut self.unsynced_others);
+
         if let Some(aborted) = &last.aborted {
             aborted.trim().await?;
             files.push(aborted.handle());
         }
+
         for result in self.disk.sync_many(&files).await {
             result?;
         }
+
         self.unsynced_dirs.clear();
         std::mem::swap(&mut self.active, &mut last);
         Arc::make_mut(&mut self.rolled).truncate(keep - 1);
         Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
+
         for (range, resume) in damaged {
             if !self.damaged.covers(&range) {
                 self.mark_damaged(range, resume);
             }
         }
+
         Arc::make_mut(&mut self.damaged).truncate(self.active.end);
         self.producers = producers;
+
         if self.active.end < self.start {
             // the removed batch contained both the offset and the log start offset
             let gone = self.restart_empty(self.start).await?;
             remove_segments(&self.disk, &self.dir, &gone).await?;
         }
+
         Ok(())
     }
 }

@@ -11,6 +11,7 @@ fn with_open_transaction() -> (Test, Offset) {
     while test.log.segment_bases().len() < 2 {
         test.append(&[(keys.next().unwrap(), true)], None, 0);
     }
+
     let second = test.log.segment_bases()[1];
     (test, second)
 }
@@ -31,10 +32,13 @@ fn a_transaction_whose_marker_was_removed_is_not_open_again() {
     let (mut test, second) = with_open_transaction();
     test.end(1, false);
     (50..60).for_each(|key| test.append(&[(key, true)], None, 0));
+
     // the last marker of a known producer stays
-    test.log.expire_producers(Timestamp(CONFIG.producer_id_expiration_ms + 1));
+    test.log
+        .expire_producers(Timestamp(CONFIG.producer_id_expiration_ms + 1));
     (0..4).for_each(|_| assert!(clean_later(&mut test, None)));
-    let is_marker = |batch: &Batch| batch.header.attributes.is_control() && batch.header.records_count > 0;
+    let is_marker =
+        |batch: &Batch| batch.header.attributes.is_control() && batch.header.records_count > 0;
     assert!(!test.batches().iter().any(is_marker));
     recover_from(&mut test, second);
     assert_eq!(test.log.producers().transactions().first_open(), None);
@@ -44,5 +48,8 @@ fn a_transaction_whose_marker_was_removed_is_not_open_again() {
 fn an_open_transaction_stays_open() {
     let (mut test, second) = with_open_transaction();
     recover_from(&mut test, second);
-    assert_eq!(test.log.producers().transactions().first_open(), Some(Offset::ZERO));
+    assert_eq!(
+        test.log.producers().transactions().first_open(),
+        Some(Offset::ZERO)
+    );
 }

@@ -94,7 +94,11 @@ impl Context {
     /// Calls `resume` of the operator with `message` when everything that it has emitted is processed. So an operator that
     /// emits a large part of its store holds one page of it at a time.
     pub fn resume_later(&mut self, message: Message) {
-        self.stack.push(Step { node: self.node, message, resumed: true });
+        self.stack.push(Step {
+            node: self.node,
+            message,
+            resumed: true,
+        });
     }
 
     /// Writes the value of `message` to the selected key of a table, and passes it on unless the cache will.
@@ -110,16 +114,27 @@ impl Context {
     /// A copy of `value` if it will be needed as the old value of an update.
     pub fn old_value(&self, store: usize, value: &Datum) -> Datum {
         let state = &self.stores[store];
-        if state.spec.send_old && !state.is_cached() { value.clone() } else { Datum::Null }
+        if state.spec.send_old && !state.is_cached() {
+            value.clone()
+        } else {
+            Datum::Null
+        }
     }
 
     pub fn origin(&self) -> Option<Origin> {
         if self.traced.is_some() {
             return self.traced.clone();
         }
+
         let (source, record) = self.current.as_ref()?;
-        let topic = self.plan.subtopologies[self.subtopology].sources[*source].topic.clone();
-        Some(Origin { topic, partition: self.partition, offset: record.offset.get() })
+        let topic = self.plan.subtopologies[self.subtopology].sources[*source]
+            .topic
+            .clone();
+        Some(Origin {
+            topic,
+            partition: self.partition,
+            offset: record.offset.get(),
+        })
     }
 
     pub fn warn(&mut self, warning: String) {
@@ -131,22 +146,31 @@ impl Context {
     /// would refuse the timestamp. That must be known first: a time far in the future closes all windows, and an
     /// aggregate would keep it for all later updates.
     pub fn prepare_stores(&mut self, timestamp: i64) -> Result<(), Fault> {
-        let origin = if self.plan.options.tracer.is_some() { self.origin() } else { None };
+        let origin = if self.plan.options.tracer.is_some() {
+            self.origin()
+        } else {
+            None
+        };
+
         for store in &self.plan.nodes[self.node].stores {
             let state = &mut self.stores[*store];
             let checked = state.limits.check_timestamp(timestamp, self.wall_clock);
             checked.map_err(|reason| Fault::refusal(&state.spec.topic, &reason))?;
             state.origin.clone_from(&origin);
         }
+
         Ok(())
     }
 
     #[cold]
     pub fn skip(&mut self, skip: Skip) {
-        let (reason, operator) = (skip.count(&mut self.counters), &self.plan.nodes[self.node].name);
+        let reason = skip.count(&mut self.counters);
+        let operator = &self.plan.nodes[self.node].name;
         self.warn(match self.origin() {
             Some(origin) => format!("{operator} skips the record at {origin}: {reason}"),
-            None => format!("{operator} skips a record of a punctuation or a cached update: {reason}"),
+            None => {
+                format!("{operator} skips a record of a punctuation or a cached update: {reason}")
+            }
         });
     }
 
@@ -170,11 +194,21 @@ impl Context {
         let Some((&first, others)) = self.plan.nodes[node].children.split_first() else {
             return self.emitted.clear();
         };
+
         while let Some(message) = self.emitted.pop() {
             for &node in others.iter().rev() {
-                self.stack.push(Step { node, message: message.clone(), resumed: false });
+                self.stack.push(Step {
+                    node,
+                    message: message.clone(),
+                    resumed: false,
+                });
             }
-            self.stack.push(Step { node: first, message, resumed: false });
+
+            self.stack.push(Step {
+                node: first,
+                message,
+                resumed: false,
+            });
         }
     }
 }

@@ -32,7 +32,11 @@ pub struct ErrorPolicy {
 impl ErrorPolicy {
     /// The same for every step.
     pub fn always(action: OnError) -> ErrorPolicy {
-        ErrorPolicy { deserialization: action.clone(), processing: action.clone(), serialization: action }
+        ErrorPolicy {
+            deserialization: action.clone(),
+            processing: action.clone(),
+            serialization: action,
+        }
     }
 
     pub(crate) fn action(&self, kind: ErrorKind) -> &OnError {
@@ -54,9 +58,16 @@ impl TaskError {
             ("message", Some(self.message.clone())),
             ("stacktrace", Some(self.operator.clone())),
             ("topic", origin.map(|origin| origin.topic.to_string())),
-            ("partition", Some(origin.map_or(-1, |origin| origin.partition).to_string())),
-            ("offset", Some(origin.map_or(-1, |origin| origin.offset).to_string())),
+            (
+                "partition",
+                Some(origin.map_or(-1, |origin| origin.partition).to_string()),
+            ),
+            (
+                "offset",
+                Some(origin.map_or(-1, |origin| origin.offset).to_string()),
+            ),
         ];
+
         let header = |(name, value): (&str, Option<String>)| Header {
             key: format!("__streams.errors.{name}").into(),
             value: value.map(Bytes::from),
@@ -107,8 +118,14 @@ counters! {
 impl Counters {
     /// The sum of what was skipped or failed, for Kafka Streams' metric `dropped-records-total`.
     pub fn dropped(&self) -> u64 {
-        let errors = self.deserialization_errors + self.processing_errors + self.serialization_errors;
-        self.null_keys + self.null_values + self.late + self.expired + self.invalid_timestamps + errors
+        let errors =
+            self.deserialization_errors + self.processing_errors + self.serialization_errors;
+        self.null_keys
+            + self.null_values
+            + self.late
+            + self.expired
+            + self.invalid_timestamps
+            + errors
     }
 }
 
@@ -117,8 +134,13 @@ impl Counters {
 pub(crate) enum Skip {
     NullKey,
     NullValue,
-    Late { window: crate::Window, stream_time: i64 },
-    Expired { stream_time: i64 },
+    Late {
+        window: crate::Window,
+        stream_time: i64,
+    },
+    Expired {
+        stream_time: i64,
+    },
     InvalidTimestamp(i64),
 }
 
@@ -128,7 +150,10 @@ impl Skip {
         let (counter, reason) = match self {
             Skip::NullKey => (&mut counters.null_keys, "its key is null".to_owned()),
             Skip::NullValue => (&mut counters.null_values, "its value is null".to_owned()),
-            Skip::Late { window, stream_time } => (
+            Skip::Late {
+                window,
+                stream_time,
+            } => (
                 &mut counters.late,
                 format!(
                     "its window from {} to {} is closed at stream time {stream_time}",
@@ -139,9 +164,10 @@ impl Skip {
                 &mut counters.expired,
                 format!("it is too old to wait for partners at stream time {stream_time}"),
             ),
-            Skip::InvalidTimestamp(time) => {
-                (&mut counters.invalid_timestamps, format!("its timestamp is {time}"))
-            }
+            Skip::InvalidTimestamp(time) => (
+                &mut counters.invalid_timestamps,
+                format!("its timestamp is {time}"),
+            ),
         };
         *counter += 1;
         reason

@@ -35,7 +35,15 @@ impl Timers {
             Clock::WallClock => now.saturating_add(interval),
         };
         self.created += 1;
-        self.scheduled.push(Scheduled { timer: Timer(self.created), node, clock, interval, due });
+
+        self.scheduled.push(Scheduled {
+            timer: Timer(self.created),
+            node,
+            clock,
+            interval,
+            due,
+        });
+
         Timer(self.created)
     }
 
@@ -44,15 +52,24 @@ impl Timers {
     }
 
     pub fn next(&self, clock: Clock) -> Option<i64> {
-        self.scheduled.iter().filter(|it| it.clock == clock).map(|it| it.due).min()
+        self.scheduled
+            .iter()
+            .filter(|it| it.clock == clock)
+            .map(|it| it.due)
+            .min()
     }
 
     /// The timer that is most overdue at `now`, and its node. It is moved to its next time; missed ones are skipped.
     pub fn take_due(&mut self, clock: Clock, now: i64) -> Option<(Timer, usize)> {
         // a timer at the end of time has no next time, so it never fires
         let is_due = |it: &&mut Scheduled| it.clock == clock && it.due <= now && it.due < i64::MAX;
-        let next = self.scheduled.iter_mut().filter(is_due).min_by_key(|it| it.due)?;
-        next.due = (now - now.saturating_sub(next.due) % next.interval).saturating_add(next.interval);
+        let next = self
+            .scheduled
+            .iter_mut()
+            .filter(is_due)
+            .min_by_key(|it| it.due)?;
+        next.due =
+            (now - now.saturating_sub(next.due) % next.interval).saturating_add(next.interval);
         Some((next.timer, next.node))
     }
 }

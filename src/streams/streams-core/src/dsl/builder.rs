@@ -59,7 +59,12 @@ impl Builder {
     }
 
     /// Reads a topic as a stream of independent records. A topology reads each topic once.
-    pub fn stream<K: Data, V: Data>(&self, topic: &str, keys: Serde<K>, values: Serde<V>) -> Stream<K, V> {
+    pub fn stream<K: Data, V: Data>(
+        &self,
+        topic: &str,
+        keys: Serde<K>,
+        values: Serde<V>,
+    ) -> Stream<K, V> {
         Stream::new(Flow::source(&self.0, topic, keys.codec, values.codec))
     }
 
@@ -91,10 +96,16 @@ impl Builder {
         for prefix in ["KSTREAM-SOURCE", "KTABLE-SOURCE"] {
             graph.name(prefix);
         }
-        let changelog = Changelog { topic: graph.topic(topic), configs: BTreeMap::new() };
+
+        let changelog = Changelog {
+            topic: graph.topic(topic),
+            configs: BTreeMap::new(),
+        };
         let spec = &mut graph.stores[handle.store];
-        (spec.global, spec.timestamped, spec.changelog, spec.topic) =
-            (true, true, Some(changelog), topic.to_owned());
+        spec.global = true;
+        spec.timestamped = true;
+        spec.changelog = Some(changelog);
+        spec.topic = topic.to_owned();
         GlobalTable(handle, PhantomData)
     }
 
@@ -105,17 +116,28 @@ impl Builder {
         codecs: [Codec; 2],
         windowed: Option<WindowedKeys>,
     ) -> Handle {
-        let (mut graph, types) = (self.0.borrow_mut(), codecs.each_ref().map(|codec| codec.type_id));
-        if let Layout::Segmented(Segments { kind: SlotKind::Window(size), retention, .. }) = layout
+        let mut graph = self.0.borrow_mut();
+        let types = codecs.each_ref().map(|codec| codec.type_id);
+
+        if let Layout::Segmented(Segments {
+            kind: SlotKind::Window(size),
+            retention,
+            ..
+        }) = layout
             && retention < size
         {
             graph.refuse(format!(
                 "the store {name} keeps windows for {retention} ms, less than their {size} ms"
             ));
         }
+
         let store = graph.add_store(name.to_owned(), layout, codecs, &StoreOptions::default());
         graph.stores[store].windowed = windowed;
-        Handle { store, name: name.into(), types }
+        Handle {
+            store,
+            name: name.into(),
+            types,
+        }
     }
 
     /// Declares a store for processors, with a changelog topic.
@@ -125,7 +147,10 @@ impl Builder {
         keys: Serde<K>,
         values: Serde<V>,
     ) -> KeyValueStore<K, V> {
-        KeyValueStore(self.store(name, Layout::KeyValue, [keys.codec, values.codec], None), PhantomData)
+        KeyValueStore(
+            self.store(name, Layout::KeyValue, [keys.codec, values.codec], None),
+            PhantomData,
+        )
     }
 
     /// Declares a store of windows of `size` for processors. A window is kept until one that starts `retention` later is
@@ -138,11 +163,20 @@ impl Builder {
         size: Duration,
         retention: Duration,
     ) -> WindowStore<K, V> {
-        let segments =
-            Segments { kind: SlotKind::Window(millis(size)), retention: millis(retention), indexed: false };
+        let segments = Segments {
+            kind: SlotKind::Window(millis(size)),
+            retention: millis(retention),
+            indexed: false,
+        };
+
         let codecs = [keys.codec, values.codec];
         WindowStore(
-            self.store(name, Layout::Segmented(segments), codecs, Some(WindowedKeys::of::<K>())),
+            self.store(
+                name,
+                Layout::Segmented(segments),
+                codecs,
+                Some(WindowedKeys::of::<K>()),
+            ),
             PhantomData,
         )
     }
@@ -155,10 +189,20 @@ impl Builder {
         values: Serde<V>,
         retention: Duration,
     ) -> SessionStore<K, V> {
-        let segments = Segments { kind: SlotKind::Session, retention: millis(retention), indexed: false };
+        let segments = Segments {
+            kind: SlotKind::Session,
+            retention: millis(retention),
+            indexed: false,
+        };
+
         let codecs = [keys.codec, values.codec];
         SessionStore(
-            self.store(name, Layout::Segmented(segments), codecs, Some(WindowedKeys::of::<K>())),
+            self.store(
+                name,
+                Layout::Segmented(segments),
+                codecs,
+                Some(WindowedKeys::of::<K>()),
+            ),
             PhantomData,
         )
     }

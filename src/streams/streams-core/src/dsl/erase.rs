@@ -21,7 +21,9 @@ pub(super) fn inner<A: Data, B: Data, R: Data>(joiner: impl Fn(&A, &B) -> R + Fu
     binary(move |a, b| Some(joiner(a?, b?)))
 }
 
-pub(super) fn left<A: Data, B: Data, R: Data>(joiner: impl Fn(&A, Option<&B>) -> R + Function) -> Binary {
+pub(super) fn left<A: Data, B: Data, R: Data>(
+    joiner: impl Fn(&A, Option<&B>) -> R + Function,
+) -> Binary {
     binary(move |a, b| Some(joiner(a?, b)))
 }
 
@@ -38,21 +40,31 @@ pub(super) fn fold<K: Data, V: Data, A: Data>(
     add: impl Fn(&K, &V, A) -> A + Function,
 ) -> Fold {
     let initial = initial.clone();
-    Arc::new(move |key, value, aggregate| match (key.get(), value.get()) {
-        (Some(key), Some(value)) => Datum::new(add(key, value, aggregate.typed().unwrap_or_else(&*initial))),
-        _ => aggregate,
-    })
+    Arc::new(
+        move |key, value, aggregate| match (key.get(), value.get()) {
+            (Some(key), Some(value)) => {
+                Datum::new(add(key, value, aggregate.typed().unwrap_or_else(&*initial)))
+            }
+            _ => aggregate,
+        },
+    )
 }
 
 pub(super) fn reduce<V: Data>(reduce: impl Fn(V, &V) -> V + Function) -> Fold {
-    Arc::new(move |_, value, aggregate| match (aggregate.typed(), value.get()) {
-        (Some(aggregate), Some(value)) => Datum::new(reduce(aggregate, value)),
-        _ => value.clone(),
-    })
+    Arc::new(
+        move |_, value, aggregate| match (aggregate.typed(), value.get()) {
+            (Some(aggregate), Some(value)) => Datum::new(reduce(aggregate, value)),
+            _ => value.clone(),
+        },
+    )
 }
 
 fn number(datum: &Datum) -> i64 {
-    if let Datum::Long(number) = datum { *number } else { 0 }
+    if let Datum::Long(number) = datum {
+        *number
+    } else {
+        0
+    }
 }
 
 pub(super) fn count_by(step: i64) -> Fold {
@@ -60,6 +72,11 @@ pub(super) fn count_by(step: i64) -> Fold {
 }
 
 pub(super) fn count() -> Folds {
-    let merge: Fold = Arc::new(|_, other, count| Datum::Long(number(&count).wrapping_add(number(other))));
-    Folds { add: count_by(1), merge: Some(merge), counts: true }
+    let merge: Fold =
+        Arc::new(|_, other, count| Datum::Long(number(&count).wrapping_add(number(other))));
+    Folds {
+        add: count_by(1),
+        merge: Some(merge),
+        counts: true,
+    }
 }

@@ -31,8 +31,15 @@ pub(super) struct Flow {
 impl Flow {
     pub fn source(graph: &Rc<RefCell<Graph>>, topic: &str, keys: Codec, values: Codec) -> Flow {
         let mut inner = graph.borrow_mut();
-        let (name, topic) = (inner.name("KSTREAM-SOURCE"), inner.topic(topic));
-        let node = inner.add_source(name, topic.clone(), keys.clone(), Values::Plain(values.clone()));
+        let name = inner.name("KSTREAM-SOURCE");
+        let topic = inner.topic(topic);
+        let node = inner.add_source(
+            name,
+            topic.clone(),
+            keys.clone(),
+            Values::Plain(values.clone()),
+        );
+
         Flow {
             graph: graph.clone(),
             node,
@@ -57,7 +64,10 @@ impl Flow {
     }
 
     pub fn then_named(&self, name: String, operator: Operator, stores: &[usize]) -> Flow {
-        Flow { node: self.graph().add(name, operator, &[self.node], stores), ..self.clone() }
+        Flow {
+            node: self.graph().add(name, operator, &[self.node], stores),
+            ..self.clone()
+        }
     }
 
     pub fn then(&self, prefix: &str, operator: Operator, stores: &[usize]) -> Flow {
@@ -75,7 +85,11 @@ impl Flow {
 
     pub fn new_keys<K: Data>(self) -> Flow {
         let keys = self.graph().codec::<K>();
-        Flow { keys, rekeyed: true, ..self }
+        Flow {
+            keys,
+            rekeyed: true,
+            ..self
+        }
     }
 
     pub fn new_values<V: Data>(self) -> Flow {
@@ -87,15 +101,23 @@ impl Flow {
     pub fn same_builder(&self, other: &Flow) -> bool {
         let same = Rc::ptr_eq(&self.graph, &other.graph);
         if !same {
-            let mistake = format!("{} is combined with a stream or table of another builder", self.name());
+            let mistake = format!(
+                "{} is combined with a stream or table of another builder",
+                self.name()
+            );
             self.graph().refuse(mistake);
         }
+
         same
     }
 
     /// `other`, or `self` in its place if it belongs to another builder.
     pub fn partner<'a>(&'a self, other: &'a Flow) -> &'a Flow {
-        if self.same_builder(other) { other } else { self }
+        if self.same_builder(other) {
+            other
+        } else {
+            self
+        }
     }
 
     /// Notes that both need the same partitions. Returns their topics.
@@ -110,15 +132,28 @@ impl Flow {
         let parents = Vec::from_iter(parts.iter().map(|part| part.node));
         Flow {
             node: parts[0].graph().add(name, Operator::Merge, &parents, &[]),
-            sources: parts.iter().flat_map(|part| part.sources.iter().cloned()).collect(),
+            sources: parts
+                .iter()
+                .flat_map(|part| part.sources.iter().cloned())
+                .collect(),
             rekeyed: parts.iter().any(|part| part.rekeyed),
-            grace: parts.iter().map(|part| part.grace).reduce(|a, b| Some(a?.max(b?))).flatten(),
+            grace: parts
+                .iter()
+                .map(|part| part.grace)
+                .reduce(|a, b| Some(a?.max(b?)))
+                .flatten(),
             ..parts[0].clone()
         }
     }
 
     pub fn sink(&self, name: String, topic: TopicName, values: Values) -> usize {
-        let sink = Sink { topic, keys: self.keys.clone(), values, source: None, needs_key: false };
+        let sink = Sink {
+            topic,
+            keys: self.keys.clone(),
+            values,
+            source: None,
+            needs_key: false,
+        };
         self.then_named(name, Operator::Sink(sink), &[]).node
     }
 
@@ -131,15 +166,25 @@ impl Flow {
         if let Operator::Sink(sink) = &mut graph.nodes[sink].operator {
             sink.source = Some(node);
         }
+
         if let Operator::Source(source) = &mut graph.nodes[node].operator {
             source.repartition = Some(None);
         }
-        Flow { node, sources: [topic].into(), rekeyed: false, ..self.clone() }
+
+        Flow {
+            node,
+            sources: [topic].into(),
+            rekeyed: false,
+            ..self.clone()
+        }
     }
 
     /// Sends the records through the topic `NAME-repartition`.
     pub fn repartition(&self, name: &str) -> Flow {
-        let topic = format!("{}-repartition", name.strip_suffix("-repartition").unwrap_or(name));
+        let topic = format!(
+            "{}-repartition",
+            name.strip_suffix("-repartition").unwrap_or(name)
+        );
         let [sink, _, source] =
             ["SINK", "FILTER", "SOURCE"].map(|kind| self.graph().name(&format!("KSTREAM-{kind}")));
         let flow = self.through(&topic, [sink, source], Values::Plain(self.values.clone()));
@@ -154,8 +199,12 @@ impl Flow {
         if !self.rekeyed {
             return self.clone();
         }
+
         let topic = format!("{}-{name}-repartition", self.graph().application_id);
-        let Some(shared) = self.shared(&topic) else { return self.repartition(name) };
+        let Some(shared) = self.shared(&topic) else {
+            return self.repartition(name);
+        };
+
         for kind in ["KSTREAM-SINK", "KSTREAM-FILTER", "KSTREAM-SOURCE"] {
             self.graph().name(kind);
         }
@@ -165,11 +214,20 @@ impl Flow {
     /// The records of an internal topic to which this flow already writes.
     pub fn shared(&self, topic: &str) -> Option<Flow> {
         let graph = self.graph();
-        graph.nodes[self.node].children.iter().find_map(|child| match &graph.nodes[*child].operator {
-            Operator::Sink(Sink { topic: name, source: Some(node), .. }) if name.as_str() == topic => {
-                Some(Flow { node: *node, sources: [name.clone()].into(), rekeyed: false, ..self.clone() })
+        graph.nodes[self.node].children.iter().find_map(|child| {
+            match &graph.nodes[*child].operator {
+                Operator::Sink(Sink {
+                    topic: name,
+                    source: Some(node),
+                    ..
+                }) if name.as_str() == topic => Some(Flow {
+                    node: *node,
+                    sources: [name.clone()].into(),
+                    rekeyed: false,
+                    ..self.clone()
+                }),
+                _ => None,
             }
-            _ => None,
         })
     }
 
@@ -182,9 +240,17 @@ impl Flow {
         let after_filter =
             matches!(&graph.nodes[self.node].operator, Operator::TableMap(map) if map.is_filter);
         drop(graph);
+
         Flow {
             values,
-            ..self.then_named(name, Operator::TableStore(TableStore { store, after_filter }), &[store])
+            ..self.then_named(
+                name,
+                Operator::TableStore(TableStore {
+                    store,
+                    after_filter,
+                }),
+                &[store],
+            )
         }
     }
 
@@ -192,11 +258,20 @@ impl Flow {
     pub fn extract_timestamps(&self, extractor: Arc<dyn Fn(&Message) -> i64 + Send + Sync>) {
         let mut graph = self.graph();
         let node = &graph.nodes[self.node];
-        let at = if matches!(node.operator, Operator::TableStore(_)) { node.parents[0] } else { self.node };
+        let at = if matches!(node.operator, Operator::TableStore(_)) {
+            node.parents[0]
+        } else {
+            self.node
+        };
         let name = node.name.clone();
+
         match &mut graph.nodes[at].operator {
-            Operator::Source(source) if source.repartition.is_none() => source.extractor = Some(extractor),
-            _ => graph.refuse(format!("`timestamps` must directly follow `stream` or `table`, not {name}")),
+            Operator::Source(source) if source.repartition.is_none() => {
+                source.extractor = Some(extractor)
+            }
+            _ => graph.refuse(format!(
+                "`timestamps` must directly follow `stream` or `table`, not {name}"
+            )),
         }
     }
 }

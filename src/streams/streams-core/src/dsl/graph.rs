@@ -44,34 +44,59 @@ pub(super) struct Graph {
 }
 
 pub(super) fn topic_configs(configs: &[(&str, &str)]) -> BTreeMap<String, String> {
-    let configs = configs.iter().chain(&[("message.timestamp.type", "CreateTime")]);
-    configs.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    let configs = configs
+        .iter()
+        .chain(&[("message.timestamp.type", "CreateTime")]);
+    configs
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
+        .collect()
 }
 
 fn changelog_configs(layout: Layout) -> BTreeMap<String, String> {
-    let Layout::Segmented(segments) = layout else { return topic_configs(&[("cleanup.policy", "compact")]) };
-    let policy = if segments.kind == SlotKind::Record { "delete" } else { "compact,delete" };
-    let retention = segments.retention.saturating_add(ADDITIONAL_RETENTION).to_string();
+    let Layout::Segmented(segments) = layout else {
+        return topic_configs(&[("cleanup.policy", "compact")]);
+    };
+
+    let policy = if segments.kind == SlotKind::Record {
+        "delete"
+    } else {
+        "compact,delete"
+    };
+    let retention = segments
+        .retention
+        .saturating_add(ADDITIONAL_RETENTION)
+        .to_string();
     topic_configs(&[("cleanup.policy", policy), ("retention.ms", &retention)])
 }
 
 impl Graph {
     pub fn new(application_id: &str) -> Graph {
-        let (string, long, bytes) = (Serde::string().codec, Serde::long().codec, Serde::bytes().codec);
+        let string = Serde::string().codec;
+        let long = Serde::long().codec;
+        let bytes = Serde::bytes().codec;
         let mut graph = Graph {
             application_id: application_id.to_owned(),
             nodes: Vec::new(),
             stores: Vec::new(),
-            defaults: vec![string, long, bytes, Serde::integer().codec, Serde::double().codec],
+            defaults: vec![
+                string,
+                long,
+                bytes,
+                Serde::integer().codec,
+                Serde::double().codec,
+            ],
             copartitioned: Vec::new(),
             options: Options::default(),
             mistake: None,
             next_number: 0,
         };
+
         if let Err(error) = TopicName::new(application_id) {
-            graph
-                .refuse(format!("the application id {application_id:?} must be a valid topic name: {error}"));
+            graph.refuse(format!(
+                "the application id {application_id:?} must be a valid topic name: {error}"
+            ));
         }
+
         graph
     }
 
@@ -104,7 +129,10 @@ impl Graph {
     }
 
     pub fn store_name(&mut self, options: &StoreOptions, prefix: &str) -> String {
-        options.name.clone().unwrap_or_else(|| self.name(&format!("{prefix}-STATE-STORE")))
+        options
+            .name
+            .clone()
+            .unwrap_or_else(|| self.name(&format!("{prefix}-STATE-STORE")))
     }
 
     pub fn topic(&mut self, name: &str) -> TopicName {
@@ -118,16 +146,44 @@ impl Graph {
         self.topic(&format!("{}-{name}", self.application_id))
     }
 
-    pub fn add(&mut self, name: String, operator: Operator, parents: &[usize], stores: &[usize]) -> usize {
+    pub fn add(
+        &mut self,
+        name: String,
+        operator: Operator,
+        parents: &[usize],
+        stores: &[usize],
+    ) -> usize {
         let node = self.nodes.len();
-        parents.iter().for_each(|parent| self.nodes[*parent].children.push(node));
+        parents
+            .iter()
+            .for_each(|parent| self.nodes[*parent].children.push(node));
+
         let stores = Vec::from_iter(BTreeSet::from_iter(stores.iter().copied()));
-        self.nodes.push(Node { name, operator, parents: parents.to_vec(), children: Vec::new(), stores });
+        self.nodes.push(Node {
+            name,
+            operator,
+            parents: parents.to_vec(),
+            children: Vec::new(),
+            stores,
+        });
+
         node
     }
 
-    pub fn add_source(&mut self, name: String, topic: TopicName, keys: Codec, values: Values) -> usize {
-        let source = Source { topic, keys, values, extractor: None, repartition: None };
+    pub fn add_source(
+        &mut self,
+        name: String,
+        topic: TopicName,
+        keys: Codec,
+        values: Values,
+    ) -> usize {
+        let source = Source {
+            topic,
+            keys,
+            values,
+            extractor: None,
+            repartition: None,
+        };
         self.add(name, Operator::Source(source), &[], &[])
     }
 
@@ -141,10 +197,14 @@ impl Graph {
     ) -> usize {
         let topic = format!("{}-{name}-changelog", self.application_id);
         if options.retention.is_some() && !matches!(layout, Layout::Segmented(_)) {
-            self.refuse(format!("the store {name} has no windows, so it cannot have a retention"));
+            self.refuse(format!(
+                "the store {name} has no windows, so it cannot have a retention"
+            ));
         }
+
         let mut configs = changelog_configs(layout);
         configs.extend(options.configs.clone());
+
         // an invalid name is reported when the topology is built, if the store is used
         let changelog = TopicName::new(&topic).ok().filter(|_| !options.unlogged);
         self.stores.push(StoreSpec {
@@ -162,11 +222,17 @@ impl Graph {
             send_old: false,
             clocks: 0,
         });
+
         self.stores.len() - 1
     }
 
     /// Adds the store of a table whose updates the next node passes on.
-    pub fn add_table_store(&mut self, name: String, codecs: [Codec; 2], options: &StoreOptions) -> usize {
+    pub fn add_table_store(
+        &mut self,
+        name: String,
+        codecs: [Codec; 2],
+        options: &StoreOptions,
+    ) -> usize {
         let store = self.add_store(name, Layout::KeyValue, codecs, options);
         self.stores[store].timestamped = true;
         self.stores[store].cached_for = Some(self.nodes.len()).filter(|_| !options.uncached);
@@ -175,10 +241,18 @@ impl Graph {
 
     /// The position of a store; `None`, after a mistake is noted, if it belongs to another builder.
     pub fn resolve(&mut self, handle: &Handle) -> Option<usize> {
-        if self.stores.get(handle.store).is_some_and(|spec| handle.is(spec)) {
+        if self
+            .stores
+            .get(handle.store)
+            .is_some_and(|spec| handle.is(spec))
+        {
             return Some(handle.store);
         }
-        self.refuse(format!("the store {} belongs to another builder", handle.name));
+
+        self.refuse(format!(
+            "the store {} belongs to another builder",
+            handle.name
+        ));
         None
     }
 
@@ -190,7 +264,8 @@ impl Graph {
             Operator::TableStore(table) if !force && !self.stores[table.store].used => false,
             Operator::TableStore(_) | Operator::Aggregate(_) | Operator::TableAggregate(_) => {
                 let store = &mut self.stores[self.nodes[node].stores[0]];
-                (store.used, store.send_old) = (true, true);
+                store.used = true;
+                store.send_old = true;
                 true
             }
             Operator::TableMap(_) => {
@@ -200,22 +275,38 @@ impl Graph {
                 }
                 sends
             }
-            Operator::TableJoin { join, send_old: sends @ false, .. } => {
+            Operator::TableJoin {
+                join,
+                send_old: sends @ false,
+                ..
+            } => {
                 *sends = true;
-                join.tables.into_iter().all(|table| self.send_old(table, true))
+                join.tables
+                    .into_iter()
+                    .all(|table| self.send_old(table, true))
             }
-            Operator::Merge => parents.into_iter().all(|parent| self.send_old(parent, force)),
+            Operator::Merge => parents
+                .into_iter()
+                .all(|parent| self.send_old(parent, force)),
             _ => true,
         }
     }
 
     /// How to read a table. Its stores are used from now on.
     pub fn getter(&mut self, node: usize) -> Getter {
-        let Node { operator, parents, stores, .. } = self.nodes[node].clone();
+        let Node {
+            operator,
+            parents,
+            stores,
+            ..
+        } = self.nodes[node].clone();
+
         match operator {
             Operator::TableMap(map) => Getter::Mapped(Arc::new(self.getter(parents[0])), map.map),
             Operator::TableJoin { join, .. } => Getter::Joined(join),
-            Operator::Suppress(it) => Getter::Suppressed(Arc::new(self.getter(parents[0])), it.store),
+            Operator::Suppress(it) => {
+                Getter::Suppressed(Arc::new(self.getter(parents[0])), it.store)
+            }
             Operator::Merge => self.getter(parents[0]),
             _ => {
                 self.stores[stores[0]].used = true;
@@ -228,7 +319,10 @@ impl Graph {
     /// that it never emitted, so these stores have no cache.
     pub fn uncached_getter(&mut self, node: usize) -> Getter {
         let getter = self.getter(node);
-        getter.stores().into_iter().for_each(|store| self.stores[store].cached_for = None);
+        getter
+            .stores()
+            .into_iter()
+            .for_each(|store| self.stores[store].cached_for = None);
         getter
     }
 }

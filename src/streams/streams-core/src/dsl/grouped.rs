@@ -11,7 +11,9 @@ use crate::data::Data;
 use crate::operator::{Aggregate, Fold, Folds, Operator};
 use crate::serdes::{Codec, Serde};
 use crate::store::{Layout, Segments, SlotKind};
-use crate::window::{SessionWindows, SlidingWindows, TimeWindows, WindowRule, Windowed, WindowedKeys};
+use crate::window::{
+    SessionWindows, SlidingWindows, TimeWindows, WindowRule, Windowed, WindowedKeys,
+};
 
 /// A kind of windows.
 pub trait Windowing: Copy {
@@ -105,7 +107,12 @@ impl<K: Data, V: Data> GroupedStream<K, V> {
 
     /// Aggregates each window separately: [`TimeWindows`], [`SlidingWindows`] or [`SessionWindows`].
     pub fn windowed_by<W: Windowing>(&self, windows: W) -> GroupedStream<K, V, W> {
-        GroupedStream { group: self.group.clone(), windows, on_close: false, of: PhantomData }
+        GroupedStream {
+            group: self.group.clone(),
+            windows,
+            on_close: false,
+            of: PhantomData,
+        }
     }
 
     /// Starts an aggregate, with the value `initial`, to which this stream and others add.
@@ -114,8 +121,13 @@ impl<K: Data, V: Data> GroupedStream<K, V> {
         initial: impl Fn() -> A + Function,
         add: impl Fn(&K, &V, A) -> A + Function,
     ) -> Cogroup<K, A> {
-        Cogroup { initial: Arc::new(initial), inputs: Vec::new(), windows: Unwindowed, of: PhantomData }
-            .and(self, add)
+        Cogroup {
+            initial: Arc::new(initial),
+            inputs: Vec::new(),
+            windows: Unwindowed,
+            of: PhantomData,
+        }
+        .and(self, add)
     }
 }
 
@@ -123,7 +135,10 @@ impl<K: Data, V: Data, W: Windowing<Key<K> = Windowed<K>>> GroupedStream<K, V, W
     /// Emits each window once, when it closes, instead of each update.
     #[must_use]
     pub fn emit_on_close(self) -> Self {
-        GroupedStream { on_close: true, ..self }
+        GroupedStream {
+            on_close: true,
+            ..self
+        }
     }
 }
 
@@ -141,7 +156,12 @@ impl<K: Data, V: Data, W: Windowing> GroupedStream<K, V, W> {
 
     /// The number of records. In time windows and sessions, null values count too, as in Kafka Streams.
     pub fn count(&self, store: impl Into<Materialized<i64>>) -> Table<W::Key<K>, i64> {
-        self.table("KSTREAM-AGGREGATE", erase::count(), Serde::long().codec, store.into())
+        self.table(
+            "KSTREAM-AGGREGATE",
+            erase::count(),
+            Serde::long().codec,
+            store.into(),
+        )
     }
 
     /// Starts with the first value, and combines the result so far with each later value.
@@ -151,8 +171,17 @@ impl<K: Data, V: Data, W: Windowing> GroupedStream<K, V, W> {
         store: impl Into<Materialized<V>>,
     ) -> Table<W::Key<K>, V> {
         let add = erase::reduce(reduce);
-        let folds = Folds { merge: Some(add.clone()), add, counts: false };
-        self.table("KSTREAM-REDUCE", folds, self.group.flow.values.clone(), store.into())
+        let folds = Folds {
+            merge: Some(add.clone()),
+            add,
+            counts: false,
+        };
+        self.table(
+            "KSTREAM-REDUCE",
+            folds,
+            self.group.flow.values.clone(),
+            store.into(),
+        )
     }
 }
 
@@ -164,7 +193,11 @@ impl<K: Data, V: Data, W: Unmerged> GroupedStream<K, V, W> {
         add: impl Fn(&K, &V, A) -> A + Function,
         store: impl Into<Materialized<A>>,
     ) -> Table<W::Key<K>, A> {
-        let folds = Folds { add: erase::fold(&(Arc::new(initial) as _), add), merge: None, counts: false };
+        let folds = Folds {
+            add: erase::fold(&(Arc::new(initial) as _), add),
+            merge: None,
+            counts: false,
+        };
         let values = self.group.flow.graph().codec::<A>();
         self.table("KSTREAM-AGGREGATE", folds, values, store.into())
     }
@@ -199,15 +232,26 @@ impl<K: Data, A: Data> Cogroup<K, A> {
         other: &GroupedStream<K, V>,
         add: impl Fn(&K, &V, A) -> A + Function,
     ) -> Self {
-        if self.inputs.first().is_none_or(|(first, _)| first.flow.same_builder(&other.group.flow)) {
-            self.inputs.push((other.group.clone(), erase::fold(&self.initial, add)));
+        if self
+            .inputs
+            .first()
+            .is_none_or(|(first, _)| first.flow.same_builder(&other.group.flow))
+        {
+            self.inputs
+                .push((other.group.clone(), erase::fold(&self.initial, add)));
         }
+
         self
     }
 
     /// Aggregates each window separately.
     pub fn windowed_by<W: Windowing>(self, windows: W) -> Cogroup<K, A, W> {
-        Cogroup { initial: self.initial, inputs: self.inputs, windows, of: PhantomData }
+        Cogroup {
+            initial: self.initial,
+            inputs: self.inputs,
+            windows,
+            of: PhantomData,
+        }
     }
 }
 
@@ -251,7 +295,12 @@ struct Shape {
 }
 
 impl Shape {
-    fn new<K: Data>(rule: WindowRule, on_close: bool, values: Codec, options: StoreOptions) -> Shape {
+    fn new<K: Data>(
+        rule: WindowRule,
+        on_close: bool,
+        values: Codec,
+        options: StoreOptions,
+    ) -> Shape {
         let values = options.values.clone().unwrap_or(values);
         Shape {
             rule,
@@ -265,8 +314,10 @@ impl Shape {
 
     /// Adds the store for `inputs` operators, whose updates leave through the node `last`.
     fn store(&self, flow: &Flow, name: String, inputs: usize, last: usize) -> usize {
-        let (mut graph, rule) = (flow.graph(), self.rule);
+        let mut graph = flow.graph();
+        let rule = self.rule;
         let retention = self.options.retention.unwrap_or(rule.retention());
+
         if let Some(mistake) = rule.mistake() {
             graph.refuse(format!("{name}: {mistake}"));
         } else if retention < rule.retention() {
@@ -275,44 +326,94 @@ impl Shape {
                 "the store {name} keeps windows for {retention} ms, but they need {needed} ms"
             ));
         }
+
         let kind = rule.size().map_or(SlotKind::Session, SlotKind::Window);
-        let segmented =
-            rule.grace().map(|_| Layout::Segmented(Segments { kind, retention, indexed: self.on_close }));
+        let segmented = rule.grace().map(|_| {
+            Layout::Segmented(Segments {
+                kind,
+                retention,
+                indexed: self.on_close,
+            })
+        });
+
         let codecs = [flow.keys.clone(), self.values.clone()];
-        let store = graph.add_store(name, segmented.unwrap_or(Layout::KeyValue), codecs, &self.options);
+        let store = graph.add_store(
+            name,
+            segmented.unwrap_or(Layout::KeyValue),
+            codecs,
+            &self.options,
+        );
         let spec = &mut graph.stores[store];
+
         // the other rules read ranges, which the cache cannot answer
         let cached = matches!(rule, WindowRule::None | WindowRule::Time(_)) && !self.on_close;
         spec.cached_for = Some(last).filter(|_| cached && !self.options.uncached);
         spec.timestamped = !matches!(rule, WindowRule::Session(_));
-        (spec.windowed, spec.clocks) = (segmented.map(|_| self.windowed), inputs);
+        spec.windowed = segmented.map(|_| self.windowed);
+        spec.clocks = inputs;
         store
     }
 
-    fn operator(&self, flow: &Flow, name: String, (store, clock): (usize, usize), folds: Folds) -> Flow {
-        let aggregate = Aggregate { store, clock, rule: self.rule, on_close: self.on_close, folds };
+    fn operator(
+        &self,
+        flow: &Flow,
+        name: String,
+        (store, clock): (usize, usize),
+        folds: Folds,
+    ) -> Flow {
+        let aggregate = Aggregate {
+            store,
+            clock,
+            rule: self.rule,
+            on_close: self.on_close,
+            folds,
+        };
+
         let grace = self.rule.grace();
-        let keys =
-            grace.map_or_else(|| flow.keys.clone(), |_| (self.windowed_codec)(&flow.keys, self.rule.size()));
+        let keys = grace.map_or_else(
+            || flow.keys.clone(),
+            |_| (self.windowed_codec)(&flow.keys, self.rule.size()),
+        );
         let table = flow.then_named(name, Operator::Aggregate(aggregate), &[store]);
-        Flow { keys, values: self.values.clone(), grace: grace.or(flow.grace), ..table }
+        Flow {
+            keys,
+            values: self.values.clone(),
+            grace: grace.or(flow.grace),
+            ..table
+        }
     }
 }
 
 fn aggregate(group: &Group, prefix: &str, folds: Folds, shape: &Shape) -> Flow {
     let store_name = group.flow.graph().store_name(&shape.options, prefix);
     let name = group.flow.graph().name(prefix);
-    let flow = group.flow.by_key(group.name.as_ref().unwrap_or(&store_name));
+    let flow = group
+        .flow
+        .by_key(group.name.as_ref().unwrap_or(&store_name));
     let next = flow.graph().nodes.len();
-    shape.operator(&flow, name, (shape.store(&flow, store_name, 1, next), 0), folds)
+    shape.operator(
+        &flow,
+        name,
+        (shape.store(&flow, store_name, 1, next), 0),
+        folds,
+    )
 }
 
 fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow {
     let first = &inputs[0].0.flow;
-    let store_name = first.graph().store_name(&shape.options, "COGROUPKSTREAM-AGGREGATE");
-    let by_key = |(group, _): &(Group, Fold)| group.flow.by_key(group.name.as_ref().unwrap_or(&store_name));
+    let store_name = first
+        .graph()
+        .store_name(&shape.options, "COGROUPKSTREAM-AGGREGATE");
+    let by_key = |(group, _): &(Group, Fold)| {
+        group
+            .flow
+            .by_key(group.name.as_ref().unwrap_or(&store_name))
+    };
     let flows = Vec::from_iter(inputs.iter().map(by_key));
-    flows.iter().for_each(|flow| _ = flow.copartition(&flows[0]));
+    flows
+        .iter()
+        .for_each(|flow| _ = flow.copartition(&flows[0]));
+
     let last = first.graph().nodes.len() + inputs.len();
     let store = shape.store(first, store_name, inputs.len(), last);
     let operator = |(clock, (flow, (_, add))): (usize, (&Flow, &(Group, Fold)))| {
@@ -321,7 +422,11 @@ fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow
             flow,
             name,
             (store, clock),
-            Folds { add: add.clone(), merge: merge.clone(), counts: false },
+            Folds {
+                add: add.clone(),
+                merge: merge.clone(),
+                counts: false,
+            },
         )
     };
     let parts = Vec::from_iter(flows.iter().zip(inputs).enumerate().map(operator));

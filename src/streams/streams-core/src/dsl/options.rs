@@ -38,7 +38,13 @@ impl<V> From<&str> for Materialized<V> {
 impl<V> Materialized<V> {
     /// A store with a name for queries. Its changelog topic is `APPLICATION-NAME-changelog`.
     pub fn named(name: &str) -> Self {
-        Materialized(StoreOptions { name: Some(name.to_owned()), ..StoreOptions::default() }, PhantomData)
+        Materialized(
+            StoreOptions {
+                name: Some(name.to_owned()),
+                ..StoreOptions::default()
+            },
+            PhantomData,
+        )
     }
 
     /// The serde of the values.
@@ -93,13 +99,19 @@ impl From<&str> for Repartitioned {
 impl Repartitioned {
     /// The topic `APPLICATION-NAME-repartition`.
     pub fn named(name: &str) -> Self {
-        Repartitioned { name: Some(name.to_owned()), partitions: None }
+        Repartitioned {
+            name: Some(name.to_owned()),
+            partitions: None,
+        }
     }
 
     /// The number of partitions, at least 1. By default it follows from the topics upstream.
     #[must_use]
     pub fn partitions(self, partitions: i32) -> Self {
-        Repartitioned { partitions: Some(partitions), ..self }
+        Repartitioned {
+            partitions: Some(partitions),
+            ..self
+        }
     }
 }
 
@@ -121,25 +133,37 @@ impl From<&str> for Buffer {
 impl Buffer {
     /// A buffer in the store `NAME-store`.
     pub fn named(name: &str) -> Self {
-        Buffer { name: Some(name.to_owned()), ..Buffer::default() }
+        Buffer {
+            name: Some(name.to_owned()),
+            ..Buffer::default()
+        }
     }
 
     /// The most keys in each task. With more, the task fails, unless the buffer emits early.
     #[must_use]
     pub fn max_records(self, records: usize) -> Self {
-        Buffer { max_records: Some(records), ..self }
+        Buffer {
+            max_records: Some(records),
+            ..self
+        }
     }
 
     /// The most bytes in each task. With more, the task fails, unless the buffer emits early.
     #[must_use]
     pub fn max_bytes(self, bytes: usize) -> Self {
-        Buffer { max_bytes: Some(bytes), ..self }
+        Buffer {
+            max_bytes: Some(bytes),
+            ..self
+        }
     }
 
     /// A full buffer passes on its oldest updates before their time.
     #[must_use]
     pub fn emit_early(self) -> Self {
-        Buffer { emit_early: true, ..self }
+        Buffer {
+            emit_early: true,
+            ..self
+        }
     }
 }
 
@@ -151,7 +175,10 @@ pub struct ForeignKeyJoin<V> {
 
 impl<V> Default for ForeignKeyJoin<V> {
     fn default() -> Self {
-        ForeignKeyJoin { name: None, result: Materialized::default() }
+        ForeignKeyJoin {
+            name: None,
+            result: Materialized::default(),
+        }
     }
 }
 
@@ -164,12 +191,18 @@ impl<V> From<&str> for ForeignKeyJoin<V> {
 impl<V> ForeignKeyJoin<V> {
     /// Names its two topics and its store of subscriptions, as `TableJoined.as`.
     pub fn named(name: &str) -> Self {
-        ForeignKeyJoin { name: Some(name.to_owned()), ..Self::default() }
+        ForeignKeyJoin {
+            name: Some(name.to_owned()),
+            ..Self::default()
+        }
     }
 
     /// The store of the result.
     #[must_use]
     pub fn materialized(self, store: impl Into<Materialized<V>>) -> Self {
-        ForeignKeyJoin { result: store.into(), ..self }
+        ForeignKeyJoin {
+            result: store.into(),
+            ..self
+        }
     }
 }

@@ -24,20 +24,31 @@ impl<K: Data, V: Data> Stream<K, V> {
     /// The serde for its keys in the topics and stores that follow.
     #[must_use]
     pub fn with_key_serde(&self, keys: Serde<K>) -> Self {
-        Stream::new(Flow { keys: keys.codec, ..self.0.clone() })
+        Stream::new(Flow {
+            keys: keys.codec,
+            ..self.0.clone()
+        })
     }
 
     /// The serde for its values in the topics and stores that follow.
     #[must_use]
     pub fn with_value_serde(&self, values: Serde<V>) -> Self {
-        Stream::new(Flow { values: values.codec, ..self.0.clone() })
+        Stream::new(Flow {
+            values: values.codec,
+            ..self.0.clone()
+        })
     }
 
     /// Takes the time of each record from its key, its value and its own timestamp. A record with a negative result is
     /// skipped. It must directly follow [`Builder::stream`](crate::Builder::stream).
     #[must_use]
-    pub fn timestamps(self, extract: impl Fn(Option<&K>, Option<&V>, i64) -> i64 + Function) -> Self {
-        self.0.extract_timestamps(Arc::new(move |it| extract(it.key.get(), it.value.get(), it.timestamp)));
+    pub fn timestamps(
+        self,
+        extract: impl Fn(Option<&K>, Option<&V>, i64) -> i64 + Function,
+    ) -> Self {
+        self.0.extract_timestamps(Arc::new(move |it| {
+            extract(it.key.get(), it.value.get(), it.timestamp)
+        }));
         self
     }
 
@@ -95,7 +106,11 @@ impl<K: Data, V: Data> Stream<K, V> {
         let flow = self.0.map("KSTREAM-MAP", move |mut message, out| {
             let (key, value) = take(&mut message);
             let (key, value) = map(key, value)?;
-            out.push(Message { key: Datum::nullable(key), value: Datum::nullable(value), ..message });
+            out.push(Message {
+                key: Datum::nullable(key),
+                value: Datum::nullable(value),
+                ..message
+            });
             Ok(())
         });
         Stream::new(flow.new_keys::<K2>().new_values::<V2>())
@@ -142,8 +157,13 @@ impl<K: Data, V: Data> Stream<K, V> {
         let flow = self.0.map("KSTREAM-FLATMAP", move |mut message, out| {
             let (key, value) = take(&mut message);
             for (key, value) in map(key, value) {
-                out.push(message.derive(Datum::nullable(key), Datum::nullable(value), message.timestamp));
+                out.push(message.derive(
+                    Datum::nullable(key),
+                    Datum::nullable(value),
+                    message.timestamp,
+                ));
             }
+
             Ok(())
         });
         Stream::new(flow.new_keys::<K2>().new_values::<V2>())
@@ -154,12 +174,19 @@ impl<K: Data, V: Data> Stream<K, V> {
         &self,
         map: impl Fn(V) -> I + Function,
     ) -> Stream<K, V2> {
-        let flow = self.0.map("KSTREAM-FLATMAPVALUES", move |mut message, out| {
-            for value in message.value.take().typed().map(&map).into_iter().flatten() {
-                out.push(message.derive(message.key.clone(), Datum::new(value), message.timestamp));
-            }
-            Ok(())
-        });
+        let flow = self
+            .0
+            .map("KSTREAM-FLATMAPVALUES", move |mut message, out| {
+                for value in message.value.take().typed().map(&map).into_iter().flatten() {
+                    out.push(message.derive(
+                        message.key.clone(),
+                        Datum::new(value),
+                        message.timestamp,
+                    ));
+                }
+
+                Ok(())
+            });
         Stream::new(flow.new_values::<V2>())
     }
 
@@ -178,7 +205,11 @@ impl<K: Data, V: Data> Stream<K, V> {
 
     /// Starts to divide the stream.
     pub fn split(&self) -> Branches<K, V> {
-        Branches(Stream::new(self.0.then("KSTREAM-BRANCH", Operator::Branch(Vec::new()), &[])))
+        Branches(Stream::new(self.0.then(
+            "KSTREAM-BRANCH",
+            Operator::Branch(Vec::new()),
+            &[],
+        )))
     }
 
     /// The records of both streams, with the serdes of this one.
@@ -202,7 +233,8 @@ impl<K: Data, V: Data> Stream<K, V> {
             let mut graph = self.0.graph();
             (graph.name("KSTREAM-SINK"), graph.topic(topic))
         };
-        self.0.sink(name, topic, Values::Plain(self.0.values.clone()));
+        self.0
+            .sink(name, topic, Values::Plain(self.0.values.clone()));
     }
 
     /// Reads the records as updates of a table. Those with a null key are skipped.
@@ -210,8 +242,12 @@ impl<K: Data, V: Data> Stream<K, V> {
         let options = store.into().0;
         let name = self.0.graph().name("KSTREAM-TOTABLE");
         let store_name = self.0.graph().store_name(&options, "KSTREAM-TOTABLE");
+
         let flow = Flow {
-            values: options.values.clone().unwrap_or_else(|| self.0.values.clone()),
+            values: options
+                .values
+                .clone()
+                .unwrap_or_else(|| self.0.values.clone()),
             ..self.0.clone()
         };
         Table::new(flow.by_key(&name).table(name, store_name, &options))
@@ -227,7 +263,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         &self,
         select: impl Fn(Option<&K>, &V) -> K2 + Function,
     ) -> GroupedStream<K2, V> {
-        self.select_key(move |key, value| Some(select(key, value?))).group_by_key()
+        self.select_key(move |key, value| Some(select(key, value?)))
+            .group_by_key()
     }
 
     /// Passes the records to a processor, which may use `stores`. `create` makes one for each task.
@@ -236,7 +273,12 @@ impl<K: Data, V: Data> Stream<K, V> {
         stores: &[&dyn StoreHandle],
         create: impl Fn() -> P + Function,
     ) -> Stream<P::Key, P::Value> {
-        let flow = process(&self.0, "KSTREAM-PROCESSOR", stores, processor::erase(create, false));
+        let flow = process(
+            &self.0,
+            "KSTREAM-PROCESSOR",
+            stores,
+            processor::erase(create, false),
+        );
         Stream::new(flow.new_keys::<P::Key>().new_values::<P::Value>())
     }
 
@@ -247,7 +289,12 @@ impl<K: Data, V: Data> Stream<K, V> {
         stores: &[&dyn StoreHandle],
         create: impl Fn() -> P + Function,
     ) -> Stream<K, P::Value> {
-        let flow = process(&self.0, "KSTREAM-PROCESSVALUES", stores, processor::erase(create, true));
+        let flow = process(
+            &self.0,
+            "KSTREAM-PROCESSVALUES",
+            stores,
+            processor::erase(create, true),
+        );
         Stream::new(flow.new_values::<P::Value>())
     }
 }
@@ -255,28 +302,48 @@ impl<K: Data, V: Data> Stream<K, V> {
 fn repartition(flow: &Flow, Repartitioned { name, partitions }: Repartitioned) -> Flow {
     let name = name.unwrap_or_else(|| flow.graph().name("KSTREAM-REPARTITION"));
     let repartitioned = flow.repartition(&name);
+
     let mut graph = flow.graph();
     if let Some(count) = partitions.filter(|count| *count < 1) {
-        graph.refuse(format!("the repartition topic {name} cannot have {count} partitions"));
+        graph.refuse(format!(
+            "the repartition topic {name} cannot have {count} partitions"
+        ));
     }
+
     if let Operator::Source(source) = &mut graph.nodes[repartitioned.node].operator {
         source.repartition = Some(partitions);
     }
+
     repartitioned
 }
 
-fn process(flow: &Flow, prefix: &str, stores: &[&dyn StoreHandle], create: CreateProcessor) -> Flow {
-    let stores = Vec::from_iter(stores.iter().filter_map(|store| flow.graph().resolve(store.handle())));
+fn process(
+    flow: &Flow,
+    prefix: &str,
+    stores: &[&dyn StoreHandle],
+    create: CreateProcessor,
+) -> Flow {
+    let stores = Vec::from_iter(
+        stores
+            .iter()
+            .filter_map(|store| flow.graph().resolve(store.handle())),
+    );
     flow.then(prefix, Operator::Processor(create), &stores)
 }
 
 impl<K: Data, V: Data> Branches<K, V> {
     /// The records that meet `predicate` and went to no earlier branch.
-    pub fn branch(&self, predicate: impl Fn(Option<&K>, Option<&V>) -> bool + Function) -> Stream<K, V> {
+    pub fn branch(
+        &self,
+        predicate: impl Fn(Option<&K>, Option<&V>) -> bool + Function,
+    ) -> Stream<K, V> {
         let split = &self.0.0;
         let branch = split.then("KSTREAM-BRANCHCHILD", Operator::Merge, &[]);
         if let Operator::Branch(branches) = &mut split.graph().nodes[split.node].operator {
-            branches.push((Arc::new(move |it| predicate(it.key.get(), it.value.get())), branch.node));
+            branches.push((
+                Arc::new(move |it| predicate(it.key.get(), it.value.get())),
+                branch.node,
+            ));
         }
         Stream::new(branch)
     }

@@ -26,12 +26,18 @@ impl<K: Data, V: Data> Table<K, V> {
     /// The serde for its values in the topics and stores that follow.
     #[must_use]
     pub fn with_value_serde(&self, values: Serde<V>) -> Self {
-        Table::new(Flow { values: values.codec, ..self.0.clone() })
+        Table::new(Flow {
+            values: values.codec,
+            ..self.0.clone()
+        })
     }
 
     /// As [`Stream::timestamps`]. It must directly follow [`Builder::table`](crate::Builder::table).
     #[must_use]
-    pub fn timestamps(self, extract: impl Fn(Option<&K>, Option<&V>, i64) -> i64 + Function) -> Self {
+    pub fn timestamps(
+        self,
+        extract: impl Fn(Option<&K>, Option<&V>, i64) -> i64 + Function,
+    ) -> Self {
         _ = Stream::new(self.0.clone()).timestamps(extract);
         self
     }
@@ -43,10 +49,15 @@ impl<K: Data, V: Data> Table<K, V> {
             (Some(key), Some(typed)) if predicate(key, typed) => value.clone(),
             _ => Datum::Null,
         });
+
         let send_old = self.0.graph().send_old(self.0.node, false);
         Table::new(self.0.then(
             "KTABLE-FILTER",
-            Operator::TableMap(TableMap { map, is_filter: true, send_old }),
+            Operator::TableMap(TableMap {
+                map,
+                is_filter: true,
+                send_old,
+            }),
             &[],
         ))
     }
@@ -57,13 +68,20 @@ impl<K: Data, V: Data> Table<K, V> {
     }
 
     /// Replaces each value; `None` deletes the row.
-    pub fn map_with_key<V2: Data>(&self, map: impl Fn(&K, &V) -> Option<V2> + Function) -> Table<K, V2> {
+    pub fn map_with_key<V2: Data>(
+        &self,
+        map: impl Fn(&K, &V) -> Option<V2> + Function,
+    ) -> Table<K, V2> {
         let map = TableMap {
             map: erase::binary(move |key, value| map(key?, value?)),
             is_filter: false,
             send_old: false,
         };
-        Table::new(self.0.then("KTABLE-MAPVALUES", Operator::TableMap(map), &[]).new_values::<V2>())
+        Table::new(
+            self.0
+                .then("KTABLE-MAPVALUES", Operator::TableMap(map), &[])
+                .new_values::<V2>(),
+        )
     }
 
     /// Keeps the result of a filter, a map or a join in a store, for queries.
@@ -75,7 +93,10 @@ impl<K: Data, V: Data> Table<K, V> {
     /// The updates of the table. A delete has a null value.
     pub fn to_stream(&self) -> Stream<K, V> {
         Stream::new(self.0.map("KTABLE-TOSTREAM", |message, out| {
-            out.push(Message { old: Datum::Null, ..message });
+            out.push(Message {
+                old: Datum::Null,
+                ..message
+            });
             Ok(())
         }))
     }
@@ -95,19 +116,32 @@ impl<K: Data, V: Data> Table<K, V> {
         let flow = self.0.map("KTABLE-SELECT", move |message, out| {
             let pair = |value: &Datum| Some(select(message.key.get()?, value.get()?));
             let mut change = |key: K2, new: Option<V2>, old: Option<V2>| {
-                let change = message.derive(Datum::new(key), Datum::nullable(new), message.timestamp);
-                out.push(Message { old: Datum::nullable(old), ..change });
+                let change =
+                    message.derive(Datum::new(key), Datum::nullable(new), message.timestamp);
+                out.push(Message {
+                    old: Datum::nullable(old),
+                    ..change
+                });
             };
+
             match (pair(&message.value), pair(&message.old)) {
                 (Some(new), Some(old)) if new.0 == old.0 => change(old.0, Some(new.1), Some(old.1)),
                 (new, old) => {
-                    old.into_iter().for_each(|(key, value)| change(key, None, Some(value)));
-                    new.into_iter().for_each(|(key, value)| change(key, Some(value), None));
+                    old.into_iter()
+                        .for_each(|(key, value)| change(key, None, Some(value)));
+                    new.into_iter()
+                        .for_each(|(key, value)| change(key, Some(value), None));
                 }
             }
+
             Ok(())
         });
-        GroupedTable { flow: flow.new_keys::<K2>().new_values::<V2>(), name: None, of: PhantomData }
+
+        GroupedTable {
+            flow: flow.new_keys::<K2>().new_values::<V2>(),
+            name: None,
+            of: PhantomData,
+        }
     }
 }
 
@@ -115,36 +149,70 @@ impl<K: Data, V: Data> Table<Windowed<K>, V> {
     /// Passes on only the last update of each window, when stream time has closed the window.
     #[must_use]
     pub fn suppress_until_window_closes(&self, buffer: impl Into<Buffer>) -> Self {
-        Table::new(suppress(&self.0, self.0.grace.unwrap_or(0), Some(WindowedKeys::of::<K>()), buffer.into()))
+        Table::new(suppress(
+            &self.0,
+            self.0.grace.unwrap_or(0),
+            Some(WindowedKeys::of::<K>()),
+            buffer.into(),
+        ))
     }
 }
 
 fn materialize(flow: &Flow, options: &StoreOptions) -> Flow {
     let name = flow.name();
     if options.name.is_none() {
-        flow.graph().refuse(format!("`materialize` after {name} needs a name for the store"));
+        flow.graph().refuse(format!(
+            "`materialize` after {name} needs a name for the store"
+        ));
     }
-    flow.table(format!("{name}-store"), options.name.clone().unwrap_or_default(), options)
+
+    flow.table(
+        format!("{name}-store"),
+        options.name.clone().unwrap_or_default(),
+        options,
+    )
 }
 
 fn suppress(flow: &Flow, delay: i64, windows: Option<WindowedKeys>, buffer: Buffer) -> Flow {
     let mut graph = flow.graph();
     let (name, store_name) = match &buffer.name {
         Some(name) => (name.clone(), format!("{name}-store")),
-        None => (graph.name("KTABLE-SUPPRESS"), graph.name("KTABLE-SUPPRESS-STATE-STORE")),
+        None => (
+            graph.name("KTABLE-SUPPRESS"),
+            graph.name("KTABLE-SUPPRESS-STATE-STORE"),
+        ),
     };
+
     if windows.is_some() && flow.grace.is_none() {
-        graph.refuse(format!("{name} waits for windows to close, but no windowed aggregation precedes it"));
+        graph.refuse(format!(
+            "{name} waits for windows to close, but no windowed aggregation precedes it"
+        ));
     } else if windows.is_some() && buffer.emit_early {
-        graph.refuse(format!("{name} emits final results, so its buffer cannot emit early"));
+        graph.refuse(format!(
+            "{name} emits final results, so its buffer cannot emit early"
+        ));
     }
+
     graph.send_old(flow.node, true);
-    let store = graph.add_store(store_name, Layout::Buffer, flow.codecs(), &StoreOptions::default());
+    let store = graph.add_store(
+        store_name,
+        Layout::Buffer,
+        flow.codecs(),
+        &StoreOptions::default(),
+    );
     graph.stores[store].clocks = 1;
     drop(graph);
+
     let [max_records, max_bytes] =
         [buffer.max_records, buffer.max_bytes].map(|limit| limit.unwrap_or(usize::MAX));
-    let suppress = Suppress { store, delay, windows, max_records, max_bytes, emit_early: buffer.emit_early };
+    let suppress = Suppress {
+        store,
+        delay,
+        windows,
+        max_records,
+        max_bytes,
+        emit_early: buffer.emit_early,
+    };
     flow.then_named(name, Operator::Suppress(suppress), &[store])
 }
 
@@ -152,7 +220,10 @@ impl<K: Data, V: Data> GroupedTable<K, V> {
     /// Names the repartition topic. By default it is named after the store.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
-        GroupedTable { name: Some(name.to_owned()), ..self }
+        GroupedTable {
+            name: Some(name.to_owned()),
+            ..self
+        }
     }
 
     /// The serde for the keys in the repartition topic and the store.
@@ -176,12 +247,24 @@ impl<K: Data, V: Data> GroupedTable<K, V> {
         values: Codec,
         store: Materialized<A>,
     ) -> Table<K, A> {
-        Table::new(aggregate(&self.flow, self.name.as_deref(), prefix, folds, values, &store.0))
+        Table::new(aggregate(
+            &self.flow,
+            self.name.as_deref(),
+            prefix,
+            folds,
+            values,
+            &store.0,
+        ))
     }
 
     /// The number of rows.
     pub fn count(&self, store: impl Into<Materialized<i64>>) -> Table<K, i64> {
-        self.table("KTABLE-AGGREGATE", [1, -1].map(erase::count_by), Serde::long().codec, store.into())
+        self.table(
+            "KTABLE-AGGREGATE",
+            [1, -1].map(erase::count_by),
+            Serde::long().codec,
+            store.into(),
+        )
     }
 
     /// Starts with the first value, and adds and subtracts the later ones.
@@ -192,7 +275,12 @@ impl<K: Data, V: Data> GroupedTable<K, V> {
         store: impl Into<Materialized<V>>,
     ) -> Table<K, V> {
         let folds = [erase::reduce(add), erase::reduce(subtract)];
-        self.table("KTABLE-REDUCE", folds, self.flow.values.clone(), store.into())
+        self.table(
+            "KTABLE-REDUCE",
+            folds,
+            self.flow.values.clone(),
+            store.into(),
+        )
     }
 
     /// Starts with `initial`, and adds and subtracts values.
@@ -230,9 +318,19 @@ fn aggregate(
     let through = || flow.through(&topic, [sink, source], Values::Changes(flow.values.clone()));
     let flow = flow.shared(&full_name).unwrap_or_else(through);
     let values = options.values.clone().unwrap_or(values);
-    let store = flow.graph().add_table_store(store_name, [flow.keys.clone(), values.clone()], options);
+    let store =
+        flow.graph()
+            .add_table_store(store_name, [flow.keys.clone(), values.clone()], options);
     Flow {
         values,
-        ..flow.then_named(name, Operator::TableAggregate(TableAggregate { store, add, subtract }), &[store])
+        ..flow.then_named(
+            name,
+            Operator::TableAggregate(TableAggregate {
+                store,
+                add,
+                subtract,
+            }),
+            &[store],
+        )
     }
 }

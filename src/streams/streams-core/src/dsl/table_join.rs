@@ -7,7 +7,9 @@ use super::flow::Flow;
 use super::options::{ForeignKeyJoin, StoreOptions};
 use super::typed::Table;
 use crate::data::Data;
-use crate::operator::{Binary, ForeignJoin, ForeignStep, JoinKind, Operator, Part, Side, TableJoin, Values};
+use crate::operator::{
+    Binary, ForeignJoin, ForeignStep, JoinKind, Operator, Part, Side, TableJoin, Values,
+};
 use crate::serdes::{Codec, Serde};
 use crate::store::Layout;
 
@@ -49,7 +51,12 @@ impl<K: Data, V: Data> Table<K, V> {
         names: impl Into<ForeignKeyJoin<R>>,
     ) -> Table<K, R> {
         let extract = erase::binary(move |key, value| foreign_key(key?, value?));
-        self.foreign(&other.0, JoinKind::Inner, [extract, erase::inner(joiner)], names.into())
+        self.foreign(
+            &other.0,
+            JoinKind::Inner,
+            [extract, erase::inner(joiner)],
+            names.into(),
+        )
     }
 
     /// As `join_on`, with a row for each row of this table.
@@ -61,7 +68,12 @@ impl<K: Data, V: Data> Table<K, V> {
         names: impl Into<ForeignKeyJoin<R>>,
     ) -> Table<K, R> {
         let extract = erase::binary(move |key, value| foreign_key(key?, value?));
-        self.foreign(&other.0, JoinKind::Left, [extract, erase::left(joiner)], names.into())
+        self.foreign(
+            &other.0,
+            JoinKind::Left,
+            [extract, erase::left(joiner)],
+            names.into(),
+        )
     }
 
     fn foreign<R: Data>(
@@ -90,16 +102,35 @@ fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
     let mut graph = left.graph();
     let [merge, this, other] =
         ["KTABLE-MERGE", "KTABLE-JOINTHIS", "KTABLE-JOINOTHER"].map(|it| graph.name(it));
+
     let tables = flows.map(|flow| flow.node);
-    for side in [Side::Left, Side::Right].into_iter().filter(|side| kind.keeps(*side)) {
+    for side in [Side::Left, Side::Right]
+        .into_iter()
+        .filter(|side| kind.keeps(*side))
+    {
         graph.send_old(tables[side as usize], true);
     }
+
     let getters = tables.map(|table| graph.uncached_getter(table));
     drop(graph);
-    let join = Arc::new(TableJoin { kind, joiner, tables, getters });
+    let join = Arc::new(TableJoin {
+        kind,
+        joiner,
+        tables,
+        getters,
+    });
+
     let side = |name: String, side: Side| {
-        let operator = Operator::TableJoin { join: join.clone(), side, send_old: false };
-        flows[side as usize].then_named(name, operator, &join.getters[side.other() as usize].stores())
+        let operator = Operator::TableJoin {
+            join: join.clone(),
+            side,
+            send_old: false,
+        };
+        flows[side as usize].then_named(
+            name,
+            operator,
+            &join.getters[side.other() as usize].stores(),
+        )
     };
     Flow::merged(merge, &[side(this, Side::Left), side(other, Side::Right)])
 }
@@ -123,19 +154,29 @@ impl Names {
     /// The order is that in which Kafka Streams numbers them.
     fn new(flow: &Flow, given: Option<&str>, result: &StoreOptions) -> Names {
         let name = |suffix: &str, prefix: &str| {
-            flow.graph().name_or(given, &format!("-subscription-{suffix}"), prefix)
+            flow.graph()
+                .name_or(given, &format!("-subscription-{suffix}"), prefix)
         };
-        let step = |suffix: &str, kind: &str| name(suffix, &format!("KTABLE-FK-JOIN-SUBSCRIPTION-{kind}"));
+        let step =
+            |suffix: &str, kind: &str| name(suffix, &format!("KTABLE-FK-JOIN-SUBSCRIPTION-{kind}"));
         let ends = |topic: &str| {
-            [name(&format!("{topic}-sink"), "KTABLE-SINK"), name(&format!("{topic}-source"), "KTABLE-SOURCE")]
+            [
+                name(&format!("{topic}-sink"), "KTABLE-SINK"),
+                name(&format!("{topic}-source"), "KTABLE-SOURCE"),
+            ]
         };
+
         Names {
             registrations: step("registration", "REGISTRATION") + "-topic",
             subscribe: step("registration-processor", "REGISTRATION"),
             registration_ends: ends("registration"),
             store: step("store", "STATE-STORE"),
             // one node here does the work of two there
-            register: (step("receive", "PROCESSOR"), step("join-foreign", "PROCESSOR")).0,
+            register: (
+                step("receive", "PROCESSOR"),
+                step("join-foreign", "PROCESSOR"),
+            )
+                .0,
             notify: step("notify", "PROCESSOR"),
             responses: step("response", "RESPONSE") + "-topic",
             response_ends: ends("response"),
@@ -154,16 +195,23 @@ fn foreign_join(
     values: Codec,
     result: &StoreOptions,
 ) -> Flow {
-    let (mut graph, bytes) = (left.graph(), Serde::bytes().codec);
+    let mut graph = left.graph();
+    let bytes = Serde::bytes().codec;
     let [left_getter, right_getter] = [left.node, right.node].map(|table| {
         graph.send_old(table, true);
         graph.uncached_getter(table)
     });
     let codecs = [bytes.clone(), bytes.clone()];
-    let subscriptions = graph.add_store(names.store, Layout::Internal, codecs, &StoreOptions::default());
+    let subscriptions = graph.add_store(
+        names.store,
+        Layout::Internal,
+        codecs,
+        &StoreOptions::default(),
+    );
     graph.stores[subscriptions].timestamped = true;
-    let (left_stores, right_stores) =
-        (left_getter.stores(), [right_getter.stores(), vec![subscriptions]].concat());
+    let left_stores = left_getter.stores();
+    let right_stores = [right_getter.stores(), vec![subscriptions]].concat();
+
     let topic = format!("{}-{}", graph.application_id, names.registrations);
     let join = Arc::new(ForeignJoin {
         kind,
@@ -175,25 +223,71 @@ fn foreign_join(
         primary_keys: Part(left.keys.clone(), format!("{topic}-pk")),
         foreign_keys: Part(right.keys.clone(), format!("{topic}-fk")),
         left_values: Part(left.values.clone(), format!("{topic}-vh")),
-        right_values: Part(right.values.clone(), format!("{}-{}", graph.application_id, names.responses)),
+        right_values: Part(
+            right.values.clone(),
+            format!("{}-{}", graph.application_id, names.responses),
+        ),
     });
+
     drop(graph);
-    let step = |flow: &Flow, name: String, step: ForeignStep, stores: &[usize], keys: &Codec| Flow {
-        keys: keys.clone(),
-        ..flow.then_named(name, Operator::ForeignJoin(join.clone(), step), stores)
-    };
-    let registrations = step(left, names.subscribe, ForeignStep::Subscribe, &[], &right.keys);
-    let registrations =
-        registrations.through(&names.registrations, names.registration_ends, Values::Plain(bytes.clone()));
+    let step =
+        |flow: &Flow, name: String, step: ForeignStep, stores: &[usize], keys: &Codec| Flow {
+            keys: keys.clone(),
+            ..flow.then_named(name, Operator::ForeignJoin(join.clone(), step), stores)
+        };
+
+    let registrations = step(
+        left,
+        names.subscribe,
+        ForeignStep::Subscribe,
+        &[],
+        &right.keys,
+    );
+
+    let registrations = registrations.through(
+        &names.registrations,
+        names.registration_ends,
+        Values::Plain(bytes.clone()),
+    );
     registrations.copartition(right);
     let merge = format!("{}-merge", names.response_ends[0]);
+
     let answers = [
-        step(&registrations, names.register, ForeignStep::Register, &right_stores, &left.keys),
-        step(right, names.notify, ForeignStep::Notify, &[subscriptions], &left.keys),
+        step(
+            &registrations,
+            names.register,
+            ForeignStep::Register,
+            &right_stores,
+            &left.keys,
+        ),
+        step(
+            right,
+            names.notify,
+            ForeignStep::Notify,
+            &[subscriptions],
+            &left.keys,
+        ),
     ];
-    let responses =
-        Flow::merged(merge, &answers).through(&names.responses, names.response_ends, Values::Plain(bytes));
+
+    let responses = Flow::merged(merge, &answers).through(
+        &names.responses,
+        names.response_ends,
+        Values::Plain(bytes),
+    );
     let sources = responses.copartition(left);
-    let resolved = step(&responses, names.resolve, ForeignStep::Resolve, &left_stores, &left.keys);
-    Flow { values, sources, ..resolved }.table(names.result, names.result_store, result)
+
+    let resolved = step(
+        &responses,
+        names.resolve,
+        ForeignStep::Resolve,
+        &left_stores,
+        &left.keys,
+    );
+
+    Flow {
+        values,
+        sources,
+        ..resolved
+    }
+    .table(names.result, names.result_store, result)
 }

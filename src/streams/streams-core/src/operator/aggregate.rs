@@ -41,6 +41,7 @@ impl Aggregate {
             context.skip(Skip::NullValue);
             return Ok(());
         }
+
         context.stores[self.store].select(key)?;
         let may_close = match self.rule {
             WindowRule::None => {
@@ -48,15 +49,35 @@ impl Aggregate {
                 let old = context.old_value(self.store, &aggregate);
                 let value = (self.folds.add)(&message.key, &message.value, aggregate);
                 let timestamp = timestamp.max(message.timestamp);
-                return context.update(self.store, Message { value, old, timestamp, ..message });
+                return context.update(
+                    self.store,
+                    Message {
+                        value,
+                        old,
+                        timestamp,
+                        ..message
+                    },
+                );
             }
             WindowRule::Time(windows) => self.time_windows(context, &message, windows).await?,
-            WindowRule::Sliding(windows) => self.sliding_windows(context, &message, windows).await?,
+            WindowRule::Sliding(windows) => {
+                self.sliding_windows(context, &message, windows).await?
+            }
             WindowRule::Session(windows) => self.sessions(context, &message, windows).await?,
         };
+
         if may_close && self.on_close {
-            return self.emit_closed(context, Message { old: Datum::Null, ..message }).await;
+            return self
+                .emit_closed(
+                    context,
+                    Message {
+                        old: Datum::Null,
+                        ..message
+                    },
+                )
+                .await;
         }
+
         Ok(())
     }
 
@@ -68,7 +89,10 @@ impl Aggregate {
     }
 
     pub(super) fn late(&self, context: &mut Context, window: Window) {
-        context.skip(Skip::Late { window, stream_time: context.stores[self.store].clocks[self.clock] });
+        context.skip(Skip::Late {
+            window,
+            stream_time: context.stores[self.store].clocks[self.clock],
+        });
     }
 
     /// Writes a window of the selected key, and passes the change on.
@@ -83,11 +107,18 @@ impl Aggregate {
         let state = &mut context.stores[self.store];
         state.select_window(window);
         state.write(value.any(), timestamp, &message.headers)?;
-        if let Some(keys) = state.spec.windowed.filter(|_| !self.on_close && !state.is_cached()) {
-            let mut update = message.derive((keys.wrap)(message.key.clone(), window), value, timestamp);
+
+        if let Some(keys) = state
+            .spec
+            .windowed
+            .filter(|_| !self.on_close && !state.is_cached())
+        {
+            let mut update =
+                message.derive((keys.wrap)(message.key.clone(), window), value, timestamp);
             update.old = old;
             context.emit(update);
         }
+
         Ok(())
     }
 
@@ -101,7 +132,13 @@ impl Aggregate {
     ) -> Result<(), Fault> {
         let old = context.old_value(self.store, &aggregate);
         let value = (self.folds.add)(&message.key, &message.value, aggregate);
-        self.put(context, message, window, (value, timestamp.max(message.timestamp)), old)
+        self.put(
+            context,
+            message,
+            window,
+            (value, timestamp.max(message.timestamp)),
+            old,
+        )
     }
 
     async fn time_windows(
@@ -120,6 +157,7 @@ impl Aggregate {
                 self.late(context, window);
             }
         }
+
         Ok(true)
     }
 
@@ -131,28 +169,48 @@ impl Aggregate {
     ) -> Result<bool, Fault> {
         let time = message.timestamp;
         let close = self.advance(context, time);
-        let mut near = context.stores[self.store].fetch(time - gap, i64::MAX).await?;
+        let mut near = context.stores[self.store]
+            .fetch(time - gap, i64::MAX)
+            .await?;
         near.retain(|(session, _)| session.start <= time.saturating_add(gap));
-        let alone = Window { start: time, end: time };
-        let span = |a: Window, b: Window| Window { start: a.start.min(b.start), end: a.end.max(b.end) };
+
+        let alone = Window {
+            start: time,
+            end: time,
+        };
+        let span = |a: Window, b: Window| Window {
+            start: a.start.min(b.start),
+            end: a.end.max(b.end),
+        };
         let merged = near.iter().map(|(session, _)| *session).fold(alone, span);
         if merged.end < close {
             self.late(context, merged);
             return Ok(true);
         }
+
         // the updates of sessions have no headers in Kafka Streams
-        let bare = Message { key: message.key.clone(), ..Message::default() };
-        let (mut aggregate, mut replaced) = (Datum::Null, Datum::Null);
+        let bare = Message {
+            key: message.key.clone(),
+            ..Message::default()
+        };
+        let mut aggregate = Datum::Null;
+        let mut replaced = Datum::Null;
+
         if let Some(merge) = &self.folds.merge {
-            aggregate = near.iter().fold(aggregate, |sum, (_, (value, _))| merge(&message.key, value, sum));
+            aggregate = near.iter().fold(aggregate, |sum, (_, (value, _))| {
+                merge(&message.key, value, sum)
+            });
         }
+
         let value = (self.folds.add)(&message.key, &message.value, aggregate);
+
         // the old sessions must stay if the new one cannot be written
         if !near.is_empty() {
             let state = &mut context.stores[self.store];
             state.select_window(merged);
             state.encode(value.any(), merged.end)?;
         }
+
         for (session, (old, _)) in near {
             if merged == alone {
                 replaced = old;
@@ -160,6 +218,7 @@ impl Aggregate {
                 self.put(context, &bare, session, (Datum::Null, session.end), old)?;
             }
         }
+
         self.put(context, &bare, merged, (value, merged.end), replaced)?;
         Ok(true)
     }
@@ -170,7 +229,8 @@ impl Aggregate {
             WindowRule::Time(windows) => windows.size,
             rule => rule.size().unwrap_or(0).saturating_add(1),
         };
-        let (from, to) = (emitted.saturating_sub(span).saturating_add(1).max(0), close.saturating_sub(span));
+        let from = emitted.saturating_sub(span).saturating_add(1).max(0);
+        let to = close.saturating_sub(span);
         let last_start = match self.rule {
             WindowRule::Time(windows) if to > 0 => to - to % windows.advance,
             _ => to,
@@ -182,25 +242,37 @@ impl Aggregate {
     pub async fn emit_closed(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         let state = &mut context.stores[self.store];
         let close = state.clocks[self.clock].saturating_sub(self.rule.grace().unwrap_or(0));
-        let (Some(times), Some(segments)) = (self.closed(state.emitted, close), state.spec.segments()) else {
+        let (Some(times), Some(segments)) =
+            (self.closed(state.emitted, close), state.spec.segments())
+        else {
             return Ok(());
         };
-        let mut page = segments.index_page(&*state.raw, message.old.get::<Bytes>(), times).await?;
+
+        let mut page = segments
+            .index_page(&*state.raw, message.old.get::<Bytes>(), times)
+            .await?;
         for (key, slot) in page.iter().filter_map(|index| segments.split_index(index)) {
             let entry = segments.entry(key, slot);
             if let Some(value) = state.raw.get(&entry).await? {
                 let (value, timestamp) = state.spec.value(&value)?;
                 let timestamp = if timestamp < 0 { slot.time } else { timestamp };
-                context.emitted.push(message.derive(state.spec.key(&entry)?, value, timestamp));
+                context
+                    .emitted
+                    .push(message.derive(state.spec.key(&entry)?, value, timestamp));
             }
         }
+
         match page.pop() {
-            Some(cursor) => context.resume_later(Message { old: Datum::new(cursor), ..message }),
+            Some(cursor) => context.resume_later(Message {
+                old: Datum::new(cursor),
+                ..message
+            }),
             None => {
                 state.emitted = close;
                 state.expire();
             }
         }
+
         Ok(())
     }
 }

@@ -38,7 +38,12 @@ impl TableJoin {
             (true, false) => self.kind.keeps(side.other()),
             (true, true) => false,
         };
-        if exists { side.join(&self.joiner, this, other) } else { Datum::Null }
+
+        if exists {
+            side.join(&self.joiner, this, other)
+        } else {
+            Datum::Null
+        }
     }
 }
 
@@ -71,19 +76,33 @@ impl Getter {
                 Getter::Store(store) => read(context, *store, key).await,
                 Getter::Mapped(parent, map) => {
                     let (value, timestamp) = parent.get(context, key).await?;
-                    let value = if value.is_null() { value } else { map(key, &value) };
-                    Ok(if value.is_null() { ABSENT } else { (value, timestamp) })
+                    let value = if value.is_null() {
+                        value
+                    } else {
+                        map(key, &value)
+                    };
+                    Ok(if value.is_null() {
+                        ABSENT
+                    } else {
+                        (value, timestamp)
+                    })
                 }
                 Getter::Joined(join) => {
                     let left = join.getters[0].get(context, key).await?;
                     let right = join.getters[1].get(context, key).await?;
                     let value = join.result(Side::Left, &left.0, &right.0);
-                    Ok(if value.is_null() { ABSENT } else { (value, left.1.max(right.1)) })
+                    Ok(if value.is_null() {
+                        ABSENT
+                    } else {
+                        (value, left.1.max(right.1))
+                    })
                 }
-                Getter::Suppressed(parent, buffer) => match suppress::prior(context, *buffer, key).await? {
-                    Some(value) => Ok((value, -1)),
-                    None => parent.get(context, key).await,
-                },
+                Getter::Suppressed(parent, buffer) => {
+                    match suppress::prior(context, *buffer, key).await? {
+                        Some(value) => Ok((value, -1)),
+                        None => parent.get(context, key).await,
+                    }
+                }
             }
         })
     }
@@ -92,15 +111,26 @@ impl Getter {
 async fn read(context: &mut Context, store: usize, key: &Datum) -> Result<Stored, Fault> {
     let state = &mut context.stores[store];
     let Some(keys) = state.spec.windowed else {
-        let Some(key) = key.any() else { return Ok(ABSENT) };
+        let Some(key) = key.any() else {
+            return Ok(ABSENT);
+        };
         state.select(key)?;
         return state.read().await;
     };
-    let Some((key, window)) = (keys.unwrap)(key) else { return Ok(ABSENT) };
+
+    let Some((key, window)) = (keys.unwrap)(key) else {
+        return Ok(ABSENT);
+    };
+
     state.select(key)?;
     state.select_window(window);
     let (value, timestamp) = state.read().await?;
+
     // a session has the time of its end
-    let timestamp = if timestamp < 0 && !value.is_null() { window.end } else { timestamp };
+    let timestamp = if timestamp < 0 && !value.is_null() {
+        window.end
+    } else {
+        timestamp
+    };
     Ok((value, timestamp))
 }

@@ -27,7 +27,8 @@ use crate::error::{BoxError, ErrorKind, Fault};
 use crate::processor::CreateProcessor;
 
 /// Turns a message into any number of others.
-pub(crate) type Mapper = Arc<dyn Fn(Message, &mut Vec<Message>) -> Result<(), BoxError> + Send + Sync>;
+pub(crate) type Mapper =
+    Arc<dyn Fn(Message, &mut Vec<Message>) -> Result<(), BoxError> + Send + Sync>;
 pub(crate) type Predicate = Arc<dyn Fn(&Message) -> bool + Send + Sync>;
 /// A joiner, or a function of a key and a value.
 pub(crate) type Binary = Arc<dyn Fn(&Datum, &Datum) -> Datum + Send + Sync>;
@@ -49,11 +50,19 @@ pub(crate) enum Side {
 
 impl Side {
     pub fn other(self) -> Side {
-        if self == Side::Left { Side::Right } else { Side::Left }
+        if self == Side::Left {
+            Side::Right
+        } else {
+            Side::Left
+        }
     }
 
     fn join(self, joiner: &Binary, this: &Datum, other: &Datum) -> Datum {
-        if self == Side::Left { joiner(this, other) } else { joiner(other, this) }
+        if self == Side::Left {
+            joiner(this, other)
+        } else {
+            joiner(other, this)
+        }
     }
 }
 
@@ -112,13 +121,18 @@ impl Operator {
                 Ok(())
             }
             Operator::Sink(sink) => sink.process(context, message),
-            Operator::Map(map) => {
-                map(message, &mut context.emitted).map_err(|error| Fault::new(ErrorKind::Processing, error))
-            }
+            Operator::Map(map) => map(message, &mut context.emitted)
+                .map_err(|error| Fault::new(ErrorKind::Processing, error)),
             Operator::Branch(branches) => {
-                if let Some((_, node)) = branches.iter().find(|(predicate, _)| predicate(&message)) {
-                    context.stack.push(Step { node: *node, message, resumed: false });
+                if let Some((_, node)) = branches.iter().find(|(predicate, _)| predicate(&message))
+                {
+                    context.stack.push(Step {
+                        node: *node,
+                        message,
+                        resumed: false,
+                    });
                 }
+
                 Ok(())
             }
             Operator::Aggregate(aggregate) => aggregate.process(context, message).await,
@@ -128,9 +142,11 @@ impl Operator {
                 Ok(())
             }
             Operator::TableAggregate(aggregate) => aggregate.process(context, message).await,
-            Operator::TableJoin { join, side, send_old } => {
-                join.process(context, message, *side, *send_old).await
-            }
+            Operator::TableJoin {
+                join,
+                side,
+                send_old,
+            } => join.process(context, message, *side, *send_old).await,
             Operator::Lookup(lookup) => lookup.process(context, message).await,
             Operator::StreamJoin(join, side) => join.process(context, message, *side).await,
             Operator::ForeignJoin(join, step) => join.process(context, message, *step).await,

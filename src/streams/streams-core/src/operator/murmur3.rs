@@ -9,8 +9,18 @@ fn words(block: &[u8]) -> (u64, u64) {
     let mut padded = [0; 16];
     padded[..block.len()].copy_from_slice(block);
     let both = u128::from_le_bytes(padded);
-    let first = (both as u64).wrapping_mul(C1).rotate_left(31).wrapping_mul(C2);
-    (first, ((both >> 64) as u64).wrapping_mul(C2).rotate_left(33).wrapping_mul(C1))
+    let first = (both as u64)
+        .wrapping_mul(C1)
+        .rotate_left(31)
+        .wrapping_mul(C2);
+
+    (
+        first,
+        ((both >> 64) as u64)
+            .wrapping_mul(C2)
+            .rotate_left(33)
+            .wrapping_mul(C1),
+    )
 }
 
 fn mix(mut hash: u64) -> u64 {
@@ -21,14 +31,26 @@ fn mix(mut hash: u64) -> u64 {
 
 /// The two halves of the hash, each big-endian.
 pub(super) fn hash(data: &[u8]) -> [u8; 16] {
-    let (mut h1, mut h2) = (SEED, SEED);
+    let mut h1 = SEED;
+    let mut h2 = SEED;
     let (blocks, tail) = data.as_chunks::<16>();
     for (k1, k2) in blocks.iter().map(|block| words(block)) {
-        h1 = (h1 ^ k1).rotate_left(27).wrapping_add(h2).wrapping_mul(5).wrapping_add(0x52dc_e729);
-        h2 = (h2 ^ k2).rotate_left(31).wrapping_add(h1).wrapping_mul(5).wrapping_add(0x3849_5ab5);
+        h1 = (h1 ^ k1)
+            .rotate_left(27)
+            .wrapping_add(h2)
+            .wrapping_mul(5)
+            .wrapping_add(0x52dc_e729);
+        h2 = (h2 ^ k2)
+            .rotate_left(31)
+            .wrapping_add(h1)
+            .wrapping_mul(5)
+            .wrapping_add(0x3849_5ab5);
     }
-    let ((k1, k2), length) = (words(tail), data.len() as u64);
-    (h1, h2) = (h1 ^ k1 ^ length, h2 ^ k2 ^ length);
+
+    let (k1, k2) = words(tail);
+    let length = data.len() as u64;
+    h1 = h1 ^ k1 ^ length;
+    h2 = h2 ^ k2 ^ length;
     h1 = h1.wrapping_add(h2);
     (h1, h2) = (mix(h1), mix(h2.wrapping_add(h1)));
     h1 = h1.wrapping_add(h2);

@@ -30,7 +30,9 @@ impl Aggregate {
         &self,
         context: &mut Context,
         message: &Message,
-        SlidingWindows { difference: size, .. }: SlidingWindows,
+        SlidingWindows {
+            difference: size, ..
+        }: SlidingWindows,
     ) -> Result<bool, Fault> {
         let time = message.timestamp;
         let close = self.advance(context, time);
@@ -38,19 +40,36 @@ impl Aggregate {
             self.late(context, Window::sized(time, size));
             return Ok(false);
         }
+
         let from = time.saturating_sub(size.saturating_mul(2));
-        let found = context.stores[self.store].fetch(from, time.saturating_add(1)).await?;
+        let found = context.stores[self.store]
+            .fetch(from, time.saturating_add(1))
+            .await?;
         let starts = found.iter().map(|(window, _)| window.start).collect();
-        let slide =
-            Slide { operator: self, context, message, size, close, starts, right: None, previous: None };
-        if time < size { slide.early(found).map(|()| false) } else { slide.regular(found).map(|()| true) }
+        let slide = Slide {
+            operator: self,
+            context,
+            message,
+            size,
+            close,
+            starts,
+            right: None,
+            previous: None,
+        };
+
+        if time < size {
+            slide.early(found).map(|()| false)
+        } else {
+            slide.regular(found).map(|()| true)
+        }
     }
 }
 
 impl Slide<'_> {
     /// Adds the record to the window at `start`, which has the aggregate `base`, or would have it if it existed.
     fn add(&mut self, start: i64, base: Stored) -> Result<(), Fault> {
-        let (operator, window) = (self.operator, Window::sized(start, self.size));
+        let operator = self.operator;
+        let window = Window::sized(start, self.size);
         if window.end < self.close {
             operator.late(self.context, window);
             Ok(())
@@ -58,15 +77,27 @@ impl Slide<'_> {
             operator.add(self.context, self.message, window, base)
         } else {
             let value = (operator.folds.add)(&self.message.key, &self.message.value, base.0);
-            operator.put(self.context, self.message, window, (value, self.message.timestamp), Datum::Null)
+            operator.put(
+                self.context,
+                self.message,
+                window,
+                (value, self.message.timestamp),
+                Datum::Null,
+            )
         }
     }
 
     /// Creates the right window of the previous record, if this record is the first in it.
     fn previous_right(&mut self) -> Result<(), Fault> {
         let contains = |start: &i64| start.saturating_add(self.size) >= self.message.timestamp;
-        match self.previous.map(|time| time.saturating_add(1)).filter(contains) {
-            Some(start) if self.starts.binary_search(&start).is_err() => self.add(start, (Datum::Null, -1)),
+        match self
+            .previous
+            .map(|time| time.saturating_add(1))
+            .filter(contains)
+        {
+            Some(start) if self.starts.binary_search(&start).is_err() => {
+                self.add(start, (Datum::Null, -1))
+            }
             _ => Ok(()),
         }
     }
@@ -75,39 +106,59 @@ impl Slide<'_> {
     fn own_right(&mut self) -> Result<(), Fault> {
         let start = self.message.timestamp.saturating_add(1);
         match self.right.take() {
-            Some(later) if later.1 >= start && self.starts.binary_search(&start).is_err() => self
-                .operator
-                .put(self.context, self.message, Window::sized(start, self.size), later, Datum::Null),
+            Some(later) if later.1 >= start && self.starts.binary_search(&start).is_err() => {
+                self.operator.put(
+                    self.context,
+                    self.message,
+                    Window::sized(start, self.size),
+                    later,
+                    Datum::Null,
+                )
+            }
             _ => Ok(()),
         }
     }
 
     fn regular(mut self, found: Vec<(Window, Stored)>) -> Result<(), Fault> {
         let time = self.message.timestamp;
-        let (mut has_left, mut before) = (false, Datum::Null);
-        for (window, stored) in found.into_iter().rev().filter(|(window, _)| window.start <= time) {
+        let mut has_left = false;
+        let mut before = Datum::Null;
+        for (window, stored) in found
+            .into_iter()
+            .rev()
+            .filter(|(window, _)| window.start <= time)
+        {
             let latest = stored.1;
             if window.end < time {
                 self.previous = Some(latest);
-                before = if latest >= time - self.size { stored.0 } else { Datum::Null };
+                before = if latest >= time - self.size {
+                    stored.0
+                } else {
+                    Datum::Null
+                };
                 break;
             }
+
             if window.end > time && self.right.is_none() {
                 self.right = Some(stored.clone());
             }
+
             self.add(window.start, stored)?;
             if window.end == time {
                 if latest >= time {
                     // an earlier record had the same time, and created every window
                     return Ok(());
                 }
-                (has_left, self.previous) = (true, Some(latest));
+                has_left = true;
+                self.previous = Some(latest);
             }
         }
+
         self.previous_right()?;
         if !has_left {
             self.add(time - self.size, (before, -1))?;
         }
+
         self.own_right()
     }
 
@@ -123,9 +174,11 @@ impl Slide<'_> {
                 self.add(window.start, stored)?;
             }
         }
+
         if self.right.is_none() {
             self.right.clone_from(&first);
         }
+
         self.own_right()?;
         self.previous_right()?;
         self.add(0, first.unwrap_or((Datum::Null, -1)))

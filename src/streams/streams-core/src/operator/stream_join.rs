@@ -35,21 +35,36 @@ pub(crate) struct StreamJoin {
 }
 
 fn waiting_key(time: i64, side: Side, key: &[u8]) -> Vec<u8> {
-    [&time.to_be_bytes()[..], &[u8::from(side == Side::Left)], key].concat()
+    [
+        &time.to_be_bytes()[..],
+        &[u8::from(side == Side::Left)],
+        key,
+    ]
+    .concat()
 }
 
 fn split_key<'a>(state: &State, raw: &'a [u8]) -> Result<(i64, Side, &'a [u8]), Fault> {
     let mut fields = Fields(raw);
     let head = fields.long().filter(|time| *time >= 0).zip(fields.byte());
     let (time, flag) = head.ok_or_else(|| state.spec.damaged("a key has no time"))?;
-    Ok((time, if flag == 1 { Side::Left } else { Side::Right }, fields.0))
+    Ok((
+        time,
+        if flag == 1 { Side::Left } else { Side::Right },
+        fields.0,
+    ))
 }
 
 fn split_list<'a>(state: &State, raw: &'a [u8]) -> Result<Vec<&'a [u8]>, Fault> {
     let mut fields = Fields(raw);
-    let count = fields.byte().filter(|flag| *flag == VARIABLE_SIZE).and_then(|_| fields.int());
-    let items =
-        count.and_then(|count| (0..count).map(|_| fields.sized().filter(|item| !item.is_empty())).collect());
+    let count = fields
+        .byte()
+        .filter(|flag| *flag == VARIABLE_SIZE)
+        .and_then(|_| fields.int());
+    let items = count.and_then(|count| {
+        (0..count)
+            .map(|_| fields.sized().filter(|item| !item.is_empty()))
+            .collect()
+    });
     items.ok_or_else(|| state.spec.damaged("a value is not a list"))
 }
 
@@ -57,7 +72,11 @@ impl StreamJoin {
     /// How much earlier and how much later a partner of a record of `side` may be.
     fn reach(&self, side: Side) -> (i64, i64) {
         let JoinWindows { before, after, .. } = self.windows;
-        if side == Side::Left { (before, after) } else { (after, before) }
+        if side == Side::Left {
+            (before, after)
+        } else {
+            (after, before)
+        }
     }
 
     fn stream_time(&self, context: &Context) -> i64 {
@@ -65,15 +84,23 @@ impl StreamJoin {
     }
 
     fn is_open(&self, time: i64, side: Side, stream_time: i64) -> bool {
-        time.saturating_add(self.reach(side).1).saturating_add(self.windows.grace) >= stream_time
+        time.saturating_add(self.reach(side).1)
+            .saturating_add(self.windows.grace)
+            >= stream_time
     }
 
-    pub async fn process(&self, context: &mut Context, message: Message, side: Side) -> Result<(), Fault> {
+    pub async fn process(
+        &self,
+        context: &mut Context,
+        message: Message,
+        side: Side,
+    ) -> Result<(), Fault> {
         let now = context.stores[self.stores[0]].advance(0, message.timestamp);
         if message.value.is_null() {
             context.skip(Skip::NullValue);
             return self.keep(context, &message, side);
         }
+
         if message.key.is_null() {
             if self.kind.keeps(side) {
                 context.emit(Message {
@@ -83,42 +110,71 @@ impl StreamJoin {
             } else {
                 context.skip(Skip::NullKey);
             }
+
             return Ok(());
         }
+
         let due = |store: usize| {
             let next = context.stores[store].emitted;
             message.timestamp == now && (next < 0 || !self.is_open(next, side, now))
         };
+
         if self.waiting.is_some_and(due) {
-            return self.emit_unjoined(context, Message { old: Datum::Null, ..message }, side).await;
+            return self
+                .emit_unjoined(
+                    context,
+                    Message {
+                        old: Datum::Null,
+                        ..message
+                    },
+                    side,
+                )
+                .await;
         }
+
         self.join(context, message, side).await
     }
 
     /// Puts a record in the window store of its side.
     fn keep(&self, context: &mut Context, message: &Message, side: Side) -> Result<(), Fault> {
-        let Some(key) = message.key.any() else { return Ok(()) };
+        let Some(key) = message.key.any() else {
+            return Ok(());
+        };
+
         let state = &mut context.stores[self.stores[side as usize]];
         state.select(key)?;
         state.sequence = (state.sequence.max(0) & i64::from(i32::MAX)) + 1;
-        state.select_slot(Slot { time: message.timestamp, tail: state.sequence & i64::from(i32::MAX) });
+        state.select_slot(Slot {
+            time: message.timestamp,
+            tail: state.sequence & i64::from(i32::MAX),
+        });
+
         let Some(value) = message.value.any() else {
             // Kafka Streams logs a tombstone, and the retention does not count from it
             return state.erase(message.timestamp);
         };
+
         state.write(Some(value), message.timestamp, &[])?;
         if message.timestamp < state.horizon() {
-            context.skip(Skip::Expired { stream_time: self.stream_time(context) });
+            context.skip(Skip::Expired {
+                stream_time: self.stream_time(context),
+            });
         }
+
         Ok(())
     }
 
     async fn join(&self, context: &mut Context, message: Message, side: Side) -> Result<(), Fault> {
         // first, so that a record that cannot be serialised has no effect
         self.keep(context, &message, side)?;
-        let ((before, after), time) = (self.reach(side), message.timestamp);
-        let (other, last) = (self.stores[side.other() as usize], time.saturating_add(after));
-        let Some(key) = message.key.any() else { return Ok(()) };
+        let (before, after) = self.reach(side);
+        let time = message.timestamp;
+        let other = self.stores[side.other() as usize];
+        let last = time.saturating_add(after);
+        let Some(key) = message.key.any() else {
+            return Ok(());
+        };
+
         context.stores[other].select(key)?;
         let partners = context.stores[other].fetch(time - before, last).await?;
         for (window, (partner, _)) in &partners {
@@ -128,15 +184,22 @@ impl StreamJoin {
                     context.stores[waiting].put_raw(&key, None, time);
                 }
             }
+
             let value = side.join(&self.joiner, &message.value, partner);
             context.emit(message.derive(message.key.clone(), value, time.max(window.start)));
         }
+
         if partners.is_empty() && self.kind.keeps(side) {
             if let Some(waiting) = self.waiting.filter(|_| last >= self.stream_time(context)) {
                 return self.wait(context, &message, side, waiting).await;
             }
-            context.emit(Message { value: side.join(&self.joiner, &message.value, &Datum::Null), ..message });
+
+            context.emit(Message {
+                value: side.join(&self.joiner, &message.value, &Datum::Null),
+                ..message
+            });
         }
+
         Ok(())
     }
 
@@ -147,22 +210,36 @@ impl StreamJoin {
         side: Side,
         waiting: usize,
     ) -> Result<(), Fault> {
-        let (own, time) = (&context.stores[self.stores[side as usize]], message.timestamp);
+        let own = &context.stores[self.stores[side as usize]];
+        let time = message.timestamp;
         let key = waiting_key(time, side, own.selected());
         let mut item = vec![u8::from(side == Side::Left)];
         item.extend(
-            own.spec.values.to_vec(&context.stores[waiting].spec.topic, &message.value)?.unwrap_or_default(),
+            own.spec
+                .values
+                .to_vec(&context.stores[waiting].spec.topic, &message.value)?
+                .unwrap_or_default(),
         );
+
         let state = &mut context.stores[waiting];
         let stored = state.raw.get(&key).await?;
-        let mut items = stored.as_ref().map_or(Ok(Vec::new()), |list| split_list(state, list))?;
+        let mut items = stored
+            .as_ref()
+            .map_or(Ok(Vec::new()), |list| split_list(state, list))?;
         items.push(&item);
+
         let mut list = vec![VARIABLE_SIZE];
         list.put_i32(length(items.len()));
-        items.iter().for_each(|item| put_nullable(&mut list, Some(item)));
+        items
+            .iter()
+            .for_each(|item| put_nullable(&mut list, Some(item)));
         state.check_size(&key, Some(&list))?;
         state.put_raw(&key, Some(&list), time);
-        state.emitted = if state.emitted < 0 { time } else { state.emitted.min(time) };
+        state.emitted = if state.emitted < 0 {
+            time
+        } else {
+            state.emitted.min(time)
+        };
         state.front = state.front.min(time);
         Ok(())
     }
@@ -177,43 +254,76 @@ impl StreamJoin {
         mut message: Message,
         side: Side,
     ) -> Result<(), Fault> {
-        let (Some(waiting), now) = (self.waiting, self.stream_time(context)) else { return Ok(()) };
+        let (Some(waiting), now) = (self.waiting, self.stream_time(context)) else {
+            return Ok(());
+        };
+
         let (cursor, open) = message.old.take().typed::<(Bytes, [bool; 2])>().unzip();
-        let (state, mut open) = (&mut context.stores[waiting], open.unwrap_or_default());
+        let state = &mut context.stores[waiting];
+        let mut open = open.unwrap_or_default();
+
         let front = state.front.to_be_bytes();
-        let page =
-            page_after(&*state.raw, cursor.as_ref(), Bound::Included(&front), Bound::Unbounded).await?;
+        let page = page_after(
+            &*state.raw,
+            cursor.as_ref(),
+            Bound::Included(&front),
+            Bound::Unbounded,
+        )
+        .await?;
+
         if cursor.is_none() {
-            (state.emitted, state.front) = (i64::MAX, i64::MAX);
+            state.emitted = i64::MAX;
+            state.front = i64::MAX;
         }
-        let (mut last, mut near_closed) = (page.get(PAGE - 1).map(|(key, _)| key), false);
+
+        let mut last = page.get(PAGE - 1).map(|(key, _)| key);
+        let mut near_closed = false;
         for (raw, list) in &page {
             let state = &mut context.stores[waiting];
             let (time, of, _) = split_key(state, raw)?;
-            let (stop, is_open) = (open == [true; 2], self.is_open(time, of, now));
-            (state.emitted, open[of as usize]) = (time, open[of as usize] || is_open);
-            state.front = if is_open { state.front.min(time) } else { state.front };
-            near_closed |= !is_open || self.kind == JoinKind::Outer && !self.is_open(time, of.other(), now);
+            let stop = open == [true; 2];
+            let is_open = self.is_open(time, of, now);
+            state.emitted = time;
+            open[of as usize] = open[of as usize] || is_open;
+            state.front = if is_open {
+                state.front.min(time)
+            } else {
+                state.front
+            };
+            near_closed |=
+                !is_open || self.kind == JoinKind::Outer && !self.is_open(time, of.other(), now);
+
             // each record of a list counts as one
             if stop || open == [true; 2] && split_list(state, list)?.len() > 1 {
                 last = None;
                 break;
             }
+
             if !is_open {
                 self.emit_list(context, &message, waiting, (raw, list))?;
             }
         }
+
         if let Some(last) = last {
             if near_closed || open == [true; 2] {
-                context.resume_later(Message { old: Datum::new((last.clone(), open)), ..message });
+                context.resume_later(Message {
+                    old: Datum::new((last.clone(), open)),
+                    ..message
+                });
                 return Ok(());
             }
+
             // a whole page of one side is open, so all later records are, and need not be read
             let state = &mut context.stores[waiting];
-            for (newest, _) in state.raw.scan(Bound::Unbounded, Bound::Unbounded, true, 1).await? {
+            for (newest, _) in state
+                .raw
+                .scan(Bound::Unbounded, Bound::Unbounded, true, 1)
+                .await?
+            {
                 state.emitted = split_key(state, &newest)?.0;
             }
         }
+
         self.join(context, message, side).await
     }
 
@@ -226,13 +336,20 @@ impl StreamJoin {
     ) -> Result<(), Fault> {
         let state = &mut context.stores[waiting];
         let (time, side, key) = split_key(state, raw)?;
-        let (key, items) = (state.spec.decode(&state.spec.keys, key)?, split_list(state, list)?);
+        let key = state.spec.decode(&state.spec.keys, key)?;
+        let items = split_list(state, list)?;
         state.put_raw(raw, None, message.timestamp);
+
         for item in items {
             let values = &context.stores[self.stores[side as usize]].spec.values;
             let value = context.stores[waiting].spec.decode(values, &item[1..])?;
-            context.emit(message.derive(key.clone(), side.join(&self.joiner, &value, &Datum::Null), time));
+            context.emit(message.derive(
+                key.clone(),
+                side.join(&self.joiner, &value, &Datum::Null),
+                time,
+            ));
         }
+
         Ok(())
     }
 }

@@ -38,7 +38,10 @@ impl BufferIndex {
     fn insert(&mut self, key: &[u8], entry: &Buffered<'_>) {
         let size = entry.size(key);
         self.bytes += size;
-        self.bytes -= self.order.insert((entry.time, Bytes::copy_from_slice(key)), size).unwrap_or(0);
+        self.bytes -= self
+            .order
+            .insert((entry.time, Bytes::copy_from_slice(key)), size)
+            .unwrap_or(0);
     }
 }
 
@@ -57,20 +60,36 @@ struct Buffered<'a> {
 
 impl<'a> Buffered<'a> {
     fn read(mut fields: Fields<'a>) -> Option<Buffered<'a>> {
-        let (timestamp, offset) = (fields.long().filter(|time| *time >= 0)?, fields.long()?);
-        let (topic, partition, headers) = (fields.sized()?, fields.int()?, fields.headers()?);
+        let timestamp = fields.long().filter(|time| *time >= 0)?;
+        let offset = fields.long()?;
+        let topic = fields.sized()?;
+        let partition = fields.int()?;
+        let headers = fields.headers()?;
         let prior = fields.nullable()?;
         let old = match fields.int()? {
             SAME_AS_PRIOR => prior,
             -1 => None,
             length => Some(fields.slice(length)?),
         };
-        let (new, time) = (fields.nullable()?, fields.long()?);
-        Some(Buffered { timestamp, offset, topic, partition, headers, prior, old, new, time })
+
+        let new = fields.nullable()?;
+        let time = fields.long()?;
+        Some(Buffered {
+            timestamp,
+            offset,
+            topic,
+            partition,
+            headers,
+            prior,
+            old,
+            new,
+            time,
+        })
     }
 
     fn parse(state: &State, raw: &'a [u8]) -> Result<Buffered<'a>, Fault> {
-        Buffered::read(Fields(raw)).ok_or_else(|| state.spec.damaged("a value is not a buffered update"))
+        Buffered::read(Fields(raw))
+            .ok_or_else(|| state.spec.damaged("a value is not a buffered update"))
     }
 
     fn write(&self) -> Vec<u8> {
@@ -81,11 +100,13 @@ impl<'a> Buffered<'a> {
         out.put_i32(self.partition);
         put_headers(&mut out, &self.headers);
         put_nullable(&mut out, self.prior);
+
         if self.old.is_some() && self.old == self.prior {
             out.put_i32(SAME_AS_PRIOR);
         } else {
             put_nullable(&mut out, self.old);
         }
+
         put_nullable(&mut out, self.new);
         out.put_i64(self.time);
         out
@@ -94,32 +115,55 @@ impl<'a> Buffered<'a> {
     /// The size that Kafka Streams counts against the limit.
     fn size(&self, key: &[u8]) -> usize {
         let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
-        let headers: usize = self.headers.iter().map(|it| it.key.len() + length(it.value.as_deref())).sum();
-        let values =
-            length(self.prior) + length(self.old.filter(|_| self.old != self.prior)) + length(self.new);
+        let headers: usize = self
+            .headers
+            .iter()
+            .map(|it| it.key.len() + length(it.value.as_deref()))
+            .sum();
+        let values = length(self.prior)
+            + length(self.old.filter(|_| self.old != self.prior))
+            + length(self.new);
         28 + key.len() + self.topic.len() + headers + values
     }
 }
 
 fn decode(state: &State, bytes: Option<&[u8]>) -> Result<Datum, Fault> {
-    bytes.map_or(Ok(Datum::Null), |bytes| state.spec.decode(&state.spec.values, bytes))
+    bytes.map_or(Ok(Datum::Null), |bytes| {
+        state.spec.decode(&state.spec.values, bytes)
+    })
 }
 
 /// The value that `key` had before it entered the buffer; `None` if it is not there.
-pub(super) async fn prior(context: &mut Context, store: usize, key: &Datum) -> Result<Option<Datum>, Fault> {
+pub(super) async fn prior(
+    context: &mut Context,
+    store: usize,
+    key: &Datum,
+) -> Result<Option<Datum>, Fault> {
     let state = &context.stores[store];
-    let Some(key) = state.spec.keys.to_vec(&state.spec.topic, key)? else { return Ok(None) };
-    let Some(raw) = state.raw.get(&key).await? else { return Ok(None) };
+    let Some(key) = state.spec.keys.to_vec(&state.spec.topic, key)? else {
+        return Ok(None);
+    };
+    let Some(raw) = state.raw.get(&key).await? else {
+        return Ok(None);
+    };
     decode(state, Buffered::parse(state, &raw)?.prior).map(Some)
 }
 
 async fn load(state: &State) -> Result<BufferIndex, Fault> {
-    let (mut index, mut cursor) = (BufferIndex::default(), None);
+    let mut index = BufferIndex::default();
+    let mut cursor = None;
     loop {
-        let page = page_after(&*state.raw, cursor.as_ref(), Bound::Unbounded, Bound::Unbounded).await?;
+        let page = page_after(
+            &*state.raw,
+            cursor.as_ref(),
+            Bound::Unbounded,
+            Bound::Unbounded,
+        )
+        .await?;
         for (key, raw) in &page {
             index.insert(key, &Buffered::parse(state, raw)?);
         }
+
         cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
         if cursor.is_none() {
             return Ok(index);
@@ -133,60 +177,114 @@ impl Suppress {
             let index = load(&context.stores[self.store]).await?;
             context.buffers.insert(self.store, index);
         }
-        let (origin, spec) = (context.origin(), &context.stores[self.store].spec);
+
+        let origin = context.origin();
+        let spec = &context.stores[self.store].spec;
         let Some(key) = spec.keys.to_vec(&spec.topic, &message.key)? else {
             context.skip(Skip::NullKey);
             return Ok(());
         };
+
         let new = spec.values.to_vec(&spec.topic, &message.value)?;
         let old = spec.values.to_vec(&spec.topic, &message.old)?;
-        let end = self.windows.and_then(|keys| Some((keys.unwrap)(&message.key)?.1.end));
+        let end = self
+            .windows
+            .and_then(|keys| Some((keys.unwrap)(&message.key)?.1.end));
         let state = &mut context.stores[self.store];
         let stored = state.raw.get(&key).await?;
-        let first = stored.as_ref().map(|raw| Buffered::parse(state, raw)).transpose()?;
+        let first = stored
+            .as_ref()
+            .map(|raw| Buffered::parse(state, raw))
+            .transpose()?;
+
         let entry = Buffered {
             timestamp: message.timestamp,
             offset: origin.as_ref().map_or(-1, |origin| origin.offset),
-            topic: origin.as_ref().map_or(&[], |origin| origin.topic.as_str().as_bytes()),
+            topic: origin
+                .as_ref()
+                .map_or(&[], |origin| origin.topic.as_str().as_bytes()),
             partition: origin.as_ref().map_or(-1, |origin| origin.partition),
             headers: message.headers,
             prior: first.as_ref().map_or(old.as_deref(), |first| first.prior),
             old: old.as_deref(),
             new: new.as_deref(),
-            time: first.as_ref().map(|first| first.time).or(end).unwrap_or(message.timestamp),
+            time: first
+                .as_ref()
+                .map(|first| first.time)
+                .or(end)
+                .unwrap_or(message.timestamp),
         };
+
         state.advance(0, message.timestamp);
         state.put_raw(&key, Some(&entry.write()), message.timestamp);
-        context.buffers.entry(self.store).or_default().insert(&key, &entry);
+        context
+            .buffers
+            .entry(self.store)
+            .or_default()
+            .insert(&key, &entry);
         self.evict(context).await
     }
 
     /// Emits one page of the updates whose time has come, or for which there is no room.
     pub async fn evict(&self, context: &mut Context) -> Result<(), Fault> {
-        let (state, index) =
-            (&mut context.stores[self.store], context.buffers.entry(self.store).or_default());
+        let state = &mut context.stores[self.store];
+        let index = context.buffers.entry(self.store).or_default();
         let now = state.clocks[0];
+
         for _ in 0..PAGE {
-            let (records, bytes) = (index.order.len(), index.bytes);
+            let records = index.order.len();
+            let bytes = index.bytes;
             let full = records > self.max_records || bytes > self.max_bytes;
-            let Some(oldest) = index.order.first_entry() else { return Ok(()) };
+            let Some(oldest) = index.order.first_entry() else {
+                return Ok(());
+            };
+
             if oldest.key().0 > now.saturating_sub(self.delay) && !(full && self.emit_early) {
                 let name = &state.spec.name;
                 let error = || {
-                    format!("the buffer {name} is over its limit, with {records} records of {bytes} bytes")
+                    format!(
+                        "the buffer {name} is over its limit, with {records} records of {bytes} bytes"
+                    )
                 };
-                return if full { Err(Fault::new(ErrorKind::Store, error())) } else { Ok(()) };
+                return if full {
+                    Err(Fault::new(ErrorKind::Store, error()))
+                } else {
+                    Ok(())
+                };
             }
+
             let ((_, key), size) = oldest.remove_entry();
             index.bytes -= size;
-            let raw = state.raw.get(&key).await?.ok_or_else(|| state.spec.damaged("an update is missing"))?;
-            let Buffered { timestamp, headers, prior, new, .. } = Buffered::parse(state, &raw)?;
+            let raw = state
+                .raw
+                .get(&key)
+                .await?
+                .ok_or_else(|| state.spec.damaged("an update is missing"))?;
+
+            let Buffered {
+                timestamp,
+                headers,
+                prior,
+                new,
+                ..
+            } = Buffered::parse(state, &raw)?;
+
             state.put_raw(&key, None, now);
             if new.is_some() || self.windows.is_none() {
-                let (key, value, old) = (state.spec.key(&key)?, decode(state, new)?, decode(state, prior)?);
-                context.emitted.push(Message { key, value, old, timestamp, headers, partition: None });
+                let key = state.spec.key(&key)?;
+                let value = decode(state, new)?;
+                let old = decode(state, prior)?;
+                context.emitted.push(Message {
+                    key,
+                    value,
+                    old,
+                    timestamp,
+                    headers,
+                    partition: None,
+                });
             }
         }
+
         context.resume_later(Message::default());
         Ok(())
     }

@@ -20,12 +20,14 @@ impl TableStore {
             context.skip(Skip::NullKey);
             return Ok(());
         };
+
         let state = &mut context.stores[self.store];
         message.old = Datum::Null;
         if !state.spec.used {
             context.emit(message);
             return Ok(());
         }
+
         state.select(key)?;
         if state.spec.send_old && (self.after_filter || !state.is_cached()) {
             message.old = state.read().await?.0;
@@ -33,6 +35,7 @@ impl TableStore {
                 return Ok(());
             }
         }
+
         context.update(self.store, message)
     }
 }
@@ -48,9 +51,19 @@ pub(crate) struct TableMap {
 
 impl TableMap {
     pub fn process(&self, context: &mut Context, mut message: Message) {
-        let map = |value: &Datum| if value.is_null() { Datum::Null } else { (self.map)(&message.key, value) };
+        let map = |value: &Datum| {
+            if value.is_null() {
+                Datum::Null
+            } else {
+                (self.map)(&message.key, value)
+            }
+        };
         message.value = map(&message.value);
-        message.old = if self.send_old { map(&message.old) } else { Datum::Null };
+        message.old = if self.send_old {
+            map(&message.old)
+        } else {
+            Datum::Null
+        };
         if !(self.is_filter && self.send_old && message.value.is_null() && message.old.is_null()) {
             context.emit(message);
         }
@@ -71,17 +84,28 @@ impl TableAggregate {
             context.skip(Skip::NullKey);
             return Ok(());
         };
+
         context.stores[self.store].select(key)?;
         let (mut value, timestamp) = context.stores[self.store].read().await?;
         let old = context.old_value(self.store, &value);
         if !message.old.is_null() && !value.is_null() {
             value = (self.subtract)(&message.key, &message.old, value);
         }
+
         if !message.value.is_null() {
             value = (self.add)(&message.key, &message.value, value);
         }
+
         let timestamp = timestamp.max(message.timestamp);
-        context.update(self.store, Message { value, old, timestamp, ..message })
+        context.update(
+            self.store,
+            Message {
+                value,
+                old,
+                timestamp,
+                ..message
+            },
+        )
     }
 }
 
@@ -93,14 +117,26 @@ impl TableJoin {
         side: Side,
         send_old: bool,
     ) -> Result<(), Fault> {
-        let (other, timestamp) = self.getters[side.other() as usize].get(context, &message.key).await?;
+        let (other, timestamp) = self.getters[side.other() as usize]
+            .get(context, &message.key)
+            .await?;
         let unchanged = message.value.is_null() && message.old.is_null();
         if other.is_null() && (unchanged || !self.kind.keeps(side)) {
             return Ok(());
         }
+
         let value = self.result(side, &message.value, &other);
-        let old = if send_old { self.result(side, &message.old, &other) } else { Datum::Null };
-        context.emit(Message { value, old, timestamp: timestamp.max(message.timestamp), ..message });
+        let old = if send_old {
+            self.result(side, &message.old, &other)
+        } else {
+            Datum::Null
+        };
+        context.emit(Message {
+            value,
+            old,
+            timestamp: timestamp.max(message.timestamp),
+            ..message
+        });
         Ok(())
     }
 }
@@ -121,16 +157,25 @@ impl Lookup {
             context.skip(Skip::NullValue);
             return Ok(());
         }
-        let selected = self.select.as_ref().map(|select| select(&message.key, &message.value));
+
+        let selected = self
+            .select
+            .as_ref()
+            .map(|select| select(&message.key, &message.value));
         let key = selected.as_ref().unwrap_or(&message.key);
         if key.is_null() && self.kind == JoinKind::Inner {
             context.skip(Skip::NullKey);
             return Ok(());
         }
+
         let (other, _) = self.table.get(context, key).await?;
         if self.kind == JoinKind::Left || !other.is_null() {
-            context.emit(Message { value: (self.joiner)(&message.value, &other), ..message });
+            context.emit(Message {
+                value: (self.joiner)(&message.value, &other),
+                ..message
+            });
         }
+
         Ok(())
     }
 }

@@ -47,24 +47,54 @@ impl Source {
     pub fn parse(&self, record: &Record) -> Result<Message, Fault> {
         let topic = self.topic.as_str();
         let key = self.keys.parse(topic, "key", record.key.as_deref())?;
+
         let (value, old) = match &self.values {
-            Values::Plain(codec) => (codec.parse(topic, "value", record.value.as_deref())?, Datum::Null),
+            Values::Plain(codec) => (
+                codec.parse(topic, "value", record.value.as_deref())?,
+                Datum::Null,
+            ),
             Values::Changes(codec) => {
-                let [new, old] = record.value.as_deref().and_then(split_change).ok_or_else(|| {
-                    Fault::new(ErrorKind::Deserialization, "the value is not a change of a grouped table")
-                })?;
-                (codec.parse(topic, "new value", new)?, codec.parse(topic, "old value", old)?)
+                let [new, old] =
+                    record
+                        .value
+                        .as_deref()
+                        .and_then(split_change)
+                        .ok_or_else(|| {
+                            Fault::new(
+                                ErrorKind::Deserialization,
+                                "the value is not a change of a grouped table",
+                            )
+                        })?;
+
+                (
+                    codec.parse(topic, "new value", new)?,
+                    codec.parse(topic, "old value", old)?,
+                )
             }
         };
-        let (timestamp, headers) = (record.timestamp.get(), record.headers.clone());
-        let mut message = Message { key, value, old, timestamp, headers, partition: None };
+
+        let timestamp = record.timestamp.get();
+        let headers = record.headers.clone();
+        let mut message = Message {
+            key,
+            value,
+            old,
+            timestamp,
+            headers,
+            partition: None,
+        };
+
         match &self.extractor {
             Some(extractor) => message.timestamp = extractor(&message),
             None if timestamp < 0 => {
-                return Err(Fault::new(ErrorKind::Deserialization, "it has no timestamp"));
+                return Err(Fault::new(
+                    ErrorKind::Deserialization,
+                    "it has no timestamp",
+                ));
             }
             None => {}
         }
+
         Ok(message)
     }
 }
@@ -76,8 +106,12 @@ fn split_change(bytes: &[u8]) -> Option<[Option<&[u8]>; 2]> {
         OLD => Some([None, Some(values)]),
         NEW => Some([Some(values), None]),
         BOTH => {
-            let (varint, values) = values.split_at(values.iter().take(5).position(|byte| *byte < 0x80)? + 1);
-            let zigzag = varint.iter().rev().fold(0, |sum, byte| sum << 7 | u64::from(byte & 0x7f));
+            let (varint, values) =
+                values.split_at(values.iter().take(5).position(|byte| *byte < 0x80)? + 1);
+            let zigzag = varint
+                .iter()
+                .rev()
+                .fold(0, |sum, byte| sum << 7 | u64::from(byte & 0x7f));
             let (new, old) = values.split_at_checked(usize::try_from(zigzag / 2).ok()?)?;
             Some([Some(new), Some(old)])
         }
@@ -94,7 +128,10 @@ fn put_change(out: &mut Vec<u8>, new: Option<Vec<u8>>, old: Option<Vec<u8>>) {
         }
         out.put_u8(zigzag as u8);
     }
-    new.iter().chain(&old).for_each(|value| out.put_slice(value));
+
+    new.iter()
+        .chain(&old)
+        .for_each(|value| out.put_slice(value));
     out.put_u8(match (new, old) {
         (Some(_), Some(_)) => BOTH,
         (Some(_), None) => NEW,
@@ -114,8 +151,15 @@ pub(crate) struct Sink {
 }
 
 impl Sink {
-    fn encode(&self, context: &mut Context, codec: &Codec, datum: &Datum) -> Result<Option<Bytes>, Fault> {
-        let Some(datum) = datum.any() else { return Ok(None) };
+    fn encode(
+        &self,
+        context: &mut Context,
+        codec: &Codec,
+        datum: &Datum,
+    ) -> Result<Option<Bytes>, Fault> {
+        let Some(datum) = datum.any() else {
+            return Ok(None);
+        };
         context.scratch.clear();
         codec.encode(self.topic.as_str(), datum, &mut context.scratch)?;
         Ok(Some(context.freeze()))
@@ -126,17 +170,20 @@ impl Sink {
             context.skip(Skip::NullKey);
             return Ok(());
         }
+
         let key = self.encode(context, &self.keys, &message.key)?;
         let value = match &self.values {
             Values::Plain(codec) => self.encode(context, codec, &message.value)?,
             Values::Changes(codec) => {
                 let topic = self.topic.as_str();
-                let (new, old) = (codec.to_vec(topic, &message.value)?, codec.to_vec(topic, &message.old)?);
+                let new = codec.to_vec(topic, &message.value)?;
+                let old = codec.to_vec(topic, &message.old)?;
                 context.scratch.clear();
                 put_change(&mut context.scratch, new, old);
                 Some(context.freeze())
             }
         };
+
         if let Some(limits) = context.limits.get(&self.topic) {
             limits
                 .check(
@@ -148,9 +195,16 @@ impl Sink {
                 )
                 .map_err(|reason| Fault::refusal(self.topic.as_str(), &reason))?;
         }
+
         let windowed = key.as_ref().filter(|_| self.keys.window_bytes > 0);
         let partition_key = windowed.map(|key| self.keys.partition_key(key));
-        let Message { timestamp, headers, partition, .. } = message;
+        let Message {
+            timestamp,
+            headers,
+            partition,
+            ..
+        } = message;
+
         context.output(Output {
             topic: self.topic.clone(),
             key,
@@ -160,6 +214,7 @@ impl Sink {
             partition,
             partition_key,
         });
+
         Ok(())
     }
 }

@@ -56,8 +56,14 @@ impl Schedule<'_> {
     /// Stream time punctuates after the first record of a new task, and then after each record that takes it to or past a
     /// multiple of the interval. The wall clock punctuates first after one interval.
     pub fn every(&mut self, interval: Duration, clock: Clock) -> Timer {
-        let now = if clock == Clock::StreamTime { self.0.stream_time } else { self.0.wall_clock };
-        self.0.timers.add(self.0.node, clock, millis(interval).max(1), now)
+        let now = if clock == Clock::StreamTime {
+            self.0.stream_time
+        } else {
+            self.0.wall_clock
+        };
+        self.0
+            .timers
+            .add(self.0.node, clock, millis(interval).max(1), now)
     }
 
     /// Ends a punctuation.
@@ -80,14 +86,25 @@ impl Access<'_> {
     fn finish(self, result: Result<(), BoxError>, key: Option<Datum>) -> Result<(), Fault> {
         let emitted = &mut self.context.emitted;
         if let Some(key) = key {
-            emitted.iter_mut().for_each(|message| message.key = key.clone());
+            emitted
+                .iter_mut()
+                .for_each(|message| message.key = key.clone());
         }
-        let invalid = emitted.iter().map(|message| message.timestamp).find(|time| *time < 0);
+
+        let invalid = emitted
+            .iter()
+            .map(|message| message.timestamp)
+            .find(|time| *time < 0);
         emitted.retain(|message| message.timestamp >= 0);
         self.broken.map_or(Ok(()), Err)?;
         result.map_err(|error| Fault::new(ErrorKind::Processing, error))?;
-        let refuse =
-            |time| Fault::new(ErrorKind::Processing, format_args!("it forwarded the timestamp {time}"));
+
+        let refuse = |time| {
+            Fault::new(
+                ErrorKind::Processing,
+                format_args!("it forwarded the timestamp {time}"),
+            )
+        };
         invalid.map(refuse).map_or(Ok(()), Err)
     }
 }
@@ -149,7 +166,14 @@ struct Typed<P, K, V> {
 }
 
 fn typed_context<K, V>(context: &mut Context, timestamp: i64) -> ProcessorContext<'_, K, V> {
-    ProcessorContext { access: Access { context, timestamp, broken: None }, of: PhantomData }
+    ProcessorContext {
+        access: Access {
+            context,
+            timestamp,
+            broken: None,
+        },
+        of: PhantomData,
+    }
 }
 
 impl<K: Data, V: Data, P: Processor<K, V>> AnyProcessor for Typed<P, K, V> {
@@ -157,7 +181,10 @@ impl<K: Data, V: Data, P: Processor<K, V>> AnyProcessor for Typed<P, K, V> {
         Box::pin(async move {
             let key = self.keeps_keys.then(|| message.key.clone());
             let mut context = typed_context(context, message.timestamp);
-            let result = self.processor.process(StreamRecord::from_message(message), &mut context).await;
+            let result = self
+                .processor
+                .process(StreamRecord::from_message(message), &mut context)
+                .await;
             context.access.finish(result, key)
         })
     }
@@ -178,6 +205,10 @@ pub(crate) fn erase<K: Data, V: Data, P: Processor<K, V>>(
     Arc::new(move |context| {
         let mut processor = create();
         processor.init(&mut Schedule(context));
-        Box::new(Typed { processor, keeps_keys, of: PhantomData })
+        Box::new(Typed {
+            processor,
+            keeps_keys,
+            of: PhantomData,
+        })
     })
 }

@@ -37,7 +37,8 @@ impl Access<'_> {
     fn state(&mut self, handle: &Handle) -> Result<&mut State, StoreError> {
         let context = &mut *self.context;
         let node = &context.plan.nodes[context.node];
-        let connected = |state: &&mut State| state.spec.global || node.stores.contains(&handle.store);
+        let connected =
+            |state: &&mut State| state.spec.global || node.stores.contains(&handle.store);
         context
             .stores
             .get_mut(handle.store)
@@ -53,7 +54,8 @@ impl Access<'_> {
 
     fn check<T>(&mut self, result: Result<T, Fault>) -> Result<T, StoreError> {
         result.map_err(|fault| {
-            let (kind, error) = (fault.kind, StoreError::from(fault));
+            let kind = fault.kind;
+            let error = StoreError::from(fault);
             if kind == ErrorKind::Store {
                 self.broken = Some(error.clone());
             }
@@ -75,9 +77,12 @@ impl Access<'_> {
                 handle.name
             )));
         }
+
         let state = self.state(handle)?;
         state.select(key)?;
-        window.into_iter().for_each(|window| state.select_window(window));
+        window
+            .into_iter()
+            .for_each(|window| state.select_window(window));
         Ok(state)
     }
 
@@ -99,7 +104,9 @@ impl Access<'_> {
         value: Option<&dyn std::any::Any>,
     ) -> Result<(), StoreError> {
         let timestamp = self.timestamp;
-        Ok(self.select(handle, key, window)?.write(value, timestamp, &[])?)
+        Ok(self
+            .select(handle, key, window)?
+            .write(value, timestamp, &[])?)
     }
 
     async fn fetch(
@@ -120,13 +127,19 @@ impl Access<'_> {
         limit: usize,
     ) -> Result<Vec<Row>, StoreError> {
         let state = self.state(handle)?;
-        let result = state.spec.all_windows(&*state.raw, (from.max(state.horizon()), to), limit).await;
+        let result = state
+            .spec
+            .all_windows(&*state.raw, (from.max(state.horizon()), to), limit)
+            .await;
         self.check(result)
     }
 }
 
 fn windows<V: Data>(found: Vec<(Window, Stored)>) -> Vec<(Window, V)> {
-    found.into_iter().filter_map(|(window, (value, _))| Some((window, value.typed()?))).collect()
+    found
+        .into_iter()
+        .filter_map(|(window, (value, _))| Some((window, value.typed()?)))
+        .collect()
 }
 
 fn at(start: i64) -> Option<Window> {
@@ -184,7 +197,11 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     }
 
     /// Removes `key`.
-    pub fn delete<A, B>(&self, context: &mut ProcessorContext<'_, A, B>, key: &K) -> Result<(), StoreError> {
+    pub fn delete<A, B>(
+        &self,
+        context: &mut ProcessorContext<'_, A, B>,
+        key: &K,
+    ) -> Result<(), StoreError> {
         context.access.put(&self.0, key, None, None)
     }
 
@@ -198,7 +215,10 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         limit: usize,
     ) -> Result<Vec<Entry<K, V>>, StoreError> {
         let state = context.access.state(&self.0)?;
-        let result = state.spec.range(&*state.raw, state.spec.bounds(from, to)?, reverse, limit).await;
+        let result = state
+            .spec
+            .range(&*state.raw, state.spec.bounds(from, to)?, reverse, limit)
+            .await;
         context.access.check(result).map(Row::typed)
     }
 }
@@ -243,7 +263,11 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<(Window, V)>, StoreError> {
-        context.access.fetch(&self.0, key, (from, to)).await.map(windows)
+        context
+            .access
+            .fetch(&self.0, key, (from, to))
+            .await
+            .map(windows)
     }
 
     /// At most `limit` windows of any key that start from `from` to `to`, both included, in no particular order.
@@ -254,7 +278,11 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, StoreError> {
-        context.access.fetch_all(&self.0, from, to, limit).await.map(Row::typed)
+        context
+            .access
+            .fetch_all(&self.0, from, to, limit)
+            .await
+            .map(Row::typed)
     }
 }
 
@@ -301,7 +329,11 @@ impl<K: Data, V: Data> SessionStore<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, StoreError> {
-        context.access.fetch_all(&self.0, from, to, limit).await.map(Row::typed)
+        context
+            .access
+            .fetch_all(&self.0, from, to, limit)
+            .await
+            .map(Row::typed)
     }
 }
 

@@ -71,7 +71,10 @@ fn reserve<T>(vector: &mut Vec<T>, more: usize) {
 
 impl Cache {
     pub fn new(seed: u64) -> Cache {
-        Cache { seed, ..Cache::default() }
+        Cache {
+            seed,
+            ..Cache::default()
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -91,11 +94,18 @@ impl Cache {
         let (key, rest) = self.buffer[item.at..].split_at(item.key);
         let (value, rest) = rest.split_at(item.value);
         let value = Some(value).filter(|value| !value.is_empty());
-        Some(Update { key, value, timestamp: item.timestamp, headers: &rest[..item.headers] })
+        Some(Update {
+            key,
+            value,
+            timestamp: item.timestamp,
+            headers: &rest[..item.headers],
+        })
     }
 
     fn has_key(&self, index: usize, key: &[u8]) -> bool {
-        self.items.get(index).is_some_and(|item| self.buffer[item.at..item.at + item.key] == *key)
+        self.items
+            .get(index)
+            .is_some_and(|item| self.buffer[item.at..item.at + item.key] == *key)
     }
 
     /// The item of `key`, or else its hash.
@@ -103,6 +113,7 @@ impl Cache {
         if self.has_key(self.last, key) {
             return Ok(self.last);
         }
+
         let hash = SipHasher13::new_with_keys(self.seed, !self.seed).hash(key) as u32;
         let mask = self.buckets.len().wrapping_sub(1);
         let mut at = hash as usize & mask;
@@ -112,6 +123,7 @@ impl Cache {
             }
             at = (at + 1) & mask;
         }
+
         Err(hash)
     }
 
@@ -128,11 +140,26 @@ impl Cache {
         if self.items.len() * 2 >= self.buckets.len() {
             let larger = vec![Bucket::default(); (self.buckets.len() * 2).max(BUCKETS_MIN)];
             let old = std::mem::replace(&mut self.buckets, larger);
-            old.into_iter().filter(|bucket| bucket.item != 0).for_each(|bucket| self.link(bucket));
+            old.into_iter()
+                .filter(|bucket| bucket.item != 0)
+                .for_each(|bucket| self.link(bucket));
         }
+
         reserve(&mut self.items, 1);
-        self.items.push(Item { at: 0, key: 0, value: 0, headers: 0, room: 0, timestamp: 0, update: 0 });
-        self.link(Bucket { hash, item: self.items.len() as u32 });
+        self.items.push(Item {
+            at: 0,
+            key: 0,
+            value: 0,
+            headers: 0,
+            room: 0,
+            timestamp: 0,
+            update: 0,
+        });
+
+        self.link(Bucket {
+            hash,
+            item: self.items.len() as u32,
+        });
         self.items.len() - 1
     }
 
@@ -154,7 +181,8 @@ impl Cache {
             put_headers(&mut self.scratch, headers);
         }
         let index = self.find(key).unwrap_or_else(|hash| self.add(hash));
-        let (item, value) = (&mut self.items[index], value.unwrap_or_default());
+        let item = &mut self.items[index];
+        let value = value.unwrap_or_default();
         let needed = key.len() + value.len() + self.scratch.len();
         if needed > item.room {
             // an aggregate that grows must not leave a copy behind at each update
@@ -168,8 +196,11 @@ impl Cache {
         to_value.copy_from_slice(value);
         to_headers.copy_from_slice(&self.scratch);
         self.updates += 1;
-        (item.key, item.value, item.headers) = (key.len(), value.len(), self.scratch.len());
-        (item.timestamp, item.update) = (timestamp, self.updates);
+        item.key = key.len();
+        item.value = value.len();
+        item.headers = self.scratch.len();
+        item.timestamp = timestamp;
+        item.update = self.updates;
         self.last = index;
 
         if origin.is_some() {

@@ -25,7 +25,9 @@ impl<T: Unpin> Future for Read<'_, T> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {
-            Read::Ready(result) => Poll::Ready(std::mem::replace(result, Err(StoreError(String::new())))),
+            Read::Ready(result) => {
+                Poll::Ready(std::mem::replace(result, Err(StoreError(String::new()))))
+            }
             Read::Wait(future) => future.as_mut().poll(context),
         }
     }
@@ -57,9 +59,10 @@ pub trait Store: Send + Sync {
 pub(crate) fn is_empty_range(from: Bound<&[u8]>, to: Bound<&[u8]>) -> bool {
     match (from, to) {
         (Bound::Included(from), Bound::Included(to)) => from > to,
-        (Bound::Included(from) | Bound::Excluded(from), Bound::Included(to) | Bound::Excluded(to)) => {
-            from >= to
-        }
+        (
+            Bound::Included(from) | Bound::Excluded(from),
+            Bound::Included(to) | Bound::Excluded(to),
+        ) => from >= to,
         _ => false,
     }
 }
@@ -72,7 +75,11 @@ pub(crate) fn page_after<'a>(
     to: Bound<&[u8]>,
 ) -> Read<'a, Vec<(Bytes, Bytes)>> {
     let from = cursor.map_or(from, |key| Bound::Excluded(key));
-    if is_empty_range(from, to) { Read::Ready(Ok(Vec::new())) } else { store.scan(from, to, false, PAGE) }
+    if is_empty_range(from, to) {
+        Read::Ready(Ok(Vec::new()))
+    } else {
+        store.scan(from, to, false, PAGE)
+    }
 }
 
 /// A store in memory, without a limit.
@@ -97,9 +104,16 @@ impl Store for MemoryStore {
         if is_empty_range(from, to) {
             return Read::Ready(Ok(Vec::new()));
         }
-        let range =
-            self.entries.range::<[u8], _>((from, to)).map(|(key, value)| (key.clone(), value.clone()));
-        Read::Ready(Ok(if reverse { range.rev().take(limit).collect() } else { range.take(limit).collect() }))
+
+        let range = self
+            .entries
+            .range::<[u8], _>((from, to))
+            .map(|(key, value)| (key.clone(), value.clone()));
+        Read::Ready(Ok(if reverse {
+            range.rev().take(limit).collect()
+        } else {
+            range.take(limit).collect()
+        }))
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {

@@ -62,14 +62,23 @@ impl Segments {
 
     pub fn slot(&self, window: Window) -> Slot {
         match self.kind {
-            SlotKind::Session => Slot { time: window.end, tail: window.start },
-            SlotKind::Window(_) | SlotKind::Record => Slot { time: window.start, tail: 0 },
+            SlotKind::Session => Slot {
+                time: window.end,
+                tail: window.start,
+            },
+            SlotKind::Window(_) | SlotKind::Record => Slot {
+                time: window.start,
+                tail: 0,
+            },
         }
     }
 
     pub fn window(&self, slot: Slot) -> Window {
         match self.kind {
-            SlotKind::Session => Window { start: slot.tail, end: slot.time },
+            SlotKind::Session => Window {
+                start: slot.tail,
+                end: slot.time,
+            },
             SlotKind::Window(size) => Window::sized(slot.time, size),
             SlotKind::Record => Window::sized(slot.time, 0),
         }
@@ -86,7 +95,11 @@ impl Segments {
 
     fn read_slot(&self, fields: &mut Fields<'_>) -> Option<Slot> {
         let time = fields.long().filter(|time| *time >= 0)?;
-        let tail = if self.kind == SlotKind::Session { fields.long()? } else { fields.int()?.into() };
+        let tail = if self.kind == SlotKind::Session {
+            fields.long()?
+        } else {
+            fields.int()?.into()
+        };
         Some(Slot { time, tail })
     }
 
@@ -133,14 +146,19 @@ impl Segments {
 
     /// The highest segment that has entries; 0 if there is none.
     pub async fn newest(store: &dyn Store) -> Result<u64, StoreError> {
-        let last = store.scan(Bound::Unbounded, Bound::Unbounded, true, 1).await?;
-        Ok(last.first().and_then(|(key, _)| segment_of(key)).unwrap_or(0))
+        let last = store
+            .scan(Bound::Unbounded, Bound::Unbounded, true, 1)
+            .await?;
+        Ok(last
+            .first()
+            .and_then(|(key, _)| segment_of(key))
+            .unwrap_or(0))
     }
 
     /// The segments that can have live entries with a time from `from` to `to`.
     fn between(&self, newest: u64, from: i64, to: i64) -> impl Iterator<Item = u64> + use<> {
-        let segments =
-            self.segment(from).max(newest.saturating_sub(LIVE_SEGMENTS))..=self.segment(to).min(newest);
+        let segments = self.segment(from).max(newest.saturating_sub(LIVE_SEGMENTS))
+            ..=self.segment(to).min(newest);
         segments.filter(move |_| from.max(0) <= to)
     }
 
@@ -153,25 +171,47 @@ impl Segments {
         (from, to): (i64, i64),
     ) -> Result<Vec<(Slot, Bytes)>, StoreError> {
         let mut found = Vec::new();
-        let mut low = self.entry(key, Slot { time: from.max(0), tail: 0 });
+        let mut low = self.entry(
+            key,
+            Slot {
+                time: from.max(0),
+                tail: 0,
+            },
+        );
+
         // a tail of -1 has every bit set
-        let mut high = self.entry(key, Slot { time: to.max(0), tail: -1 });
+        let mut high = self.entry(
+            key,
+            Slot {
+                time: to.max(0),
+                tail: -1,
+            },
+        );
+
         for segment in self.between(newest, from, to) {
             low[..8].copy_from_slice(&segment.to_be_bytes());
             high[..8].copy_from_slice(&segment.to_be_bytes());
+
             let mut cursor = None;
             loop {
-                let page = page_after(store, cursor.as_ref(), Bound::Included(&low), Bound::Included(&high));
+                let page = page_after(
+                    store,
+                    cursor.as_ref(),
+                    Bound::Included(&low),
+                    Bound::Included(&high),
+                );
                 let page = page.await?;
                 cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
                 found.extend(
-                    page.into_iter().filter_map(|(raw, value)| Some((self.split_entry(&raw)?.1, value))),
+                    page.into_iter()
+                        .filter_map(|(raw, value)| Some((self.split_entry(&raw)?.1, value))),
                 );
                 if cursor.is_none() {
                     break;
                 }
             }
         }
+
         Ok(found)
     }
 
@@ -183,12 +223,23 @@ impl Segments {
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let mut found = Vec::new();
-        let wanted =
-            |raw: &[u8]| self.split_entry(raw).is_some_and(|(_, slot)| (from..=to).contains(&slot.time));
+        let wanted = |raw: &[u8]| {
+            self.split_entry(raw)
+                .is_some_and(|(_, slot)| (from..=to).contains(&slot.time))
+        };
+
         for segment in self.between(Segments::newest(store).await?, from, to) {
-            let (low, high, mut cursor) = (section(segment, ENTRY), section(segment, INDEX), None);
+            let low = section(segment, ENTRY);
+            let high = section(segment, INDEX);
+
+            let mut cursor = None;
             while found.len() < limit {
-                let page = page_after(store, cursor.as_ref(), Bound::Included(&low), Bound::Excluded(&high));
+                let page = page_after(
+                    store,
+                    cursor.as_ref(),
+                    Bound::Included(&low),
+                    Bound::Excluded(&high),
+                );
                 let page = page.await?;
                 cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
                 found.extend(page.into_iter().filter(|(raw, _)| wanted(raw)));
@@ -197,6 +248,7 @@ impl Segments {
                 }
             }
         }
+
         found.truncate(limit);
         Ok(found)
     }
@@ -209,22 +261,38 @@ impl Segments {
         mut cursor: Option<&Bytes>,
         (from, to): (i64, i64),
     ) -> Result<Vec<Bytes>, StoreError> {
-        let mut segment = cursor.and_then(|key| segment_of(key)).unwrap_or(self.segment(from));
+        let mut segment = cursor
+            .and_then(|key| segment_of(key))
+            .unwrap_or(self.segment(from));
         let last = self.segment(to);
         while segment <= last {
-            let (mut low, mut high) = (section(segment, INDEX), section(segment, INDEX));
+            let mut low = section(segment, INDEX);
+            let mut high = section(segment, INDEX);
             low.put_i64(from);
             high.put_u64(to.unsigned_abs() + 1);
-            let page =
-                page_after(store, cursor.take(), Bound::Included(&low), Bound::Excluded(&high)).await?;
+
+            let page = page_after(
+                store,
+                cursor.take(),
+                Bound::Included(&low),
+                Bound::Excluded(&high),
+            )
+            .await?;
             if !page.is_empty() || segment == last {
                 return Ok(page.into_iter().map(|(key, _)| key).collect());
             }
+
             // time may have jumped over any number of segments
             let next = section(segment + 1, ENTRY);
-            let next = store.scan(Bound::Included(&next), Bound::Unbounded, false, 1).await?;
-            segment = next.first().and_then(|(key, _)| segment_of(key)).unwrap_or(u64::MAX);
+            let next = store
+                .scan(Bound::Included(&next), Bound::Unbounded, false, 1)
+                .await?;
+            segment = next
+                .first()
+                .and_then(|(key, _)| segment_of(key))
+                .unwrap_or(u64::MAX);
         }
+
         Ok(Vec::new())
     }
 }

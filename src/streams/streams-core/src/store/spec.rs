@@ -16,8 +16,10 @@ use crate::serdes::Codec;
 use crate::window::WindowedKeys;
 
 /// The header that marks the format of the records of a suppression buffer.
-const BUFFER_VERSION: Header =
-    Header { key: Bytes::from_static(b"v"), value: Some(Bytes::from_static(&[3])) };
+const BUFFER_VERSION: Header = Header {
+    key: Bytes::from_static(b"v"),
+    value: Some(Bytes::from_static(&[3])),
+};
 
 /// The topic from which a store is restored.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,15 +84,22 @@ pub struct StoreSpec {
 impl fmt::Debug for StoreSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut spec = f.debug_struct("StoreSpec");
-        spec.field("name", &self.name).field("changelog", &self.changelog).finish_non_exhaustive()
+        spec.field("name", &self.name)
+            .field("changelog", &self.changelog)
+            .finish_non_exhaustive()
     }
 }
 
 impl StoreSpec {
     /// The changelog record for a [`Store::put`]. `None` if the entry belongs to an index, which `restore` rebuilds.
     pub fn to_changelog(&self, key: &Bytes, value: Option<&Bytes>) -> Option<ChangelogRecord> {
-        let mut record =
-            ChangelogRecord { key: key.clone(), value: value.cloned(), timestamp: None, headers: Vec::new() };
+        let mut record = ChangelogRecord {
+            key: key.clone(),
+            value: value.cloned(),
+            timestamp: None,
+            headers: Vec::new(),
+        };
+
         match self.layout {
             Layout::Segmented(segments) => {
                 let (_, slot) = segments.split_entry(key)?;
@@ -100,10 +109,12 @@ impl StoreSpec {
             Layout::Buffer if value.is_some() => record.headers.push(BUFFER_VERSION),
             Layout::Buffer | Layout::KeyValue | Layout::Internal => {}
         }
+
         if let Some(value) = value.filter(|_| self.timestamped) {
             record.timestamp = Some(Fields(value).long()?);
             record.value = Some(value.slice(8..));
         }
+
         Some(record)
     }
 
@@ -113,30 +124,43 @@ impl StoreSpec {
     /// Fails, without a change, if the record is not in the format of this store. For a global table, that includes a key
     /// or value that its serdes cannot parse.
     pub fn restore(&self, record: &Record, store: &mut dyn Store) -> Result<(), StoreError> {
-        let Some(key) = &record.key else { return Ok(()) };
+        let Some(key) = &record.key else {
+            return Ok(());
+        };
+
         if self.global {
             self.keys.parse(&self.topic, "key", Some(key))?;
-            self.values.parse(&self.topic, "value", record.value.as_deref())?;
+            self.values
+                .parse(&self.topic, "value", record.value.as_deref())?;
         }
+
         let stamped = record.value.as_ref().filter(|_| self.timestamped);
-        let stamped = stamped.map(|value| [&record.timestamp.get().to_be_bytes()[..], value].concat());
+        let stamped =
+            stamped.map(|value| [&record.timestamp.get().to_be_bytes()[..], value].concat());
         let value = stamped.as_deref().or(record.value.as_deref());
+
         match self.layout {
             Layout::Segmented(segments) => {
-                let (key, slot) = segments.split(key).ok_or_else(|| self.damaged("a key has no window"))?;
+                let (key, slot) = segments
+                    .split(key)
+                    .ok_or_else(|| self.damaged("a key has no window"))?;
                 store.put(&segments.entry(key, slot), value);
                 if segments.indexed {
                     store.put(&segments.index(key, slot), value.map(|_| &[][..]));
                 }
+
                 if value.is_some() {
                     store.expire(segments.first_live(slot.time));
                 }
             }
             Layout::Buffer if value.is_some() && !record.headers.contains(&BUFFER_VERSION) => {
-                return Err(self.damaged("a record is not in version 3 of the format of buffers").into());
+                return Err(self
+                    .damaged("a record is not in version 3 of the format of buffers")
+                    .into());
             }
             Layout::Buffer | Layout::KeyValue | Layout::Internal => store.put(key, value),
         }
+
         Ok(())
     }
 
@@ -148,18 +172,27 @@ impl StoreSpec {
     }
 
     pub(crate) fn damaged(&self, why: impl fmt::Display) -> Fault {
-        Fault::new(ErrorKind::Store, format_args!("the store {} cannot be read: {why}", self.name))
+        Fault::new(
+            ErrorKind::Store,
+            format_args!("the store {} cannot be read: {why}", self.name),
+        )
     }
 
     /// Parses bytes that were written to this store with `codec`.
     pub(crate) fn decode(&self, codec: &Codec, bytes: &[u8]) -> Result<Datum, Fault> {
-        codec.decode(&self.topic, bytes).map_err(|error| self.damaged(error))
+        codec
+            .decode(&self.topic, bytes)
+            .map_err(|error| self.damaged(error))
     }
 
     /// The value of an entry, and its timestamp or -1.
     pub(crate) fn value(&self, raw: &[u8]) -> Result<(Datum, i64), Fault> {
         let mut fields = Fields(raw);
-        let timestamp = if self.timestamped { fields.long() } else { Some(-1) };
+        let timestamp = if self.timestamped {
+            fields.long()
+        } else {
+            Some(-1)
+        };
         let timestamp = timestamp.ok_or_else(|| self.damaged("a value has no timestamp"))?;
         Ok((self.decode(&self.values, fields.0)?, timestamp))
     }
@@ -169,7 +202,13 @@ impl StoreSpec {
         let (Some(segments), Some(windowed)) = (self.segments(), self.windowed) else {
             return self.decode(&self.keys, raw);
         };
-        let (key, slot) = segments.split_entry(raw).ok_or_else(|| self.damaged("a key has no window"))?;
-        Ok((windowed.wrap)(self.decode(&self.keys, key)?, segments.window(slot)))
+
+        let (key, slot) = segments
+            .split_entry(raw)
+            .ok_or_else(|| self.damaged("a key has no window"))?;
+        Ok((windowed.wrap)(
+            self.decode(&self.keys, key)?,
+            segments.window(slot),
+        ))
     }
 }

@@ -98,14 +98,20 @@ impl State {
     }
 
     fn key_at(&self) -> usize {
-        if self.spec.segments().is_some() { KEY_AT } else { 0 }
+        if self.spec.segments().is_some() {
+            KEY_AT
+        } else {
+            0
+        }
     }
 
     /// Selects a key. A window or session store also needs `select_window`.
     pub fn select(&mut self, key: &dyn Any) -> Result<(), Fault> {
         self.key_end = self.key_at();
         self.key.resize(self.key_end, 0);
-        self.spec.keys.encode(&self.spec.topic, key, &mut self.key)?;
+        self.spec
+            .keys
+            .encode(&self.spec.topic, key, &mut self.key)?;
         self.key_end = self.key.len();
         Ok(())
     }
@@ -131,8 +137,11 @@ impl State {
 
     /// The earliest time within the retention.
     pub fn horizon(&self) -> i64 {
-        let kept =
-            |segments: &Segments| self.observed.saturating_sub(segments.retention.max(1)).saturating_add(1);
+        let kept = |segments: &Segments| {
+            self.observed
+                .saturating_sub(segments.retention.max(1))
+                .saturating_add(1)
+        };
         self.spec.segments().map_or(0, kept).max(0)
     }
 
@@ -149,14 +158,28 @@ impl State {
     /// The entries of the selected key with a time from `from` to `to`, in the order of time. Stores that are read like
     /// this have no cache.
     pub async fn fetch(&mut self, from: i64, to: i64) -> Result<Vec<(Window, Stored)>, Fault> {
-        let Some(segments) = self.spec.segments() else { return Ok(Vec::new()) };
+        let Some(segments) = self.spec.segments() else {
+            return Ok(Vec::new());
+        };
+
         let newest = match self.newest {
             Some(newest) => newest,
             None => *self.newest.insert(Segments::newest(&*self.raw).await?),
         };
-        let found =
-            segments.fetch(&*self.raw, newest, self.selected(), (from.max(self.horizon()), to)).await?;
-        found.into_iter().map(|(slot, value)| Ok((segments.window(slot), self.spec.value(&value)?))).collect()
+
+        let found = segments
+            .fetch(
+                &*self.raw,
+                newest,
+                self.selected(),
+                (from.max(self.horizon()), to),
+            )
+            .await?;
+
+        found
+            .into_iter()
+            .map(|(slot, value)| Ok((segments.window(slot), self.spec.value(&value)?)))
+            .collect()
     }
 
     /// Fails if the changelog would refuse the entry.
@@ -173,8 +196,11 @@ impl State {
             if self.spec.timestamped {
                 self.value.put_i64(timestamp);
             }
-            self.spec.values.encode(&self.spec.topic, value, &mut self.value)?;
+            self.spec
+                .values
+                .encode(&self.spec.topic, value, &mut self.value)?;
         }
+
         self.check_size(&self.key, value.map(|_| &self.value[..]))
     }
 
@@ -187,32 +213,60 @@ impl State {
     ) -> Result<(), Fault> {
         self.encode(value, timestamp)?;
         let bytes = value.map(|_| &self.value[..]);
+
         match &mut self.cache {
             Some(cache) => cache.put(&self.key, bytes, timestamp, headers, self.origin.as_ref()),
-            None => put(&self.spec, &mut *self.raw, &mut self.log, (&self.key, bytes), timestamp),
+            None => put(
+                &self.spec,
+                &mut *self.raw,
+                &mut self.log,
+                (&self.key, bytes),
+                timestamp,
+            ),
         }
+
         if let Some(segments) = self.spec.segments().copied() {
             self.observed = self.observed.max(self.slot.time);
-            self.newest = self.newest.map(|newest| newest.max(segments.segment(self.slot.time)));
+            self.newest = self
+                .newest
+                .map(|newest| newest.max(segments.segment(self.slot.time)));
+
             if segments.indexed {
-                self.raw.put(&segments.index(self.selected(), self.slot), value.map(|_| &[][..]));
+                self.raw.put(
+                    &segments.index(self.selected(), self.slot),
+                    value.map(|_| &[][..]),
+                );
             } else if self.cache.is_none() {
                 self.expire();
             }
         }
+
         Ok(())
     }
 
     /// Deletes the selected key of a store without cache or index. Unlike `write`, it does not advance `observed`.
     pub fn erase(&mut self, timestamp: i64) -> Result<(), Fault> {
         self.check_size(&self.key, None)?;
-        put(&self.spec, &mut *self.raw, &mut self.log, (&self.key, None), timestamp);
+        put(
+            &self.spec,
+            &mut *self.raw,
+            &mut self.log,
+            (&self.key, None),
+            timestamp,
+        );
+
         Ok(())
     }
 
     /// Writes an entry of a store whose operator has a format of its own.
     pub fn put_raw(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) {
-        put(&self.spec, &mut *self.raw, &mut self.log, (key, value), timestamp);
+        put(
+            &self.spec,
+            &mut *self.raw,
+            &mut self.log,
+            (key, value),
+            timestamp,
+        );
     }
 
     /// Drops what is past the retention. With a cache this waits for the flush, which reads old values, and with an index
@@ -225,17 +279,34 @@ impl State {
 
     /// Writes the next update of the cache to the store, and returns it if an operator downstream `wants` it.
     pub async fn flush_next(&mut self, wants: bool) -> Result<Option<Message>, Fault> {
-        let Some(cache) = &mut self.cache else { return Ok(None) };
+        let Some(cache) = &mut self.cache else {
+            return Ok(None);
+        };
+
         self.flushing = cache.next_to_flush();
         let Some(update) = self.flushing.and_then(|index| cache.flushed(index)) else {
             self.expire();
             return Ok(None);
         };
-        let old = if self.spec.send_old { self.raw.get(update.key).await? } else { None };
-        put(&self.spec, &mut *self.raw, &mut self.log, (update.key, update.value), update.timestamp);
+
+        let old = if self.spec.send_old {
+            self.raw.get(update.key).await?
+        } else {
+            None
+        };
+
+        put(
+            &self.spec,
+            &mut *self.raw,
+            &mut self.log,
+            (update.key, update.value),
+            update.timestamp,
+        );
+
         if !wants {
             return Ok(None);
         }
+
         Ok(Some(Message {
             key: self.spec.key(update.key)?,
             value: stored(&self.spec, update.value)?.0,
@@ -263,7 +334,10 @@ fn stored(spec: &StoreSpec, raw: Option<&[u8]>) -> Result<Stored, Fault> {
 }
 
 fn changelog(spec: &StoreSpec, key: &[u8], value: Option<&[u8]>) -> Option<ChangelogRecord> {
-    spec.to_changelog(&Bytes::copy_from_slice(key), value.map(Bytes::copy_from_slice).as_ref())
+    spec.to_changelog(
+        &Bytes::copy_from_slice(key),
+        value.map(Bytes::copy_from_slice).as_ref(),
+    )
 }
 
 fn put(
@@ -277,6 +351,9 @@ fn put(
     if let Some(log) = log
         && let Some(record) = changelog(spec, key, value)
     {
-        log.push(ChangelogRecord { timestamp: record.timestamp.or(Some(timestamp)), ..record });
+        log.push(ChangelogRecord {
+            timestamp: record.timestamp.or(Some(timestamp)),
+            ..record
+        });
     }
 }

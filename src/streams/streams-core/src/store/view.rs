@@ -32,7 +32,11 @@ impl Row {
     pub fn typed<K: Data, V: Data>(rows: Vec<Row>) -> Vec<Entry<K, V>> {
         let typed = |Row(key, value, timestamp)| {
             let timestamp = Some(timestamp).filter(|time| *time >= 0);
-            Some(Entry { key: key.typed()?, value: value.typed()?, timestamp })
+            Some(Entry {
+                key: key.typed()?,
+                value: value.typed()?,
+                timestamp,
+            })
         };
         rows.into_iter().filter_map(typed).collect()
     }
@@ -73,17 +77,38 @@ impl StoreSpec {
         reverse: bool,
         limit: usize,
     ) -> Result<Vec<Row>, Fault> {
-        let [from, to] = bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice));
+        let [from, to] = bounds
+            .each_ref()
+            .map(|bound| bound.as_ref().map(Vec::as_slice));
         if is_empty_range(from, to) {
             return Ok(Vec::new());
         }
-        store.scan(from, to, reverse, limit).await?.iter().map(|(key, value)| self.row(key, value)).collect()
+
+        store
+            .scan(from, to, reverse, limit)
+            .await?
+            .iter()
+            .map(|(key, value)| self.row(key, value))
+            .collect()
     }
 
-    async fn windows(&self, store: &dyn Store, key: Vec<u8>, times: (i64, i64)) -> Result<Vec<Row>, Fault> {
-        let Some(segments) = self.segments() else { return Ok(Vec::new()) };
-        let found = segments.fetch(store, Segments::newest(store).await?, &key, times).await?;
-        found.iter().map(|(slot, value)| self.row(&segments.entry(&key, *slot), value)).collect()
+    async fn windows(
+        &self,
+        store: &dyn Store,
+        key: Vec<u8>,
+        times: (i64, i64),
+    ) -> Result<Vec<Row>, Fault> {
+        let Some(segments) = self.segments() else {
+            return Ok(Vec::new());
+        };
+
+        let found = segments
+            .fetch(store, Segments::newest(store).await?, &key, times)
+            .await?;
+        found
+            .iter()
+            .map(|(slot, value)| self.row(&segments.entry(&key, *slot), value))
+            .collect()
     }
 
     pub(crate) async fn all_windows(
@@ -92,7 +117,10 @@ impl StoreSpec {
         times: (i64, i64),
         limit: usize,
     ) -> Result<Vec<Row>, Fault> {
-        let Some(segments) = self.segments() else { return Ok(Vec::new()) };
+        let Some(segments) = self.segments() else {
+            return Ok(Vec::new());
+        };
+
         segments
             .fetch_all(store, times, limit)
             .await?
@@ -105,24 +133,39 @@ impl StoreSpec {
     fn check<K: Data, V: Data>(&self, kind: &str) -> Result<(), QueryError> {
         let actual = match self.layout {
             Layout::KeyValue => "key-value",
-            Layout::Segmented(Segments { kind: SlotKind::Window(_), .. }) => "window",
-            Layout::Segmented(Segments { kind: SlotKind::Session, .. }) => "session",
+            Layout::Segmented(Segments {
+                kind: SlotKind::Window(_),
+                ..
+            }) => "window",
+            Layout::Segmented(Segments {
+                kind: SlotKind::Session,
+                ..
+            }) => "session",
             Layout::Segmented(_) | Layout::Internal | Layout::Buffer => {
-                return Err(QueryError(format!("the store {} is internal to an operator", self.name)));
+                return Err(QueryError(format!(
+                    "the store {} is internal to an operator",
+                    self.name
+                )));
             }
         };
+
         if actual != kind {
-            return Err(QueryError(format!("{} is a {actual} store, not a {kind} store", self.name)));
+            return Err(QueryError(format!(
+                "{} is a {actual} store, not a {kind} store",
+                self.name
+            )));
         }
+
         if (self.keys.type_id, self.values.type_id) != (TypeId::of::<K>(), TypeId::of::<V>()) {
-            let (has, asked) =
-                ((self.keys.type_name, self.values.type_name), (type_name::<K>(), type_name::<V>()));
+            let has = (self.keys.type_name, self.values.type_name);
+            let asked = (type_name::<K>(), type_name::<V>());
             let name = &self.name;
             return Err(QueryError(format!(
                 "the store {name} has keys of type {} and values of type {}, not {} and {}",
                 has.0, has.1, asked.0, asked.1
             )));
         }
+
         Ok(())
     }
 }
@@ -179,9 +222,15 @@ impl<K: Data, V: Data> KeyValueView<K, V> {
     }
 
     /// The value of `key`, with its timestamp.
-    pub async fn entry(&self, store: &dyn Store, key: &K) -> Result<Option<Entry<K, V>>, QueryError> {
+    pub async fn entry(
+        &self,
+        store: &dyn Store,
+        key: &K,
+    ) -> Result<Option<Entry<K, V>>, QueryError> {
         let key = self.spec.key_bytes(key)?;
-        let Some(value) = store.get(&key).await.map_err(Fault::from)? else { return Ok(None) };
+        let Some(value) = store.get(&key).await.map_err(Fault::from)? else {
+            return Ok(None);
+        };
         Ok(Row::typed(vec![self.spec.row(&key, &value)?]).pop())
     }
 
@@ -194,7 +243,11 @@ impl<K: Data, V: Data> KeyValueView<K, V> {
         reverse: bool,
         limit: usize,
     ) -> Result<Vec<Entry<K, V>>, QueryError> {
-        Ok(Row::typed(self.spec.range(store, self.spec.bounds(from, to)?, reverse, limit).await?))
+        Ok(Row::typed(
+            self.spec
+                .range(store, self.spec.bounds(from, to)?, reverse, limit)
+                .await?,
+        ))
     }
 }
 
@@ -207,7 +260,11 @@ impl<K: Data, V: Data> WindowView<K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        Ok(Row::typed(self.spec.windows(store, self.spec.key_bytes(key)?, (from, to)).await?))
+        Ok(Row::typed(
+            self.spec
+                .windows(store, self.spec.key_bytes(key)?, (from, to))
+                .await?,
+        ))
     }
 
     /// At most `limit` windows of any key that start from `from` to `to`, both included, in no particular order.
@@ -218,7 +275,9 @@ impl<K: Data, V: Data> WindowView<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        Ok(Row::typed(self.spec.all_windows(store, (from, to), limit).await?))
+        Ok(Row::typed(
+            self.spec.all_windows(store, (from, to), limit).await?,
+        ))
     }
 }
 
@@ -231,7 +290,10 @@ impl<K: Data, V: Data> SessionView<K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        let rows = self.spec.windows(store, self.spec.key_bytes(key)?, (from, i64::MAX)).await?;
+        let rows = self
+            .spec
+            .windows(store, self.spec.key_bytes(key)?, (from, i64::MAX))
+            .await?;
         let mut sessions = Row::typed::<Windowed<K>, V>(rows);
         sessions.retain(|session| session.key.window.start <= to);
         Ok(sessions)
@@ -245,6 +307,8 @@ impl<K: Data, V: Data> SessionView<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        Ok(Row::typed(self.spec.all_windows(store, (from, to), limit).await?))
+        Ok(Row::typed(
+            self.spec.all_windows(store, (from, to), limit).await?,
+        ))
     }
 }

@@ -11,7 +11,9 @@ use milena_batch::Record;
 
 pub use progress::Progress;
 
-use crate::context::{Clock, Context, Counters, ErrorPolicy, OnError, Output, Skip, Step, Timer, Timers};
+use crate::context::{
+    Clock, Context, Counters, ErrorPolicy, OnError, Output, Skip, Step, Timer, Timers,
+};
 use crate::data::Message;
 use crate::error::{ErrorKind, Fault, TaskError};
 use crate::limits::LimitsByTopic;
@@ -62,7 +64,9 @@ pub struct Input {
 impl Input {
     /// The timestamp that the topology gives it; that of the record if it does not parse.
     pub fn timestamp(&self) -> i64 {
-        self.parsed.as_ref().map_or(self.record.timestamp.get(), |message| message.timestamp)
+        self.parsed
+            .as_ref()
+            .map_or(self.record.timestamp.get(), |message| message.timestamp)
     }
 
     /// Its offset.
@@ -105,15 +109,22 @@ impl Task {
     ) -> Task {
         let plan = topology.plan.clone();
         let part = &plan.subtopologies[subtopology];
-        let unused = |spec: &Arc<StoreSpec>| State::new(spec.clone(), Box::new(MemoryStore::default()));
-        let (mut stores, mut cached) = (Vec::from_iter(plan.stores.iter().map(unused)), Vec::new());
+        let unused =
+            |spec: &Arc<StoreSpec>| State::new(spec.clone(), Box::new(MemoryStore::default()));
+        let mut stores = Vec::from_iter(plan.stores.iter().map(unused));
+        let mut cached = Vec::new();
         for spec in part.stores.iter().chain(&plan.global_stores) {
-            if let Some(at) = plan.stores.iter().position(|other| other.used && other.name == spec.name) {
+            if let Some(at) = plan
+                .stores
+                .iter()
+                .position(|other| other.used && other.name == spec.name)
+            {
                 stores[at].raw = open(spec);
                 options.progress.apply(&mut stores[at]);
                 cached.extend(spec.cached_for.map(|node| (node, at)));
             }
         }
+
         cached.sort_unstable();
         let mut context = Context {
             plan: plan.clone(),
@@ -137,6 +148,7 @@ impl Task {
             scratch: Vec::new(),
             arena: BytesMut::new(),
         };
+
         let mut processors = BTreeMap::new();
         for &node in &part.nodes {
             if let Operator::Processor(create) = &topology.operators[node] {
@@ -144,6 +156,7 @@ impl Task {
                 processors.insert(node, create(&mut context));
             }
         }
+
         let limit = options.cache_bytes;
         let mut task = Task {
             plan,
@@ -171,7 +184,11 @@ impl Task {
             Operator::Source(operator) => operator.parse(&record),
             _ => unreachable!("the sources of a subtopology are source nodes"),
         };
-        Input { source, record, parsed }
+        Input {
+            source,
+            record,
+            parsed,
+        }
     }
 
     fn source_node(&self, source: usize) -> usize {
@@ -183,19 +200,24 @@ impl Task {
     pub async fn process(&mut self, input: Input, wall_clock: i64) -> Result<(), TaskError> {
         let node = self.source_node(input.source);
         let context = &mut self.context;
-        (context.node, context.wall_clock) = (node, wall_clock);
+        context.node = node;
+        context.wall_clock = wall_clock;
         context.current = Some((input.source, input.record));
         context.counters.processed += 1;
 
         let source = &self.plan.subtopologies[context.subtopology].sources[input.source];
-        if let (Some(trace), Some(_), Ok(message)) =
-            (&self.plan.options.tracer, &source.repartition, &input.parsed)
-        {
+        if let (Some(trace), Some(_), Ok(message)) = (
+            &self.plan.options.tracer,
+            &source.repartition,
+            &input.parsed,
+        ) {
             context.traced = trace(&source.topic, message);
         }
 
         match input.parsed {
-            Ok(message) if message.timestamp < 0 => context.skip(Skip::InvalidTimestamp(message.timestamp)),
+            Ok(message) if message.timestamp < 0 => {
+                context.skip(Skip::InvalidTimestamp(message.timestamp))
+            }
             Ok(message) => {
                 context.stream_time = context.stream_time.max(message.timestamp);
                 context.emit(message);
@@ -238,7 +260,13 @@ impl Task {
             if self.busy {
                 return Ok(());
             }
-            let result = if let Some(Step { node, message, resumed }) = self.context.stack.pop() {
+
+            let result = if let Some(Step {
+                node,
+                message,
+                resumed,
+            }) = self.context.stack.pop()
+            {
                 self.context.node = node;
                 let operator = &self.operators[node];
                 let prepared = if !resumed && operator.may_write_stores() {
@@ -246,6 +274,7 @@ impl Task {
                 } else {
                     Ok(())
                 };
+
                 match operator {
                     _ if prepared.is_err() => prepared,
                     Operator::Processor(_) => self.call_processor(Ok(message)).await,
@@ -265,13 +294,17 @@ impl Task {
             if let Err(fault) = result {
                 self.handle(fault)?;
             }
+
             self.context.forward(self.context.node);
         }
     }
 
     /// Gives the processor of the current node a record, or else a punctuation.
     async fn call_processor(&mut self, call: Result<Message, (Timer, i64)>) -> Result<(), Fault> {
-        let Some(processor) = self.processors.get_mut(&self.context.node) else { return Ok(()) };
+        let Some(processor) = self.processors.get_mut(&self.context.node) else {
+            return Ok(());
+        };
+
         match call {
             Ok(message) => processor.process(&mut self.context, message).await,
             Err((timer, time)) => processor.punctuate(&mut self.context, timer, time).await,
@@ -284,9 +317,14 @@ impl Task {
         context.current = None;
         context.traced = None;
         let clock = self.punctuating.take()?;
-        let time = if clock == Clock::StreamTime { context.stream_time } else { context.wall_clock };
+        let time = if clock == Clock::StreamTime {
+            context.stream_time
+        } else {
+            context.wall_clock
+        };
         let (timer, node) = context.timers.take_due(clock, time)?;
-        (context.node, self.punctuating) = (node, Some(clock));
+        context.node = node;
+        self.punctuating = Some(clock);
         Some((timer, time))
     }
 
@@ -294,8 +332,13 @@ impl Task {
         if !self.flushing && self.cache_bytes() <= self.options.cache_bytes {
             return None;
         }
-        let next = self.cached.iter().find(|(_, store)| self.context.stores[*store].is_dirty());
+
+        let next = self
+            .cached
+            .iter()
+            .find(|(_, store)| self.context.stores[*store].is_dirty());
         self.flushing = next.is_some();
+
         let &(node, store) = next?;
         self.context.node = node;
         Some(store)
@@ -305,14 +348,20 @@ impl Task {
     fn handle(&mut self, fault: Fault) -> Result<(), TaskError> {
         let context = &mut self.context;
         let operator = self.plan.nodes[context.node].name.clone();
-        let error =
-            TaskError { kind: fault.kind, message: fault.message.into(), operator, origin: context.origin() };
+        let error = TaskError {
+            kind: fault.kind,
+            message: fault.message.into(),
+            operator,
+            origin: context.origin(),
+        };
+
         match error.kind {
             ErrorKind::Deserialization => context.counters.deserialization_errors += 1,
             ErrorKind::Processing => context.counters.processing_errors += 1,
             ErrorKind::Serialization => context.counters.serialization_errors += 1,
             ErrorKind::Store => {}
         }
+
         match self.options.on_error.action(error.kind) {
             OnError::Fail => return Err(error),
             OnError::Continue => context.warn(format!("{error}; the record is skipped")),
@@ -320,17 +369,33 @@ impl Task {
                 let (key, value, timestamp, mut headers) = match context.current.clone() {
                     // the topic for dead letters would probably refuse the record too
                     _ if fault.is_refusal => (None, None, context.wall_clock, Vec::new()),
-                    Some((_, record)) => (record.key, record.value, record.timestamp.get(), record.headers),
+                    Some((_, record)) => (
+                        record.key,
+                        record.value,
+                        record.timestamp.get(),
+                        record.headers,
+                    ),
                     None => match context.stores.iter().find_map(State::flushing) {
-                        Some(update) => (Some(update.key), update.value, context.stream_time, Vec::new()),
+                        Some(update) => (
+                            Some(update.key),
+                            update.value,
+                            context.stream_time,
+                            Vec::new(),
+                        ),
                         None => (None, None, context.wall_clock, Vec::new()),
                     },
                 };
                 headers.extend(error.headers());
-                let (topic, timestamp) =
-                    (topic.clone(), if timestamp < 0 { context.wall_clock } else { timestamp });
+
+                let topic = topic.clone();
+                let timestamp = if timestamp < 0 {
+                    context.wall_clock
+                } else {
+                    timestamp
+                };
                 context.warn(format!("{error}; the record is sent to {topic}"));
                 context.counters.dead_letters += 1;
+
                 context.output(Output {
                     topic,
                     key,
@@ -342,6 +407,7 @@ impl Task {
                 });
             }
         }
+
         Ok(())
     }
 
@@ -355,8 +421,11 @@ impl Task {
     pub fn set_cache_limit(&mut self, bytes: usize) {
         self.options.cache_bytes = bytes;
         if bytes > 0 && !self.busy {
-            let (stores, seed) = (&mut self.context.stores, self.options.hash_seed);
-            self.cached.iter().for_each(|(_, store)| stores[*store].enable_cache(seed));
+            let stores = &mut self.context.stores;
+            let seed = self.options.hash_seed;
+            self.cached
+                .iter()
+                .for_each(|(_, store)| stores[*store].enable_cache(seed));
         }
     }
 
@@ -365,23 +434,35 @@ impl Task {
         if Arc::ptr_eq(&self.context.limits, limits) {
             return;
         }
+
         for state in &mut self.context.stores {
             let changelog = state.spec.changelog.as_ref();
-            state.limits =
-                changelog.and_then(|changelog| limits.get(&changelog.topic)).copied().unwrap_or_default();
+            state.limits = changelog
+                .and_then(|changelog| limits.get(&changelog.topic))
+                .copied()
+                .unwrap_or_default();
         }
+
         self.context.limits = limits.clone();
     }
 
     /// Ends the task, and returns its stores by name. Updates in the cache are lost unless `flush` came first.
     pub fn into_stores(self) -> BTreeMap<String, Box<dyn Store>> {
-        let used = self.context.stores.into_iter().filter(|state| state.spec.used);
-        used.map(|state| (state.spec.name.clone(), state.raw)).collect()
+        let used = self
+            .context
+            .stores
+            .into_iter()
+            .filter(|state| state.spec.used);
+        used.map(|state| (state.spec.name.clone(), state.raw))
+            .collect()
     }
 
     /// The memory that the cache holds.
     pub fn cache_bytes(&self) -> usize {
-        self.cached.iter().map(|(_, store)| self.context.stores[*store].cache_bytes()).sum()
+        self.cached
+            .iter()
+            .map(|(_, store)| self.context.stores[*store].cache_bytes())
+            .sum()
     }
 
     /// The latest timestamp of any record that was processed; -1 if there was none.

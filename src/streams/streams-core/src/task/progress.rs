@@ -22,7 +22,10 @@ pub struct Progress {
 
 impl Default for Progress {
     fn default() -> Progress {
-        Progress { stream_time: -1, marks: BTreeMap::new() }
+        Progress {
+            stream_time: -1,
+            marks: BTreeMap::new(),
+        }
     }
 }
 
@@ -30,24 +33,40 @@ impl Default for Progress {
 /// name that Kafka Streams gives it. The others are short, since brokers limit the metadata of an offset to 4 KiB.
 fn marks(state: &State) -> Vec<(String, i64)> {
     let store = SipHasher13::new().hash(state.spec.name.as_bytes()) as u32;
-    let times = [state.observed, state.sequence].into_iter().chain(state.clocks.iter().copied());
-    let times = times.enumerate().map(|(at, time)| (format!("{store:08x}{at}"), time));
-    [(state.spec.name.clone(), state.emitted)].into_iter().chain(times).collect()
+    let times = [state.observed, state.sequence]
+        .into_iter()
+        .chain(state.clocks.iter().copied());
+    let times = times
+        .enumerate()
+        .map(|(at, time)| (format!("{store:08x}{at}"), time));
+    [(state.spec.name.clone(), state.emitted)]
+        .into_iter()
+        .chain(times)
+        .collect()
 }
 
 impl Progress {
     pub(crate) fn of(stream_time: i64, stores: &[State]) -> Progress {
         Progress {
             stream_time,
-            marks: stores.iter().flat_map(marks).filter(|(_, time)| *time >= 0).collect(),
+            marks: stores
+                .iter()
+                .flat_map(marks)
+                .filter(|(_, time)| *time >= 0)
+                .collect(),
         }
     }
 
     pub(crate) fn apply(&self, state: &mut State) {
-        let times =
-            marks(state).into_iter().map(|(name, _)| self.marks.get(&name).map_or(-1, |at| (*at).max(-1)));
+        let times = marks(state)
+            .into_iter()
+            .map(|(name, _)| self.marks.get(&name).map_or(-1, |at| (*at).max(-1)));
         let fields = [&mut state.emitted, &mut state.observed, &mut state.sequence];
-        fields.into_iter().chain(&mut state.clocks).zip(times).for_each(|(field, time)| *field = time);
+        fields
+            .into_iter()
+            .chain(&mut state.clocks)
+            .zip(times)
+            .for_each(|(field, time)| *field = time);
     }
 
     /// Adds a number of the caller's own. The name must not be that of a store.
@@ -77,6 +96,7 @@ impl Progress {
         if !self.marks.is_empty() {
             bytes.put_i32(length(self.marks.len()));
         }
+
         for (name, time) in &self.marks {
             put_nullable(&mut bytes, Some(name.as_bytes()));
             bytes.put_i64(*time);
@@ -86,15 +106,29 @@ impl Progress {
 
     /// Reads the metadata of a committed offset. Any other text gives the progress of a new task, as in Kafka Streams.
     pub fn decode(metadata: &str) -> Progress {
-        STANDARD.decode(metadata).ok().and_then(|bytes| read(Fields(&bytes))).unwrap_or_default()
+        STANDARD
+            .decode(metadata)
+            .ok()
+            .and_then(|bytes| read(Fields(&bytes)))
+            .unwrap_or_default()
     }
 }
 
 fn read(mut fields: Fields<'_>) -> Option<Progress> {
-    fields.byte().filter(|version| (1..=VERSION).contains(version))?;
-    let mut progress = Progress { stream_time: fields.long()?.max(-1), marks: BTreeMap::new() };
+    fields
+        .byte()
+        .filter(|version| (1..=VERSION).contains(version))?;
+    let mut progress = Progress {
+        stream_time: fields.long()?.max(-1),
+        marks: BTreeMap::new(),
+    };
+
     for _ in 0..fields.int().unwrap_or(0) {
-        progress.marks.insert(String::from_utf8_lossy(fields.sized()?).into_owned(), fields.long()?);
+        progress.marks.insert(
+            String::from_utf8_lossy(fields.sized()?).into_owned(),
+            fields.long()?,
+        );
     }
+
     Some(progress)
 }

@@ -22,8 +22,18 @@ fn field() -> impl Strategy<Value = Option<Bytes>> {
 fn record() -> impl Strategy<Value = Record> {
     let key = prop_oneof![field(), Just(Some(Bytes::from("k")))];
     (key, field(), time()).prop_map(|(key, value, time)| {
-        let headers = vec![Header { key: "v".into(), value: Some(Bytes::from_static(&[3])) }];
-        Record { offset: Offset(0), timestamp: Timestamp(time), key, value, headers }
+        let headers = vec![Header {
+            key: "v".into(),
+            value: Some(Bytes::from_static(&[3])),
+        }];
+
+        Record {
+            offset: Offset(0),
+            timestamp: Timestamp(time),
+            key,
+            value,
+            headers,
+        }
     })
 }
 
@@ -33,31 +43,49 @@ fn stateful(size: u64) -> Vec<Topology> {
     fn windowed<W: Windowing<Key<String> = Windowed<String>>>(windows: W) -> Topology {
         topology(|b| {
             let groups = stream(b, "a").group_by_key().windowed_by(windows);
-            groups.count("n").suppress_until_window_closes("held").to_stream().to("out");
+            groups
+                .count("n")
+                .suppress_until_window_closes("held")
+                .to_stream()
+                .to("out");
             groups.emit_on_close().count("closed").to_stream().to("out");
         })
     }
+
     vec![
         windowed(TimeWindows::hopping(size, size / 2).grace(size)),
         windowed(SlidingWindows::of(size).grace(size)),
         windowed(SessionWindows::with_gap(size).grace(size)),
         topology(|b| {
-            stream(b, "a").outer_join(&stream(b, "b"), JoinWindows::of(size).grace(size), |_, _| 1).to("out")
+            stream(b, "a")
+                .outer_join(&stream(b, "b"), JoinWindows::of(size).grace(size), |_, _| 1)
+                .to("out")
         }),
         topology(|b| {
             _ = table(b, "a").left_join_on(&table(b, "b"), |_, v| Some(v.clone()), |_, _| 1, "link")
         }),
         topology(|b| {
-            _ = table(b, "a").suppress_for(size, "held").group_by(|k, v| (v.clone(), k.clone())).count("n")
+            _ = table(b, "a")
+                .suppress_for(size, "held")
+                .group_by(|k, v| (v.clone(), k.clone()))
+                .count("n")
         }),
         topology(|b| {
-            b.stream("a", Serde::session_windowed(Serde::string()), Serde::<Vec<i32>>::json()).to("out")
+            b.stream(
+                "a",
+                Serde::session_windowed(Serde::string()),
+                Serde::<Vec<i32>>::json(),
+            )
+            .to("out")
         }),
     ]
 }
 
 fn forgiving() -> TaskOptions {
-    TaskOptions { on_error: ErrorPolicy::always(OnError::Continue), ..TaskOptions::default() }
+    TaskOptions {
+        on_error: ErrorPolicy::always(OnError::Continue),
+        ..TaskOptions::default()
+    }
 }
 
 proptest! {

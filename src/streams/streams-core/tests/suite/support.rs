@@ -23,7 +23,12 @@ pub fn stream(builder: &Builder, topic: &str) -> Stream<String, String> {
 }
 
 pub fn table(builder: &Builder, topic: &str) -> Table<String, String> {
-    builder.table(topic, Serde::string(), Serde::string(), Materialized::default())
+    builder.table(
+        topic,
+        Serde::string(),
+        Serde::string(),
+        Materialized::default(),
+    )
 }
 
 pub fn topology(build: impl FnOnce(&Builder)) -> Topology {
@@ -37,8 +42,20 @@ pub fn raw(key: &str, value: &str, timestamp: i64) -> Raw {
 }
 
 pub fn record(key: &str, value: &str, timestamp: i64) -> Record {
-    let Raw { key, value, headers, .. } = raw(key, value, timestamp);
-    Record { offset: Offset(7), timestamp: Timestamp(timestamp), key, value, headers }
+    let Raw {
+        key,
+        value,
+        headers,
+        ..
+    } = raw(key, value, timestamp);
+
+    Record {
+        offset: Offset(7),
+        timestamp: Timestamp(timestamp),
+        key,
+        value,
+        headers,
+    }
 }
 
 pub fn send(driver: &mut TestDriver, topic: &str, key: &str, value: &str, timestamp: i64) {
@@ -49,7 +66,10 @@ pub fn send(driver: &mut TestDriver, topic: &str, key: &str, value: &str, timest
 pub fn block_on<T>(future: impl Future<Output = T> + Send) -> T {
     let mut future = pin!(future);
     loop {
-        if let Poll::Ready(result) = future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+        if let Poll::Ready(result) = future
+            .as_mut()
+            .poll(&mut Context::from_waker(Waker::noop()))
+        {
             return result;
         }
     }
@@ -68,13 +88,23 @@ pub struct Disk(MemoryStore, Arc<Probe>);
 
 impl Disk {
     fn later<'a, T: Send + Unpin + 'a>(&self, read: Read<'a, T>) -> Read<'a, T> {
-        let (broken, mut waited) = (self.1.broken.load(Ordering::Relaxed), false);
+        let broken = self.1.broken.load(Ordering::Relaxed);
+        let mut waited = false;
         Read::Wait(Box::pin(async move {
             std::future::poll_fn(|_| {
-                if std::mem::replace(&mut waited, true) { Poll::Ready(()) } else { Poll::Pending }
+                if std::mem::replace(&mut waited, true) {
+                    Poll::Ready(())
+                } else {
+                    Poll::Pending
+                }
             })
             .await;
-            if broken { Err(StoreError("the disk is gone".to_owned())) } else { read.await }
+
+            if broken {
+                Err(StoreError("the disk is gone".to_owned()))
+            } else {
+                read.await
+            }
         }))
     }
 }
@@ -91,11 +121,14 @@ impl Store for Disk {
         reverse: bool,
         limit: usize,
     ) -> Read<'_, Vec<(Bytes, Bytes)>> {
-        if let (Bound::Included(from) | Bound::Excluded(from), Bound::Included(to) | Bound::Excluded(to)) =
-            (from, to)
+        if let (
+            Bound::Included(from) | Bound::Excluded(from),
+            Bound::Included(to) | Bound::Excluded(to),
+        ) = (from, to)
         {
             assert!(from <= to, "the range is inverted");
         }
+
         let found = block_on(self.0.scan(from, to, reverse, limit)).unwrap();
         self.1.scanned.fetch_add(found.len(), Ordering::Relaxed);
         self.later(Read::Ready(Ok(found)))
@@ -111,7 +144,9 @@ impl Store for Disk {
 }
 
 pub fn entries(store: &dyn Store) -> usize {
-    block_on(store.scan(Bound::Unbounded, Bound::Unbounded, false, usize::MAX)).unwrap().len()
+    block_on(store.scan(Bound::Unbounded, Bound::Unbounded, false, usize::MAX))
+        .unwrap()
+        .len()
 }
 
 /// The task of partition 3 of the first subtopology, on `Disk`s.

@@ -9,7 +9,10 @@ use milena_streams::{Builder, Streams, StreamsConfig};
 
 /// The arguments are `HOST:PORT [KEY=VALUE…]`.
 pub fn main(builder: &Builder) -> ExitCode {
-    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
+    tracing_subscriber::fmt()
+        .with_writer(std::io::stderr)
+        .init();
+
     match run(builder) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -21,13 +24,18 @@ pub fn main(builder: &Builder) -> ExitCode {
 
 fn run(builder: &Builder) -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
-    let server = arguments.next().ok_or("expected HOST:PORT [KEY=VALUE…]")?.parse()?;
+    let server = arguments
+        .next()
+        .ok_or("expected HOST:PORT [KEY=VALUE…]")?
+        .parse()?;
     let mut config = StreamsConfig::default();
     config.set("processing.guarantee", "exactly_once_v2")?;
+
     for argument in arguments {
         let (key, value) = argument.split_once('=').ok_or("expected KEY=VALUE")?;
         config.set(key, value)?;
     }
+
     let host = Host::new(HostOptions::default())?;
     let mut signals = host.shutdown_signal()?;
     host.block_on(async {

@@ -58,7 +58,10 @@ pub(super) struct Blocks {
 impl Blocks {
     /// A reader that stands before the first entry.
     pub(super) fn new(bytes: Bytes) -> Blocks {
-        Blocks { rest: bytes, ..Blocks::default() }
+        Blocks {
+            rest: bytes,
+            ..Blocks::default()
+        }
     }
 
     /// Goes to the next entry, if there is one.
@@ -67,10 +70,16 @@ impl Blocks {
             if self.rest.is_empty() {
                 return Ok(false);
             }
-            let batch = Batch::split_first(&mut self.rest).ok().flatten().ok_or(Damaged)?;
+
+            let batch = Batch::split_first(&mut self.rest)
+                .ok()
+                .flatten()
+                .ok_or(Damaged)?;
             batch.check_crc().map_err(|_| Damaged)?;
-            (self.batch, self.at) = (batch.bytes, HEADER_LEN);
+            self.batch = batch.bytes;
+            self.at = HEADER_LEN;
         }
+
         self.read_record().map(|()| true).ok_or(Damaged)
     }
 
@@ -85,17 +94,26 @@ impl Blocks {
     fn read_record(&mut self) -> Option<()> {
         let size = usize::try_from(self.number()?).ok()?;
         let end = self.at.checked_add(size)?;
+
         // the attributes, the timestamp and the offset
         for _ in 0..3 {
             self.number()?;
         }
+
         (self.key, self.value) = (self.field()??, self.field()?);
         (self.at <= end).then(|| self.at = end)
     }
 
     fn field(&mut self) -> Option<Option<Range<usize>>> {
-        let Ok(len) = usize::try_from(self.number()?) else { return Some(None) };
-        let field = self.at..self.at.checked_add(len).filter(|end| *end <= self.batch.len())?;
+        let Ok(len) = usize::try_from(self.number()?) else {
+            return Some(None);
+        };
+
+        let field = self.at
+            ..self
+                .at
+                .checked_add(len)
+                .filter(|end| *end <= self.batch.len())?;
         self.at = field.end;
         Some(Some(field))
     }
@@ -111,6 +129,7 @@ impl Blocks {
                 return Some((raw >> 1) ^ -(raw & 1));
             }
         }
+
         None
     }
 }
@@ -130,14 +149,17 @@ impl KeyHash {
         let mixed = u64::from(self.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let step = (mixed ^ (mixed >> 29)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         (0..FILTER_PROBES).map(move |probe| {
-            let bit = (u128::from(mixed.wrapping_add(step.wrapping_mul(probe))) * (len as u128 * 8)) >> 64;
+            let bit = (u128::from(mixed.wrapping_add(step.wrapping_mul(probe)))
+                * (len as u128 * 8))
+                >> 64;
             ((bit / 8) as usize, 1 << (bit % 8))
         })
     }
 
     /// False if the key is certainly not among those of `filter`.
     pub(super) fn may_be_in(self, filter: &[u8]) -> bool {
-        self.probes(filter.len()).all(|(byte, bit)| filter.get(byte).is_some_and(|byte| byte & bit != 0))
+        self.probes(filter.len())
+            .all(|(byte, bit)| filter.get(byte).is_some_and(|byte| byte & bit != 0))
     }
 }
 
@@ -162,7 +184,12 @@ mod tests {
         let hash = |n: u32| KeyHash::of(&n.to_be_bytes());
         let filter = filter(&Vec::from_iter((0..2000).map(hash)));
         assert!((0..2000).all(|n| hash(n).may_be_in(&filter)));
-        assert!((2000..12_000).filter(|n| hash(*n).may_be_in(&filter)).count() < 200);
+        assert!(
+            (2000..12_000)
+                .filter(|n| hash(*n).may_be_in(&filter))
+                .count()
+                < 200
+        );
     }
 
     proptest! {

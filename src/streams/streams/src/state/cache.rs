@@ -15,7 +15,13 @@ pub(super) struct Cache<K, V> {
 
 impl<K: Ord, V: Clone> Cache<K, V> {
     pub(super) fn new(limit: usize) -> Cache<K, V> {
-        Cache { limit, young: BTreeMap::new(), old: BTreeMap::new(), young_bytes: 0, old_bytes: 0 }
+        Cache {
+            limit,
+            young: BTreeMap::new(),
+            old: BTreeMap::new(),
+            young_bytes: 0,
+            old_bytes: 0,
+        }
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -26,6 +32,7 @@ impl<K: Ord, V: Clone> Cache<K, V> {
         if let Some((value, _)) = self.young.get(key) {
             return Some(value.clone());
         }
+
         let (key, (value, bytes)) = self.old.remove_entry(key)?;
         self.old_bytes -= bytes;
         self.insert(key, value.clone(), bytes);
@@ -36,11 +43,17 @@ impl<K: Ord, V: Clone> Cache<K, V> {
         if bytes > self.limit {
             return;
         }
+
         if self.young_bytes + bytes > self.limit - self.limit / 4 {
             (self.old, self.old_bytes) = (take(&mut self.young), take(&mut self.young_bytes));
         }
+
         self.young_bytes += bytes;
-        self.young_bytes -= self.young.insert(key, (value, bytes)).map_or(0, |(_, bytes)| bytes);
+        self.young_bytes -= self
+            .young
+            .insert(key, (value, bytes))
+            .map_or(0, |(_, bytes)| bytes);
+
         while self.bytes() > self.limit
             && let Some((_, (_, bytes))) = self.old.pop_first()
         {
@@ -57,6 +70,7 @@ mod tests {
     fn the_limit_holds_and_an_entry_in_use_stays() {
         let mut cache = Cache::new(100);
         cache.insert(1000, 'a', 10);
+
         for key in 0..200 {
             cache.insert(key, 'b', 1 + key % 20);
             assert_eq!(cache.get(&1000), Some('a'));

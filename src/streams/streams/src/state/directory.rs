@@ -34,13 +34,18 @@ impl Directory {
         path: &str,
         cache_bytes: usize,
     ) -> Result<Directory, DiskError> {
-        let disk = runtime.storage.mount(path).await.map_err(|error| match error.kind() {
-            io::ErrorKind::ResourceBusy => {
-                DiskError::Log("another instance uses it; give each instance its own state.dir".to_owned())
-            }
-            _ => error.into(),
-        })?;
+        let disk = runtime
+            .storage
+            .mount(path)
+            .await
+            .map_err(|error| match error.kind() {
+                io::ErrorKind::ResourceBusy => DiskError::Log(
+                    "another instance uses it; give each instance its own state.dir".to_owned(),
+                ),
+                _ => error.into(),
+            })?;
         let points = RecoveryPoints::load(runtime, &disk).await?;
+
         // a manifest lists only logs that were closed
         points.trust_clean_shutdown();
         Ok(Directory {
@@ -64,9 +69,11 @@ impl Directory {
     /// The id that this process shares with earlier ones in the directory.
     pub(super) async fn process_id(&self) -> Result<Uuid, DiskError> {
         let stored = read_bytes(&self.disk, PROCESS_ID).await?;
-        if let Some(id) = stored.and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok()) {
+        if let Some(id) = stored.and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok())
+        {
             return Ok(id);
         }
+
         let id = self.random_id();
         replace(&self.disk, PROCESS_ID, format!("{id}\n").into_bytes()).await?;
         Ok(id)
@@ -74,8 +81,12 @@ impl Directory {
 
     /// Opens all stores. Removes those that are damaged, and the runs that no store has.
     pub(super) async fn load(&self) -> Result<Saved, DiskError> {
-        let (mut saved, entries) = (Saved::new(), self.disk.list("").await?);
-        for name in entries.iter().filter_map(|entry| entry.name.strip_suffix(MANIFEST_SUFFIX)) {
+        let mut saved = Saved::new();
+        let entries = self.disk.list("").await?;
+        for name in entries
+            .iter()
+            .filter_map(|entry| entry.name.strip_suffix(MANIFEST_SUFFIX))
+        {
             match self.load_store(name).await {
                 Ok(store) => drop(saved.insert(name.to_owned(), store)),
                 Err(error) => {
@@ -87,18 +98,32 @@ impl Directory {
                 }
             }
         }
-        let used: BTreeSet<u64> = saved.values().flat_map(|(_, runs)| runs).map(|run| run.id).collect();
+
+        let used: BTreeSet<u64> = saved
+            .values()
+            .flat_map(|(_, runs)| runs)
+            .map(|run| run.id)
+            .collect();
+
         for entry in entries.iter().filter(|entry| is_deleted_dir(&entry.name)) {
-            self.points.deletion_queue().delete_later(Deletion::Directory(entry.name.clone()), 0);
+            self.points
+                .deletion_queue()
+                .delete_later(Deletion::Directory(entry.name.clone()), 0);
         }
-        let all = entries.iter().filter_map(|entry| Directory::run_id(&entry.name));
-        self.remove_runs(all.filter(|id| !used.contains(id)).collect()).await?;
+
+        let all = entries
+            .iter()
+            .filter_map(|entry| Directory::run_id(&entry.name));
+        self.remove_runs(all.filter(|id| !used.contains(id)).collect())
+            .await?;
         Ok(saved)
     }
 
     async fn load_store(&self, name: &str) -> Result<(Position, Vec<Arc<Run>>), DiskError> {
         let bytes = read_bytes(&self.disk, &format!("{name}{MANIFEST_SUFFIX}")).await?;
-        let manifest = bytes.and_then(|bytes| Manifest::decode(&bytes)).ok_or(DiskError::Damaged)?;
+        let manifest = bytes
+            .and_then(|bytes| Manifest::decode(&bytes))
+            .ok_or(DiskError::Damaged)?;
         let mut runs = Vec::new();
         for id in manifest.runs {
             runs.push(Arc::new(self.open_run(id).await?));
@@ -115,11 +140,16 @@ impl Directory {
     }
 
     /// Replaces the manifest of store `name`, durably. An empty store has none.
-    pub(super) async fn write_manifest(&self, name: &str, manifest: &Manifest) -> Result<(), DiskError> {
+    pub(super) async fn write_manifest(
+        &self,
+        name: &str,
+        manifest: &Manifest,
+    ) -> Result<(), DiskError> {
         let path = format!("{name}{MANIFEST_SUFFIX}");
         if *manifest != Manifest::default() {
             return Ok(replace(&self.disk, &path, manifest.encode()).await?);
         }
+
         match self.disk.remove(&path).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(error.into()),
@@ -130,8 +160,16 @@ impl Directory {
     /// Removes runs that no manifest lists. Readers that have one open can continue.
     pub(super) async fn remove_runs(&self, ids: Vec<u64>) -> Result<(), DiskError> {
         for id in ids {
-            delete_dir(&self.disk, &self.points, &Directory::run_name(id), self.random_id(), 0).await?;
+            delete_dir(
+                &self.disk,
+                &self.points,
+                &Directory::run_name(id),
+                self.random_id(),
+                0,
+            )
+            .await?;
         }
+
         self.points.deletion_queue().remove_due().await;
         Ok(())
     }

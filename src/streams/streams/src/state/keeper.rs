@@ -29,10 +29,14 @@ impl Keeper {
     /// Runs until the state is closed or the disk fails.
     pub(super) async fn run(self) {
         let keeper = Arc::new(self);
-        let (merger, common) = (keeper.clone(), &keeper.state.common);
-        let merges = common.runtime.spawn(milena_runtime::Lane::Data, "streams-merge", async move {
-            merger.report(merger.merge_all().await);
-        });
+        let merger = keeper.clone();
+        let common = &keeper.state.common;
+        let merges =
+            common
+                .runtime
+                .spawn(milena_runtime::Lane::Data, "streams-merge", async move {
+                    merger.report(merger.merge_all().await);
+                });
         let saved = keeper.save_all().await;
         let has_failed = saved.is_err();
         keeper.report(saved);
@@ -44,7 +48,9 @@ impl Keeper {
 
     fn report(&self, result: Result<(), DiskError>) {
         if let Err(error) = result {
-            self.state.common.fail(format!("the state cannot be saved: {error}"));
+            self.state
+                .common
+                .fail(format!("the state cannot be saved: {error}"));
         }
     }
 
@@ -56,27 +62,45 @@ impl Keeper {
                 due = self.due();
                 !due.is_empty() || common.is_closed()
             });
+
             // the end of the wait only makes it look again
-            _ = common.runtime.timeout(TICK.min(self.options.save_interval), work).await;
+            _ = common
+                .runtime
+                .timeout(TICK.min(self.options.save_interval), work)
+                .await;
+
             for stores in due.chunks(SAVES_MAX) {
-                let saves = stores.iter().map(|(store, with_table)| self.save(store, *with_table));
+                let saves = stores
+                    .iter()
+                    .map(|(store, with_table)| self.save(store, *with_table));
                 for garbage in join_all(saves).await {
                     self.remove(garbage?).await?;
                 }
             }
         }
+
         Ok(())
     }
 
     /// The stores that need a new manifest, and whether their table is saved first.
     fn due(&self) -> Vec<(Arc<LocalStore>, bool)> {
-        let (common, stores) = (&self.state.common, self.state.all());
+        let common = &self.state.common;
+        let stores = self.state.all();
         let now = common.runtime.clock.now();
+
         // early enough that writers seldom wait
         let is_full = common.used.with_now(|used| *used) > common.limit / 3 * 2;
-        let size =
-            |store: &&Arc<LocalStore>| store.layers.with_now(|all| all.can_save().then(|| all.table.bytes()));
-        let largest = stores.iter().filter(|_| is_full).filter_map(|store| size(&store)).max();
+        let size = |store: &&Arc<LocalStore>| {
+            store
+                .layers
+                .with_now(|all| all.can_save().then(|| all.table.bytes()))
+        };
+        let largest = stores
+            .iter()
+            .filter(|_| is_full)
+            .filter_map(|store| size(&store))
+            .max();
+
         let due = |store: &Arc<LocalStore>| {
             let is_large = largest.is_some_and(|largest| size(&store) > Some(largest / 2));
             store.layers.with_now(|layers| {
@@ -89,7 +113,12 @@ impl Keeper {
     }
 
     fn is_abandoned(&self, layers: &Layers) -> bool {
-        let unused = self.directory.runtime.clock.now().since(layers.unused_since);
+        let unused = self
+            .directory
+            .runtime
+            .clock
+            .now()
+            .since(layers.unused_since);
         layers.role.is_none() && unused >= self.options.cleanup_delay && !layers.is_empty()
     }
 
@@ -105,11 +134,16 @@ impl Keeper {
     async fn save(&self, store: &LocalStore, with_table: bool) -> Result<Vec<u64>, DiskError> {
         let frozen = store.change(|layers| {
             if self.is_abandoned(layers) {
-                tracing::info!(store = store.name, "the state of a task that runs elsewhere is removed");
+                tracing::info!(
+                    store = store.name,
+                    "the state of a task that runs elsewhere is removed"
+                );
                 layers.wipe();
             }
+
             with_table.then(|| layers.freeze()).flatten()
         });
+
         if let Some(frozen) = frozen {
             let mut writer = RunWriter::new(&self.directory);
             for (key, value) in frozen.table.iter() {
@@ -117,16 +151,27 @@ impl Keeper {
                     writer.push(key, value.as_deref()).await?;
                 }
             }
+
             let run = writer.finish().await?;
             store.change(|layers| layers.saved(&frozen, run));
         }
-        let Some((manifest, garbage)) = store.change(Layers::take_manifest) else { return Ok(Vec::new()) };
-        self.directory.write_manifest(&store.name, &manifest).await?;
+
+        let Some((manifest, garbage)) = store.change(Layers::take_manifest) else {
+            return Ok(Vec::new());
+        };
+
+        self.directory
+            .write_manifest(&store.name, &manifest)
+            .await?;
         Ok(garbage)
     }
 
     async fn remove(&self, runs: Vec<u64>) -> Result<(), DiskError> {
-        if runs.is_empty() { Ok(()) } else { self.directory.remove_runs(runs).await }
+        if runs.is_empty() {
+            Ok(())
+        } else {
+            self.directory.remove_runs(runs).await
+        }
     }
 
     async fn merge_all(&self) -> Result<(), DiskError> {
@@ -134,21 +179,31 @@ impl Keeper {
         loop {
             let mut next = None;
             let plan = |store: Arc<LocalStore>| {
-                let planned = store
-                    .layers
-                    .with_now(|layers| Some((layers.runs.len(), layers.plan_merge()?, layers.generation)));
+                let planned = store.layers.with_now(|layers| {
+                    Some((layers.runs.len(), layers.plan_merge()?, layers.generation))
+                });
                 Some((planned?, store))
             };
+
             let work = common.changed.until(|| {
-                next = self.state.all().into_iter().filter_map(plan).max_by_key(|((runs, ..), _)| *runs);
+                next = self
+                    .state
+                    .all()
+                    .into_iter()
+                    .filter_map(plan)
+                    .max_by_key(|((runs, ..), _)| *runs);
                 next.is_some() || common.is_closed()
             });
             work.await;
+
             let Some(((_, merge, generation), store)) = next.filter(|_| !common.is_closed()) else {
                 return Ok(());
             };
+
             match merge.run(&self.directory, || common.is_closed()).await {
-                Ok(Merged::Run(run)) => store.change(|layers| layers.replace(generation, &merge.runs, run)),
+                Ok(Merged::Run(run)) => {
+                    store.change(|layers| layers.replace(generation, &merge.runs, run))
+                }
                 Ok(Merged::Cancelled) => return Ok(()),
                 Err(error) => {
                     store.change(|layers| layers.is_damaged |= matches!(error, DiskError::Damaged));

@@ -74,6 +74,7 @@ impl Layers {
     pub(super) fn apply(&mut self, entries: impl Iterator<Item = Entry>, now: Instant) {
         let is_only_layer = self.runs.is_empty() && self.saving.is_none();
         let (_, count) = self.unsaved.get_or_insert((now, 0));
+
         for entry in entries {
             *count += 1;
             match entry {
@@ -85,9 +86,22 @@ impl Layers {
 
     /// Empties the store. It stays with its user.
     pub(super) fn wipe(&mut self) {
-        let garbage = self.garbage.iter().copied().chain(self.runs.iter().map(|run| run.id)).collect();
-        let (role, generation) = (self.role, self.generation + 1);
-        *self = Layers { role, generation, garbage, is_manifest_stale: true, ..Layers::default() };
+        let garbage = self
+            .garbage
+            .iter()
+            .copied()
+            .chain(self.runs.iter().map(|run| run.id))
+            .collect();
+
+        let role = self.role;
+        let generation = self.generation + 1;
+        *self = Layers {
+            role,
+            generation,
+            garbage,
+            is_manifest_stale: true,
+            ..Layers::default()
+        };
     }
 
     /// Whether there are changes, and no merge has to come first.
@@ -97,8 +111,9 @@ impl Layers {
 
     /// Whether a restart would have to replay too much.
     pub(super) fn is_save_due(&self, now: Instant, interval: Duration) -> bool {
-        let is_long =
-            |(since, count)| now.since(since) >= interval || count >= REPLAY_MAX.max(8 * self.table.len());
+        let is_long = |(since, count)| {
+            now.since(since) >= interval || count >= REPLAY_MAX.max(8 * self.table.len())
+        };
         self.can_save() && self.unsaved.is_some_and(is_long)
     }
 
@@ -117,16 +132,23 @@ impl Layers {
     /// Ends a save.
     pub(super) fn saved(&mut self, frozen: &Frozen, run: Option<Run>) {
         if frozen.generation == self.generation {
-            (self.saving, self.saved) = (None, frozen.position.clone());
+            self.saving = None;
+            self.saved = frozen.position.clone();
         }
         self.replace(frozen.generation, &[], run);
     }
 
     /// The next merge, if one is due. Drops the runs that have expired as a whole.
     pub(super) fn plan_merge(&mut self) -> Option<Merge> {
-        if let Some(run) = self.runs.iter().find(|run| is_expired(&run.last, self.expired)).cloned() {
+        if let Some(run) = self
+            .runs
+            .iter()
+            .find(|run| is_expired(&run.last, self.expired))
+            .cloned()
+        {
             self.replace(self.generation, &[run], None);
         }
+
         let sizes: Vec<u64> = self.runs.iter().map(|run| run.bytes).collect();
         let count = merge::due(&sizes, self.role == Some(Role::Restoring))?;
         Some(Merge {
@@ -142,9 +164,16 @@ impl Layers {
         if generation != self.generation {
             return self.garbage.extend(new.map(|run| run.id));
         }
+
         let mut runs = self.runs.to_vec();
-        let at = old.first().and_then(|first| runs.iter().position(|run| run.id == first.id)).unwrap_or(0);
-        self.garbage.extend(runs.splice(at..at + old.len(), new.map(Arc::new)).map(|run| run.id));
+        let at = old
+            .first()
+            .and_then(|first| runs.iter().position(|run| run.id == first.id))
+            .unwrap_or(0);
+        self.garbage.extend(
+            runs.splice(at..at + old.len(), new.map(Arc::new))
+                .map(|run| run.id),
+        );
         self.runs = runs.into();
     }
 
@@ -152,7 +181,13 @@ impl Layers {
     pub(super) fn take_manifest(&mut self) -> Option<(Manifest, Vec<u64>)> {
         take(&mut self.is_manifest_stale).then(|| {
             let runs = self.runs.iter().map(|run| run.id).collect();
-            (Manifest { position: self.saved.clone(), runs }, take(&mut self.garbage))
+            (
+                Manifest {
+                    position: self.saved.clone(),
+                    runs,
+                },
+                take(&mut self.garbage),
+            )
         })
     }
 }

@@ -34,7 +34,9 @@ impl Manifest {
     /// `None` if the file is damaged or has another version.
     pub(super) fn decode(bytes: &[u8]) -> Option<Manifest> {
         let (first, json) = str::from_utf8(bytes).ok()?.split_once('\n')?;
-        serde_json::from_str(json).ok().filter(|_| first == first_line(json))
+        serde_json::from_str(json)
+            .ok()
+            .filter(|_| first == first_line(json))
     }
 }
 
@@ -48,10 +50,17 @@ mod tests {
 
     #[test]
     fn every_changed_bit_is_noticed() {
-        let position = Position { topic_id: "id".to_owned(), offsets: [(3, 1234)].into() };
-        let manifest = Manifest { position, runs: vec![u64::MAX, 7] };
+        let position = Position {
+            topic_id: "id".to_owned(),
+            offsets: [(3, 1234)].into(),
+        };
+        let manifest = Manifest {
+            position,
+            runs: vec![u64::MAX, 7],
+        };
         let bytes = manifest.encode();
         assert_eq!(Manifest::decode(&bytes), Some(manifest));
+
         for bit in 0..bytes.len() * 8 {
             let mut changed = bytes.clone();
             changed[bit / 8] ^= 1 << (bit % 8);

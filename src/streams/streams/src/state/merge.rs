@@ -21,14 +21,22 @@ pub(super) fn due(sizes: &[u64], is_restoring: bool) -> Option<usize> {
     if sizes.len() >= WIDTH_MAX {
         return Some(WIDTH_MAX);
     }
-    let growth = if is_restoring { GROWTH_IN_RESTORE } else { GROWTH };
-    let (mut newer, mut count) = (0, None);
+
+    let growth = if is_restoring {
+        GROWTH_IN_RESTORE
+    } else {
+        GROWTH
+    };
+
+    let mut newer = 0;
+    let mut count = None;
     for (index, size) in sizes.iter().enumerate() {
         if index > 0 && newer >= size * growth {
             count = Some(index + 1);
         }
         newer += size;
     }
+
     count
 }
 
@@ -60,18 +68,26 @@ impl Merge {
         for (age, run) in self.runs.iter().enumerate() {
             advance(Box::new((age, Cursor::new(run.clone()))), &mut cursors).await?;
         }
-        let (mut writer, mut deleted, mut steps) = (RunWriter::new(directory), None::<Vec<u8>>, 0_u64);
+
+        let mut writer = RunWriter::new(directory);
+        let mut deleted = None::<Vec<u8>>;
+        let mut steps = 0_u64;
         while let Some(cursor) = cursors.pop() {
-            let (key, value) = (cursor.1.entries.key(), cursor.1.entries.value());
+            let key = cursor.1.entries.key();
+            let value = cursor.1.entries.value();
+
             let is_replaced = writer.has_just_written(key) || deleted.as_deref() == Some(key);
             if !is_replaced && !is_expired(key, self.expired) {
-                match value.is_none() && self.is_complete {
-                    true => key.clone_into(deleted.get_or_insert_default()),
-                    false => writer.push(key, value).await?,
+                if value.is_none() && self.is_complete {
+                    key.clone_into(deleted.get_or_insert_default())
+                } else {
+                    writer.push(key, value).await?
                 }
             }
+
             advance(cursor, &mut cursors).await?;
             steps += 1;
+
             if steps % 4096 == 0 {
                 directory.runtime.tasks.yield_now().await;
                 if is_cancelled() {
@@ -79,6 +95,7 @@ impl Merge {
                 }
             }
         }
+
         writer.finish().await.map(Merged::Run)
     }
 }
@@ -102,7 +119,8 @@ mod tests {
 
     #[test]
     fn few_runs_stay_and_each_byte_is_written_a_few_times() {
-        let (mut sizes, mut written) = (Vec::new(), 0);
+        let mut sizes = Vec::new();
+        let mut written = 0;
         for _ in 0..4000 {
             sizes.insert(0, 1);
             while let Some(count) = due(&sizes, false) {
@@ -112,6 +130,7 @@ mod tests {
             }
             assert!(sizes.len() <= 18, "{sizes:?}");
         }
+
         assert!(written <= 5 * 4000, "{written}");
         assert_eq!(due(&[1; 40], true), None);
     }

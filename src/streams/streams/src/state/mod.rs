@@ -71,7 +71,10 @@ impl Common {
     }
 
     fn fail(&self, reason: String) {
-        self.control.fail(StreamsError::State { path: self.path.clone(), reason });
+        self.control.fail(StreamsError::State {
+            path: self.path.clone(),
+            reason,
+        });
         self.close();
     }
 }
@@ -96,10 +99,12 @@ impl State {
             path: options.path.clone(),
             reason: error.to_string(),
         };
-        let directory =
-            Directory::mount(runtime, &options.path, options.index_bytes).await.map_err(failed)?;
-        let (process_id, saved) =
-            (directory.process_id().await.map_err(failed)?, directory.load().await.map_err(failed)?);
+        let directory = Directory::mount(runtime, &options.path, options.index_bytes)
+            .await
+            .map_err(failed)?;
+        let process_id = directory.process_id().await.map_err(failed)?;
+        let saved = directory.load().await.map_err(failed)?;
+
         let common = Arc::new(Common {
             runtime: runtime.clone(),
             control: control.clone(),
@@ -109,15 +114,32 @@ impl State {
             is_closed: runtime.shared(false),
             changed: Signal::new(),
         });
-        let (stores, keeper) = (runtime.shared(BTreeMap::new()), runtime.shared(None));
-        let state = Arc::new(State { process_id, common, stores, cache: directory.cache.clone(), keeper });
+
+        let stores = runtime.shared(BTreeMap::new());
+        let keeper = runtime.shared(None);
+        let state = Arc::new(State {
+            process_id,
+            common,
+            stores,
+            cache: directory.cache.clone(),
+            keeper,
+        });
+
         for (name, (position, runs)) in saved {
-            state.store(&name).change(|layers| *layers = Layers::new(position, runs, runtime.clock.now()));
+            state
+                .store(&name)
+                .change(|layers| *layers = Layers::new(position, runs, runtime.clock.now()));
         }
+
         let keeper = runtime.spawn(
             Lane::Data,
             "streams-save",
-            Keeper { state: state.clone(), directory, options }.run(),
+            Keeper {
+                state: state.clone(),
+                directory,
+                options,
+            }
+            .run(),
         );
         state.keeper.with_now(|slot| *slot = Some(keeper));
         Ok(state)
@@ -127,13 +149,19 @@ impl State {
     pub(crate) fn store(&self, name: &str) -> Arc<LocalStore> {
         let new = || {
             let layers = self.common.runtime.shared(Layers::default());
-            Arc::new(LocalStore { name: name.to_owned(), layers, common: self.common.clone() })
+            Arc::new(LocalStore {
+                name: name.to_owned(),
+                layers,
+                common: self.common.clone(),
+            })
         };
-        self.stores.with_now(|stores| stores.entry(name.to_owned()).or_insert_with(new).clone())
+        self.stores
+            .with_now(|stores| stores.entry(name.to_owned()).or_insert_with(new).clone())
     }
 
     fn all(&self) -> Vec<Arc<LocalStore>> {
-        self.stores.with_now(|stores| stores.values().cloned().collect())
+        self.stores
+            .with_now(|stores| stores.values().cloned().collect())
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<Arc<LocalStore>> {
@@ -143,8 +171,18 @@ impl State {
     /// Waits until no other task uses store `name`. The wait can be cancelled.
     pub(crate) async fn claim(&self, name: &str, role: Role) -> Claim {
         let store = self.store(name);
-        let take = |layers: &mut Layers| layers.role.is_none().then(|| layers.role = Some(role)).is_some();
-        self.common.changed.until(|| store.layers.with_now(take)).await;
+        let take = |layers: &mut Layers| {
+            layers
+                .role
+                .is_none()
+                .then(|| layers.role = Some(role))
+                .is_some()
+        };
+
+        self.common
+            .changed
+            .until(|| store.layers.with_now(take))
+            .await;
         Claim(store)
     }
 
@@ -173,6 +211,7 @@ impl State {
                 lag: layers.lag,
             })
         };
+
         self.all()
             .iter()
             .filter_map(|store| Some((store.name.clone(), store.layers.with_now(metrics)?)))

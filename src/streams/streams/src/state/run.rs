@@ -16,7 +16,10 @@ use super::cache::Cache;
 use super::table::{Entry, Small, Span};
 
 /// Lookups use the sections, so the log's own index is sparse.
-pub(super) const LOG_CONFIG: LogConfig = LogConfig { index_interval_bytes: 1 << 20, ..LogConfig::DEFAULT };
+pub(super) const LOG_CONFIG: LogConfig = LogConfig {
+    index_interval_bytes: 1 << 20,
+    ..LogConfig::DEFAULT
+};
 /// A cursor reads the blocks that fit into this many bytes at once, and at least one.
 const READ_AHEAD_BYTES: u64 = 48 << 10;
 
@@ -59,14 +62,24 @@ pub(super) struct Place {
 
 impl Place {
     pub(super) fn encode(self) -> Vec<u8> {
-        let numbers = [self.segment.get().cast_unsigned(), self.position, self.blocks_len, self.index_len];
+        let numbers = [
+            self.segment.get().cast_unsigned(),
+            self.position,
+            self.blocks_len,
+            self.index_len,
+        ];
         numbers.map(u64::to_be_bytes).concat()
     }
 
     fn decode(mut bytes: &[u8]) -> Result<Place, Damaged> {
         let mut next = || bytes.try_get_u64().map_err(|_| Damaged);
         let segment = Offset(next()?.cast_signed());
-        Ok(Place { segment, position: next()?, blocks_len: next()?, index_len: next()? })
+        Ok(Place {
+            segment,
+            position: next()?,
+            blocks_len: next()?,
+            index_len: next()?,
+        })
     }
 }
 
@@ -84,11 +97,23 @@ impl Index {
         let mut entries = Blocks::new(bytes);
         entries.advance()?;
         let filter = entries.value().ok_or(Damaged)?.to_vec();
-        let mut index = Index { filter, firsts: Vec::new(), starts: vec![0] };
+        let mut index = Index {
+            filter,
+            firsts: Vec::new(),
+            starts: vec![0],
+        };
+
         while entries.advance()? {
             index.firsts.push(Small::new(entries.key()));
-            index.starts.push(entries.value().ok_or(Damaged)?.try_get_u64().map_err(|_| Damaged)?);
+            index.starts.push(
+                entries
+                    .value()
+                    .ok_or(Damaged)?
+                    .try_get_u64()
+                    .map_err(|_| Damaged)?,
+            );
         }
+
         index.starts.is_sorted().then_some(index).ok_or(Damaged)
     }
 
@@ -120,13 +145,17 @@ impl Run {
     pub(super) async fn read(cache: &IndexCache, id: u64, log: &LogView) -> Result<Run, DiskError> {
         let end = log.log_end_offset.offset();
         let batch_at = |at| async move {
-            log.read(at, 1, end, true).await.map_err(|error| DiskError::Log(error.to_string()))
+            log.read(at, 1, end, true)
+                .await
+                .map_err(|error| DiskError::Log(error.to_string()))
         };
         let mut list = Blocks::new(batch_at(Offset(end.get() - 1)).await?.bytes().await?);
+
         // the first entry has the highest key, and the id shows that this batch is the list
         if !list.advance()? || list.value() != Some(&id.to_be_bytes()) {
             return Err(DiskError::Damaged);
         }
+
         let mut run = Run {
             id,
             bytes: log.bytes(),
@@ -136,32 +165,49 @@ impl Run {
             segments: BTreeMap::new(),
             cache: cache.clone(),
         };
+
         while list.advance()? {
             let place = Place::decode(list.value().ok_or(Damaged)?)?;
             if place.position == 0 {
-                run.segments.insert(place.segment, batch_at(place.segment).await?.file);
+                run.segments
+                    .insert(place.segment, batch_at(place.segment).await?.file);
             }
+
             run.firsts.push(Small::new(list.key()));
             run.places.push(place);
         }
+
         Ok(run)
     }
 
     /// `None` if the run knows nothing about `key`.
-    pub(super) async fn get(&self, key: &Small, hash: KeyHash) -> Result<Option<Option<Bytes>>, DiskError> {
+    pub(super) async fn get(
+        &self,
+        key: &Small,
+        hash: KeyHash,
+    ) -> Result<Option<Option<Bytes>>, DiskError> {
         let part = |firsts: &[Small]| firsts.partition_point(|first| first <= key).checked_sub(1);
-        let Some(section) = part(&self.firsts).filter(|_| *key <= self.last) else { return Ok(None) };
+        let Some(section) = part(&self.firsts).filter(|_| *key <= self.last) else {
+            return Ok(None);
+        };
+
         let index = self.cached_index(section).await?;
         if !hash.may_be_in(&index.filter) {
             return Ok(None);
         }
-        let Some(block) = part(&index.firsts) else { return Ok(None) };
+        let Some(block) = part(&index.firsts) else {
+            return Ok(None);
+        };
+
         let mut entries = self.blocks(section, &index, block, block + 1).await?;
         while entries.advance()? {
             if entries.key() >= &**key {
-                return Ok((entries.key() == &**key).then(|| entries.value().map(Bytes::copy_from_slice)));
+                return Ok(
+                    (entries.key() == &**key).then(|| entries.value().map(Bytes::copy_from_slice))
+                );
             }
         }
+
         Ok(None)
     }
 
@@ -171,22 +217,25 @@ impl Run {
         if *self.last < *span.from {
             return Ok(page);
         }
+
         for section in span.parts(&self.firsts) {
             let index = self.cached_index(section).await?;
             for block in span.parts(&index.firsts) {
-                let (mut entries, mut found) =
-                    (self.blocks(section, &index, block, block + 1).await?, Vec::new());
+                let mut entries = self.blocks(section, &index, block, block + 1).await?;
+                let mut found = Vec::new();
                 while entries.advance()? {
                     if span.contains(entries.key()) {
                         found.push((Small::new(entries.key()), entries.value().map(Small::new)));
                     }
                 }
+
                 page.extend(span.ordered(found.into_iter()).take(size - page.len()));
                 if page.len() == size {
                     return Ok(page);
                 }
             }
         }
+
         Ok(page)
     }
 
@@ -194,14 +243,19 @@ impl Run {
         if let Some(index) = self.cache.with_now(|cache| cache.get(&(self.id, section))) {
             return Ok(index);
         }
+
         let index = Arc::new(self.index(section).await?);
-        self.cache.with_now(|cache| cache.insert((self.id, section), index.clone(), index.bytes()));
+        self.cache
+            .with_now(|cache| cache.insert((self.id, section), index.clone(), index.bytes()));
         Ok(index)
     }
 
     async fn index(&self, section: usize) -> Result<Index, DiskError> {
         let place = self.places[section];
-        Ok(Index::decode(self.bytes_of(place, place.blocks_len, place.index_len).await?)?)
+        Ok(Index::decode(
+            self.bytes_of(place, place.blocks_len, place.index_len)
+                .await?,
+        )?)
     }
 
     async fn blocks(
@@ -211,14 +265,23 @@ impl Run {
         from: usize,
         to: usize,
     ) -> Result<Blocks, DiskError> {
-        let (start, end) = (index.starts[from], index.starts[to]);
-        Ok(Blocks::new(self.bytes_of(self.places[section], start, end - start).await?))
+        let start = index.starts[from];
+        let end = index.starts[to];
+        Ok(Blocks::new(
+            self.bytes_of(self.places[section], start, end - start)
+                .await?,
+        ))
     }
 
     async fn bytes_of(&self, place: Place, start: u64, len: u64) -> Result<Bytes, DiskError> {
-        let file = self.segments.get(&place.segment).filter(|_| len <= self.bytes).ok_or(Damaged)?;
+        let file = self
+            .segments
+            .get(&place.segment)
+            .filter(|_| len <= self.bytes)
+            .ok_or(Damaged)?;
         let mut bytes = BytesMut::zeroed(len as usize);
-        file.read_exact_at(place.position.saturating_add(start), &mut bytes).await?;
+        file.read_exact_at(place.position.saturating_add(start), &mut bytes)
+            .await?;
         Ok(bytes.freeze())
     }
 }
@@ -236,7 +299,13 @@ pub(super) struct Cursor {
 impl Cursor {
     /// A cursor that stands before the first entry.
     pub(super) fn new(run: Arc<Run>) -> Cursor {
-        Cursor { run, section: 0, index: None, next_block: 0, entries: Blocks::default() }
+        Cursor {
+            run,
+            section: 0,
+            index: None,
+            next_block: 0,
+            entries: Blocks::default(),
+        }
     }
 
     /// Goes to the next entry, if there is one.
@@ -245,16 +314,24 @@ impl Cursor {
             match &self.index {
                 Some(index) if self.next_block < index.firsts.len() => {
                     let limit = index.starts[self.next_block].saturating_add(READ_AHEAD_BYTES);
-                    let to =
-                        (index.starts.partition_point(|start| *start <= limit) - 1).max(self.next_block + 1);
-                    self.entries = self.run.blocks(self.section, index, self.next_block, to).await?;
+                    let to = (index.starts.partition_point(|start| *start <= limit) - 1)
+                        .max(self.next_block + 1);
+                    self.entries = self
+                        .run
+                        .blocks(self.section, index, self.next_block, to)
+                        .await?;
                     self.next_block = to;
                 }
-                Some(_) => (self.section, self.index, self.next_block) = (self.section + 1, None, 0),
+                Some(_) => {
+                    self.section = self.section + 1;
+                    self.index = None;
+                    self.next_block = 0;
+                }
                 None if self.section == self.run.places.len() => return Ok(false),
                 None => self.index = Some(self.run.index(self.section).await?),
             }
         }
+
         Ok(true)
     }
 }

@@ -59,44 +59,62 @@ impl RunWriter<'_> {
     pub(super) async fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), DiskError> {
         if self.block.is_empty() {
             // the shortest prefix that is above the key before
-            let shared =
-                |last: &Vec<u8>| last.iter().zip(key).take_while(|(one, other)| one == other).count();
-            let len = self.last_key.as_ref().map_or(FIRST_KEY_MAX, |last| shared(last) + 1);
+            let shared = |last: &Vec<u8>| {
+                last.iter()
+                    .zip(key)
+                    .take_while(|(one, other)| one == other)
+                    .count()
+            };
+            let len = self
+                .last_key
+                .as_ref()
+                .map_or(FIRST_KEY_MAX, |last| shared(last) + 1);
             self.section.firsts.push(key[..len.min(key.len())].to_vec());
         }
+
         key.clone_into(self.last_key.get_or_insert_default());
         self.section.hashes.push(KeyHash::of(key));
         self.block.push(key, value);
         if self.block.bytes() >= BLOCK_BYTES {
             self.end_block();
         }
+
         if self.section.bytes >= SECTION_BYTES {
             self.end_section().await?;
             self.directory.runtime.tasks.yield_now().await;
         }
+
         Ok(())
     }
 
     /// Makes the run durable. `None` if it has no entries.
     pub(super) async fn finish(mut self) -> Result<Option<Run>, DiskError> {
-        let Some(last_key) = self.last_key.take() else { return Ok(None) };
+        let Some(last_key) = self.last_key.take() else {
+            return Ok(None);
+        };
+
         if !self.block.is_empty() {
             self.end_block();
         }
+
         if !self.section.blocks.is_empty() {
             self.end_section().await?;
         }
+
         let mut list = BlockBuilder::default();
         list.push(&last_key, Some(&self.id.to_be_bytes()));
         for (first, place) in &self.sections {
             list.push(first, Some(&place.encode()));
         }
+
         self.append(vec![list.build()]).await?;
         let log = self.log.expect("the append has created it");
         let view = log.view();
         log.close().await?;
         self.directory.points.flush().await?;
-        Run::read(&self.directory.cache, self.id, &view).await.map(Some)
+        Run::read(&self.directory.cache, self.id, &view)
+            .await
+            .map(Some)
     }
 
     fn end_block(&mut self) {
@@ -106,38 +124,76 @@ impl RunWriter<'_> {
     }
 
     async fn end_section(&mut self) -> Result<(), DiskError> {
-        let Section { mut blocks, mut firsts, hashes, bytes } = take(&mut self.section);
-        let (mut index, mut end) = (BlockBuilder::default(), 0);
+        let Section {
+            mut blocks,
+            mut firsts,
+            hashes,
+            bytes,
+        } = take(&mut self.section);
+        let mut index = BlockBuilder::default();
+        let mut end = 0;
         index.push(&[], Some(&filter(&hashes)));
+
         for (first, block) in firsts.iter().zip(&blocks) {
             end += block.bytes.len() as u64;
             index.push(first, Some(&end.to_be_bytes()));
         }
+
         let index_len = index.bytes() as u64;
         blocks.push(index.build());
         let segment = self.append(blocks).await?;
-        let before = self.sections.last().map(|(_, place)| place).filter(|place| place.segment == segment);
-        let position = before.map_or(0, |place| place.position + place.blocks_len + place.index_len);
-        self.sections
-            .push((firsts.swap_remove(0), Place { segment, position, blocks_len: bytes, index_len }));
+        let before = self
+            .sections
+            .last()
+            .map(|(_, place)| place)
+            .filter(|place| place.segment == segment);
+
+        let position = before.map_or(0, |place| {
+            place.position + place.blocks_len + place.index_len
+        });
+        self.sections.push((
+            firsts.swap_remove(0),
+            Place {
+                segment,
+                position,
+                blocks_len: bytes,
+                index_len,
+            },
+        ));
+
         Ok(())
     }
 
     /// Returns the base offset of the segment that has all of `batches`.
     async fn append(&mut self, batches: Vec<Batch>) -> Result<Offset, DiskError> {
-        let Directory { runtime, disk, points, .. } = self.directory;
+        let Directory {
+            runtime,
+            disk,
+            points,
+            ..
+        } = self.directory;
+
         let log = match &mut self.log {
             Some(log) => log,
             None => {
-                let (name, id) = (Directory::run_name(self.id), Uuid::from_entropy(self.id, self.id));
-                self.log.insert(Log::create_with(disk, points, &name, id, LOG_CONFIG).await?)
+                let name = Directory::run_name(self.id);
+                let id = Uuid::from_entropy(self.id, self.id);
+                self.log
+                    .insert(Log::create_with(disk, points, &name, id, LOG_CONFIG).await?)
             }
         };
-        log.append(batches, LeaderEpoch(0), runtime.clock.wall()).await.map_err(|error| match error {
-            AppendError::NoSpace { .. } => DiskError::Log("the disk is full".to_owned()),
-            AppendError::Storage { cause, .. } => DiskError::Log(cause),
-            other => DiskError::Log(other.to_string()),
-        })?;
-        Ok(log.segment_bases().pop().expect("a log has an active segment"))
+
+        log.append(batches, LeaderEpoch(0), runtime.clock.wall())
+            .await
+            .map_err(|error| match error {
+                AppendError::NoSpace { .. } => DiskError::Log("the disk is full".to_owned()),
+                AppendError::Storage { cause, .. } => DiskError::Log(cause),
+                other => DiskError::Log(other.to_string()),
+            })?;
+
+        Ok(log
+            .segment_bases()
+            .pop()
+            .expect("a log has an active segment"))
     }
 }

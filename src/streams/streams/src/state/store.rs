@@ -30,10 +30,14 @@ impl LocalStore {
     /// Changes the layers, and accounts for their memory.
     pub(super) fn change<R>(&self, change: impl FnOnce(&mut Layers) -> R) -> R {
         let result = self.layers.with_now(|layers| {
-            let (before, result) = (layers.memory(), change(layers));
-            self.common.used.with_now(|used| *used = *used + layers.memory() - before);
+            let before = layers.memory();
+            let result = change(layers);
+            self.common
+                .used
+                .with_now(|used| *used = *used + layers.memory() - before);
             result
         });
+
         self.common.changed.raise();
         result
     }
@@ -44,13 +48,21 @@ impl LocalStore {
 
     fn get(&self, key: Small) -> Read<'_, Option<Bytes>> {
         let found = self.layers.with_now(|layers| {
-            let in_memory = layers.table.get(&key).or_else(|| layers.saving.as_ref()?.get(&key));
-            in_memory.or_else(|| layers.runs.is_empty().then_some(None)).ok_or_else(|| layers.runs.clone())
+            let in_memory = layers
+                .table
+                .get(&key)
+                .or_else(|| layers.saving.as_ref()?.get(&key));
+            in_memory
+                .or_else(|| layers.runs.is_empty().then_some(None))
+                .ok_or_else(|| layers.runs.clone())
         });
+
         match found {
             Ok(value) => Read::Ready(Ok(value)),
             Err(runs) => Read::Wait(Box::pin(async move {
-                get_from_runs(&runs, &key).await.map_err(|error| self.read_failed(error))
+                get_from_runs(&runs, &key)
+                    .await
+                    .map_err(|error| self.read_failed(error))
             })),
         }
     }
@@ -61,22 +73,32 @@ impl LocalStore {
         mut rest: Option<Span>,
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
-        let (mut found, mut size) = (Vec::new(), limit.min(PAGE_MAX));
+        let mut found = Vec::new();
+        let mut size = limit.min(PAGE_MAX);
         while let Some(span) = rest.filter(|_| found.len() < limit) {
-            let mut pages =
-                Vec::from_iter(uncommitted.map(|all| all.with_now(|all| all.table.page(&span, size))));
+            let mut pages = Vec::from_iter(
+                uncommitted.map(|all| all.with_now(|all| all.table.page(&span, size))),
+            );
             let runs = self.layers.with_now(|layers| {
                 pages.push(layers.table.page(&span, size));
                 pages.extend(layers.saving.as_ref().map(|table| table.page(&span, size)));
                 layers.runs.clone()
             });
+
             for run in runs.iter() {
-                pages.push(run.page(&span, size).await.map_err(|error| self.read_failed(error))?);
+                pages.push(
+                    run.page(&span, size)
+                        .await
+                        .map_err(|error| self.read_failed(error))?,
+                );
             }
+
             rest = span.overlay(pages, size, &mut found);
+
             // the pages had deleted keys
             size = PAGE_MAX.min(2 * size);
         }
+
         found.truncate(limit);
         Ok(found)
     }
@@ -84,12 +106,18 @@ impl LocalStore {
     fn read_failed(&self, error: DiskError) -> StoreError {
         let is_damaged =
             !matches!(&error, DiskError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof);
-        let advice = if is_damaged { "; the next start restores it from its changelog" } else { "" };
+        let advice = if is_damaged {
+            "; the next start restores it from its changelog"
+        } else {
+            ""
+        };
         let reason = format!("store {} cannot be read: {error}{advice}", self.name);
-        self.layers.with_now(|layers| layers.is_damaged |= is_damaged);
-        self.common
-            .control
-            .fail(StreamsError::State { path: self.common.path.clone(), reason: reason.clone() });
+        self.layers
+            .with_now(|layers| layers.is_damaged |= is_damaged);
+        self.common.control.fail(StreamsError::State {
+            path: self.common.path.clone(),
+            reason: reason.clone(),
+        });
         StoreError(reason)
     }
 }
@@ -120,11 +148,15 @@ pub(crate) struct View {
 
 impl View {
     pub(crate) fn committed(store: Arc<LocalStore>) -> View {
-        View { store, uncommitted: None }
+        View {
+            store,
+            uncommitted: None,
+        }
     }
 
     pub(crate) fn uncommitted_bytes(&self) -> usize {
-        self.with_changes(|changes| changes.table.bytes()).unwrap_or(0)
+        self.with_changes(|changes| changes.table.bytes())
+            .unwrap_or(0)
     }
 
     /// Removes the changes. The store must not be read until they are applied.
@@ -133,14 +165,19 @@ impl View {
     }
 
     fn with_changes<R>(&self, enter: impl FnOnce(&mut Changes) -> R) -> Option<R> {
-        self.uncommitted.as_ref().map(|changes| changes.with_now(enter))
+        self.uncommitted
+            .as_ref()
+            .map(|changes| changes.with_now(enter))
     }
 }
 
 impl Store for View {
     fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>> {
         let key = Small::new(key);
-        match self.with_changes(|changes| changes.table.get(&key)).flatten() {
+        match self
+            .with_changes(|changes| changes.table.get(&key))
+            .flatten()
+        {
             Some(value) => Read::Ready(Ok(value)),
             None => self.store.get(key),
         }
@@ -153,7 +190,11 @@ impl Store for View {
         reverse: bool,
         limit: usize,
     ) -> Read<'_, Vec<(Bytes, Bytes)>> {
-        Read::Wait(Box::pin(self.store.scan(self.uncommitted.as_ref(), Span::new(from, to, reverse), limit)))
+        Read::Wait(Box::pin(self.store.scan(
+            self.uncommitted.as_ref(),
+            Span::new(from, to, reverse),
+            limit,
+        )))
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
@@ -175,11 +216,15 @@ impl Claim {
 
     /// A view whose writes stay in memory until they are applied.
     pub(crate) fn working_view(&self) -> View {
-        View { store: self.0.clone(), uncommitted: Some(self.0.common.runtime.shared(Changes::default())) }
+        View {
+            store: self.0.clone(),
+            uncommitted: Some(self.0.common.runtime.shared(Changes::default())),
+        }
     }
 
     pub(crate) fn set_role(&self, role: Role) {
-        self.0.change(|layers| (layers.role, layers.lag) = (Some(role), 0));
+        self.0
+            .change(|layers| (layers.role, layers.lag) = (Some(role), 0));
     }
 
     pub(crate) fn set_lag(&self, lag: u64) {
@@ -204,7 +249,12 @@ impl Claim {
     }
 
     /// Adds committed changes. `end`: the partition and offset of the changelog up to which the store is complete.
-    pub(crate) fn apply(&self, entries: impl Iterator<Item = Entry>, expired: u64, end: Option<(i32, i64)>) {
+    pub(crate) fn apply(
+        &self,
+        entries: impl Iterator<Item = Entry>,
+        expired: u64,
+        end: Option<(i32, i64)>,
+    ) {
         let now = self.0.common.runtime.clock.now();
         self.0.change(|layers| {
             layers.apply(entries, now);
@@ -217,6 +267,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         let now = self.0.common.runtime.clock.now();
-        self.0.change(|layers| (layers.role, layers.unused_since) = (None, now));
+        self.0
+            .change(|layers| (layers.role, layers.unused_since) = (None, now));
     }
 }

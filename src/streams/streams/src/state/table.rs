@@ -67,7 +67,8 @@ impl Ord for Small {
     #[inline]
     fn cmp(&self, other: &Small) -> Ordering {
         // the padding is zero, so that most comparisons are one of two numbers
-        let head = |bytes: &[u8; INLINE_MAX]| bytes.first_chunk().map(|head| u128::from_be_bytes(*head));
+        let head =
+            |bytes: &[u8; INLINE_MAX]| bytes.first_chunk().map(|head| u128::from_be_bytes(*head));
         if let (Small::Inline(_, one), Small::Inline(_, other)) = (self, other)
             && head(one) != head(other)
         {
@@ -96,7 +97,8 @@ pub(crate) type Entry = (Small, Option<Small>);
 
 /// Whether `key` of a window or session store belongs to a segment below `segment`.
 pub(crate) fn is_expired(key: &[u8], segment: u64) -> bool {
-    key.first_chunk().is_some_and(|first| u64::from_be_bytes(*first) < segment)
+    key.first_chunk()
+        .is_some_and(|first| u64::from_be_bytes(*first) < segment)
 }
 
 /// The latest change of each key.
@@ -109,7 +111,9 @@ pub(crate) struct Table {
 impl Table {
     /// `None` if the table knows nothing about `key`.
     pub(crate) fn get(&self, key: &Small) -> Option<Option<Bytes>> {
-        self.entries.get(key).map(|value| value.as_ref().map(Small::to_bytes))
+        self.entries
+            .get(key)
+            .map(|value| value.as_ref().map(Small::to_bytes))
     }
 
     pub(crate) fn put(&mut self, (key, value): Entry) {
@@ -145,7 +149,8 @@ impl Table {
 
     /// Copies of the entries, many of which share one allocation.
     pub(crate) fn shared_entries(&self) -> impl Iterator<Item = (Bytes, Option<Bytes>)> {
-        let (mut buffer, step) = (BytesMut::new(), self.bytes.min(SHARED_BYTES_MAX));
+        let mut buffer = BytesMut::new();
+        let step = self.bytes.min(SHARED_BYTES_MAX);
         let mut copy = move |bytes: &Small| {
             if buffer.capacity() < bytes.len() {
                 buffer = BytesMut::with_capacity(step.max(bytes.len()));
@@ -153,7 +158,8 @@ impl Table {
             buffer.extend_from_slice(bytes);
             buffer.split().freeze()
         };
-        self.iter().map(move |(key, value)| (copy(key), value.as_ref().map(&mut copy)))
+        self.iter()
+            .map(move |(key, value)| (copy(key), value.as_ref().map(&mut copy)))
     }
 
     pub(crate) fn into_entries(self) -> impl Iterator<Item = Entry> {
@@ -163,8 +169,13 @@ impl Table {
     /// The first `size` entries of `span`.
     pub(crate) fn page(&self, span: &Span, size: usize) -> Vec<Entry> {
         let to = span.to.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        let entries = self.entries.range::<[u8], _>((Bound::Included(&span.from[..]), to));
-        span.ordered(entries).take(size).map(|(key, value)| (key.clone(), value.clone())).collect()
+        let entries = self
+            .entries
+            .range::<[u8], _>((Bound::Included(&span.from[..]), to));
+        span.ordered(entries)
+            .take(size)
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect()
     }
 }
 
@@ -212,13 +223,21 @@ impl Span {
         mut ascending: I,
     ) -> impl Iterator<Item = I::Item> + use<I> {
         let reverse = self.reverse;
-        std::iter::from_fn(move || if reverse { ascending.next_back() } else { ascending.next() })
+        std::iter::from_fn(move || {
+            if reverse {
+                ascending.next_back()
+            } else {
+                ascending.next()
+            }
+        })
     }
 
     /// The indexes of the parts that may have keys of the span, in its direction. Each part has the keys from its
     /// entry of `firsts` up to the next entry.
     pub(crate) fn parts(&self, firsts: &[Small]) -> impl Iterator<Item = usize> + use<> {
-        let start = firsts.partition_point(|first| **first <= *self.from).saturating_sub(1);
+        let start = firsts
+            .partition_point(|first| **first <= *self.from)
+            .saturating_sub(1);
         let end = firsts.partition_point(|first| self.to.as_deref().is_none_or(|to| **first < *to));
         self.ordered(start..end)
     }
@@ -232,20 +251,27 @@ impl Span {
         found: &mut Vec<(Bytes, Bytes)>,
     ) -> Option<Span> {
         // beyond the end of a full page, its layer may hide entries of the others
-        let ends = pages.iter().filter(|page| page.len() >= size).filter_map(|page| Some(&page.last()?.0));
+        let ends = pages
+            .iter()
+            .filter(|page| page.len() >= size)
+            .filter_map(|page| Some(&page.last()?.0));
         let horizon = if self.reverse { ends.max() } else { ends.min() }.cloned();
         let mut newest = BTreeMap::new();
         newest.extend(pages.into_iter().rev().flatten());
+
         for (key, value) in self.ordered(newest.into_iter()) {
             found.extend(value.map(|value| (key.to_bytes(), value.to_bytes())));
             if horizon.as_ref() == Some(&key) {
                 break;
             }
         }
-        match self.reverse {
-            true => self.to = Some(horizon?.to_vec()),
-            false => self.from = successor(&horizon?),
+
+        if self.reverse {
+            self.to = Some(horizon?.to_vec());
+        } else {
+            self.from = successor(&horizon?);
         }
+
         self.unless_empty()
     }
 }

@@ -1,5 +1,8 @@
 //! Stores on a real disk, compared with a map. Blocks and sections are tiny in tests.
-#![allow(clippy::disallowed_methods, reason = "the tests make and damage their own files")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the tests make and damage their own files"
+)]
 
 use std::ops::{Bound, RangeBounds};
 use std::path::PathBuf;
@@ -22,16 +25,26 @@ struct Place {
 
 impl Place {
     fn new() -> Place {
-        let host = Host::new(HostOptions { data_threads: Some(2) }).unwrap();
+        let host = Host::new(HostOptions {
+            data_threads: Some(2),
+        })
+        .unwrap();
+
         // the host's hook would end the process before a failed property prints its seed
         drop(std::panic::take_hook());
         let runtime = host.runtime();
-        let path = std::env::temp_dir().join(format!("milena-state-{:x}", runtime.entropy.next_u64()));
-        Place { host, runtime, path }
+        let path =
+            std::env::temp_dir().join(format!("milena-state-{:x}", runtime.entropy.next_u64()));
+        Place {
+            host,
+            runtime,
+            path,
+        }
     }
 
     async fn open(&self) -> Result<Arc<State>, StreamsError> {
-        let (runtime, hour) = (self.runtime.clone(), Duration::from_secs(3600));
+        let runtime = self.runtime.clone();
+        let hour = Duration::from_secs(3600);
         let path = self.path.to_str().unwrap().to_owned();
         let options = StateOptions {
             path,
@@ -54,7 +67,9 @@ impl Place {
     }
 
     fn runs(&self) -> Vec<PathBuf> {
-        let all = std::fs::read_dir(&self.path).unwrap().map(|entry| entry.unwrap().path());
+        let all = std::fs::read_dir(&self.path)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
         all.filter(|path| path.is_dir()).collect()
     }
 }
@@ -76,14 +91,22 @@ enum Step {
 
 fn key() -> impl Strategy<Value = Vec<u8>> + Clone {
     // short and long keys that are prefixes of each other
-    (prop::sample::select(&[0, 15, 21][..]), prop::collection::vec(0..4_u8, 0..4))
+    (
+        prop::sample::select(&[0, 15, 21][..]),
+        prop::collection::vec(0..4_u8, 0..4),
+    )
         .prop_map(|(zeros, end)| [vec![0; zeros], end].concat())
 }
 
 fn step() -> impl Strategy<Value = Step> {
     let bound = || {
-        prop_oneof![Just(Bound::Unbounded), key().prop_map(Bound::Included), key().prop_map(Bound::Excluded)]
+        prop_oneof![
+            Just(Bound::Unbounded),
+            key().prop_map(Bound::Included),
+            key().prop_map(Bound::Excluded)
+        ]
     };
+
     let value = prop::option::weighted(0.6, prop::collection::vec(any::<u8>(), 0..40));
     prop_oneof![
         8 => prop::collection::vec((key(), value), 1..40).prop_map(Step::Write),
@@ -101,10 +124,14 @@ async fn compare(
     reverse: bool,
     limit: usize,
 ) {
-    let mut expected: Vec<_> = model.iter().filter(|(key, _)| range.contains(*key)).collect();
+    let mut expected: Vec<_> = model
+        .iter()
+        .filter(|(key, _)| range.contains(*key))
+        .collect();
     if reverse {
         expected.reverse();
     }
+
     let expected: Vec<(Bytes, Bytes)> = expected
         .into_iter()
         .take(limit)
@@ -115,12 +142,19 @@ async fn compare(
 }
 
 async fn play(place: &Place, steps: Vec<Step>) {
-    let (mut committed, mut commits, mut steps) = (Model::new(), 0, steps.into_iter().peekable());
+    let mut committed = Model::new();
+    let mut commits = 0;
+    let mut steps = steps.into_iter().peekable();
     while steps.peek().is_some() {
         let state = place.open().await.unwrap();
         let claim = state.claim("s", Role::Active).await;
-        assert_eq!(claim.position().offsets.get(&0).copied().unwrap_or(0), commits);
-        let (mut view, mut working) = (claim.working_view(), committed.clone());
+        assert_eq!(
+            claim.position().offsets.get(&0).copied().unwrap_or(0),
+            commits
+        );
+
+        let mut view = claim.working_view();
+        let mut working = committed.clone();
         for step in steps.by_ref() {
             match step {
                 Step::Write(writes) => {
@@ -138,17 +172,34 @@ async fn play(place: &Place, steps: Vec<Step>) {
                     compare(&view, &working, (from, to), reverse, limit).await
                 }
                 Step::Commit => {
-                    (committed, commits) = (working.clone(), commits + 1);
-                    claim.apply(view.take_changes().table.into_entries(), 0, Some((0, commits)));
+                    committed = working.clone();
+                    commits = commits + 1;
+                    claim.apply(
+                        view.take_changes().table.into_entries(),
+                        0,
+                        Some((0, commits)),
+                    );
                     state.until_room().await;
                     assert!(state.memory() <= 7000);
                 }
-                Step::Abort => (view, working) = (claim.working_view(), committed.clone()),
+                Step::Abort => {
+                    view = claim.working_view();
+                    working = committed.clone();
+                }
                 Step::Restart => break,
             }
         }
+
         let all = (Bound::Unbounded, Bound::Unbounded);
-        compare(&View::committed(claim.store().clone()), &committed, all, false, usize::MAX).await;
+        compare(
+            &View::committed(claim.store().clone()),
+            &committed,
+            all,
+            false,
+            usize::MAX,
+        )
+        .await;
+
         drop((view, claim));
         state.close().await;
         state.common.control.outcome().unwrap();
@@ -174,11 +225,16 @@ fn a_damaged_block_fails_the_instance_and_the_next_start_has_no_state() {
         let mut bytes = std::fs::read(&segment).unwrap();
         bytes[80] ^= 1;
         std::fs::write(&segment, bytes).unwrap();
+
         let state = place.open().await.unwrap();
-        let error = View::committed(state.store("s")).get(&[0; 8]).await.unwrap_err();
+        let error = View::committed(state.store("s"))
+            .get(&[0; 8])
+            .await
+            .unwrap_err();
         assert!(error.0.contains("damaged"), "{error}");
         assert!(state.common.control.outcome().is_err());
         state.close().await;
+
         let state = place.open().await.unwrap();
         assert!(state.find("s").is_none() && place.runs().is_empty());
         state.close().await;
@@ -191,12 +247,22 @@ fn expired_segments_leave_the_disk_and_a_second_instance_is_refused() {
     place.host.block_on(async {
         place.fill().await;
         let state = place.open().await.unwrap();
-        assert!(place.open().await.err().unwrap().to_string().contains("its own state.dir"));
+        assert!(
+            place
+                .open()
+                .await
+                .err()
+                .unwrap()
+                .to_string()
+                .contains("its own state.dir")
+        );
+
         let claim = state.claim("s", Role::Active).await;
         claim.apply(std::iter::empty(), 300, None);
         while !place.runs().is_empty() {
             place.runtime.sleep(Duration::from_millis(10)).await;
         }
+
         assert_eq!(claim.position().offsets[&0], 300);
         state.close().await;
     });

@@ -68,21 +68,38 @@ pub(super) struct ActiveTask {
 }
 
 impl ActiveTask {
-    pub(super) fn start(tools: &Tools, id: TaskId, prepared: Prepared) -> Result<ActiveTask, StreamsError> {
+    pub(super) fn start(
+        tools: &Tools,
+        id: TaskId,
+        prepared: Prepared,
+    ) -> Result<ActiveTask, StreamsError> {
         let instance = &tools.instance;
         let (subtopology, part) = instance.subtopology(&id)?;
+
         let own = |(spec, claim): (&StoreSpec, Claim)| {
             claim.set_role(Role::Active);
-            let (view, committing) = (claim.working_view(), Changes::default());
-            OwnStore { spec: spec.clone(), claim, view, committing, delivery: None, end: None }
+            let view = claim.working_view();
+            let committing = Changes::default();
+            OwnStore {
+                spec: spec.clone(),
+                claim,
+                view,
+                committing,
+                delivery: None,
+                end: None,
+            }
         };
+
         let stores: Vec<OwnStore> = part.stores.iter().zip(prepared.claims).map(own).collect();
         let mut open = |spec: &StoreSpec| -> Box<dyn Store> {
-            Box::new(match stores.iter().find(|store| store.spec.name == spec.name) {
-                Some(store) => store.view.clone(),
-                None => View::committed(instance.state.store(&store_name(None, spec))),
-            })
+            Box::new(
+                match stores.iter().find(|store| store.spec.name == spec.name) {
+                    Some(store) => store.view.clone(),
+                    None => View::committed(instance.state.store(&store_name(None, spec))),
+                },
+            )
         };
+
         let options = TaskOptions {
             on_error: instance.config.error_policy(),
             hash_seed: instance.runtime.entropy.next_u64(),
@@ -91,15 +108,39 @@ impl ActiveTask {
             output_bytes: tools.outbox.limit(),
             ..TaskOptions::default()
         };
-        let task = Task::new(&instance.topology, subtopology, id.partition.get(), &mut open, options);
+
+        let task = Task::new(
+            &instance.topology,
+            subtopology,
+            id.partition.get(),
+            &mut open,
+            options,
+        );
+
         let reader = |(source, at, offset): (usize, TopicPartition, Offset)| {
-            Reader::new(source, at.clone(), tools.fetcher.open(at, offset, &tools.wake), offset)
+            Reader::new(
+                source,
+                at.clone(),
+                tools.fetcher.open(at, offset, &tools.wake),
+                offset,
+            )
         };
+
         // a start at the latest offset must not be repeated later
-        let (is_dirty, started_from) =
-            (prepared.committed.len() < prepared.inputs.len(), Some(prepared.committed));
-        let (readers, refused) = (prepared.inputs.into_iter().map(reader).collect(), Counters::default());
-        Ok(ActiveTask { id, subtopology, task, readers, stores, is_dirty, started_from, refused })
+        let is_dirty = prepared.committed.len() < prepared.inputs.len();
+        let started_from = Some(prepared.committed);
+        let readers = prepared.inputs.into_iter().map(reader).collect();
+        let refused = Counters::default();
+        Ok(ActiveTask {
+            id,
+            subtopology,
+            task,
+            readers,
+            stores,
+            is_dirty,
+            started_from,
+            refused,
+        })
     }
 
     pub(super) fn store_count(&self) -> usize {
@@ -111,7 +152,10 @@ impl ActiveTask {
     }
 
     pub(super) fn uncommitted_bytes(&self) -> usize {
-        self.stores.iter().map(|store| store.view.uncommitted_bytes()).sum()
+        self.stores
+            .iter()
+            .map(|store| store.view.uncommitted_bytes())
+            .sum()
     }
 
     pub(super) fn counters(&self) -> Counters {
@@ -133,22 +177,30 @@ impl ActiveTask {
         room: usize,
     ) -> Result<Option<Instant>, Setback> {
         let start = tools.instance.runtime.now();
-        let (now, wall) = (start.monotonic, start.wall.get());
+        let now = start.monotonic;
+        let wall = start.wall.get();
         self.begin_turn(tools, unit, wall).await?;
-        let (full, until) = (self.uncommitted_bytes() + room, now.after(SLICE_TIME));
+        let full = self.uncommitted_bytes() + room;
+        let until = now.after(SLICE_TIME);
+
         for _ in 0..SLICE_RECORDS_MAX {
             self.fill(tools).await?;
             let heads = self.readers.iter_mut().map(|reader| reader.head(now));
             match choose(heads, tools.instance.config.max_task_idle, now) {
                 Choice::Input(index) => self.process_next(index, tools, unit, wall).await?,
                 Choice::Wait(until) => {
-                    return Ok(until.into_iter().chain(self.next_punctuation(now, wall)).min());
+                    return Ok(until
+                        .into_iter()
+                        .chain(self.next_punctuation(now, wall))
+                        .min());
                 }
             }
+
             if self.uncommitted_bytes() >= full || tools.instance.runtime.clock.now() >= until {
                 break;
             }
         }
+
         Ok(Some(now))
     }
 
@@ -171,7 +223,9 @@ impl ActiveTask {
     /// `wall` is the wall clock at the time `now`.
     pub(super) fn next_punctuation(&self, now: Instant, wall: i64) -> Option<Instant> {
         let due = self.task.next_punctuation()?;
-        Some(now.after(Duration::from_millis(due.saturating_sub(wall).max(0).cast_unsigned())))
+        Some(now.after(Duration::from_millis(
+            due.saturating_sub(wall).max(0).cast_unsigned(),
+        )))
     }
 
     /// Processes the next record of the reader at `index`.
@@ -182,7 +236,9 @@ impl ActiveTask {
         unit: &mut Unit<'_>,
         wall: i64,
     ) -> Result<(), Setback> {
-        let Some(input) = self.readers[index].take() else { return Ok(()) };
+        let Some(input) = self.readers[index].take() else {
+            return Ok(());
+        };
         self.is_dirty = true;
         self.task.process(input, wall).await.map_err(failed)?;
         self.pass_on(tools, unit, Some(index)).await
@@ -195,16 +251,25 @@ impl ActiveTask {
         Ok(())
     }
 
-    pub(super) async fn fill_reader(&mut self, index: usize, tools: &mut Tools) -> Result<(), Setback> {
+    pub(super) async fn fill_reader(
+        &mut self,
+        index: usize,
+        tools: &mut Tools,
+    ) -> Result<(), Setback> {
         let reader = &mut self.readers[index];
         let before = reader.position();
+
         match reader.fill(&self.task, &mut tools.codecs) {
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let source =
-                    &tools.instance.topology.subtopologies()[self.subtopology].sources[reader.source];
-                let (at, why) = (reader.at.clone(), format!("no longer has offset {}", reader.position()));
+                let source = &tools.instance.topology.subtopologies()[self.subtopology].sources
+                    [reader.source];
+                let at = reader.at.clone();
+                let why = format!("no longer has offset {}", reader.position());
                 let offset = Box::pin(reset_offset(&tools.instance, source, &at, &why)).await?;
-                tracing::warn!("{at} {why}, so task {} continues at offset {offset}", self.id);
+                tracing::warn!(
+                    "{at} {why}, so task {} continues at offset {offset}",
+                    self.id
+                );
                 *reader = Reader::new(
                     reader.source,
                     at.clone(),
@@ -212,10 +277,10 @@ impl ActiveTask {
                     offset,
                 );
             }
-            result => {
-                result.map_err(|error| StreamsError::unreadable(&reader.at, reader.position(), error))?
-            }
+            result => result
+                .map_err(|error| StreamsError::unreadable(&reader.at, reader.position(), error))?,
         }
+
         self.is_dirty |= reader.position() != before;
         Ok(())
     }
@@ -236,37 +301,55 @@ impl ActiveTask {
             for message in refused {
                 self.refuse(tools, message, reader)?;
             }
+
             if tools.outbox.is_full() {
                 Box::pin(tools.outbox.send(unit)).await?;
             }
+
             if !self.task.is_busy() {
                 return Ok(());
             }
+
             self.task.resume().await.map_err(failed)?;
         }
     }
 
     /// Applies `production.exception.handler`. The dead letter has only headers, since the record may be too large.
-    fn refuse(&mut self, tools: &mut Tools, message: String, reader: Option<usize>) -> Result<(), Setback> {
-        let origin = reader.map(|index| &self.readers[index]).map(|reader| Origin {
-            topic: reader.at.topic.clone(),
-            partition: reader.at.partition.get(),
-            offset: reader.position().get() - 1,
-        });
+    fn refuse(
+        &mut self,
+        tools: &mut Tools,
+        message: String,
+        reader: Option<usize>,
+    ) -> Result<(), Setback> {
+        let origin = reader
+            .map(|index| &self.readers[index])
+            .map(|reader| Origin {
+                topic: reader.at.topic.clone(),
+                partition: reader.at.partition.get(),
+                offset: reader.position().get() - 1,
+            });
+
         let error = TaskError {
             kind: ErrorKind::Serialization,
             message,
             operator: format!("task {}", self.id),
             origin,
         };
-        let Tools { instance, outbox, .. } = tools;
+        let Tools {
+            instance, outbox, ..
+        } = tools;
         if instance.config.on_production_error == Handler::Fail {
             return Err(failed(error));
         }
-        instance.topology.report_skip(&format!("{error}; the record is skipped"));
+
+        instance
+            .topology
+            .report_skip(&format!("{error}; the record is skipped"));
         self.refused.serialization_errors += 1;
+
         if let Some(topic) = instance.config.dead_letter_topic.clone() {
-            let (timestamp, headers) = (instance.runtime.clock.wall().get(), error.headers());
+            let timestamp = instance.runtime.clock.wall().get();
+            let headers = error.headers();
             let letter = Output {
                 topic,
                 key: None,
@@ -276,14 +359,21 @@ impl ActiveTask {
                 partition: None,
                 partition_key: None,
             };
-            outbox.push(instance, letter).map_err(StreamsError::Record)?;
+            outbox
+                .push(instance, letter)
+                .map_err(StreamsError::Record)?;
             self.refused.dead_letters += 1;
         }
+
         Ok(())
     }
 
     /// The first step of a commit: empties the cache.
-    pub(super) async fn flush(&mut self, tools: &mut Tools, unit: &mut Unit<'_>) -> Result<(), Setback> {
+    pub(super) async fn flush(
+        &mut self,
+        tools: &mut Tools,
+        unit: &mut Unit<'_>,
+    ) -> Result<(), Setback> {
         self.task.flush().await.map_err(failed)?;
         self.pass_on(tools, unit, None).await
     }
@@ -295,28 +385,55 @@ impl ActiveTask {
         tools: &mut Tools,
         unit: &mut Unit<'_>,
     ) -> Result<(), Setback> {
-        let (stream_time, max) = (self.task.stream_time(), tools.instance.config.max_request_bytes);
+        let stream_time = self.task.stream_time();
+        let max = tools.instance.config.max_request_bytes;
         let wall = tools.instance.runtime.clock.wall().get();
-        let Some(OwnStore { spec, view, committing, delivery, .. }) = self.stores.get_mut(index) else {
+        let Some(OwnStore {
+            spec,
+            view,
+            committing,
+            delivery,
+            ..
+        }) = self.stores.get_mut(index)
+        else {
             return Ok(());
         };
         *committing = view.take_changes();
-        let Some(changelog) = &spec.changelog else { return Ok(()) };
-        let at = TopicPartition { topic: changelog.topic.clone(), partition: self.id.partition };
+        let Some(changelog) = &spec.changelog else {
+            return Ok(());
+        };
+        let at = TopicPartition {
+            topic: changelog.topic.clone(),
+            partition: self.id.partition,
+        };
 
         // for entries without a time of their own; the stream time also follows records that were skipped for theirs
-        let limits = tools.instance.limits().get(&changelog.topic).copied().unwrap_or_default();
+        let limits = tools
+            .instance
+            .limits()
+            .get(&changelog.topic)
+            .copied()
+            .unwrap_or_default();
         let time = match limits.nearest_timestamp(stream_time, wall) {
             accepted if accepted == stream_time && stream_time >= 0 => stream_time,
             _ => wall,
         };
 
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut bytes = 0;
         for (key, value) in committing.table.shared_entries() {
-            let Some(record) = spec.to_changelog(&key, value.as_ref()) else { continue };
+            let Some(record) = spec.to_changelog(&key, value.as_ref()) else {
+                continue;
+            };
+
             let timestamp = Timestamp(record.timestamp.filter(|time| *time >= 0).unwrap_or(time));
-            let payload =
-                Payload { timestamp, key: Some(record.key), value: record.value, headers: record.headers };
+            let payload = Payload {
+                timestamp,
+                key: Some(record.key),
+                value: record.value,
+                headers: record.headers,
+            };
+
             let size = payload.size_max();
             if size > max {
                 let message = format!(
@@ -325,10 +442,13 @@ impl ActiveTask {
                 );
                 return Err(StreamsError::Record(message).into());
             }
+
             records.push(payload);
             bytes += size + size_of::<Payload>();
+
             if bytes >= tools.outbox.limit() {
-                (*delivery, bytes) = (unit.send(&at, take(&mut records)).await?, 0);
+                *delivery = unit.send(&at, take(&mut records)).await?;
+                bytes = 0;
             }
         }
         *delivery = unit.send(&at, records).await?.or(delivery.take());
@@ -336,24 +456,39 @@ impl ActiveTask {
     }
 
     /// The third step, when all records are acknowledged: adds the offsets to commit.
-    pub(super) async fn add_offsets(&mut self, offsets: &mut CommittedOffsets) -> Result<(), Setback> {
+    pub(super) async fn add_offsets(
+        &mut self,
+        offsets: &mut CommittedOffsets,
+    ) -> Result<(), Setback> {
         let mut progress = self.task.progress();
         let plain = progress.encode();
+
         for store in &mut self.stores {
             if let Some(delivery) = store.delivery.take() {
                 store.end = delivery.await?.offset.map(|last| last.next().get());
             }
+
             let position = store.claim.position();
-            if let Some(end) = store.end.or(position.offsets.get(&self.id.partition.get()).copied()) {
+            if let Some(end) = store
+                .end
+                .or(position.offsets.get(&self.id.partition.get()).copied())
+            {
                 progress.set(&position.topic_id, end);
             }
         }
-        let metadata = Some(progress.encode()).filter(|text| text.len() <= METADATA_MAX).unwrap_or(plain);
+
+        let metadata = Some(progress.encode())
+            .filter(|text| text.len() <= METADATA_MAX)
+            .unwrap_or(plain);
+
         for reader in &self.readers {
-            let offset =
-                CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(reader.position()) };
+            let offset = CommittedOffset {
+                metadata: metadata.clone(),
+                ..CommittedOffset::new(reader.position())
+            };
             offsets.insert(reader.at.clone(), offset);
         }
+
         Ok(())
     }
 
@@ -361,25 +496,35 @@ impl ActiveTask {
     pub(super) fn assumed_offsets(&self) -> impl Iterator<Item = (TopicPartition, Option<Offset>)> {
         self.readers.iter().filter_map(|reader| {
             let committed = self.started_from.as_ref()?.get(&reader.at);
-            Some((reader.at.clone(), committed.map(|committed| committed.offset)))
+            Some((
+                reader.at.clone(),
+                committed.map(|committed| committed.offset),
+            ))
         })
     }
 
     /// The last step, after the commit has succeeded.
     pub(super) fn committed(&mut self, instance: &Instance) {
         for store in &mut self.stores {
-            let (changes, end) =
-                (take(&mut store.committing), store.end.take().map(|end| (self.id.partition.get(), end)));
+            let changes = take(&mut store.committing);
+            let end = store.end.take().map(|end| (self.id.partition.get(), end));
             if changes.table.len() > 0 || changes.expired > 0 {
-                store.claim.apply(changes.table.into_entries(), changes.expired, end);
+                store
+                    .claim
+                    .apply(changes.table.into_entries(), changes.expired, end);
             }
         }
+
         let sources = &instance.topology.subtopologies()[self.subtopology].sources;
-        let repartitioned = self.readers.iter().filter(|reader| sources[reader.source].repartition.is_some());
-        instance
-            .purgeable
-            .with_now(|all| all.extend(repartitioned.map(|reader| (reader.at.clone(), reader.position()))));
-        (self.is_dirty, self.started_from) = (false, None);
+        let repartitioned = self
+            .readers
+            .iter()
+            .filter(|reader| sources[reader.source].repartition.is_some());
+        instance.purgeable.with_now(|all| {
+            all.extend(repartitioned.map(|reader| (reader.at.clone(), reader.position())))
+        });
+        self.is_dirty = false;
+        self.started_from = None;
     }
 }
 

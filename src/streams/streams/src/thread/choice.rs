@@ -24,8 +24,13 @@ pub(super) enum Choice {
 }
 
 /// `max_idle` is `max.task.idle.ms`.
-pub(super) fn choose(heads: impl Iterator<Item = Head>, max_idle: Option<Duration>, now: Instant) -> Choice {
-    let (mut lowest, mut until) = (None, now);
+pub(super) fn choose(
+    heads: impl Iterator<Item = Head>,
+    max_idle: Option<Duration>,
+    now: Instant,
+) -> Choice {
+    let mut lowest = None;
+    let mut until = now;
     for (index, head) in heads.enumerate() {
         match (head, max_idle) {
             (Head::Record(timestamp), _) if lowest.is_none_or(|(lowest, _)| timestamp < lowest) => {
@@ -36,6 +41,7 @@ pub(super) fn choose(heads: impl Iterator<Item = Head>, max_idle: Option<Duratio
             _ => {}
         }
     }
+
     match lowest {
         None => Choice::Wait(None),
         Some(_) if until > now => Choice::Wait(Some(until)),
@@ -52,14 +58,31 @@ mod tests {
     fn the_oldest_record_comes_first_unless_an_input_may_have_an_older_one() {
         let at = |ms| Instant(0).after(Duration::from_millis(ms));
         let choice = |heads: &[Head], idle: Option<u64>| {
-            choose(heads.iter().copied(), idle.map(Duration::from_millis), at(100))
+            choose(
+                heads.iter().copied(),
+                idle.map(Duration::from_millis),
+                at(100),
+            )
         };
-        assert_eq!(choice(&[Record(7), Record(5), Record(5)], Some(0)), Choice::Input(1));
+
+        assert_eq!(
+            choice(&[Record(7), Record(5), Record(5)], Some(0)),
+            Choice::Input(1)
+        );
         assert_eq!(choice(&[Record(7), Unfetched], Some(0)), Choice::Wait(None));
         assert_eq!(choice(&[Record(7), Unfetched], None), Choice::Input(0));
-        assert_eq!(choice(&[Drained(at(100)), Record(7)], Some(0)), Choice::Input(1));
-        assert_eq!(choice(&[Drained(at(90)), Record(7)], Some(50)), Choice::Wait(Some(at(140))));
-        assert_eq!(choice(&[Drained(at(50)), Record(7)], Some(50)), Choice::Input(1));
+        assert_eq!(
+            choice(&[Drained(at(100)), Record(7)], Some(0)),
+            Choice::Input(1)
+        );
+        assert_eq!(
+            choice(&[Drained(at(90)), Record(7)], Some(50)),
+            Choice::Wait(Some(at(140)))
+        );
+        assert_eq!(
+            choice(&[Drained(at(50)), Record(7)], Some(50)),
+            Choice::Input(1)
+        );
         assert_eq!(choice(&[Drained(at(90))], Some(50)), Choice::Wait(None));
     }
 }

@@ -52,7 +52,14 @@ impl Reader {
     }
 
     pub(super) fn lag(&self) -> Option<u64> {
-        Some(self.feed.end()?.get().saturating_sub(self.position.get()).max(0).cast_unsigned())
+        Some(
+            self.feed
+                .end()?
+                .get()
+                .saturating_sub(self.position.get())
+                .max(0)
+                .cast_unsigned(),
+        )
     }
 
     /// Parses the next record, if one is fetched.
@@ -60,7 +67,8 @@ impl Reader {
         if self.head.is_none()
             && let Some(record) = self.next_record(codecs)?
         {
-            (self.head, self.drained_since) = (Some(task.parse(self.source, record)), None);
+            self.head = Some(task.parse(self.source, record));
+            self.drained_since = None;
         }
         Ok(())
     }
@@ -75,9 +83,14 @@ impl Reader {
                 self.records = Some(codecs.records(&batch, &Limits::default())?);
             } else {
                 // this skips markers and aborted records
-                (self.position, self.records) = (self.fetched_to, None);
-                let Some(fetched) = self.feed.take().transpose()? else { return Ok(None) };
-                (self.batches, self.fetched_to) = (fetched.batches.into(), fetched.next_offset);
+                self.position = self.fetched_to;
+                self.records = None;
+                let Some(fetched) = self.feed.take().transpose()? else {
+                    return Ok(None);
+                };
+
+                self.batches = fetched.batches.into();
+                self.fetched_to = fetched.next_offset;
             }
         }
     }
@@ -98,11 +111,18 @@ impl Reader {
     /// A time at which the partition already had the next record. It stays the same for a whole backlog.
     pub(super) fn next_existed_at(&mut self, runtime: &Runtime) -> Instant {
         if let Some((end, time)) = self.known_end
-            && self.head.as_ref().is_some_and(|head| head.offset() < end.get())
+            && self
+                .head
+                .as_ref()
+                .is_some_and(|head| head.offset() < end.get())
         {
             return time;
         }
-        let end = self.feed.end().map_or(self.fetched_to, |end| end.max(self.fetched_to));
+
+        let end = self
+            .feed
+            .end()
+            .map_or(self.fetched_to, |end| end.max(self.fetched_to));
         let now = runtime.clock.now();
         self.known_end = Some((end, now));
         now

@@ -42,7 +42,11 @@ impl Ranking<'_> {
         let timestamp = input.next_timestamp()?;
         Some(Reverse(Next {
             // a record that will be skipped must not hold back those behind it
-            timestamp: if timestamp > self.latest_timestamp { i64::MIN } else { timestamp },
+            timestamp: if timestamp > self.latest_timestamp {
+                i64::MIN
+            } else {
+                timestamp
+            },
             looks_up: !self.part.sources[input.source].is_looked_up,
             source: input.source,
             task,
@@ -67,17 +71,30 @@ pub(super) async fn work_in_order(
         task.begin_turn(tools, unit, wall).await?;
         task.fill(tools).await?;
     }
-    let punctuation = tasks.iter().filter_map(|task| task.next_punctuation(now, wall)).min();
-    let heads = tasks.iter_mut().flat_map(|task| &mut task.readers).map(|reader| reader.head(now));
+    let punctuation = tasks
+        .iter()
+        .filter_map(|task| task.next_punctuation(now, wall))
+        .min();
+    let heads = tasks
+        .iter_mut()
+        .flat_map(|task| &mut task.readers)
+        .map(|reader| reader.head(now));
     if let Choice::Wait(until) = choose(heads, instance.config.max_task_idle, now) {
         return Ok(until.into_iter().chain(punctuation).min());
     }
 
     let part = &instance.topology.subtopologies()[tasks[0].subtopology];
     let limits = instance.limits();
-    let internal_limits = part.internal_outputs().filter_map(|topic| limits.get(topic));
-    let latest_timestamp = internal_limits.map(|limits| limits.nearest_timestamp(i64::MAX, wall)).min();
-    let ranking = Ranking { part, latest_timestamp: latest_timestamp.unwrap_or(i64::MAX) };
+    let internal_limits = part
+        .internal_outputs()
+        .filter_map(|topic| limits.get(topic));
+    let latest_timestamp = internal_limits
+        .map(|limits| limits.nearest_timestamp(i64::MAX, wall))
+        .min();
+    let ranking = Ranking {
+        part,
+        latest_timestamp: latest_timestamp.unwrap_or(i64::MAX),
+    };
 
     // Each reader now has a record or is at the end of its partition.
     let mut oldest_first = BinaryHeap::new();
@@ -87,7 +104,9 @@ pub(super) async fn work_in_order(
             if let Some(next) = ranking.next_of(reader, task_index, reader_index) {
                 oldest_first.push(next);
             } else if tools.upstream.covers(&reader.at.topic) {
-                let complete_before = tools.upstream.complete_before(&reader.at, reader.position());
+                let complete_before = tools
+                    .upstream
+                    .complete_before(&reader.at, reader.position());
                 drained.push((complete_before, reader.at.topic.clone()));
             }
         }
@@ -95,13 +114,17 @@ pub(super) async fn work_in_order(
     drained.sort();
 
     for _ in 0..SLICE_RECORDS_MAX {
-        let Some(Reverse(next)) = oldest_first.pop() else { break };
+        let Some(Reverse(next)) = oldest_first.pop() else {
+            break;
+        };
         let task = &mut *tasks[next.task];
 
         if let Some((complete_before, _)) = drained.first() {
             let existed_at = task.readers[next.reader].next_existed_at(&instance.runtime);
             if *complete_before <= Some(existed_at) {
-                drained.iter().for_each(|(_, topic)| tools.upstream.request(topic, existed_at));
+                drained
+                    .iter()
+                    .for_each(|(_, topic)| tools.upstream.request(topic, existed_at));
                 return Ok(punctuation);
             }
         }

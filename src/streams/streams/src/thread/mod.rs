@@ -57,7 +57,9 @@ struct Thread {
 
 /// Runs thread `number` until the instance stops.
 pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
-    let (client, control) = (instance.client.with_own_connections(), &instance.control);
+    let client = instance.client.with_own_connections();
+    let control = &instance.control;
+
     // a restart uses the same ids, so it fences the transaction of the earlier process and takes its place
     let member_id = format!("{}-{number}", instance.state.process_id);
     let transactional_id = format!("{}-{member_id}", instance.topology.application_id());
@@ -65,31 +67,40 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
         () = control.until_stopping() => return,
         Some(writer) = start_writer(&instance, &client, &transactional_id) => writer,
     };
+
     let mut thread = Thread::join(&instance, client, number, member_id);
     while !control.orders().is_stopping {
         thread.reassign();
         let limits = instance.limits();
+
         if let Err(mut setback) = thread.cycle(&mut writer).await {
             if let Setback::Fatal(error) = &setback
                 && instance.learn_from_refusal(error, &limits).await
             {
                 setback = Setback::Retry(error.to_string());
             }
-            let is_last = control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
+
+            let is_last =
+                control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
             let setback = match setback {
                 Setback::Retry(reason) if is_last => StreamsError::LastCommit(reason).into(),
                 setback => setback,
             };
             thread.report.aborts += 1;
             thread.drop_active_tasks();
+
             if instance
-                .may_retry(&format!("the work of thread {number} since its last commit"), setback)
+                .may_retry(
+                    &format!("the work of thread {number} since its last commit"),
+                    setback,
+                )
                 .await
             {
                 writer.recover(&thread.client).await;
             }
         }
     }
+
     thread.keep_only(&Tasks::default());
     thread.publish();
     writer.close(&thread.client).await;
@@ -97,32 +108,49 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
 }
 
 /// Also waits for the global tables, since tasks cannot work without them.
-async fn start_writer(instance: &Instance, client: &Client, transactional_id: &str) -> Option<Writer> {
+async fn start_writer(
+    instance: &Instance,
+    client: &Client,
+    transactional_id: &str,
+) -> Option<Writer> {
     let globals = instance.topology.global_stores().len();
     instance
         .control
         .changed
-        .until(|| instance.reports.with_now(|reports| reports.loaded_globals == globals))
+        .until(|| {
+            instance
+                .reports
+                .with_now(|reports| reports.loaded_globals == globals)
+        })
         .await;
+
     loop {
         match Writer::start(client, &instance.config, transactional_id).await {
             Ok(writer) => return Some(writer),
-            Err(setback) => instance.may_retry("the producer", setback).await.then_some(())?,
+            Err(setback) => instance
+                .may_retry("the producer", setback)
+                .await
+                .then_some(())?,
         }
     }
 }
 
 impl Thread {
     fn join(instance: &Arc<Instance>, client: Client, number: usize, member_id: String) -> Thread {
-        let Instance { topology, config, .. } = &**instance;
-        let (process, wake) = (instance.state.process_id.to_string(), Arc::new(Notify::new()));
+        let Instance {
+            topology, config, ..
+        } = &**instance;
+        let process = instance.state.process_id.to_string();
+        let wake = Arc::new(Notify::new());
         let mut member = StreamsMemberConfig::new(
             topology.application_id(),
             &process,
             topics::for_group(topology, config),
         );
-        (member.member_id, member.endpoint) = (Some(member_id), config.endpoint.clone());
+        member.member_id = Some(member_id);
+        member.endpoint = config.endpoint.clone();
         member.rebalance_timeout = config.max_poll_interval;
+
         Thread {
             number,
             membership: Membership::join(instance, &client, member, &wake),
@@ -153,15 +181,19 @@ impl Thread {
         if std::mem::replace(&mut self.topics_version, version) != version {
             self.drop_active_tasks();
         }
+
         let assigned = self.membership.accept();
         self.is_assigned = assigned.is_some();
         let mut tasks = assigned.unwrap_or_default();
         tasks.standby.append(&mut tasks.warmup);
         self.keep_only(&tasks);
+
         for id in tasks.active {
             if !self.running.contains_key(&id) && !self.starting.contains_key(&id) {
                 let (sender, receiver) = oneshot::channel();
-                let (owner, task, wake) = (instance.clone(), id.clone(), self.tools.wake.clone());
+                let owner = instance.clone();
+                let task = id.clone();
+                let wake = self.tools.wake.clone();
                 let client = self.client.clone();
                 let job = instance.job("streams-restore", async move {
                     if prepare(&owner, &client, &task)
@@ -174,19 +206,25 @@ impl Thread {
                 self.starting.insert(id, (job, receiver));
             }
         }
+
         for id in tasks.standby {
             self.standby.entry(id).or_insert_with_key(|id| {
                 instance.job("streams-standby", stand_by(instance.clone(), id.clone()))
             });
         }
+
         self.publish();
     }
 
     fn keep_only(&mut self, tasks: &Tasks) {
-        for (id, task) in self.running.extract_if(.., |id, _| !tasks.active.contains(id)) {
+        for (id, task) in self
+            .running
+            .extract_if(.., |id, _| !tasks.active.contains(id))
+        {
             tracing::info!("task {id} has stopped on thread {}", self.number);
             self.report.retired += task.counters();
         }
+
         self.starting.retain(|id, _| tasks.active.contains(id));
         self.standby.retain(|id, _| tasks.standby.contains(id));
         self.share_cache();
@@ -194,7 +232,10 @@ impl Thread {
 
     /// Drops what is not committed. The stores keep the rest.
     fn drop_active_tasks(&mut self) {
-        self.keep_only(&Tasks { standby: self.standby.keys().cloned().collect(), ..Tasks::default() });
+        self.keep_only(&Tasks {
+            standby: self.standby.keys().cloned().collect(),
+            ..Tasks::default()
+        });
         self.tools.outbox = Outbox::new(&self.tools.instance);
         self.membership.set_busy(None);
         self.is_assigned = false;
@@ -202,9 +243,15 @@ impl Thread {
     }
 
     fn share_cache(&mut self) {
-        let stateful = self.running.values().filter(|task| task.store_count() > 0).count();
+        let stateful = self
+            .running
+            .values()
+            .filter(|task| task.store_count() > 0)
+            .count();
         let bytes = self.tools.instance.budget.caches / stateful.max(1);
-        self.running.values_mut().for_each(|task| task.set_cache_limit(bytes));
+        self.running
+            .values_mut()
+            .for_each(|task| task.set_cache_limit(bytes));
     }
 
     fn start_restored_tasks(&mut self) -> Result<(), Setback> {
@@ -214,17 +261,21 @@ impl Thread {
         for (id, prepared) in Vec::from_iter(self.starting.iter_mut().filter_map(done)) {
             tracing::info!("task {id} runs on thread {}", self.number);
             self.starting.remove(&id);
-            self.running.insert(id.clone(), ActiveTask::start(&self.tools, id, prepared)?);
+            self.running
+                .insert(id.clone(), ActiveTask::start(&self.tools, id, prepared)?);
             self.share_cache();
             self.publish();
         }
+
         Ok(())
     }
 
     /// Works until a commit is due or the tasks change, and commits.
     async fn cycle(&mut self, writer: &mut Writer) -> Result<(), Setback> {
         let instance = self.tools.instance.clone();
-        let (runtime, mut unit) = (&instance.runtime, writer.begin().await?);
+        let runtime = &instance.runtime;
+
+        let mut unit = writer.begin().await?;
         loop {
             let orders = instance.control.orders();
             if orders.is_stopping
@@ -233,21 +284,33 @@ impl Thread {
             {
                 break;
             }
+
             self.start_restored_tasks()?;
-            let more_at = if orders.is_paused { None } else { self.work(&mut unit).await? };
-            let commit_at = self.running.values().any(|task| task.is_dirty).then(|| self.next_commit());
+            let more_at = if orders.is_paused {
+                None
+            } else {
+                self.work(&mut unit).await?
+            };
+            let commit_at = self
+                .running
+                .values()
+                .any(|task| task.is_dirty)
+                .then(|| self.next_commit());
             let now = runtime.clock.now();
             if commit_at.is_some_and(|at| at <= now) || self.has_too_many_changes() {
                 break;
             }
+
             if more_at.is_some_and(|at| at <= now) {
                 runtime.tasks.yield_now().await;
             } else {
                 self.tools.outbox.send(&mut unit).await?;
                 self.publish();
-                self.wait(orders, more_at.into_iter().chain(commit_at).min()).await;
+                self.wait(orders, more_at.into_iter().chain(commit_at).min())
+                    .await;
             }
         }
+
         self.commit(unit).await?;
         instance.state.until_room().await;
         Ok(())
@@ -256,7 +319,9 @@ impl Thread {
     fn next_commit(&self) -> Instant {
         let interval = self.tools.instance.config.commit_after();
         if self.tools.upstream.is_awaited() {
-            return self.last_commit.after(interval.min(AWAITED_COMMIT_INTERVAL));
+            return self
+                .last_commit
+                .after(interval.min(AWAITED_COMMIT_INTERVAL));
         }
         self.last_commit.after(interval)
     }
@@ -265,28 +330,40 @@ impl Thread {
     async fn work(&mut self, unit: &mut Unit<'_>) -> Result<Option<Instant>, Setback> {
         let instance = self.tools.instance.clone();
         let commit_at = self.next_commit();
-        let mut room = instance.budget.uncommitted.saturating_sub(self.uncommitted_bytes());
+        let mut room = instance
+            .budget
+            .uncommitted
+            .saturating_sub(self.uncommitted_bytes());
 
         // To keep the order of time, tasks that write the same repartition topics share one turn. They wait for those
         // of them that are still being restored.
         let is_ordered = instance.keeps_time_order();
         let shares_turn = |subtopology: usize| {
-            is_ordered && !instance.topology.subtopologies()[subtopology].repartition_sinks.is_empty()
+            is_ordered
+                && !instance.topology.subtopologies()[subtopology]
+                    .repartition_sinks
+                    .is_empty()
         };
         let mut tasks = Vec::new();
         for (id, task) in &mut self.running {
-            let is_incomplete = || self.starting.keys().any(|other| other.subtopology == id.subtopology);
+            let is_incomplete = || {
+                self.starting
+                    .keys()
+                    .any(|other| other.subtopology == id.subtopology)
+            };
             if !(shares_turn(task.subtopology) && is_incomplete()) {
                 tasks.push(task);
             }
         }
-        let mut turns =
-            Vec::from_iter(tasks.chunk_by_mut(|one, other| {
-                one.subtopology == other.subtopology && shares_turn(one.subtopology)
-            }));
+        let mut turns = Vec::from_iter(tasks.chunk_by_mut(|one, other| {
+            one.subtopology == other.subtopology && shares_turn(one.subtopology)
+        }));
 
-        let uncommitted =
-            |turn: &[&mut ActiveTask]| turn.iter().map(|task| task.uncommitted_bytes()).sum::<usize>();
+        let uncommitted = |turn: &[&mut ActiveTask]| {
+            turn.iter()
+                .map(|task| task.uncommitted_bytes())
+                .sum::<usize>()
+        };
         let mut more_at = None;
         for _ in 0..turns.len() {
             self.last_turn = (self.last_turn + 1) % turns.len();
@@ -313,7 +390,10 @@ impl Thread {
     }
 
     fn uncommitted_bytes(&self) -> usize {
-        self.running.values().map(ActiveTask::uncommitted_bytes).sum()
+        self.running
+            .values()
+            .map(ActiveTask::uncommitted_bytes)
+            .sum()
     }
 
     fn has_too_many_changes(&self) -> bool {
@@ -321,8 +401,13 @@ impl Thread {
     }
 
     async fn wait(&mut self, orders: Orders, until: Option<Instant>) {
-        let Instance { runtime, control, .. } = &*self.tools.instance;
-        let timer = until.map_or_else(|| Box::pin(std::future::pending()) as _, |at| runtime.sleep_until(at));
+        let Instance {
+            runtime, control, ..
+        } = &*self.tools.instance;
+        let timer = until.map_or_else(
+            || Box::pin(std::future::pending()) as _,
+            |at| runtime.sleep_until(at),
+        );
         milena_runtime::select! {
             () = self.tools.wake.notified() => {}
             () = control.changed.until(|| control.orders() != orders) => {}
@@ -332,11 +417,15 @@ impl Thread {
 
     async fn commit(&mut self, mut unit: Unit<'_>) -> Result<(), Setback> {
         let instance = self.tools.instance.clone();
-        let mut dirty: Vec<&mut ActiveTask> =
-            self.running.values_mut().filter(|task| task.is_dirty).collect();
+        let mut dirty: Vec<&mut ActiveTask> = self
+            .running
+            .values_mut()
+            .filter(|task| task.is_dirty)
+            .collect();
         if dirty.is_empty() {
             return Ok(());
         }
+
         let member = || {
             instance.control.outcome()?;
             self.membership
@@ -344,26 +433,41 @@ impl Thread {
                 .ok_or_else(|| Setback::Retry("the group has removed this member".to_owned()))
         };
         member()?;
+
         for task in &mut dirty {
             self.membership.set_busy(Some(instance.runtime.clock.now()));
             task.flush(&mut self.tools, &mut unit).await?;
             self.membership.set_busy(None);
         }
+
         self.tools.outbox.send(&mut unit).await?;
+
         // a store forgets what it has passed on, so that comes first: the output, then the stores further down
-        for index in (0..dirty.iter().map(|task| task.store_count()).max().unwrap_or(0)).rev() {
+        for index in (0..dirty
+            .iter()
+            .map(|task| task.store_count())
+            .max()
+            .unwrap_or(0))
+            .rev()
+        {
             unit.barrier().await?;
             for task in &mut dirty {
                 task.send_changes(index, &mut self.tools, &mut unit).await?;
             }
         }
+
         unit.flush().await?;
         let mut offsets = CommittedOffsets::new();
         for task in &mut dirty {
             task.add_offsets(&mut offsets).await?;
         }
-        let assumed: Vec<_> = dirty.iter().flat_map(|task| task.assumed_offsets()).collect();
-        unit.commit(&self.client, &member()?, &offsets, &assumed).await?;
+
+        let assumed: Vec<_> = dirty
+            .iter()
+            .flat_map(|task| task.assumed_offsets())
+            .collect();
+        unit.commit(&self.client, &member()?, &offsets, &assumed)
+            .await?;
         dirty.iter_mut().for_each(|task| task.committed(&instance));
         self.report.commits += 1;
         self.last_commit = instance.runtime.clock.now();
@@ -371,20 +475,31 @@ impl Thread {
     }
 
     fn publish(&self) {
-        let metrics = |role, records, lag| TaskMetrics { thread: self.number, role, records, lag };
+        let metrics = |role, records, lag| TaskMetrics {
+            thread: self.number,
+            role,
+            records,
+            lag,
+        };
         let waiting = self
             .starting
             .keys()
             .map(|id| (id, Role::Restoring))
             .chain(self.standby.keys().map(|id| (id, Role::Standby)));
-        let waiting = waiting.map(|(id, role)| (id.clone(), metrics(role, Counters::default(), None)));
-        let running = self
-            .running
-            .iter()
-            .map(|(id, task)| (id.clone(), metrics(Role::Active, task.counters(), task.lag())));
+        let waiting =
+            waiting.map(|(id, role)| (id.clone(), metrics(role, Counters::default(), None)));
+        let running = self.running.iter().map(|(id, task)| {
+            (
+                id.clone(),
+                metrics(Role::Active, task.counters(), task.lag()),
+            )
+        });
         let is_running = self.is_assigned && self.starting.is_empty();
-        let report =
-            ThreadReport { is_running, tasks: waiting.chain(running).collect(), ..self.report.clone() };
+        let report = ThreadReport {
+            is_running,
+            tasks: waiting.chain(running).collect(),
+            ..self.report.clone()
+        };
         let instance = &self.tools.instance;
         let old = instance
             .reports

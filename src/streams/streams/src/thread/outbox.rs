@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use milena_client::{PartitionIndex, Payload, Timestamp, TopicName, TopicPartition, partition_of_key};
+use milena_client::{
+    PartitionIndex, Payload, Timestamp, TopicName, TopicPartition, partition_of_key,
+};
 use milena_streams_core::Output;
 
 use super::writer::Unit;
@@ -44,14 +46,30 @@ impl Outbox {
 
     /// Fails with a sentence if no broker would accept the record.
     pub(super) fn push(&mut self, instance: &Instance, output: Output) -> Result<(), String> {
-        let Output { topic, key, value, timestamp, headers, partition, partition_key } = output;
-        let payload = Payload { timestamp: Timestamp(timestamp), key, value, headers };
-        let (size, max) = (payload.size_max(), instance.config.max_request_bytes);
+        let Output {
+            topic,
+            key,
+            value,
+            timestamp,
+            headers,
+            partition,
+            partition_key,
+        } = output;
+
+        let payload = Payload {
+            timestamp: Timestamp(timestamp),
+            key,
+            value,
+            headers,
+        };
+        let size = payload.size_max();
+        let max = instance.config.max_request_bytes;
         if size > max {
             return Err(format!(
                 "a record for topic {topic} has {size} bytes, but max.request.size is {max}"
             ));
         }
+
         let queues = match self.topics.get_mut(&topic) {
             Some(queues) => queues,
             None => {
@@ -59,16 +77,23 @@ impl Outbox {
                 let count = instance
                     .partition_count(&topic)
                     .ok_or_else(|| format!("topic {topic} has no partitions"))?;
-                self.topics.entry(topic.clone()).or_insert(vec![Vec::new(); count as usize])
+                self.topics
+                    .entry(topic.clone())
+                    .or_insert(vec![Vec::new(); count as usize])
             }
         };
+
         let index = match (partition, partition_key.as_ref().or(payload.key.as_ref())) {
             (Some(partition), _) => partition,
             (None, Some(key)) => partition_of_key(key, queues.len() as i32).get(),
             (None, None) => (self.round % queues.len()) as i32,
         };
-        let queue = usize::try_from(index).ok().and_then(|index| queues.get_mut(index));
-        queue.ok_or_else(|| format!("topic {topic} has no partition {index}"))?.push(payload);
+        let queue = usize::try_from(index)
+            .ok()
+            .and_then(|index| queues.get_mut(index));
+        queue
+            .ok_or_else(|| format!("topic {topic} has no partition {index}"))?
+            .push(payload);
         self.bytes += size + size_of::<Payload>();
         Ok(())
     }
@@ -77,15 +102,20 @@ impl Outbox {
         if take(&mut self.bytes) == 0 {
             return Ok(());
         }
+
         self.round += 1;
         for (topic, queues) in &mut self.topics {
             for (partition, queue) in (0..).zip(queues) {
                 if !queue.is_empty() {
-                    let at = TopicPartition { topic: topic.clone(), partition: PartitionIndex(partition) };
+                    let at = TopicPartition {
+                        topic: topic.clone(),
+                        partition: PartitionIndex(partition),
+                    };
                     unit.send(&at, take(queue)).await?;
                 }
             }
         }
+
         Ok(())
     }
 }

@@ -51,19 +51,34 @@ impl Upstream {
             return Upstream { by_topic };
         }
 
-        let joins = instance.topology.subtopologies().iter().filter(|part| part.sources.len() > 1);
-        for source in joins.flat_map(|part| &part.sources).filter(|source| source.repartition.is_some()) {
+        let joins = instance
+            .topology
+            .subtopologies()
+            .iter()
+            .filter(|part| part.sources.len() > 1);
+        for source in joins
+            .flat_map(|part| &part.sources)
+            .filter(|source| source.repartition.is_some())
+        {
             // the task would wait for itself
-            if upstream_of(&instance.topology, &source.topic).iter().any(|other| other.topic == source.topic)
+            if upstream_of(&instance.topology, &source.topic)
+                .iter()
+                .any(|other| other.topic == source.topic)
             {
                 continue;
             }
+
             let checker = Arc::new(Checker {
                 checks: instance.runtime.shared(Checks::default()),
                 requested: Notify::new(),
             });
-            let run = checker.clone().run(instance.clone(), source.clone(), wake.clone());
-            by_topic.insert(source.topic.clone(), (checker, instance.job("streams-upstream", run)));
+            let run = checker
+                .clone()
+                .run(instance.clone(), source.clone(), wake.clone());
+            by_topic.insert(
+                source.topic.clone(),
+                (checker, instance.job("streams-upstream", run)),
+            );
         }
         Upstream { by_topic }
     }
@@ -77,21 +92,27 @@ impl Upstream {
     pub(super) fn complete_before(&self, at: &TopicPartition, position: Offset) -> Option<Instant> {
         let (checker, _) = self.by_topic.get(&at.topic)?;
         checker.checks.with_now(|checks| {
-            checks.began.filter(|_| checks.ends.get(at).is_some_and(|end| position >= *end))
+            checks
+                .began
+                .filter(|_| checks.ends.get(at).is_some_and(|end| position >= *end))
         })
     }
 
     /// Asks for a check of `topic` that begins after `time`, unless there has been one.
     pub(super) fn request(&self, topic: &TopicName, time: Instant) {
         if let Some((checker, _)) = self.by_topic.get(topic) {
-            checker.checks.with_now(|checks| checks.wanted_after = checks.wanted_after.max(Some(time)));
+            checker
+                .checks
+                .with_now(|checks| checks.wanted_after = checks.wanted_after.max(Some(time)));
             checker.requested.notify_one();
         }
     }
 
     /// Whether a task waits for a check.
     pub(super) fn is_awaited(&self) -> bool {
-        self.by_topic.values().any(|(checker, _)| checker.checks.with_now(|checks| checks.is_due()))
+        self.by_topic
+            .values()
+            .any(|(checker, _)| checker.checks.with_now(|checks| checks.is_due()))
     }
 }
 
@@ -122,13 +143,25 @@ impl Checker {
     }
 }
 
-async fn check(instance: &Instance, source: &Source) -> Result<BTreeMap<TopicPartition, Offset>, Setback> {
-    let Instance { client, topology, .. } = instance;
-    until_processed(client, topology.application_id(), &upstream_of(topology, &source.topic)).await?;
+async fn check(
+    instance: &Instance,
+    source: &Source,
+) -> Result<BTreeMap<TopicPartition, Offset>, Setback> {
+    let Instance {
+        client, topology, ..
+    } = instance;
+    until_processed(
+        client,
+        topology.application_id(),
+        &upstream_of(topology, &source.topic),
+    )
+    .await?;
 
     let ends = ends_of(client, source).await?;
     if ends.is_empty() {
-        return Err(Setback::Retry("the broker does not know the topic yet".to_owned()));
+        return Err(Setback::Retry(
+            "the broker does not know the topic yet".to_owned(),
+        ));
     }
     Ok(ends)
 }

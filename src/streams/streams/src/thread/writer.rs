@@ -33,16 +33,26 @@ impl Writer {
         transactional_id: &str,
     ) -> Result<Writer, Setback> {
         if config.guarantee == Guarantee::AtLeastOnce {
-            return Ok(Writer::Plain(Producer::new(client, config.producer()), config.producer()));
+            return Ok(Writer::Plain(
+                Producer::new(client, config.producer()),
+                config.producer(),
+            ));
         }
+
         let mut settings = TransactionConfig::new(transactional_id);
-        (settings.timeout, settings.producer) = (config.transaction_timeout, config.producer());
-        Ok(Writer::Transactional(TransactionalProducer::init(client, settings.clone()).await?, settings))
+        settings.timeout = config.transaction_timeout;
+        settings.producer = config.producer();
+        Ok(Writer::Transactional(
+            TransactionalProducer::init(client, settings.clone()).await?,
+            settings,
+        ))
     }
 
     pub(super) async fn begin(&mut self) -> Result<Unit<'_>, Setback> {
         Ok(match self {
-            Writer::Transactional(producer, _) => Unit::Transaction(Box::new(producer.begin().await?)),
+            Writer::Transactional(producer, _) => {
+                Unit::Transaction(Box::new(producer.begin().await?))
+            }
             Writer::Plain(producer, _) => Unit::Plain(producer),
         })
     }
@@ -53,8 +63,11 @@ impl Writer {
         match self {
             Writer::Transactional(producer, config) => {
                 // by an administrator, or by a late request of an earlier process
-                let is_fenced = matches!(producer.begin().await, Err(TransactionError::Fenced { .. }));
-                if is_fenced && let Ok(new) = TransactionalProducer::init(client, config.clone()).await {
+                let is_fenced =
+                    matches!(producer.begin().await, Err(TransactionError::Fenced { .. }));
+                if is_fenced
+                    && let Ok(new) = TransactionalProducer::init(client, config.clone()).await
+                {
                     *producer = new;
                 }
             }
@@ -68,7 +81,10 @@ impl Writer {
 
     pub(super) async fn close(self, client: &Client) {
         if let Writer::Transactional(producer, _) = self
-            && let Ok(Err(error)) = client.runtime().timeout(ABORT_TIMEOUT, producer.close()).await
+            && let Ok(Err(error)) = client
+                .runtime()
+                .timeout(ABORT_TIMEOUT, producer.close())
+                .await
         {
             tracing::warn!("the last transaction stays open until its timeout: {error}");
         }
@@ -124,6 +140,7 @@ impl Unit<'_> {
             }
             Unit::Plain(_) => client.commit_as_member(member, offsets).await?,
         }
+
         Ok(())
     }
 }
@@ -135,9 +152,20 @@ async fn check_start(
     group: &str,
     assumed: &[(TopicPartition, Option<Offset>)],
 ) -> Result<(), Setback> {
-    let committed = client.committed_offsets(&[group]).await?.remove(group).transpose()?.unwrap_or_default();
-    match assumed.iter().find(|(at, offset)| committed.get(at).map(|committed| committed.offset) != *offset) {
-        Some((at, _)) => Err(Setback::Retry(format!("the task of {at} has started from an outdated offset"))),
+    let committed = client
+        .committed_offsets(&[group])
+        .await?
+        .remove(group)
+        .transpose()?
+        .unwrap_or_default();
+
+    match assumed
+        .iter()
+        .find(|(at, offset)| committed.get(at).map(|committed| committed.offset) != *offset)
+    {
+        Some((at, _)) => Err(Setback::Retry(format!(
+            "the task of {at} has started from an outdated offset"
+        ))),
         None => Ok(()),
     }
 }

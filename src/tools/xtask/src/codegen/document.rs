@@ -11,34 +11,63 @@ const SERVICE: &str = "src/server/broker/src/service.rs";
 
 /// The text of the document.
 pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, String> {
-    let service = fs::read_to_string(root.join(SERVICE)).map_err(|error| format!("{SERVICE}: {error}"))?;
+    let service =
+        fs::read_to_string(root.join(SERVICE)).map_err(|error| format!("{SERVICE}: {error}"))?;
     let served = served(&service)?;
-    let mut requests: Vec<&Message> =
-        messages.iter().map(|(_, message)| message).filter(|message| message.role == "request").collect();
+    let mut requests: Vec<&Message> = messages
+        .iter()
+        .map(|(_, message)| message)
+        .filter(|message| message.role == "request")
+        .collect();
     requests.sort_by_key(|message| message.key);
+
     let names: Vec<&str> = requests.iter().map(|one| api(one)).collect();
     if let Some(unknown) = served.iter().find(|name| !names.contains(&name.as_str())) {
         return Err(format!("{SERVICE}: there is no API {unknown}"));
     }
+
     let mut out = String::from(HEAD);
     let _ = writeln!(
         out,
         "\n{} APIs, {} messages at {} versions. Milena's broker serves {} APIs to clients now.\n",
         requests.len(),
         messages.len(),
-        messages.iter().map(|(_, one)| count(one.versions)).sum::<usize>(),
+        messages
+            .iter()
+            .map(|(_, one)| count(one.versions))
+            .sum::<usize>(),
         served.len()
     );
-    out.push_str("| key | API | known | stable | advertised | flexible from | listeners | served |\n");
+
+    out.push_str(
+        "| key | API | known | stable | advertised | flexible from | listeners | served |\n",
+    );
     out.push_str("| ---: | --- | --- | --- | --- | ---: | --- | --- |\n");
+
     for one in requests {
         let key = one.key.expect("a request has an API key");
         let known = one.versions;
-        let stable = Versions { low: known.low, high: known.high - i16::from(one.latest_is_unstable) };
+        let stable = Versions {
+            low: known.low,
+            high: known.high - i16::from(one.latest_is_unstable),
+        };
+
         // librdkafka derives a broker's features from the oldest version of Produce (KAFKA-18659)
-        let advertised = Versions { low: if key == 0 { 0 } else { stable.low }, high: stable.high };
-        let flexible = if one.flexible.is_empty() { "never".into() } else { one.flexible.low.to_string() };
-        let served = if served.iter().any(|name| name == api(one)) { "yes" } else { "" };
+        let advertised = Versions {
+            low: if key == 0 { 0 } else { stable.low },
+            high: stable.high,
+        };
+        let flexible = if one.flexible.is_empty() {
+            "never".into()
+        } else {
+            one.flexible.low.to_string()
+        };
+        let served = if served.iter().any(|name| name == api(one)) {
+            "yes"
+        } else {
+            ""
+        };
+
         let _ = writeln!(
             out,
             "| {key} | {} | {} | {} | {} | {flexible} | {} | {served} |",
@@ -49,6 +78,7 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
             one.listeners.join(", "),
         );
     }
+
     Ok(out)
 }
 

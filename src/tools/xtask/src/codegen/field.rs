@@ -48,13 +48,16 @@ impl<'a> Lines<'a> {
         for field in &fields {
             self.read_field(&mut out, field);
         }
+
         if has_tags(self.message, self.one) {
             self.read_tags(&mut out, &fields);
         }
+
         let mut names: Vec<String> = fields.iter().map(|field| initializer(field)).collect();
         if has_tags(self.message, self.one) {
             names.push("unknown_tagged_fields".into());
         }
+
         let _ = writeln!(out, "Ok({} {{ {} }})", self.one.name, names.join(", "));
         self.with_flexible(out)
     }
@@ -68,10 +71,17 @@ impl<'a> Lines<'a> {
         let mutable = if tagged.is_empty() { "" } else { "mut " };
         let _ = match condition(untagged, self.one.versions) {
             Condition::Never => writeln!(out, "let {mutable}{name} = {default};"),
-            Condition::Always => writeln!(out, "let {mutable}{name} = {};", self.read_value(field, untagged)),
+            Condition::Always => writeln!(
+                out,
+                "let {mutable}{name} = {};",
+                self.read_value(field, untagged)
+            ),
             Condition::If(test) => {
                 let value = self.read_value(field, untagged);
-                writeln!(out, "let {mutable}{name} = if {test} {{ {value} }} else {{ {default} }};")
+                writeln!(
+                    out,
+                    "let {mutable}{name} = if {test} {{ {value} }} else {{ {default} }};"
+                )
             }
         };
     }
@@ -80,18 +90,25 @@ impl<'a> Lines<'a> {
         if !is_optional(field, self.one.versions) {
             return self.read_plain(field, possible);
         }
+
         let plain = || format!("Some({})", self.read_plain(field, possible));
         match condition(field.nullable, possible) {
             Condition::Never => plain(),
             Condition::Always => self.read_nullable(field, possible),
             Condition::If(test) => {
-                format!("if {test} {{ {} }} else {{ {} }}", self.read_nullable(field, possible), plain())
+                format!(
+                    "if {test} {{ {} }} else {{ {} }}",
+                    self.read_nullable(field, possible),
+                    plain()
+                )
             }
         }
     }
 
     fn read_plain(&self, field: &Field, possible: Versions) -> String {
-        let (place, compact) = (self.place(field), self.compact(field, possible));
+        let place = self.place(field);
+        let compact = self.compact(field, possible);
+
         match &field.kind {
             Type::String => format!("d.string({compact}, {place})?"),
             Type::Bytes => format!("d.bytes({compact}, {place})?"),
@@ -104,12 +121,17 @@ impl<'a> Lines<'a> {
                     format!("d.array({compact}, {place}, |d| {read})?")
                 }
             },
-            kind => format!("d.{}({place})?", scalar(kind).expect("the rest are scalars")),
+            kind => format!(
+                "d.{}({place})?",
+                scalar(kind).expect("the rest are scalars")
+            ),
         }
     }
 
     fn read_nullable(&self, field: &Field, possible: Versions) -> String {
-        let (place, compact) = (self.place(field), self.compact(field, possible));
+        let place = self.place(field);
+        let compact = self.compact(field, possible);
+
         match &field.kind {
             Type::String => format!("d.nullable_string({compact}, {place})?"),
             Type::Bytes => format!("d.nullable_bytes({compact}, {place})?"),
@@ -119,7 +141,10 @@ impl<'a> Lines<'a> {
                 format!("d.{reader}({place}, |d| {name}::decode(d, version))?")
             }
             Type::Array(element) => match number(element) {
-                Some(number) => format!("d.nullable_numbers({compact}, {place}, {})?", number.reader()),
+                Some(number) => format!(
+                    "d.nullable_numbers({compact}, {place}, {})?",
+                    number.reader()
+                ),
                 None => {
                     let read = self.read_element(element, &compact, &place);
                     format!("d.nullable_array({compact}, {place}, |d| {read})?")
@@ -134,7 +159,10 @@ impl<'a> Lines<'a> {
             Type::String => format!("d.string({compact}, {place})"),
             Type::Bytes => format!("d.bytes({compact}, {place})"),
             Type::Struct(name) => format!("{name}::decode(d, version)"),
-            kind => format!("d.{}({place})", scalar(kind).expect("no definition has arrays of arrays")),
+            kind => format!(
+                "d.{}({place})",
+                scalar(kind).expect("no definition has arrays of arrays")
+            ),
         }
     }
 
@@ -144,7 +172,10 @@ impl<'a> Lines<'a> {
         for field in sorted_by_tag(fields, self.one.versions) {
             let present = field.tagged.and(self.one.versions);
             let possible = self.message.flexible.and(self.one.versions);
-            let (tag, name, value) = (field.tag, local_name(&field.name), self.read_value(field, present));
+            let tag = field.tag;
+            let name = local_name(&field.name);
+            let value = self.read_value(field, present);
+
             match condition(present, possible) {
                 Condition::If(test) => {
                     let _ = writeln!(arms, "{tag} if {test} => {name} = {value},");
@@ -158,6 +189,7 @@ impl<'a> Lines<'a> {
                 }
             }
         }
+
         let read = if arms.is_empty() {
             format!("d.unknown_tags({place})?")
         } else {
@@ -165,6 +197,7 @@ impl<'a> Lines<'a> {
                 "d.tags({place}, |d, tag| {{\nmatch tag {{\n{arms}_ => return Ok(false),\n}}\nOk(true)\n}})?"
             )
         };
+
         let _ = match condition(self.message.flexible, self.one.versions) {
             Condition::Always => writeln!(out, "let unknown_tagged_fields = {read};"),
             _ => writeln!(
@@ -183,16 +216,19 @@ impl<'a> Lines<'a> {
                 run.push(*field);
                 continue;
             }
+
             // a field that is only in tags writes nothing here and does not end the run
             if !self.untagged(field).and(self.one.versions).is_empty() {
                 self.write_run(&mut out, &std::mem::take(&mut run));
             }
             self.write_field(&mut out, field);
         }
+
         self.write_run(&mut out, &run);
         if has_tags(self.message, self.one) {
             self.write_tags(&mut out, &fields);
         }
+
         out.push_str("Ok(())\n");
         self.with_flexible(out)
     }
@@ -205,7 +241,11 @@ impl<'a> Lines<'a> {
         if tagged.is_empty() {
             return present;
         }
-        present.and(Versions { low: i16::MIN, high: tagged.low - 1 })
+
+        present.and(Versions {
+            low: i16::MIN,
+            high: tagged.low - 1,
+        })
     }
 
     /// Whether the field has a fixed size and is never tagged.
@@ -219,10 +259,13 @@ impl<'a> Lines<'a> {
         if run.len() < 2 {
             return run.iter().for_each(|field| self.write_field(out, field));
         }
-        let (mut lines, mut lost) = (String::new(), String::new());
+
+        let mut lines = String::new();
+        let mut lost = String::new();
         for field in run {
             let kind = scalar(&field.kind).expect("only numbers are in a run");
             let line = format!("w.{kind}(self.{});", field_name(&field.name));
+
             match condition(self.untagged(field), self.one.versions) {
                 Condition::If(test) => {
                     let _ = writeln!(lines, "if {test} {{ {line} }}");
@@ -231,15 +274,25 @@ impl<'a> Lines<'a> {
                     let _ = writeln!(lines, "{line}");
                 }
             }
-            if let (here @ Condition::If(_), false) =
-                (condition(self.untagged(field), self.one.versions), field.ignorable)
-            {
-                let (is_default, place) = (self.is_default(field), self.place(field));
-                let _ =
-                    writeln!(lost, "if {} {{ e.absent({is_default}, {place})?; }}", here.negated().text());
+
+            if let (here @ Condition::If(_), false) = (
+                condition(self.untagged(field), self.one.versions),
+                field.ignorable,
+            ) {
+                let is_default = self.is_default(field);
+                let place = self.place(field);
+                let _ = writeln!(
+                    lost,
+                    "if {} {{ e.absent({is_default}, {place})?; }}",
+                    here.negated().text()
+                );
             }
         }
-        let size: usize = run.iter().filter_map(|field| scalar_size(&field.kind)).sum();
+
+        let size: usize = run
+            .iter()
+            .filter_map(|field| scalar_size(&field.kind))
+            .sum();
         let _ = writeln!(out, "e.fixed::<{size}>(|w| {{\n{lines}}});\n{lost}");
     }
 
@@ -247,9 +300,17 @@ impl<'a> Lines<'a> {
         let present = field.versions.and(self.one.versions);
         let tagged = field.tagged.and(present);
         let untagged = self.untagged(field);
-        let lost = format!("e.absent({}, {})?;", self.is_default(field), self.place(field));
+        let lost = format!(
+            "e.absent({}, {})?;",
+            self.is_default(field),
+            self.place(field)
+        );
+
         let write = self.write_value(field, untagged);
-        let _ = match (condition(untagged, self.one.versions), condition(present, self.one.versions)) {
+        let _ = match (
+            condition(untagged, self.one.versions),
+            condition(present, self.one.versions),
+        ) {
             (Condition::Always, _) => writeln!(out, "{write}"),
             (Condition::Never, Condition::Always) => Ok(()),
             (Condition::Never, _) if field.ignorable => Ok(()),
@@ -261,7 +322,11 @@ impl<'a> Lines<'a> {
             }
             (Condition::If(test), Condition::Always) => writeln!(out, "if {test} {{ {write} }}"),
             (Condition::If(test), here) => {
-                writeln!(out, "if {test} {{ {write} }} else if {} {{ {lost} }}", here.negated().text())
+                writeln!(
+                    out,
+                    "if {test} {{ {write} }} else if {} {{ {lost} }}",
+                    here.negated().text()
+                )
             }
         };
     }
@@ -273,7 +338,11 @@ impl<'a> Lines<'a> {
         if default == "None" {
             return format!("self.{name}.is_none()");
         }
-        if let Some(inner) = default.strip_prefix("Some(").and_then(|text| text.strip_suffix(')')) {
+
+        if let Some(inner) = default
+            .strip_prefix("Some(")
+            .and_then(|text| text.strip_suffix(')'))
+        {
             return match &field.kind {
                 Type::Struct(_) => format!("self.{name}.as_ref() == Some(&{inner})"),
                 Type::String if !field.default.is_empty() => {
@@ -282,6 +351,7 @@ impl<'a> Lines<'a> {
                 _ => format!("self.{name}.as_ref().is_some_and(|it| it.is_empty())"),
             };
         }
+
         match &field.kind {
             Type::Bool if default == "true" => format!("self.{name}"),
             Type::Bool => format!("!self.{name}"),
@@ -296,26 +366,46 @@ impl<'a> Lines<'a> {
         if possible.is_empty() {
             return String::new();
         }
+
         let name = field_name(&field.name);
         if !is_optional(field, self.one.versions) {
-            return self.write_plain(field, possible, &format!("&self.{name}"), &format!("self.{name}"));
+            return self.write_plain(
+                field,
+                possible,
+                &format!("&self.{name}"),
+                &format!("self.{name}"),
+            );
         }
+
         let plain = || {
             let value = format!("e.not_null(&self.{name}, {})?", self.place(field));
             self.write_plain(field, possible, &value, &value)
         };
+
         match condition(field.nullable, possible) {
             Condition::Never => plain(),
             Condition::Always => self.write_nullable(field, possible),
             Condition::If(test) => {
-                format!("if {test} {{ {} }} else {{ {} }}", self.write_nullable(field, possible), plain())
+                format!(
+                    "if {test} {{ {} }} else {{ {} }}",
+                    self.write_nullable(field, possible),
+                    plain()
+                )
             }
         }
     }
 
     /// Writes a value, which is given as the expressions `by_reference` and `value`.
-    fn write_plain(&self, field: &Field, possible: Versions, by_reference: &str, value: &str) -> String {
-        let (place, compact) = (self.place(field), self.compact(field, possible));
+    fn write_plain(
+        &self,
+        field: &Field,
+        possible: Versions,
+        by_reference: &str,
+        value: &str,
+    ) -> String {
+        let place = self.place(field);
+        let compact = self.compact(field, possible);
+
         match &field.kind {
             Type::String => format!("e.string({compact}, {by_reference}, {place})?;"),
             Type::Bytes => format!("e.bytes({compact}, {by_reference}, {place})?;"),
@@ -323,20 +413,28 @@ impl<'a> Lines<'a> {
             Type::Struct(_) => format!("{value}.encode(e, version)?;"),
             Type::Array(element) => match number(element) {
                 Some(number) => {
-                    format!("e.numbers({compact}, {by_reference}, {place}, {})?;", number.writer())
+                    format!(
+                        "e.numbers({compact}, {by_reference}, {place}, {})?;",
+                        number.writer()
+                    )
                 }
                 None => {
                     let write = write_element(element, &compact, &place);
                     format!("e.array({compact}, {by_reference}, {place}, |e, it| {write})?;")
                 }
             },
-            kind => format!("e.{}({value});", scalar(kind).expect("the rest are scalars")),
+            kind => format!(
+                "e.{}({value});",
+                scalar(kind).expect("the rest are scalars")
+            ),
         }
     }
 
     fn write_nullable(&self, field: &Field, possible: Versions) -> String {
-        let (place, compact, name) =
-            (self.place(field), self.compact(field, possible), field_name(&field.name));
+        let place = self.place(field);
+        let compact = self.compact(field, possible);
+        let name = field_name(&field.name);
+
         match &field.kind {
             Type::String => format!("e.nullable_string({compact}, &self.{name}, {place})?;"),
             Type::Bytes => format!("e.nullable_bytes({compact}, &self.{name}, {place})?;"),
@@ -347,7 +445,10 @@ impl<'a> Lines<'a> {
             }
             Type::Array(element) => match number(element) {
                 Some(number) => {
-                    format!("e.nullable_numbers({compact}, &self.{name}, {place}, {})?;", number.writer())
+                    format!(
+                        "e.nullable_numbers({compact}, &self.{name}, {place}, {})?;",
+                        number.writer()
+                    )
                 }
                 None => {
                     let write = write_element(element, &compact, &place);
@@ -361,6 +462,7 @@ impl<'a> Lines<'a> {
     fn write_tags(&self, out: &mut String, fields: &[&Field]) {
         let place = format!("\"{}.tags\"", self.one.name);
         let possible = self.message.flexible.and(self.one.versions);
+
         let mut known = String::new();
         for field in sorted_by_tag(fields, self.one.versions) {
             let present = field.tagged.and(self.one.versions);
@@ -374,8 +476,13 @@ impl<'a> Lines<'a> {
                 _ => format!("{{ {write} Ok(()) }}"),
             };
             let set = is_set(&self.is_default(field));
-            let _ = writeln!(known, "if {here}{set} {{ tags.field(e, {}, |e| {write})?; }}", field.tag);
+            let _ = writeln!(
+                known,
+                "if {here}{set} {{ tags.field(e, {}, |e| {write})?; }}",
+                field.tag
+            );
         }
+
         let write = if known.is_empty() {
             format!("e.unknown_tags(&self.unknown_tagged_fields, {place})?;")
         } else {
@@ -383,6 +490,7 @@ impl<'a> Lines<'a> {
                 "let mut tags = Tags::begin(e, &self.unknown_tagged_fields, {place});\n{known}tags.finish(e)?;"
             )
         };
+
         let _ = match condition(self.message.flexible, self.one.versions) {
             Condition::Always => writeln!(out, "{write}"),
             _ => writeln!(
@@ -395,12 +503,21 @@ impl<'a> Lines<'a> {
 
 /// The functions for a nullable struct, whose null marker is different in tagged fields.
 fn null_marker(field: &Field, possible: Versions) -> &'static str {
-    if field.tagged.covers(possible) { "nullable_tagged_struct" } else { "nullable_struct" }
+    if field.tagged.covers(possible) {
+        "nullable_tagged_struct"
+    } else {
+        "nullable_struct"
+    }
 }
 
 fn initializer(field: &Field) -> String {
-    let (name, local) = (field_name(&field.name), local_name(&field.name));
-    if name == local { name } else { format!("{name}: {local}") }
+    let name = field_name(&field.name);
+    let local = local_name(&field.name);
+    if name == local {
+        name
+    } else {
+        format!("{name}: {local}")
+    }
 }
 
 fn write_element(element: &Type, compact: &str, place: &str) -> String {
@@ -408,7 +525,10 @@ fn write_element(element: &Type, compact: &str, place: &str) -> String {
         Type::String => format!("e.string({compact}, it, {place})"),
         Type::Bytes => format!("e.bytes({compact}, it, {place})"),
         Type::Struct(_) => "it.encode(e, version)".into(),
-        kind => format!("{{ e.{}(*it); Ok(()) }}", scalar(kind).expect("no definition has arrays of arrays")),
+        kind => format!(
+            "{{ e.{}(*it); Ok(()) }}",
+            scalar(kind).expect("no definition has arrays of arrays")
+        ),
     }
 }
 
@@ -420,6 +540,7 @@ fn is_set(is_default: &str) -> String {
     if is_default.contains(" == ") {
         return is_default.replacen(" == ", " != ", 1);
     }
+
     match is_default.strip_suffix(".is_none()") {
         Some(value) => format!("{value}.is_some()"),
         None => format!("!{is_default}"),
@@ -427,14 +548,22 @@ fn is_set(is_default: &str) -> String {
 }
 
 fn sorted_by_tag<'a>(fields: &[&'a Field], possible: Versions) -> Vec<&'a Field> {
-    let mut tagged: Vec<&Field> =
-        fields.iter().filter(|field| !field.tagged.and(possible).is_empty()).copied().collect();
+    let mut tagged: Vec<&Field> = fields
+        .iter()
+        .filter(|field| !field.tagged.and(possible).is_empty())
+        .copied()
+        .collect();
     tagged.sort_by_key(|field| field.tag);
-    assert!(tagged.windows(2).all(|pair| pair[0].tag != pair[1].tag), "two fields have the same tag");
+    assert!(
+        tagged.windows(2).all(|pair| pair[0].tag != pair[1].tag),
+        "two fields have the same tag"
+    );
     tagged
 }
 
 /// Whether the lines use the variable `flexible`, and not only a field with a similar name.
 fn uses_flexible(lines: &str) -> bool {
-    ["(flexible,", "if flexible "].iter().any(|used| lines.contains(used))
+    ["(flexible,", "if flexible "]
+        .iter()
+        .any(|used| lines.contains(used))
 }

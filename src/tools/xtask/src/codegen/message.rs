@@ -7,7 +7,9 @@ use super::field::Lines;
 use std::fmt::Write;
 
 use super::shape::{default_value, has_tags, is_optional, live_fields};
-use super::text::{Condition, condition, doc, field_name, prose, rust_type, snake_case, version_words};
+use super::text::{
+    Condition, condition, doc, field_name, prose, rust_type, snake_case, version_words,
+};
 
 /// The file of a message.
 pub fn file(message: &Message, source: &str) -> String {
@@ -20,12 +22,18 @@ pub fn file(message: &Message, source: &str) -> String {
         default_impl(&mut body, message, one);
         codec_impl(&mut body, message, one, i == 0);
     }
+
     let mut out = String::new();
     let _ = writeln!(out, "//! `{}`, {}.", message.name, headline(message));
     let _ = writeln!(out, "//!");
-    let _ = writeln!(out, "//! Made by `cargo xtask codegen` from `schema/{source}`, which");
-    let _ =
-        writeln!(out, "//! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.");
+    let _ = writeln!(
+        out,
+        "//! Made by `cargo xtask codegen` from `schema/{source}`, which"
+    );
+    let _ = writeln!(
+        out,
+        "//! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand."
+    );
     out.push('\n');
     out.push_str(&imports(&body, message));
     out.push('\n');
@@ -33,6 +41,7 @@ pub fn file(message: &Message, source: &str) -> String {
     if let Some(key) = message.key {
         role_impl(&mut out, message, key);
     }
+
     out
 }
 
@@ -48,15 +57,18 @@ fn headline(message: &Message) -> String {
             }
         }
     };
+
     let Versions { low, high } = message.versions;
     if low == high {
         let _ = write!(text, ", version {low}");
     } else {
         let _ = write!(text, ", versions {low} to {high}");
     }
+
     if message.latest_is_unstable {
         let _ = write!(text, " ({high} unstable)");
     }
+
     match condition(message.flexible, message.versions) {
         Condition::Always => text.push_str(", flexible"),
         Condition::Never => text.push_str(", never flexible"),
@@ -64,6 +76,7 @@ fn headline(message: &Message) -> String {
             let _ = write!(text, ", flexible from {}", message.flexible.low);
         }
     }
+
     text
 }
 
@@ -77,34 +90,51 @@ fn mentions(body: &str, word: &str) -> bool {
 
 fn imports(body: &str, message: &Message) -> String {
     // words in doc comments need no import
-    let code: String =
-        body.lines().filter(|line| !line.trim_start().starts_with("///")).collect::<Vec<_>>().join("\n");
-    let mut ours: Vec<&str> =
-        ["DecodeError", "DecodeProblem", "Decoder", "EncodeError", "Encoder", "Message", "Records"]
-            .into_iter()
-            .chain(["Str", "Tags", "UnknownTags"])
-            .filter(|word| mentions(&code, word))
-            .collect();
+    let code: String = body
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("///"))
+        .collect::<Vec<_>>()
+        .join("\n");
+
+    let mut ours: Vec<&str> = [
+        "DecodeError",
+        "DecodeProblem",
+        "Decoder",
+        "EncodeError",
+        "Encoder",
+        "Message",
+        "Records",
+    ]
+    .into_iter()
+    .chain(["Str", "Tags", "UnknownTags"])
+    .filter(|word| mentions(&code, word))
+    .collect();
+
     match (message.role.as_str(), message.key) {
         ("request", Some(_)) => ours.extend(["ApiKey", "Request"]),
         ("response", _) | (_, None) => {}
         (_, Some(_)) => ours.push("Record"),
     }
+
     ours.sort_unstable();
     let mut out = String::new();
     if mentions(&code, "Bytes") {
         out.push_str("use bytes::Bytes;\n");
     }
+
     if mentions(&code, "Uuid") {
         out.push_str("use milena_types::Uuid;\n");
     }
+
     if !out.is_empty() {
         out.push('\n');
     }
+
     if message.role == "request" && message.key.is_some() {
         let response = message.name.replace("Request", "Response");
         let _ = writeln!(out, "use super::{}::{response};", snake_case(&response));
     }
+
     let _ = writeln!(out, "use crate::{{{}}};", ours.join(", "));
     out
 }
@@ -119,49 +149,75 @@ fn struct_item(out: &mut String, message: &Message, one: &Struct, is_top: bool) 
             prose(&one.about)
         };
         let when = version_words(one.versions, message.versions);
-        let suffix = when.map(|words| format!(" ({})", capitalised(&words) + ".")).unwrap_or_default();
+        let suffix = when
+            .map(|words| format!(" ({})", capitalised(&words) + "."))
+            .unwrap_or_default();
         out.push_str(&doc(&format!("{about}{suffix}"), 0));
     }
-    let default = if is_plain(message, one) { ", Default" } else { "" };
+
+    let default = if is_plain(message, one) {
+        ", Default"
+    } else {
+        ""
+    };
     let _ = writeln!(out, "#[derive(Clone, Debug{default}, PartialEq)]");
     let _ = writeln!(out, "pub struct {} {{", one.name);
+
     for field in live_fields(one) {
         out.push_str(&doc(&field_doc(field, one), 4));
         let kind = rust_type(&field.kind);
-        let kind = if is_optional(field, one.versions) { format!("Option<{kind}>") } else { kind };
+        let kind = if is_optional(field, one.versions) {
+            format!("Option<{kind}>")
+        } else {
+            kind
+        };
         let _ = writeln!(out, "    pub {}: {kind},", field_name(&field.name));
     }
+
     if has_tags(message, one) {
         out.push_str("    /// Tagged fields that this definition does not know.\n");
         out.push_str("    pub unknown_tagged_fields: UnknownTags,\n");
     }
+
     out.push_str("}\n\n");
 }
 
 fn field_doc(field: &Field, one: &Struct) -> String {
-    let mut text = if field.about.is_empty() { format!("`{}`.", field.name) } else { prose(&field.about) };
+    let mut text = if field.about.is_empty() {
+        format!("`{}`.", field.name)
+    } else {
+        prose(&field.about)
+    };
     let mut notes = Vec::new();
     if let Some(words) = version_words(field.versions, one.versions) {
         notes.push(words);
     }
+
     let present = field.versions.and(one.versions);
-    if let (true, Some(words)) =
-        (!field.nullable.and(present).is_empty(), version_words(field.nullable, present))
-    {
+    if let (true, Some(words)) = (
+        !field.nullable.and(present).is_empty(),
+        version_words(field.nullable, present),
+    ) {
         notes.push(format!("may be null in {words}"));
     }
+
     if !field.tagged.and(present).is_empty() {
         notes.push(format!("tag {}", field.tag));
     }
+
     if !notes.is_empty() {
         let _ = write!(text, " ({}.)", capitalised(&notes.join("; ")));
     }
+
     text
 }
 
 fn capitalised(text: &str) -> String {
     let mut chars = text.chars();
-    chars.next().map(|first| first.to_ascii_uppercase().to_string() + chars.as_str()).unwrap_or_default()
+    chars
+        .next()
+        .map(|first| first.to_ascii_uppercase().to_string() + chars.as_str())
+        .unwrap_or_default()
 }
 
 /// Whether `#[derive(Default)]` gives Kafka's default values.
@@ -169,7 +225,10 @@ fn is_plain(_: &Message, one: &Struct) -> bool {
     live_fields(one).iter().all(|field| {
         let value = default_value(field, one.versions);
         value.ends_with("::new()") && !value.starts_with("Some")
-            || matches!(value.as_str(), "0" | "0.0" | "false" | "None" | "Uuid::ZERO")
+            || matches!(
+                value.as_str(),
+                "0" | "0.0" | "false" | "None" | "Uuid::ZERO"
+            )
             || value.ends_with("::default()") && !value.starts_with("Some")
     })
 }
@@ -178,31 +237,58 @@ fn default_impl(out: &mut String, message: &Message, one: &Struct) {
     if is_plain(message, one) {
         return;
     }
-    let _ = writeln!(out, "impl Default for {} {{\nfn default() -> Self {{\n{} {{", one.name, one.name);
+
+    let _ = writeln!(
+        out,
+        "impl Default for {} {{\nfn default() -> Self {{\n{} {{",
+        one.name, one.name
+    );
+
     for field in live_fields(one) {
-        let _ = writeln!(out, "{}: {},", field_name(&field.name), default_value(field, one.versions));
+        let _ = writeln!(
+            out,
+            "{}: {},",
+            field_name(&field.name),
+            default_value(field, one.versions)
+        );
     }
+
     if has_tags(message, one) {
         out.push_str("unknown_tagged_fields: UnknownTags::new(),\n");
     }
+
     out.push_str("}\n}\n}\n\n");
 }
 
 fn codec_impl(out: &mut String, message: &Message, one: &Struct, is_top: bool) {
     let lines = Lines::new(message, one);
-    let (mut read, mut write) = (lines.read(), lines.write());
+    let mut read = lines.read();
+    let mut write = lines.write();
     if is_top {
         let _ = writeln!(out, "impl Message for {} {{", one.name);
         let _ = writeln!(out, "const NAME: &'static str = \"{}\";", one.name);
         let Versions { low, high } = one.versions;
-        let _ = writeln!(out, "const VERSIONS: std::ops::RangeInclusive<i16> = {low}..={high};\n");
+        let _ = writeln!(
+            out,
+            "const VERSIONS: std::ops::RangeInclusive<i16> = {low}..={high};\n"
+        );
         read.insert_str(0, "d.begin(Self::NAME, Self::VERSIONS, version)?;\n");
         write.insert_str(0, "e.begin(Self::NAME, Self::VERSIONS, version)?;\n");
     } else {
         let _ = writeln!(out, "impl {} {{", one.name);
     }
-    let version = |body: &str| if mentions(body, "version") { "version" } else { "_version" };
-    let (d, e) = ("d: &mut Decoder", "e: &mut Encoder");
+
+    let version = |body: &str| {
+        if mentions(body, "version") {
+            "version"
+        } else {
+            "_version"
+        }
+    };
+
+    let d = "d: &mut Decoder";
+    let e = "e: &mut Encoder";
+
     // inlined into the loop over an array, so that an element is created in place
     let inline = if is_top { "" } else { "#[inline]\n" };
     let _ = writeln!(
@@ -227,7 +313,11 @@ fn role_impl(out: &mut String, message: &Message, key: i16) {
         }
         "response" => {}
         _ => {
-            let _ = writeln!(out, "\nimpl Record for {} {{\nconst TYPE: i16 = {key};\n}}", message.name);
+            let _ = writeln!(
+                out,
+                "\nimpl Record for {} {{\nconst TYPE: i16 = {key};\n}}",
+                message.name
+            );
         }
     }
 }

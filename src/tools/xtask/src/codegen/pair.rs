@@ -11,7 +11,11 @@ use super::text::snake_case;
 pub const COORDINATORS: [(&str, &str, &str); 3] = [
     ("GroupRecord", "__consumer_offsets", "group-coordinator/"),
     ("ShareRecord", "__share_group_state", "share-coordinator/"),
-    ("TransactionRecord", "__transaction_state", "transaction-coordinator/"),
+    (
+        "TransactionRecord",
+        "__transaction_state",
+        "transaction-coordinator/",
+    ),
 ];
 
 /// The enum for the records in `topic`.
@@ -20,14 +24,31 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
     keys.sort_by_key(|message| message.key);
     let mut out = header(&format!("The records of the topic `{topic}`."));
     out.push_str("use bytes::Bytes;\n\nuse crate::messages::*;\n");
-    out.push_str("use crate::{DecodeError, EncodeError, KeyValue, Message, Record, coordinator};\n\n");
-    let _ = writeln!(out, "/// A record of the topic `{topic}`. A record without a value is a tombstone.");
+    out.push_str(
+        "use crate::{DecodeError, EncodeError, KeyValue, Message, Record, coordinator};\n\n",
+    );
+
+    let _ = writeln!(
+        out,
+        "/// A record of the topic `{topic}`. A record without a value is a tombstone."
+    );
     out.push_str("#[allow(clippy::large_enum_variant, reason = \"records are short-lived\")]\n");
-    let _ = writeln!(out, "#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{");
+
+    let _ = writeln!(
+        out,
+        "#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{"
+    );
+
     for one in &keys {
-        let (short, key, value) = (short(one), path(&one.name), path(&value(one)));
-        let _ = writeln!(out, "    /// `{short}`.\n    {short}({key}, Option<{value}>),");
+        let short = short(one);
+        let key = path(&one.name);
+        let value = path(&value(one));
+        let _ = writeln!(
+            out,
+            "    /// `{short}`.\n    {short}({key}, Option<{value}>),"
+        );
     }
+
     let _ = writeln!(out, "}}\n\nimpl {name} {{");
     each(
         &mut out,
@@ -38,13 +59,28 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
         "..",
         &|one| format!("{:?}", short(one)),
     );
-    each(&mut out, name, &keys, "The number of its type.", "fn record_type(&self) -> i16", "..", &|one| {
-        format!("{}::TYPE", path(&one.name))
-    });
+
+    each(
+        &mut out,
+        name,
+        &keys,
+        "The number of its type.",
+        "fn record_type(&self) -> i16",
+        "..",
+        &|one| format!("{}::TYPE", path(&one.name)),
+    );
+
     let newest = "The newest version of its value. Older brokers may not be able to read it.";
-    each(&mut out, name, &keys, newest, "fn version_newest(&self) -> i16", "..", &|one| {
-        format!("*{}::VERSIONS.end()", path(&value(one)))
-    });
+    each(
+        &mut out,
+        name,
+        &keys,
+        newest,
+        "fn version_newest(&self) -> i16",
+        "..",
+        &|one| format!("*{}::VERSIONS.end()", path(&value(one))),
+    );
+
     let head = "fn encode(&self, version: i16) -> Result<KeyValue, EncodeError>";
     each(
         &mut out,
@@ -55,6 +91,7 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
         "key, value",
         &|_| "coordinator::encode(key, value, version)".into(),
     );
+
     decode(&mut out, name, topic, &keys);
     out.push_str("}\n");
     out
@@ -78,10 +115,16 @@ fn each(
 
 fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
     out.push_str("/// Decodes a record from its key and value.\n");
-    let _ =
-        writeln!(out, "pub fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<{name}, DecodeError> {{");
-    let _ = writeln!(out, "let (record_type, d) = coordinator::decode_type(key, \"a key of {topic}\")?;");
+    let _ = writeln!(
+        out,
+        "pub fn decode(key: &Bytes, value: Option<&Bytes>) -> Result<{name}, DecodeError> {{"
+    );
+    let _ = writeln!(
+        out,
+        "let (record_type, d) = coordinator::decode_type(key, \"a key of {topic}\")?;"
+    );
     out.push_str("Ok(match record_type {\n");
+
     for one in keys {
         let key = one.key.expect("a record has a type");
         let _ = writeln!(
@@ -90,6 +133,7 @@ fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
             short(one)
         );
     }
+
     out.push_str("unknown => return Err(coordinator::unknown(&d, unknown)),\n})\n}\n");
 }
 

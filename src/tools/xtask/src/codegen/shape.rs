@@ -4,7 +4,10 @@ use milena_definitions::{Field, Message, Struct, Type, Versions};
 
 /// The fields that exist in any version of the struct.
 pub fn live_fields(one: &Struct) -> Vec<&Field> {
-    one.fields.iter().filter(|field| !field.versions.and(one.versions).is_empty()).collect()
+    one.fields
+        .iter()
+        .filter(|field| !field.versions.and(one.versions).is_empty())
+        .collect()
 }
 
 /// Whether the field may be null in any version. Its Rust type is then an `Option`.
@@ -23,8 +26,14 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
     if field.default == "null" {
         return "None".into();
     }
+
     let value = match &field.kind {
-        Type::Bool => if field.default == "true" { "true" } else { "false" }.into(),
+        Type::Bool => if field.default == "true" {
+            "true"
+        } else {
+            "false"
+        }
+        .into(),
         Type::Float64 if field.default.is_empty() => "0.0".into(),
         Type::Int8
         | Type::Int16
@@ -40,7 +49,11 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
             }
         }
         Type::Uuid => {
-            assert!(field.default.is_empty(), "{}: no definition gives a uuid as default", field.name);
+            assert!(
+                field.default.is_empty(),
+                "{}: no definition gives a uuid as default",
+                field.name
+            );
             "Uuid::ZERO".into()
         }
         Type::String if field.default.is_empty() => "Str::new()".into(),
@@ -52,7 +65,12 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
         Type::Struct(name) => format!("{name}::default()"),
         Type::Array(_) => "Vec::new()".into(),
     };
-    if optional { format!("Some({value})") } else { value }
+
+    if optional {
+        format!("Some({value})")
+    } else {
+        value
+    }
 }
 
 fn number(text: &str) -> String {

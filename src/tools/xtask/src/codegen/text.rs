@@ -50,6 +50,7 @@ pub fn condition(inside: Versions, possible: Versions) -> Condition {
     if both == possible {
         return Condition::Always;
     }
+
     Condition::If(if both.high == possible.high {
         format!("version >= {}", both.low)
     } else if both.low == possible.low {
@@ -72,7 +73,10 @@ impl Condition {
                 opposites
                     .iter()
                     .find(|(one, _)| text.contains(one))
-                    .map_or_else(|| format!("!{text}"), |(one, other)| text.replacen(one, other, 1)),
+                    .map_or_else(
+                        || format!("!{text}"),
+                        |(one, other)| text.replacen(one, other, 1),
+                    ),
             ),
         }
     }
@@ -167,20 +171,24 @@ impl Number {
 
 /// A doc comment, wrapped at the line width.
 pub fn doc(text: &str, indent: usize) -> String {
-    const WIDTH: usize = 110;
+    const WIDTH: usize = 100;
+
     let mut out = String::new();
     let mut line = String::new();
     let room = WIDTH - indent - 4;
+
     for word in text.split_whitespace() {
         if !line.is_empty() && line.chars().count() + 1 + word.chars().count() > room {
             push_doc_line(&mut out, &line, indent);
             line.clear();
         }
+
         if !line.is_empty() {
             line.push(' ');
         }
         line.push_str(word);
     }
+
     push_doc_line(&mut out, &line, indent);
     out
 }
@@ -203,9 +211,11 @@ pub fn prose(about: &str) -> String {
         }
         text.push(c);
     }
+
     if !text.is_empty() && !text.ends_with(['.', '!', '?', ')']) {
         text.push('.');
     }
+
     text
 }
 

@@ -71,22 +71,40 @@ pub async fn run(runtime: &Runtime, acl: Acl) -> Result<(), Problem> {
         Action::Deny(common) => add(runtime, &common, Permission::Deny).await,
         Action::List { common, matching } => {
             let filters = common.selection.filters(Permission::Any, matching)?;
-            print(&find(&common.bootstrap.client(runtime).await?, &filters).await?, common.json);
+            print(
+                &find(&common.bootstrap.client(runtime).await?, &filters).await?,
+                common.json,
+            );
             Ok(())
         }
-        Action::Remove { common, deny, dry_run } => {
-            let filters =
-                common.selection.removal(if deny { Permission::Deny } else { Permission::Allow })?;
+        Action::Remove {
+            common,
+            deny,
+            dry_run,
+        } => {
+            let filters = common.selection.removal(if deny {
+                Permission::Deny
+            } else {
+                Permission::Allow
+            })?;
+
             let client = common.bootstrap.client(runtime).await?;
-            let removed = match dry_run {
-                true => find(&client, &filters).await?,
-                false => client.delete_acls(&filters).await.map_err(|error| error.to_string())?,
+            let removed = if dry_run {
+                find(&client, &filters).await?
+            } else {
+                client
+                    .delete_acls(&filters)
+                    .await
+                    .map_err(|error| error.to_string())?
             };
+
             if removed.is_empty() {
                 return Err(
-                    "no ACL matches; see `milena acl list`, and the options --prefixed and --deny".to_owned()
+                    "no ACL matches; see `milena acl list`, and the options --prefixed and --deny"
+                        .to_owned(),
                 );
             }
+
             print(&removed, common.json);
             Ok(())
         }
@@ -95,12 +113,22 @@ pub async fn run(runtime: &Runtime, acl: Acl) -> Result<(), Problem> {
 
 async fn add(runtime: &Runtime, common: &Common, permission: Permission) -> Result<(), Problem> {
     let acls = common.selection.acls(permission)?;
-    common.bootstrap.client(runtime).await?.create_acls(&acls).await.map_err(|error| error.to_string())?;
+    common
+        .bootstrap
+        .client(runtime)
+        .await?
+        .create_acls(&acls)
+        .await
+        .map_err(|error| error.to_string())?;
+
     print(&acls, common.json);
     Ok(())
 }
 
-async fn find(client: &Client, filters: &[milena_client::AclFilter]) -> Result<Vec<AclBinding>, Problem> {
+async fn find(
+    client: &Client,
+    filters: &[milena_client::AclFilter],
+) -> Result<Vec<AclBinding>, Problem> {
     let all = match filters {
         [only] => client.describe_acls(only).await,
         _ => client.describe_acls(&milena_client::AclFilter::ANY).await,
@@ -112,7 +140,8 @@ async fn find(client: &Client, filters: &[milena_client::AclFilter]) -> Result<V
 
 fn print(acls: &[AclBinding], as_json: bool) {
     let cells = |acl: &AclBinding| {
-        let (permission, operation) = (acl.permission.name(), acl.operation.name());
+        let permission = acl.permission.name();
+        let operation = acl.operation.name();
         [
             &acl.principal,
             permission,
@@ -124,6 +153,7 @@ fn print(acls: &[AclBinding], as_json: bool) {
         ]
         .map(str::to_owned)
     };
+
     if as_json {
         output::json_array(acls.iter().map(cells).map(|[principal, permission, operation, kind, name, pattern, host]| {
             json!({
@@ -133,6 +163,19 @@ fn print(acls: &[AclBinding], as_json: bool) {
         }));
         return;
     }
-    let heading = ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
-    output::table(&heading, &Vec::from_iter(acls.iter().map(|acl| cells(acl).to_vec())));
+
+    let heading = [
+        "PRINCIPAL",
+        "PERMISSION",
+        "OPERATION",
+        "RESOURCE",
+        "NAME",
+        "PATTERN",
+        "HOST",
+    ];
+
+    output::table(
+        &heading,
+        &Vec::from_iter(acls.iter().map(|acl| cells(acl).to_vec())),
+    );
 }

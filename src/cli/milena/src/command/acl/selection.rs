@@ -44,7 +44,12 @@ pub struct Selection {
     #[arg(long, requires = "topic", conflicts_with = "operation")]
     producer: bool,
     /// What a consumer needs: read and describe on the topics; read on the groups
-    #[arg(long, requires = "topic", requires = "group", conflicts_with = "operation")]
+    #[arg(
+        long,
+        requires = "topic",
+        requires = "group",
+        conflicts_with = "operation"
+    )]
     consumer: bool,
     /// Also idempotent-write on the cluster, which only brokers before Kafka 2.8 ask for
     #[arg(long, requires = "producer")]
@@ -68,7 +73,11 @@ fn parse_principal(text: &str) -> Result<String, &'static str> {
 
 /// As the name of a resource, the wildcard has no `User:` before it.
 fn parse_owner(text: &str) -> Result<String, &'static str> {
-    if text == WILDCARD { Ok(text.to_owned()) } else { parse_principal(text) }
+    if text == WILDCARD {
+        Ok(text.to_owned())
+    } else {
+        parse_principal(text)
+    }
 }
 
 fn parse_operation(text: &str) -> Result<Operation, &'static str> {
@@ -82,7 +91,9 @@ fn parse_host(text: &str) -> Result<String, &'static str> {
     match text.parse::<IpAddr>() {
         Ok(address) => Ok(host_text(address)),
         Err(_) if text == WILDCARD || text.parse::<Cidr>().is_ok() => Ok(text.to_owned()),
-        Err(_) => Err("expected an IP address, a range such as 10.0.0.0/8, or *; host names never match"),
+        Err(_) => {
+            Err("expected an IP address, a range such as 10.0.0.0/8, or *; host names never match")
+        }
     }
 }
 
@@ -95,22 +106,30 @@ impl Selection {
             (ResourceType::DelegationToken, &self.delegation_token),
             (ResourceType::User, &self.user_principal),
         ];
-        let named =
-            named.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
+        let named = named
+            .into_iter()
+            .flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
         named
-            .chain((self.cluster || self.idempotent).then_some((ResourceType::Cluster, CLUSTER_NAME)))
+            .chain(
+                (self.cluster || self.idempotent).then_some((ResourceType::Cluster, CLUSTER_NAME)),
+            )
             .collect()
     }
 
     /// Empty if no option names any.
     fn operations(&self, kind: ResourceType) -> Result<Vec<Operation>, Problem> {
         use Operation::{All, Create, Describe, IdempotentWrite, Read, Write};
-        if let Some(wrong) = self.operation.iter().find(|it| **it != All && !kind.operations().contains(it))
+
+        if let Some(wrong) = self
+            .operation
+            .iter()
+            .find(|it| **it != All && !kind.operations().contains(it))
             && kind != ResourceType::Any
         {
             let known = Vec::from_iter(kind.operations().iter().map(|it| it.name())).join(", ");
             return Err(format!("a {kind} has no operation {wrong}; it has {known}"));
         }
+
         let (of_producer, of_consumer): (&[Operation], &[Operation]) = match kind {
             ResourceType::Topic => (&[Write, Describe, Create], &[Read, Describe]),
             ResourceType::Group => (&[], &[Read]),
@@ -118,15 +137,22 @@ impl Selection {
             ResourceType::Cluster if self.idempotent && !self.cluster => (&[IdempotentWrite], &[]),
             _ => (&[], &[]),
         };
+
         let mut all = self.operation.clone();
         all.extend(
-            of_producer.iter().filter(|_| self.producer).chain(of_consumer.iter().filter(|_| self.consumer)),
+            of_producer
+                .iter()
+                .filter(|_| self.producer)
+                .chain(of_consumer.iter().filter(|_| self.consumer)),
         );
         all.sort();
         all.dedup();
         if all.is_empty() && (self.producer || self.consumer) {
-            return Err(format!("this role needs nothing on a {kind}; name the operations with --operation"));
+            return Err(format!(
+                "this role needs nothing on a {kind}; name the operations with --operation"
+            ));
         }
+
         Ok(all)
     }
 
@@ -143,23 +169,40 @@ impl Selection {
         if self.principals.is_empty() {
             return Err("name a principal, such as ann or 'User:*'".to_owned());
         } else if self.resources().is_empty() {
-            return Err("name a resource with --topic, --group, --transactional-id or --cluster".to_owned());
+            return Err(
+                "name a resource with --topic, --group, --transactional-id or --cluster".to_owned(),
+            );
         } else if self.operation.is_empty() && !self.producer && !self.consumer {
             return Err("say what for with --producer, --consumer or --operation".to_owned());
         }
-        let is_mistaken = |name: &&String| name.contains(WILDCARD) && (*name != WILDCARD || self.prefixed);
+
+        let is_mistaken =
+            |name: &&String| name.contains(WILDCARD) && (*name != WILDCARD || self.prefixed);
         if let Some(name) = self.topic.iter().find(is_mistaken) {
             return Err(format!(
                 "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
             ));
         }
+
         // `.` is no topic name, but a topic name can start with it
         let is_illegal = |name: &&String| {
-            matches!(TopicName::new(name), Err(InvalidTopicName::Character(_) | InvalidTopicName::TooLong(_)))
+            matches!(
+                TopicName::new(name),
+                Err(InvalidTopicName::Character(_) | InvalidTopicName::TooLong(_))
+            )
         };
-        if let Some(name) = self.topic.iter().filter(|name| *name != WILDCARD).find(is_illegal) {
-            return Err(format!("no topic can have the name `{name}`; for several topics, repeat --topic"));
+
+        if let Some(name) = self
+            .topic
+            .iter()
+            .filter(|name| *name != WILDCARD)
+            .find(is_illegal)
+        {
+            return Err(format!(
+                "no topic can have the name `{name}`; for several topics, repeat --topic"
+            ));
         }
+
         let acl = |filter: AclFilter| AclBinding {
             resource_type: filter.resource_type,
             name: filter.name.unwrap_or_default(),
@@ -169,7 +212,12 @@ impl Selection {
             operation: filter.operation,
             permission,
         };
-        Ok(self.filters(permission, false)?.into_iter().map(acl).collect())
+
+        Ok(self
+            .filters(permission, false)?
+            .into_iter()
+            .map(acl)
+            .collect())
     }
 
     /// The filters of a removal. Without `--prefixed`, a name selects only literal ACLs.
@@ -177,6 +225,7 @@ impl Selection {
         if self.principals.is_empty() && self.resources().is_empty() {
             return Err("name a principal or a resource".to_owned());
         }
+
         let mut filters = self.filters(permission, false)?;
         for filter in filters.iter_mut().filter(|filter| filter.name.is_some()) {
             filter.pattern_type = self.pattern_type(filter.resource_type);
@@ -185,10 +234,19 @@ impl Selection {
     }
 
     /// One filter for each combination. What no option names matches everything.
-    pub fn filters(&self, permission: Permission, is_matching: bool) -> Result<Vec<AclFilter>, Problem> {
+    pub fn filters(
+        &self,
+        permission: Permission,
+        is_matching: bool,
+    ) -> Result<Vec<AclFilter>, Problem> {
         fn or_any<T: Clone>(given: &[T]) -> Vec<Option<T>> {
-            if given.is_empty() { vec![None] } else { given.iter().cloned().map(Some).collect() }
+            if given.is_empty() {
+                vec![None]
+            } else {
+                given.iter().cloned().map(Some).collect()
+            }
         }
+
         let mut filters = Vec::new();
         for principal in or_any(&self.principals) {
             for resource in or_any(&self.resources()) {
@@ -198,6 +256,7 @@ impl Selection {
                     PatternType::Literal => PatternType::Any,
                     prefixed => prefixed,
                 };
+
                 for operation in or_any(&self.operations(resource_type)?) {
                     filters.extend(or_any(&self.host).into_iter().map(|host| AclFilter {
                         resource_type,
@@ -211,6 +270,7 @@ impl Selection {
                 }
             }
         }
+
         Ok(filters)
     }
 }
@@ -229,18 +289,21 @@ mod tests {
 
     fn selection(line: &str) -> Result<Selection, Problem> {
         let line = Line::try_parse_from(["acl"].into_iter().chain(line.split_whitespace()));
-        line.map(|line| line.selection).map_err(|error| error.to_string())
+        line.map(|line| line.selection)
+            .map_err(|error| error.to_string())
     }
 
     fn allowed(line: &str) -> Result<String, Problem> {
-        let short = |acl: &AclBinding| format!("{}:{}:{}", acl.operation, acl.pattern_type, acl.name);
+        let short =
+            |acl: &AclBinding| format!("{}:{}:{}", acl.operation, acl.pattern_type, acl.name);
         Ok(Vec::from_iter(selection(line)?.acls(Permission::Allow)?.iter().map(short)).join(" "))
     }
 
     #[test]
     fn roles_stand_for_the_operations_of_kafka_acls() {
         assert_eq!(
-            allowed("ann --producer --idempotent --topic t --transactional-id x --prefixed").unwrap(),
+            allowed("ann --producer --idempotent --topic t --transactional-id x --prefixed")
+                .unwrap(),
             "Write:Prefixed:t Create:Prefixed:t Describe:Prefixed:t Write:Prefixed:x Describe:Prefixed:x \
              IdempotentWrite:Literal:kafka-cluster"
         );
@@ -267,9 +330,15 @@ mod tests {
             ("ann --topic orders,payments -o read", "repeat --topic"),
             (&long_list, "repeat --topic"),
             ("ann --group g -o write", "a Group has no operation Write"),
-            ("ann --topic t -o read --host example.com", "host names never match"),
+            (
+                "ann --topic t -o read --host example.com",
+                "host names never match",
+            ),
             ("ann --topic t", "say what for"),
-            ("ann --producer --topic t --group g", "needs nothing on a Group"),
+            (
+                "ann --producer --topic t --group g",
+                "needs nothing on a Group",
+            ),
         ] {
             assert!(allowed(line).unwrap_err().contains(reason), "{line}");
         }
@@ -277,8 +346,12 @@ mod tests {
 
     #[test]
     fn a_removal_selects_only_the_pattern_type_that_it_names() {
-        let pattern =
-            |line| selection(line).unwrap().removal(Permission::Allow).map(|all| all[0].pattern_type);
+        let pattern = |line| {
+            selection(line)
+                .unwrap()
+                .removal(Permission::Allow)
+                .map(|all| all[0].pattern_type)
+        };
         assert_eq!(pattern("--topic t"), Ok(PatternType::Literal));
         assert_eq!(pattern("--topic t --prefixed"), Ok(PatternType::Prefixed));
         assert_eq!(pattern("ann"), Ok(PatternType::Any));

@@ -38,13 +38,16 @@ impl Definition {
             Some(path) => parse(&bytes(path)?, &path.display().to_string())?,
             None => Described::default(),
         };
+
         for text in &self.settings {
             let setting = parse_set(text).map_err(|error| error.to_string())?;
             described.config.insert(setting.key, setting.value.into());
         }
-        match described.config.contains_key("connector.class") {
-            true => Ok(described),
-            false => Err("the configuration has no connector.class".to_owned()),
+
+        if described.config.contains_key("connector.class") {
+            Ok(described)
+        } else {
+            Err("the configuration has no connector.class".to_owned())
         }
     }
 }
@@ -53,13 +56,20 @@ impl Definition {
 #[allow(clippy::disallowed_types, reason = "the command line reads files")]
 pub fn bytes(path: &Path) -> Result<Vec<u8>, Problem> {
     let read = || -> io::Result<Vec<u8>> {
-        let input: Box<dyn Read> =
-            if path == "-" { Box::new(io::stdin()) } else { Box::new(std::fs::File::open(path)?) };
+        let input: Box<dyn Read> = if path == "-" {
+            Box::new(io::stdin())
+        } else {
+            Box::new(std::fs::File::open(path)?)
+        };
         let mut bytes = Vec::new();
         input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
-        match bytes.len() as u64 > FILE_BYTES_MAX {
-            true => Err(io::Error::other(format!("it has more than {FILE_BYTES_MAX} bytes"))),
-            false => Ok(bytes),
+
+        if bytes.len() as u64 > FILE_BYTES_MAX {
+            Err(io::Error::other(format!(
+                "it has more than {FILE_BYTES_MAX} bytes"
+            )))
+        } else {
+            Ok(bytes)
         }
     };
     read().map_err(|error| format!("{}: {error}", path.display()))
@@ -76,21 +86,37 @@ fn parse(bytes: &[u8], name: &str) -> Result<Described, Problem> {
     let first = bytes.iter().find(|byte| byte.is_ascii_graphic());
     if !matches!(first, Some(b'{' | b'[')) && !name.ends_with(".json") {
         let settings = read_properties(bytes, name).map_err(|error| error.to_string())?;
-        let config = settings.into_iter().map(|setting| (setting.key, setting.value.into())).collect();
-        return Ok(Described { config, initial_state: None });
+        let config = settings
+            .into_iter()
+            .map(|setting| (setting.key, setting.value.into()))
+            .collect();
+        return Ok(Described {
+            config,
+            initial_state: None,
+        });
     }
+
     let Value::Object(mut fields) = json(bytes, name)? else {
         return Err(format!("{name} must hold one JSON object"));
     };
+
     let Some(Value::Object(mut config)) = fields.get("config").cloned() else {
-        return Ok(Described { config: fields.into_iter().collect(), initial_state: None });
+        return Ok(Described {
+            config: fields.into_iter().collect(),
+            initial_state: None,
+        });
     };
+
     if let Some(outer) = fields.remove("name")
         && *config.entry("name").or_insert(outer.clone()) != outer
     {
         return Err(format!("{name} gives the connector two different names"));
     }
-    Ok(Described { config: config.into_iter().collect(), initial_state: fields.remove("initial_state") })
+
+    Ok(Described {
+        config: config.into_iter().collect(),
+        initial_state: fields.remove("initial_state"),
+    })
 }
 
 #[cfg(test)]
@@ -99,24 +125,41 @@ mod tests {
 
     #[test]
     fn all_forms_and_encodings_give_the_same_connector() {
-        let config = [("name", "größe"), ("topic", "t")].map(|(key, value)| (key.to_owned(), value.into()));
-        let expected = Described { config: config.into(), initial_state: None };
+        let config =
+            [("name", "größe"), ("topic", "t")].map(|(key, value)| (key.to_owned(), value.into()));
+        let expected = Described {
+            config: config.into(),
+            initial_state: None,
+        };
+
         for text in [
             "# a comment {\r\nname=größe\r\ntopic: t\r\n",
             "\r\n {\"name\": \"größe\", \"topic\": \"t\"}",
             r#"{"name": "größe", "config": {"topic": "t"}, "tasks": []}"#,
         ] {
             let marked = format!("\u{feff}{text}");
-            let utf16 = |unit: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-            for bytes in
-                [text.into(), marked.clone().into(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]
-            {
+            let utf16 = |unit: fn(u16) -> [u8; 2]| {
+                marked.encode_utf16().flat_map(unit).collect::<Vec<u8>>()
+            };
+            for bytes in [
+                text.into(),
+                marked.clone().into(),
+                utf16(u16::to_le_bytes),
+                utf16(u16::to_be_bytes),
+            ] {
                 assert_eq!(parse(&bytes, "f").as_ref(), Ok(&expected), "{bytes:?}");
             }
         }
-        assert!(parse(b"{\"name\": 1,\n}", "f").unwrap_err().contains("line 2"));
+
         assert!(
-            parse(br#"{"name": "a", "config": {"name": "b"}}"#, "f").unwrap_err().contains("two different")
+            parse(b"{\"name\": 1,\n}", "f")
+                .unwrap_err()
+                .contains("line 2")
+        );
+        assert!(
+            parse(br#"{"name": "a", "config": {"name": "b"}}"#, "f")
+                .unwrap_err()
+                .contains("two different")
         );
     }
 }

@@ -32,7 +32,13 @@ pub struct Connector {
     #[command(subcommand)]
     action: Action,
     /// A worker: http[s]://[NAME:PASSWORD@]HOST:PORT
-    #[arg(long, short = 'c', global = true, value_name = "URL", default_value = "http://127.0.0.1:8083")]
+    #[arg(
+        long,
+        short = 'c',
+        global = true,
+        value_name = "URL",
+        default_value = "http://127.0.0.1:8083"
+    )]
     connect: String,
     #[command(flatten)]
     login: HttpLogin,
@@ -119,42 +125,91 @@ struct Api {
 
 /// Runs the action.
 pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem> {
-    let Connector { action, connect, login, config, json } = connector;
-    let url = login.settings(&config.read()?)?.url("--connect", &connect)?;
-    let api = Api { client: HttpClient::new(runtime, url, TIMEOUT), json };
+    let Connector {
+        action,
+        connect,
+        login,
+        config,
+        json,
+    } = connector;
+    let url = login
+        .settings(&config.read()?)?
+        .url("--connect", &connect)?;
+    let api = Api {
+        client: HttpClient::new(runtime, url, TIMEOUT),
+        json,
+    };
+
     match action {
-        Action::Create { definition, replace } => api.create(definition.read()?, replace).await,
+        Action::Create {
+            definition,
+            replace,
+        } => api.create(definition.read()?, replace).await,
         Action::Validate(definition) => api.validate(definition.read()?).await,
-        Action::List => api.get("/connectors?expand=status").await.map(|all| api.print(&all, show::list)),
+        Action::List => api
+            .get("/connectors?expand=status")
+            .await
+            .map(|all| api.print(&all, show::list)),
         Action::Status(named) => api.status(&named).await,
         Action::Pause(named) => api.order(Method::PUT, &named, "/pause", "paused").await,
         Action::Resume(named) => api.order(Method::PUT, &named, "/resume", "resumed").await,
         Action::Stop(named) => api.order(Method::PUT, &named, "/stop", "stopped").await,
         Action::Delete(named) => api.order(Method::DELETE, &named, "", "deleted").await,
-        Action::Restart { named, task: Some(task), .. } => {
+        Action::Restart {
+            named,
+            task: Some(task),
+            ..
+        } => {
             let done = format!("restarted task {task} of");
-            api.order(Method::POST, &named, &format!("/tasks/{task}/restart"), &done).await
+            api.order(
+                Method::POST,
+                &named,
+                &format!("/tasks/{task}/restart"),
+                &done,
+            )
+            .await
         }
-        Action::Restart { named, only_failed, .. } => {
-            let path = named.path(&format!("/restart?includeTasks=true&onlyFailed={only_failed}"));
-            api.call(Method::POST, &path, None).await.map(|plan| api.print(&plan, show::status))
+        Action::Restart {
+            named, only_failed, ..
+        } => {
+            let path = named.path(&format!(
+                "/restart?includeTasks=true&onlyFailed={only_failed}"
+            ));
+            api.call(Method::POST, &path, None)
+                .await
+                .map(|plan| api.print(&plan, show::status))
         }
         Action::Logs { named, task } => api.logs(&named, task).await,
-        Action::Offsets { named, reset, alter } => api.offsets(&named, reset, alter).await,
+        Action::Offsets {
+            named,
+            reset,
+            alter,
+        } => api.offsets(&named, reset, alter).await,
     }
 }
 
 impl Api {
-    async fn call(&self, method: Method, path: &str, body: Option<Value>) -> Result<Value, Problem> {
+    async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Value>,
+    ) -> Result<Value, Problem> {
         let body = body.map(|body| ("application/json", body.to_string().into()));
-        let response = self.client.send(method, path, body).await.map_err(|error| match error {
-            HttpError::Unsent(..) => format!(
-                "{error}; name a worker with --connect, or start one with \
+        let response = self
+            .client
+            .send(method, path, body)
+            .await
+            .map_err(|error| match error {
+                HttpError::Unsent(..) => format!(
+                    "{error}; name a worker with --connect, or start one with \
                  milena serve --set http.listeners=connect://127.0.0.1:8083"
-            ),
-            _ => error.to_string(),
-        })?;
-        let (status, url) = (response.status(), self.client.url());
+                ),
+                _ => error.to_string(),
+            })?;
+        let status = response.status();
+        let url = self.client.url();
+
         match serde_json::from_slice::<Value>(response.body()) {
             _ if status.is_success() && response.body().is_empty() => Ok(Value::Null),
             Ok(answer) if status.is_success() => Ok(answer),
@@ -170,54 +225,105 @@ impl Api {
     }
 
     fn print(&self, answer: &Value, for_people: impl FnOnce(&Value)) {
-        if self.json { _ = output::line(answer) } else { for_people(answer) }
+        if self.json {
+            _ = output::line(answer)
+        } else {
+            for_people(answer)
+        }
     }
 
-    async fn order(&self, method: Method, named: &Named, rest: &str, done: &str) -> Result<(), Problem> {
+    async fn order(
+        &self,
+        method: Method,
+        named: &Named,
+        rest: &str,
+        done: &str,
+    ) -> Result<(), Problem> {
         self.call(method, &named.path(rest), None).await?;
-        self.print(&json!({ "name": named.name }), |_| show::done(done, &named.name));
+        self.print(&json!({ "name": named.name }), |_| {
+            show::done(done, &named.name)
+        });
         Ok(())
     }
 
     async fn create(
         &self,
-        Described { config, initial_state }: Described,
+        Described {
+            config,
+            initial_state,
+        }: Described,
         replace: bool,
     ) -> Result<(), Problem> {
-        let name = config.get("name").map(show::text).filter(|name| !name.trim().is_empty());
+        let name = config
+            .get("name")
+            .map(show::text)
+            .filter(|name| !name.trim().is_empty());
         let name = name.ok_or("the configuration has no name; add one, or --set name=NAME")?;
-        let named = Named { name: name.trim().to_owned() };
+        let named = Named {
+            name: name.trim().to_owned(),
+        };
         let exists = replace
-            && self.get("/connectors").await?.as_array().is_some_and(|all| all.contains(&json!(named.name)));
+            && self
+                .get("/connectors")
+                .await?
+                .as_array()
+                .is_some_and(|all| all.contains(&json!(named.name)));
         let mut request = json!({ "name": named.name, "config": config });
         request["config"]["name"] = json!(named.name);
+
         let answer = if exists {
-            self.call(Method::PUT, &named.path("/config"), Some(request["config"].take())).await?
+            self.call(
+                Method::PUT,
+                &named.path("/config"),
+                Some(request["config"].take()),
+            )
+            .await?
         } else {
             request["initial_state"] = initial_state.into();
-            self.call(Method::POST, "/connectors", Some(request)).await?
+            self.call(Method::POST, "/connectors", Some(request))
+                .await?
         };
-        self.print(&answer, |_| show::done(if exists { "updated" } else { "created" }, &named.name));
+        self.print(&answer, |_| {
+            show::done(if exists { "updated" } else { "created" }, &named.name)
+        });
         show::warnings(&answer);
         Ok(())
     }
 
     async fn validate(&self, Described { config, .. }: Described) -> Result<(), Problem> {
-        let class = config.get("connector.class").map(show::text).unwrap_or_default();
-        let path = format!("/connector-plugins/{}/config/validate", encode(class.trim()));
+        let class = config
+            .get("connector.class")
+            .map(show::text)
+            .unwrap_or_default();
+        let path = format!(
+            "/connector-plugins/{}/config/validate",
+            encode(class.trim())
+        );
         let answer = self.call(Method::PUT, &path, Some(json!(config))).await?;
         self.print(&answer, show::validation);
         show::warnings(&answer);
-        if answer["error_count"] == 0 { Ok(()) } else { Err("the configuration is invalid".to_owned()) }
+
+        if answer["error_count"] == 0 {
+            Ok(())
+        } else {
+            Err("the configuration is invalid".to_owned())
+        }
     }
 
     async fn status(&self, named: &Named) -> Result<(), Problem> {
         let status = self.get(&named.path("/status")).await?;
         self.print(&status, show::status);
-        match show::items(&status["tasks"]).chain([&status["connector"]]).any(|one| one["state"] == "FAILED")
+
+        if show::items(&status["tasks"])
+            .chain([&status["connector"]])
+            .any(|one| one["state"] == "FAILED")
         {
-            true => Err(format!("{} has failed; fix the cause and restart it", named.name)),
-            false => Ok(()),
+            Err(format!(
+                "{} has failed; fix the cause and restart it",
+                named.name
+            ))
+        } else {
+            Ok(())
         }
     }
 
@@ -225,18 +331,26 @@ impl Api {
         let count = show::items(&self.get(&named.path("")).await?["tasks"]).count();
         let mut lines = Vec::new();
         for task in task.map_or_else(|| (0..count).collect(), |task| vec![task]) {
-            let log = self.get(&named.path(&format!("/tasks/{task}/logs"))).await?;
+            let log = self
+                .get(&named.path(&format!("/tasks/{task}/logs")))
+                .await?;
             for mut line in show::items(&log).filter(|line| line.is_object()).cloned() {
                 line["task"] = task.into();
                 lines.push(line);
             }
         }
+
         lines.sort_by_key(|line| line["time"].as_i64());
         self.print(&lines.into(), show::log);
         Ok(())
     }
 
-    async fn offsets(&self, named: &Named, reset: bool, alter: Option<PathBuf>) -> Result<(), Problem> {
+    async fn offsets(
+        &self,
+        named: &Named,
+        reset: bool,
+        alter: Option<PathBuf>,
+    ) -> Result<(), Problem> {
         let path = named.path("/offsets");
         if let Some(file) = alter {
             let offsets = file::json(&file::bytes(&file)?, &file.display().to_string())?;
@@ -244,6 +358,9 @@ impl Api {
         } else if reset {
             self.call(Method::DELETE, &path, None).await?;
         }
-        self.get(&path).await.map(|offsets| self.print(&offsets, show::offsets))
+
+        self.get(&path)
+            .await
+            .map(|offsets| self.print(&offsets, show::offsets))
     }
 }

@@ -22,7 +22,10 @@ pub fn items(array: &Value) -> impl Iterator<Item = &Value> {
 /// The message of an error in one line, without the advice that is meant for users of the API.
 pub fn refusal(message: &Value) -> String {
     let message = text(message);
-    let lines: Vec<&str> = message.lines().filter(|line| !line.starts_with("You can also find")).collect();
+    let lines: Vec<&str> = message
+        .lines()
+        .filter(|line| !line.starts_with("You can also find"))
+        .collect();
     lines.join("; ").replace(":; ", ": ")
 }
 
@@ -40,11 +43,21 @@ pub fn warnings(answer: &Value) {
 pub fn list(all: &Value) {
     let row = |(name, one): (&String, &Value)| {
         let status = &one["status"];
-        let mut states: Vec<String> = items(&status["tasks"]).map(|task| text(&task["state"])).collect();
+        let mut states: Vec<String> = items(&status["tasks"])
+            .map(|task| text(&task["state"]))
+            .collect();
         states.sort();
-        let counts: Vec<String> =
-            states.chunk_by(PartialEq::eq).map(|same| format!("{} {}", same.len(), same[0])).collect();
-        vec![name.clone(), text(&status["type"]), text(&status["connector"]["state"]), counts.join(", ")]
+
+        let counts: Vec<String> = states
+            .chunk_by(PartialEq::eq)
+            .map(|same| format!("{} {}", same.len(), same[0]))
+            .collect();
+        vec![
+            name.clone(),
+            text(&status["type"]),
+            text(&status["connector"]["state"]),
+            counts.join(", "),
+        ]
     };
     let rows: Vec<_> = all.as_object().into_iter().flatten().map(row).collect();
     output::table(&["NAME", "TYPE", "STATE", "TASKS"], &rows);
@@ -52,7 +65,12 @@ pub fn list(all: &Value) {
 
 pub fn status(status: &Value) {
     let row = |part: String, one: &Value| {
-        vec![part, text(&one["state"]), text(&one["worker_id"]), refusal(&one["trace"])]
+        vec![
+            part,
+            text(&one["state"]),
+            text(&one["worker_id"]),
+            refusal(&one["trace"]),
+        ]
     };
     let mut rows = vec![row("connector".to_owned(), &status["connector"])];
     rows.extend(items(&status["tasks"]).map(|task| row(format!("task {}", task["id"]), task)));
@@ -62,8 +80,11 @@ pub fn status(status: &Value) {
 pub fn validation(answer: &Value) {
     let rows = |one: &Value| {
         let value = &one["value"];
-        items(&value["errors"]).map(|error| vec![text(&value["name"]), text(error)]).collect::<Vec<_>>()
+        items(&value["errors"])
+            .map(|error| vec![text(&value["name"]), text(error)])
+            .collect::<Vec<_>>()
     };
+
     match items(&answer["configs"]).flat_map(rows).collect::<Vec<_>>() {
         none if none.is_empty() => output::line("the configuration is valid"),
         rows => output::table(&["KEY", "PROBLEM"], &rows),
@@ -73,12 +94,22 @@ pub fn validation(answer: &Value) {
 pub fn log(lines: &Value) {
     let row = |line: &Value| {
         let time = show_time(Timestamp(line["time"].as_i64().unwrap_or_default()));
-        vec![time, text(&line["task"]), text(&line["worker_id"]), refusal(&line["message"])]
+        vec![
+            time,
+            text(&line["task"]),
+            text(&line["worker_id"]),
+            refusal(&line["message"]),
+        ]
     };
-    output::table(&["TIME", "TASK", "WORKER", "MESSAGE"], &items(lines).map(row).collect::<Vec<_>>());
+
+    output::table(
+        &["TIME", "TASK", "WORKER", "MESSAGE"],
+        &items(lines).map(row).collect::<Vec<_>>(),
+    );
 }
 
 pub fn offsets(answer: &Value) {
-    let rows = items(&answer["offsets"]).map(|one| vec![text(&one["partition"]), text(&one["offset"])]);
+    let rows =
+        items(&answer["offsets"]).map(|one| vec![text(&one["partition"]), text(&one["offset"])]);
     output::table(&["PARTITION", "OFFSET"], &rows.collect::<Vec<_>>());
 }

@@ -25,8 +25,16 @@ impl Decoder {
     /// A decoder with the registry that the options name.
     pub fn new(runtime: &Runtime, consume: &Consume) -> Result<Decoder, Problem> {
         let file = consume.bootstrap.file.read()?;
-        let url = schema::url(consume.registry.as_deref(), &file, &consume.login.settings(&file)?)?;
-        Ok(Decoder { registry: Registry::new(runtime, url), unusable: BTreeSet::new(), warnings: 0 })
+        let url = schema::url(
+            consume.registry.as_deref(),
+            &file,
+            &consume.login.settings(&file)?,
+        )?;
+        Ok(Decoder {
+            registry: Registry::new(runtime, url),
+            unusable: BTreeSet::new(),
+            warnings: 0,
+        })
     }
 
     /// Decodes the value of `record`, and its key if that is shown.
@@ -36,7 +44,11 @@ impl Decoder {
         record: &Record,
         shows_key: bool,
     ) -> Result<[Option<Decoded>; 2], Problem> {
-        let key = if shows_key { self.decode(partition, record, RecordPart::Key).await? } else { None };
+        let key = if shows_key {
+            self.decode(partition, record, RecordPart::Key).await?
+        } else {
+            None
+        };
         let value = self.decode(partition, record, RecordPart::Value).await?;
         Ok([key, value])
     }
@@ -48,21 +60,46 @@ impl Decoder {
         record: &Record,
         part: RecordPart,
     ) -> Result<Option<Decoded>, Problem> {
-        let (name, data) =
-            if part == RecordPart::Key { ("key", &record.key) } else { ("value", &record.value) };
-        let framed = data.as_deref().and_then(|data| part.split(data, &record.headers));
+        let (name, data) = if part == RecordPart::Key {
+            ("key", &record.key)
+        } else {
+            ("value", &record.value)
+        };
+        let framed = data
+            .as_deref()
+            .and_then(|data| part.split(data, &record.headers));
         let Some((id, payload)) = framed.filter(|(id, _)| !self.unusable.contains(id)) else {
             return Ok(None);
         };
-        let reason = match self.registry.schema(id).await.map(|schema| schema.decode(&payload)) {
+
+        let reason = match self
+            .registry
+            .schema(id)
+            .await
+            .map(|schema| schema.decode(&payload))
+        {
             Ok(Ok(json)) => {
                 return Ok(Some(match id {
-                    SchemaId::Id(number) => Decoded { json, id_kind: "id", id: number.into() },
-                    SchemaId::Guid(_) => Decoded { json, id_kind: "guid", id: id.to_string().into() },
+                    SchemaId::Id(number) => Decoded {
+                        json,
+                        id_kind: "id",
+                        id: number.into(),
+                    },
+                    SchemaId::Guid(_) => Decoded {
+                        json,
+                        id_kind: "guid",
+                        id: id.to_string().into(),
+                    },
                 }));
             }
             Ok(Err(error)) => error.to_string(),
-            Err(error @ (RegistryError::Refused { code: 40401..=40403, .. } | RegistryError::Schema(_))) => {
+            Err(
+                error @ (RegistryError::Refused {
+                    code: 40401..=40403,
+                    ..
+                }
+                | RegistryError::Schema(_)),
+            ) => {
                 if self.unusable.len() < UNUSABLE_MAX {
                     self.unusable.insert(id);
                 }
@@ -70,12 +107,20 @@ impl Decoder {
             }
             Err(error) => return Err(schema::explain(&error)),
         };
+
         self.warnings += 1;
         if self.warnings <= WARNINGS_MAX {
-            let last = if self.warnings == WARNINGS_MAX { "; further cases are not reported" } else { "" };
+            let last = if self.warnings == WARNINGS_MAX {
+                "; further cases are not reported"
+            } else {
+                ""
+            };
             let place = format!("offset {} of partition {partition}", record.offset);
-            output::problem(format!("cannot decode the {name} at {place} with schema {id}: {reason}{last}"));
+            output::problem(format!(
+                "cannot decode the {name} at {place} with schema {id}: {reason}{last}"
+            ));
         }
+
         Ok(None)
     }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{
-    Client, Consumer, ConsumerConfig, ConsumerEvent, GroupProtocol, GroupState, GroupType, Isolation,
-    OffsetReset, OffsetSpec, RecordBatch,
+    Client, Consumer, ConsumerConfig, ConsumerEvent, GroupProtocol, GroupState, GroupType,
+    Isolation, OffsetReset, OffsetSpec, RecordBatch,
 };
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
@@ -27,30 +27,49 @@ pub enum Protocol {
 }
 
 /// Prints records until the command should stop, then commits them and leaves the group.
-pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str) -> Result<(), Problem> {
+pub async fn run(
+    host: &Host,
+    consume: &Consume,
+    topic: &TopicName,
+    group: &str,
+) -> Result<(), Problem> {
     let runtime = host.runtime();
     let mut printer = Printer::new(&runtime, consume)?;
-    let mut signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
+    let mut signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
+
     let client = consume.bootstrap.client(&runtime).await?;
     let partitions = partitions(&client, topic, None).await?;
-    let ends = match consume.exit {
-        true => Some(
+    let ends = if consume.exit {
+        Some(
             ends(
                 &client,
-                partitions.into_iter().map(|index| at(topic, index)).collect(),
+                partitions
+                    .into_iter()
+                    .map(|index| at(topic, index))
+                    .collect(),
                 consume.isolation(),
             )
             .await?,
-        ),
-        false => None,
+        )
+    } else {
+        None
     };
+
     let protocol = match consume.group_protocol {
         Protocol::Classic => GroupProtocol::Classic,
         Protocol::Consumer => GroupProtocol::Consumer { assignor: None },
     };
-    let mut consumer =
-        Consumer::with_protocol(&client, config(consume, group, runtime.clock.wall())?, protocol);
-    consumer.subscribe([topic.as_str()]).map_err(|error| error.to_string())?;
+    let mut consumer = Consumer::with_protocol(
+        &client,
+        config(consume, group, runtime.clock.wall())?,
+        protocol,
+    );
+    consumer
+        .subscribe([topic.as_str()])
+        .map_err(|error| error.to_string())?;
+
     let mut left = consume.count.unwrap_or(u64::MAX);
     let mut is_assigned = false;
     while left > 0 {
@@ -61,18 +80,23 @@ pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str)
         {
             break;
         }
+
         let event = select! {
             event = consumer.next_event() => event,
             _ = signals.next() => break,
             () = runtime.sleep(LOOK), if ends.is_some() => continue,
         };
+
         match event {
             Ok(ConsumerEvent::Records(batch)) => {
                 if let Err((offset, outcome)) = print_batch(&mut printer, &batch).await {
                     // these records stay for the next consumer
-                    consumer.seek(&batch.partition, offset).map_err(|error| error.to_string())?;
+                    consumer
+                        .seek(&batch.partition, offset)
+                        .map_err(|error| error.to_string())?;
                     return outcome.and(consumer.close().await.map_err(|error| error.to_string()));
                 }
+
                 left = left.saturating_sub(batch.records.len() as u64);
             }
             Ok(ConsumerEvent::Assigned(_)) => is_assigned = true,
@@ -85,11 +109,15 @@ pub async fn run(host: &Host, consume: &Consume, topic: &TopicName, group: &str)
             }
         }
     }
+
     consumer.close().await.map_err(|error| error.to_string())
 }
 
 fn at(topic: &TopicName, partition: PartitionIndex) -> TopicPartition {
-    TopicPartition { topic: topic.clone(), partition }
+    TopicPartition {
+        topic: topic.clone(),
+        partition,
+    }
 }
 
 /// The current ends of the partitions.
@@ -98,8 +126,15 @@ async fn ends(
     partitions: BTreeSet<TopicPartition>,
     isolation: Isolation,
 ) -> Result<BTreeMap<TopicPartition, Offset>, Problem> {
-    let found = client.partition_offsets(&partitions, OffsetSpec::Latest, isolation).await;
-    let ends = found.and_then(|found| found.into_iter().map(|(at, end)| Ok((at, end?.offset))).collect());
+    let found = client
+        .partition_offsets(&partitions, OffsetSpec::Latest, isolation)
+        .await;
+    let ends = found.and_then(|found| {
+        found
+            .into_iter()
+            .map(|(at, end)| Ok((at, end?.offset)))
+            .collect()
+    });
     ends.map_err(|error| error.to_string())
 }
 
@@ -117,11 +152,17 @@ fn config(consume: &Consume, group: &str, now: Timestamp) -> Result<ConsumerConf
                 .to_owned());
         }
     };
-    let mut config = ConsumerConfig { offset_reset, ..ConsumerConfig::new(group) };
+
+    let mut config = ConsumerConfig {
+        offset_reset,
+        ..ConsumerConfig::new(group)
+    };
+
     if consume.count.is_some() {
         // a batch is committed as a whole
         config.max_batch_records = 1;
     }
+
     config.isolation = consume.isolation();
     Ok(config)
 }
@@ -136,23 +177,35 @@ async fn is_at_end(
     for at in consumer.assignment() {
         // the position is unknown until the start is found
         let position = runtime.timeout(LOOK, consumer.position(&at)).await;
-        let is_read =
-            matches!(position, Ok(Ok(position)) if ends.get(&at).is_none_or(|end| position >= *end));
+        let is_read = matches!(position, Ok(Ok(position)) if ends.get(&at).is_none_or(|end| position >= *end));
         if !is_read {
             return false;
         }
     }
+
     true
 }
 
 /// Whether the consumer gets no other partitions than `assigned`. In a group of the type `consumer` they arrive
 /// in steps, and the first step may have none.
-async fn is_whole(client: &Client, consumer: &Consumer, assigned: Option<Vec<TopicPartition>>) -> bool {
-    let Some(own) = consumer.group_metadata() else { return false };
+async fn is_whole(
+    client: &Client,
+    consumer: &Consumer,
+    assigned: Option<Vec<TopicPartition>>,
+) -> bool {
+    let Some(own) = consumer.group_metadata() else {
+        return false;
+    };
+
     let described = client.describe_groups(&[&own.group]).await;
-    let Ok(Some(Ok(group))) = described.map(|mut all| all.remove(&own.group)) else { return true };
-    let has_all =
-        group.members.iter().any(|member| member.id == own.member_id && member.assignment == assigned);
+    let Ok(Some(Ok(group))) = described.map(|mut all| all.remove(&own.group)) else {
+        return true;
+    };
+
+    let has_all = group
+        .members
+        .iter()
+        .any(|member| member.id == own.member_id && member.assignment == assigned);
     group.group_type == GroupType::Classic || (group.state == GroupState::Stable && has_all)
 }
 
@@ -161,7 +214,10 @@ async fn print_batch(
     printer: &mut Printer<'_>,
     batch: &RecordBatch,
 ) -> Result<(), (Offset, Result<(), Problem>)> {
-    let Some(first) = batch.records.first() else { return Ok(()) };
+    let Some(first) = batch.records.first() else {
+        return Ok(());
+    };
+
     let closed = Err((first.offset, Ok(())));
     for record in &batch.records {
         match printer.print(batch.partition.partition, record).await {
@@ -170,5 +226,6 @@ async fn print_batch(
             _ => return closed,
         }
     }
+
     if output::flush() { Ok(()) } else { closed }
 }

@@ -36,7 +36,10 @@ pub async fn run(runtime: &Runtime, asked: ShowLag) -> Result<(), Problem> {
     let client = asked.bootstrap.client(runtime).await?;
     loop {
         let is_printed = show(&client, &asked).await?;
-        let Some(seconds) = asked.watch.filter(|_| is_printed) else { return Ok(()) };
+        let Some(seconds) = asked.watch.filter(|_| is_printed) else {
+            return Ok(());
+        };
+
         runtime.sleep(Duration::from_secs(seconds)).await;
         if !asked.json && !output::line("") {
             return Ok(());
@@ -47,19 +50,52 @@ pub async fn run(runtime: &Runtime, asked: ShowLag) -> Result<(), Problem> {
 /// Returns false if standard output is closed.
 async fn show(client: &Client, asked: &ShowLag) -> Result<bool, Problem> {
     let groups = named_or_all(client, &asked.groups).await?;
-    let isolation = if asked.read_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
-    let lag = client.group_lag(&groups, isolation).await.map_err(|error| error.to_string())?;
+    let isolation = if asked.read_committed {
+        Isolation::ReadCommitted
+    } else {
+        Isolation::ReadUncommitted
+    };
+    let lag = client
+        .group_lag(&groups, isolation)
+        .await
+        .map_err(|error| error.to_string())?;
+
     let (lag, problems) = found(client, &asked.groups, lag).await;
     let is_detailed = !asked.groups.is_empty();
     let is_printed = match (asked.json, is_detailed) {
-        (true, _) => output::json_array(lag.iter().map(|(id, group)| to_json(id, group, is_detailed))),
+        (true, _) => output::json_array(
+            lag.iter()
+                .map(|(id, group)| to_json(id, group, is_detailed)),
+        ),
         (false, true) => output::table(
-            &["GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER", "CLIENT", "HOST"],
-            &lag.iter().flat_map(|(id, group)| partition_rows(id, group)).collect::<Vec<_>>(),
+            &[
+                "GROUP",
+                "TOPIC",
+                "PARTITION",
+                "COMMITTED",
+                "END",
+                "LAG",
+                "MEMBER",
+                "CLIENT",
+                "HOST",
+            ],
+            &lag.iter()
+                .flat_map(|(id, group)| partition_rows(id, group))
+                .collect::<Vec<_>>(),
         ),
         (false, false) => output::table(
-            &["GROUP", "STATE", "MEMBERS", "PARTITIONS", "LAG", "NO COMMIT", "OUT OF RANGE"],
-            &lag.iter().map(|(id, group)| total_row(id, group)).collect::<Vec<_>>(),
+            &[
+                "GROUP",
+                "STATE",
+                "MEMBERS",
+                "PARTITIONS",
+                "LAG",
+                "NO COMMIT",
+                "OUT OF RANGE",
+            ],
+            &lag.iter()
+                .map(|(id, group)| total_row(id, group))
+                .collect::<Vec<_>>(),
         ),
     };
     report(problems).map(|()| is_printed)
@@ -85,14 +121,21 @@ impl Total {
                 Lag::Unknown(_) => total.unknown += 1,
             }
         }
+
         total
     }
 }
 
 fn total_row(id: &str, group: &GroupLag) -> Vec<String> {
     let total = Total::of(group);
+
     // the sum without some partitions is a lower limit
-    let lag = if total.unknown > 0 { format!(">={}", total.lag) } else { total.lag.to_string() };
+    let lag = if total.unknown > 0 {
+        format!(">={}", total.lag)
+    } else {
+        total.lag.to_string()
+    };
+
     vec![
         id.to_owned(),
         group.group.state.to_string(),
@@ -107,20 +150,36 @@ fn total_row(id: &str, group: &GroupLag) -> Vec<String> {
 /// The member that reads each partition.
 fn readers(group: &GroupLag) -> BTreeMap<&TopicPartition, &GroupMember> {
     let members = group.group.members.iter();
-    members.flat_map(|member| member.assignment.iter().flatten().map(move |at| (at, member))).collect()
+    members
+        .flat_map(|member| {
+            member
+                .assignment
+                .iter()
+                .flatten()
+                .map(move |at| (at, member))
+        })
+        .collect()
 }
 
 fn partition_rows(id: &str, group: &GroupLag) -> Vec<Vec<String>> {
     let readers = readers(group);
-    let number = |offset: Option<Offset>| offset.map_or_else(|| NONE.to_owned(), |offset| offset.to_string());
+    let number = |offset: Option<Offset>| {
+        offset.map_or_else(|| NONE.to_owned(), |offset| offset.to_string())
+    };
     let row = |(at, partition): (&TopicPartition, &PartitionLag)| {
         let reader = readers.get(at);
-        let cell = |text: fn(&GroupMember) -> &str| or_none(reader.map_or("", |member| text(member)));
+        let cell =
+            |text: fn(&GroupMember) -> &str| or_none(reader.map_or("", |member| text(member)));
         vec![
             id.to_owned(),
             at.topic.to_string(),
             at.partition.to_string(),
-            number(partition.committed.as_ref().map(|committed| committed.offset)),
+            number(
+                partition
+                    .committed
+                    .as_ref()
+                    .map(|committed| committed.offset),
+            ),
             number(partition.log_end),
             in_words(&partition.lag),
             cell(|member| &member.id),
@@ -136,7 +195,10 @@ fn in_words(lag: &Lag) -> String {
         Lag::Records(lag) => lag.to_string(),
         Lag::NoCommit => "no commit".to_owned(),
         Lag::OutOfRange => "out of range".to_owned(),
-        Lag::Unknown(error) => error.code().map_or("unknown", |code| code.name()).to_owned(),
+        Lag::Unknown(error) => error
+            .code()
+            .map_or("unknown", |code| code.name())
+            .to_owned(),
     }
 }
 
@@ -155,11 +217,17 @@ fn to_json(id: &str, group: &GroupLag, is_detailed: bool) -> Value {
     if !is_detailed {
         return value;
     }
+
     let readers = readers(group);
     let partition = |(at, partition): (&TopicPartition, &PartitionLag)| {
         let committed = partition.committed.as_ref();
         let leader_epoch = committed.map(|committed| committed.leader_epoch.get());
-        let lag = if let Lag::Records(lag) = partition.lag { Some(lag) } else { None };
+        let lag = if let Lag::Records(lag) = partition.lag {
+            Some(lag)
+        } else {
+            None
+        };
+
         let problem = (lag.is_none()).then(|| in_words(&partition.lag));
         json!({
             "topic": at.topic.as_str(),

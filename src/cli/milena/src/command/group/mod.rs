@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use milena_client::{
-    Client, ClientError, GroupDescription, GroupFilter, GroupListing, GroupMember, GroupState, GroupType,
-    PerGroup,
+    Client, ClientError, GroupDescription, GroupFilter, GroupListing, GroupMember, GroupState,
+    GroupType, PerGroup,
 };
 use milena_runtime::Runtime;
 use milena_types::ErrorCode;
@@ -97,8 +97,16 @@ enum Action {
 /// Runs the selected action.
 pub async fn run(runtime: &Runtime, group: Group) -> Result<(), Problem> {
     match group.action {
-        Action::List { state, group_type, json, bootstrap } => {
-            let filter = GroupFilter { states: state, types: group_type };
+        Action::List {
+            state,
+            group_type,
+            json,
+            bootstrap,
+        } => {
+            let filter = GroupFilter {
+                states: state,
+                types: group_type,
+            };
             let groups = bootstrap
                 .client(runtime)
                 .await?
@@ -108,16 +116,23 @@ pub async fn run(runtime: &Runtime, group: Group) -> Result<(), Problem> {
             list(&groups, json);
             Ok(())
         }
-        Action::Describe { groups, json, bootstrap } => {
-            describe(&bootstrap.client(runtime).await?, &groups, json).await
-        }
+        Action::Describe {
+            groups,
+            json,
+            bootstrap,
+        } => describe(&bootstrap.client(runtime).await?, &groups, json).await,
         Action::Lag(lag) => lag::run(runtime, lag).await,
         Action::Reset(reset) => reset::run(runtime, reset).await,
-        Action::Delete { groups, topic, bootstrap } => {
+        Action::Delete {
+            groups,
+            topic,
+            bootstrap,
+        } => {
             let client = bootstrap.client(runtime).await?;
-            match topic.is_empty() {
-                true => delete(&client, &groups).await,
-                false => delete_offsets(&client, &groups, &topic).await,
+            if topic.is_empty() {
+                delete(&client, &groups).await
+            } else {
+                delete_offsets(&client, &groups, &topic).await
             }
         }
     }
@@ -134,15 +149,27 @@ fn list(groups: &[GroupListing], json: bool) {
                 "coordinator": group.coordinator.get(),
             })
         }));
+
         return;
     }
+
     let row = |group: &GroupListing| {
         let protocol = or_none(&group.protocol_type);
-        let (kind, state) = (group.group_type.to_string(), group.state.to_string());
-        vec![group.id.clone(), kind, state, protocol, group.coordinator.to_string()]
+        let kind = group.group_type.to_string();
+        let state = group.state.to_string();
+        vec![
+            group.id.clone(),
+            kind,
+            state,
+            protocol,
+            group.coordinator.to_string(),
+        ]
     };
     let rows: Vec<Vec<String>> = groups.iter().map(row).collect();
-    output::table(&["GROUP", "TYPE", "STATE", "PROTOCOL", "COORDINATOR"], &rows);
+    output::table(
+        &["GROUP", "TYPE", "STATE", "PROTOCOL", "COORDINATOR"],
+        &rows,
+    );
 }
 
 /// The ids of the groups that `groups` names, or of all that have members with partitions.
@@ -150,9 +177,17 @@ async fn named_or_all(client: &Client, groups: &[String]) -> Result<Vec<String>,
     if !groups.is_empty() {
         return Ok(groups.to_vec());
     }
-    let all = client.list_groups(&GroupFilter::default()).await.map_err(|error| error.to_string())?;
+
+    let all = client
+        .list_groups(&GroupFilter::default())
+        .await
+        .map_err(|error| error.to_string())?;
     let is_shown = |group: &GroupListing| group.group_type != GroupType::Share;
-    Ok(all.into_iter().filter(is_shown).map(|group| group.id).collect())
+    Ok(all
+        .into_iter()
+        .filter(is_shown)
+        .map(|group| group.id)
+        .collect())
 }
 
 /// Separates the answers from the errors. A group that was only listed, and is gone now, is no error.
@@ -161,7 +196,8 @@ async fn found<T>(
     named: &[String],
     answers: PerGroup<T>,
 ) -> (BTreeMap<String, T>, Vec<Problem>) {
-    let (mut found, mut failed) = (BTreeMap::new(), Vec::new());
+    let mut found = BTreeMap::new();
+    let mut failed = Vec::new();
     for (group, answer) in answers {
         match answer {
             Ok(answer) => drop(found.insert(group, answer)),
@@ -169,10 +205,12 @@ async fn found<T>(
             Err(error) => failed.push((group, error)),
         }
     }
+
     let mut problems = Vec::new();
     for (group, error) in failed {
         problems.push(explain(client, &group, &error).await);
     }
+
     (found, problems)
 }
 
@@ -184,7 +222,11 @@ fn is_missing(error: &ClientError) -> bool {
 async fn explain(client: &Client, group: &str, error: &ClientError) -> Problem {
     match error.code() {
         Some(ErrorCode::GroupIdNotFound) => {
-            let listed = client.list_groups(&GroupFilter::default()).await.unwrap_or_default();
+            let listed = client
+                .list_groups(&GroupFilter::default())
+                .await
+                .unwrap_or_default();
+
             match listed.iter().find(|listed| listed.id == group) {
                 None => format!("there is no group {group:?}"),
                 Some(other) => unsupported(other),
@@ -203,7 +245,10 @@ async fn explain(client: &Client, group: &str, error: &ClientError) -> Problem {
 /// The error for a group whose type only `milena group list` supports.
 fn unsupported(group: &GroupListing) -> Problem {
     let kind = group.group_type.name().to_lowercase();
-    format!("group {:?} has the type {kind}, which this command does not support", group.id)
+    format!(
+        "group {:?} has the type {kind}, which this command does not support",
+        group.id
+    )
 }
 
 /// Prints all problems but the last, which becomes the error of the command.
@@ -215,15 +260,29 @@ fn report(mut problems: Vec<Problem>) -> Result<(), Problem> {
 
 async fn describe(client: &Client, named: &[String], json: bool) -> Result<(), Problem> {
     let groups = named_or_all(client, named).await?;
-    let described = client.describe_groups(&groups).await.map_err(|error| error.to_string())?;
+    let described = client
+        .describe_groups(&groups)
+        .await
+        .map_err(|error| error.to_string())?;
     let (mut described, mut problems) = found(client, named, described).await;
-    let streams = described.iter().filter(|(_, group)| group.group_type == GroupType::Streams);
+    let streams = described
+        .iter()
+        .filter(|(_, group)| group.group_type == GroupType::Streams);
     let streams: Vec<String> = streams.map(|(id, _)| id.clone()).collect();
-    let streams = client.describe_streams_groups(&streams).await.map_err(|error| error.to_string())?;
+    let streams = client
+        .describe_streams_groups(&streams)
+        .await
+        .map_err(|error| error.to_string())?;
     let (streams, more_problems) = found(client, named, streams).await;
     problems.extend(more_problems);
+
     // members and their tasks must be from the same moment
-    described.extend(streams.iter().map(|(id, streams)| (id.clone(), streams.group.clone())));
+    described.extend(
+        streams
+            .iter()
+            .map(|(id, streams)| (id.clone(), streams.group.clone())),
+    );
+
     if json {
         output::json_array(described.iter().map(|(id, group)| {
             let mut value = details(id, group);
@@ -232,20 +291,34 @@ async fn describe(client: &Client, named: &[String], json: bool) -> Result<(), P
             }
             value
         }));
+
         return report(problems);
     }
+
     let mut rows = Vec::new();
     for (id, group) in &described {
-        let (kind, state) = (group.group_type.to_string(), group.state.to_string());
+        let kind = group.group_type.to_string();
+        let state = group.state.to_string();
         let group_cells = [id.clone(), kind, state, or_none(&group.assignor)];
         let row = |cells: [String; 5]| group_cells.iter().cloned().chain(cells).collect::<Vec<_>>();
-        match group.members.is_empty() {
-            true => rows.push(row([NONE; 5].map(str::to_owned))),
-            false => rows.extend(group.members.iter().map(|member| row(member_cells(member)))),
+        if group.members.is_empty() {
+            rows.push(row([NONE; 5].map(str::to_owned)))
+        } else {
+            rows.extend(group.members.iter().map(|member| row(member_cells(member))))
         }
     }
-    let heading =
-        ["GROUP", "TYPE", "STATE", "ASSIGNOR", "MEMBER", "INSTANCE", "CLIENT", "HOST", "PARTITIONS"];
+
+    let heading = [
+        "GROUP",
+        "TYPE",
+        "STATE",
+        "ASSIGNOR",
+        "MEMBER",
+        "INSTANCE",
+        "CLIENT",
+        "HOST",
+        "PARTITIONS",
+    ];
     output::table(&heading, &rows);
     streams::print(&streams);
     report(problems)
@@ -270,6 +343,7 @@ fn details(id: &str, group: &GroupDescription) -> Value {
             };
             partitions.iter().map(partition).collect::<Vec<_>>()
         });
+
         json!({
             "member": member.id,
             "instance": member.instance_id,
@@ -279,6 +353,7 @@ fn details(id: &str, group: &GroupDescription) -> Value {
             "partitions": assignment,
         })
     });
+
     json!({
         "group": id,
         "type": group.group_type.name(),
@@ -292,11 +367,18 @@ fn details(id: &str, group: &GroupDescription) -> Value {
 }
 
 fn or_none(text: &str) -> String {
-    if text.is_empty() { NONE.to_owned() } else { text.to_owned() }
+    if text.is_empty() {
+        NONE.to_owned()
+    } else {
+        text.to_owned()
+    }
 }
 
 async fn delete(client: &Client, groups: &[String]) -> Result<(), Problem> {
-    let deleted = client.delete_groups(groups).await.map_err(|error| error.to_string())?;
+    let deleted = client
+        .delete_groups(groups)
+        .await
+        .map_err(|error| error.to_string())?;
     let (deleted, problems) = found(client, groups, deleted).await;
     for group in deleted.keys() {
         output::line(format_args!("deleted {}", output::printable(group)));
@@ -304,7 +386,11 @@ async fn delete(client: &Client, groups: &[String]) -> Result<(), Problem> {
     report(problems)
 }
 
-async fn delete_offsets(client: &Client, groups: &[String], scopes: &[Scope]) -> Result<(), Problem> {
+async fn delete_offsets(
+    client: &Client,
+    groups: &[String],
+    scopes: &[Scope],
+) -> Result<(), Problem> {
     let partitions = scope::partitions(client, scopes).await?;
     let mut problems = Vec::new();
     for group in groups {
@@ -318,11 +404,16 @@ async fn delete_offsets(client: &Client, groups: &[String], scopes: &[Scope]) ->
         for (at, error) in &refused {
             problems.push(format!("{at}: {}", explain(client, group, error).await));
         }
+
         if refused.len() < partitions.len() {
-            let deleted = partitions.iter().filter(|at| refused.iter().all(|(other, _)| other != *at));
-            let (deleted, group) = (scope::show(deleted), output::printable(group));
+            let deleted = partitions
+                .iter()
+                .filter(|at| refused.iter().all(|(other, _)| other != *at));
+            let deleted = scope::show(deleted);
+            let group = output::printable(group);
             output::line(format_args!("deleted the offsets of {group} in {deleted}"));
         }
     }
+
     report(problems)
 }

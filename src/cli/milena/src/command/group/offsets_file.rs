@@ -49,41 +49,58 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
         Some(rest) => (text.as_str(), rest.chars().next()),
         None => (text.as_str(), None),
     };
-    let begin = text.char_indices().nth(SAMPLE).map_or(text, |(end, _)| &text[..end]);
+    let begin = text
+        .char_indices()
+        .nth(SAMPLE)
+        .map_or(text, |(end, _)| &text[..end]);
+
     let count = |separator: &char| {
         let rows = Vec::from_iter(csv::rows(begin, *separator, Spaces::Trim));
         let columns = heading(&rows).map(|(_, columns)| columns);
-        rows.iter().filter(|row| read_row(row, columns).is_ok()).count()
+        rows.iter()
+            .filter(|row| read_row(row, columns).is_ok())
+            .count()
     };
+
     // `max_by_key` returns the last of several equal ones
-    let separator = named.or_else(|| SEPARATORS.into_iter().rev().max_by_key(count)).unwrap_or(',');
+    let separator = named
+        .or_else(|| SEPARATORS.into_iter().rev().max_by_key(count))
+        .unwrap_or(',');
     let mut rows = Vec::from_iter(csv::rows(text, separator, Spaces::Trim));
     rows.retain(|row| row.fields.iter().any(|cell| !cell.is_empty()));
     if named.is_some() {
         rows.remove(0);
     }
+
     let mut columns = None;
     if let Some((at, found)) = heading(&rows) {
         columns = Some(found);
         // a title may stand above the heading
         rows.drain(..=at);
     }
+
     let mut offsets = Vec::new();
     let mut lines: BTreeMap<(Option<String>, TopicPartition), (u64, Offset)> = BTreeMap::new();
     for row in &rows {
-        let found = read_row(row, columns).map_err(|error| format!("line {}: {error}", row.line))?;
+        let found =
+            read_row(row, columns).map_err(|error| format!("line {}: {error}", row.line))?;
         let key = (found.group.clone(), found.at.clone());
         match lines.insert(key, (row.line, found.offset)) {
             Some((_, other)) if other == found.offset => continue,
             Some((line, other)) => {
-                return Err(format!("line {}: {} has the offset {other} in line {line}", row.line, found.at));
+                return Err(format!(
+                    "line {}: {} has the offset {other} in line {line}",
+                    row.line, found.at
+                ));
             }
             None => offsets.push(found),
         }
     }
-    match offsets.is_empty() {
-        true => Err("it has no line with a topic, a partition and an offset".to_owned()),
-        false => Ok(offsets),
+
+    if offsets.is_empty() {
+        Err("it has no line with a topic, a partition and an offset".to_owned())
+    } else {
+        Ok(offsets)
     }
 }
 
@@ -91,7 +108,10 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
 fn heading(rows: &[Row]) -> Option<(usize, Columns)> {
     let columns = |row: &Row| {
         let plain = |cell: &String| {
-            cell.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect::<String>()
+            cell.chars()
+                .filter(|c| c.is_alphanumeric())
+                .flat_map(char::to_lowercase)
+                .collect::<String>()
         };
         let names: Vec<String> = row.fields.iter().map(plain).collect();
         let find = |wanted: &str| names.iter().position(|name| name == wanted);
@@ -102,22 +122,48 @@ fn heading(rows: &[Row]) -> Option<(usize, Columns)> {
             offset: OFFSET_NAMES.into_iter().find_map(find)?,
         })
     };
-    rows.iter().take(HEADING_MAX).enumerate().find_map(|(at, row)| Some((at, columns(row)?)))
+
+    rows.iter()
+        .take(HEADING_MAX)
+        .enumerate()
+        .find_map(|(at, row)| Some((at, columns(row)?)))
 }
 
 fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
-    let used = row.fields.iter().rposition(|cell| !cell.is_empty()).map_or(0, |last| last + 1);
+    let used = row
+        .fields
+        .iter()
+        .rposition(|cell| !cell.is_empty())
+        .map_or(0, |last| last + 1);
+
     let columns = match (columns, used) {
         (Some(columns), _) => columns,
-        (None, 3) => Columns { group: None, topic: 0, partition: 1, offset: 2 },
-        (None, 4) => Columns { group: Some(0), topic: 1, partition: 2, offset: 3 },
+        (None, 3) => Columns {
+            group: None,
+            topic: 0,
+            partition: 1,
+            offset: 2,
+        },
+        (None, 4) => Columns {
+            group: Some(0),
+            topic: 1,
+            partition: 2,
+            offset: 3,
+        },
         _ => {
-            let found: String = row.fields.join(" ").trim_end().chars().take(SHOWN_MAX).collect();
+            let found: String = row
+                .fields
+                .join(" ")
+                .trim_end()
+                .chars()
+                .take(SHOWN_MAX)
+                .collect();
             return Err(format!(
                 "expected topic, partition and offset, or group, topic, partition and offset, not `{found}`"
             ));
         }
     };
+
     let cell = |at: usize| row.fields.get(at).map(String::as_str).unwrap_or_default();
     let number = |what: &str, text: &str| {
         // programs that keep numbers as floats write whole numbers like this
@@ -126,20 +172,31 @@ fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
         let number = text.parse::<i64>().ok().filter(|_| is_number);
         number.ok_or_else(|| format!("`{text}` is not {what}: write it with digits only"))
     };
+
     let topic = TopicName::new(cell(columns.topic)).map_err(|error| error.to_string())?;
     let partition = cell(columns.partition);
     let index = i32::try_from(number("a partition", partition)?);
     let index = index.map_err(|_| format!("`{partition}` is not a partition: it is too large"))?;
     let offset = Offset(number("an offset", cell(columns.offset))?);
-    let group = columns.group.map(|group| csv::unescape_formula(cell(group)).to_owned());
-    Ok(FileOffset { group, at: TopicPartition { topic, partition: PartitionIndex(index) }, offset })
+    let group = columns
+        .group
+        .map(|group| csv::unescape_formula(cell(group)).to_owned());
+    Ok(FileOffset {
+        group,
+        at: TopicPartition {
+            topic,
+            partition: PartitionIndex(index),
+        },
+        offset,
+    })
 }
 
 /// Writes a line. Apache Kafka's tool reads it too.
 pub fn write(group: Option<&str>, at: &TopicPartition, offset: Offset) -> String {
     let mut line = String::new();
     if let Some(group) = group.map(csv::escape_formula) {
-        let is_plain = |character: char| character.is_alphanumeric() || "._-/:'@+=".contains(character);
+        let is_plain =
+            |character: char| character.is_alphanumeric() || "._-/:'@+=".contains(character);
         csv::push_field(&group, !group.chars().all(is_plain), &mut line);
         line.push(',');
     }
@@ -152,7 +209,11 @@ mod tests {
 
     fn shown(bytes: &[u8]) -> Result<Vec<String>, String> {
         let line = |found: &FileOffset| {
-            let group = found.group.as_deref().map(|group| format!("{group}/")).unwrap_or_default();
+            let group = found
+                .group
+                .as_deref()
+                .map(|group| format!("{group}/"))
+                .unwrap_or_default();
             format!("{group}{}@{}", found.at, found.offset)
         };
         Ok(read(bytes)?.iter().map(line).collect())
@@ -162,8 +223,13 @@ mod tests {
     fn exports_are_read_as_people_save_them() {
         let expected = Ok(vec!["orders-0@5".to_owned(), "orders-1@1000000".to_owned()]);
         let utf16 = |text: &str| -> Vec<u8> {
-            [0xfeff].into_iter().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect()
+            [0xfeff]
+                .into_iter()
+                .chain(text.encode_utf16())
+                .flat_map(u16::to_le_bytes)
+                .collect()
         };
+
         for text in [
             "orders,0,5\norders,1,1000000\n",
             "\"orders\",\"0\",\"5\"\n\"orders\",\"1\",\"1000000\"",
@@ -176,7 +242,11 @@ mod tests {
             "PARTITION,TOPIC,CURRENT-OFFSET,NEW-OFFSET\n0,orders,1,5\n1,orders,1,1000000\n",
         ] {
             assert_eq!(shown(text.as_bytes()), expected, "{text:?}");
-            assert_eq!(shown(&utf16(text.trim_start_matches('\u{feff}'))), expected, "UTF-16: {text:?}");
+            assert_eq!(
+                shown(&utf16(text.trim_start_matches('\u{feff}'))),
+                expected,
+                "UTF-16: {text:?}"
+            );
         }
     }
 
@@ -185,21 +255,43 @@ mod tests {
         let text = "\"a,b\",orders,0,5\ng,orders,0,6\n\"say \"\"hi\"\"\nthere\",orders,0,7\n";
         assert_eq!(
             shown(text.as_bytes()).unwrap(),
-            ["a,b/orders-0@5", "g/orders-0@6", "say \"hi\"\nthere/orders-0@7"]
+            [
+                "a,b/orders-0@5",
+                "g/orders-0@6",
+                "say \"hi\"\nthere/orders-0@7"
+            ]
         );
     }
 
     #[test]
     fn wrong_lines_are_named() {
         for (text, said) in [
-            ("orders,0,5\norders,1,1.5E+06\n", "line 2: `1.5E+06` is not an offset"),
-            ("orders,0,5\norders,1,1.000\n", "line 2: `1.000` is not an offset"),
-            ("orders,0,5\n\norders,1,\"1,000\"\n", "line 3: `1,000` is not an offset"),
-            ("orders,0,5\norders,0,6\n", "line 2: orders-0 has the offset 5 in line 1"),
+            (
+                "orders,0,5\norders,1,1.5E+06\n",
+                "line 2: `1.5E+06` is not an offset",
+            ),
+            (
+                "orders,0,5\norders,1,1.000\n",
+                "line 2: `1.000` is not an offset",
+            ),
+            (
+                "orders,0,5\n\norders,1,\"1,000\"\n",
+                "line 3: `1,000` is not an offset",
+            ),
+            (
+                "orders,0,5\norders,0,6\n",
+                "line 2: orders-0 has the offset 5 in line 1",
+            ),
             ("orders,0,5\norders,1,-1\n", "line 2: `-1` is not an offset"),
-            ("orders,99999999999,5\n", "line 1: `99999999999` is not a partition"),
+            (
+                "orders,99999999999,5\n",
+                "line 1: `99999999999` is not a partition",
+            ),
             ("or ders,0,5\n", "line 1: topic name"),
-            ("orders,0,5\norders 1 6\n", "line 2: expected topic, partition and offset"),
+            (
+                "orders,0,5\norders 1 6\n",
+                "line 2: expected topic, partition and offset",
+            ),
             ("", "it has no line"),
             ("topic,partition,offset\n", "it has no line"),
             ("gr\u{fc}n", "line 1: expected"),
@@ -207,18 +299,35 @@ mod tests {
             let error = read(text.as_bytes()).unwrap_err();
             assert!(error.starts_with(said), "{text:?}: {error}");
         }
+
         assert!(read(b"gr\xfcn,orders,0,5").unwrap_err().contains("UTF-8"));
         assert!(read(b"\xff\xfea").unwrap_err().contains("UTF-8"));
     }
 
     #[test]
     fn written_lines_are_read_again_and_are_no_formulas() {
-        let at = TopicPartition { topic: TopicName::new("orders").unwrap(), partition: PartitionIndex(3) };
+        let at = TopicPartition {
+            topic: TopicName::new("orders").unwrap(),
+            partition: PartitionIndex(3),
+        };
         assert_eq!(write(None, &at, Offset(7)), "orders,3,7");
-        for group in ["plain", "=1+1", "'=x", "'x", "@a", "-b", "a,b", "a\"b", "x\ny", "größe", " a b "] {
+
+        for group in [
+            "plain", "=1+1", "'=x", "'x", "@a", "-b", "a,b", "a\"b", "x\ny", "größe", " a b ",
+        ] {
             let line = write(Some(group), &at, Offset(7));
-            assert!(!line.trim_start_matches('"').starts_with(['=', '+', '-', '@']), "{line}");
-            let expected = FileOffset { group: Some(group.to_owned()), at: at.clone(), offset: Offset(7) };
+            assert!(
+                !line
+                    .trim_start_matches('"')
+                    .starts_with(['=', '+', '-', '@']),
+                "{line}"
+            );
+
+            let expected = FileOffset {
+                group: Some(group.to_owned()),
+                at: at.clone(),
+                offset: Offset(7),
+            };
             assert_eq!(read(line.as_bytes()), Ok(vec![expected]), "{line}");
         }
     }

@@ -33,10 +33,14 @@ impl FromStr for Target {
             "current" => return Ok(Target::Current),
             _ => {}
         }
+
         if !text.is_empty() && text.bytes().all(|digit| digit.is_ascii_digit()) {
-            let offset = text.parse().map_err(|_| format!("the offset {text} is too large"))?;
+            let offset = text
+                .parse()
+                .map_err(|_| format!("the offset {text} is too large"))?;
             return Ok(Target::Offset(Offset(offset)));
         }
+
         let time = parse_time(text).map_err(|_| {
             "expected earliest, latest, current, an offset, a time like 2026-11-05T14:30:00+01:00, or \
              @milliseconds since 1970"
@@ -70,7 +74,11 @@ pub struct NewOffset {
 
 /// The offset in the log that comes nearest to `target`.
 pub fn new_offset(target: Target, known: Known) -> Result<NewOffset, String> {
-    let plain = |offset| NewOffset { offset, note: String::new() };
+    let plain = |offset| NewOffset {
+        offset,
+        note: String::new(),
+    };
+
     let noted = |offset, note| NewOffset { offset, note };
     let within = |offset: Offset| {
         if offset < known.start {
@@ -81,20 +89,29 @@ pub fn new_offset(target: Target, known: Known) -> Result<NewOffset, String> {
             plain(offset)
         }
     };
+
     Ok(match target {
         Target::Earliest => plain(known.start),
         Target::Latest => plain(known.end),
         Target::Current => match known.committed {
             Some(offset) => plain(offset),
-            None => noted(known.end, "no committed offset: the end of the log".to_owned()),
+            None => noted(
+                known.end,
+                "no committed offset: the end of the log".to_owned(),
+            ),
         },
         Target::Offset(offset) => within(offset),
         Target::Time(time) => match known.at_time {
             Some(offset) => plain(offset),
-            None => noted(known.end, format!("no record since {}: the end of the log", show_time(time))),
+            None => noted(
+                known.end,
+                format!("no record since {}: the end of the log", show_time(time)),
+            ),
         },
         Target::Shift(by) => {
-            let from = known.committed.ok_or("there is no committed offset to shift")?;
+            let from = known
+                .committed
+                .ok_or("there is no committed offset to shift")?;
             within(Offset(from.get().saturating_add(by)))
         }
     })
@@ -116,16 +133,31 @@ mod tests {
         ] {
             assert_eq!(text.parse(), Ok(target), "{text}");
         }
-        for bad in ["", "start", "-1", "99999999999999999999", "1970-02-31", "1h"] {
+
+        for bad in [
+            "",
+            "start",
+            "-1",
+            "99999999999999999999",
+            "1970-02-31",
+            "1h",
+        ] {
             assert!(bad.parse::<Target>().is_err(), "{bad}");
         }
     }
 
     #[test]
     fn new_offsets_stay_within_the_log() {
-        let known = Known { committed: Some(Offset(20)), start: Offset(10), end: Offset(30), at_time: None };
-        let new =
-            |target, known| new_offset(target, known).map(|new| (new.offset.get(), !new.note.is_empty()));
+        let known = Known {
+            committed: Some(Offset(20)),
+            start: Offset(10),
+            end: Offset(30),
+            at_time: None,
+        };
+        let new = |target, known| {
+            new_offset(target, known).map(|new| (new.offset.get(), !new.note.is_empty()))
+        };
+
         for (target, expected) in [
             (Target::Earliest, (10, false)),
             (Target::Latest, (30, false)),
@@ -140,7 +172,12 @@ mod tests {
         ] {
             assert_eq!(new(target, known), Ok(expected), "{target:?}");
         }
-        let fresh = Known { committed: None, at_time: Some(Offset(12)), ..known };
+
+        let fresh = Known {
+            committed: None,
+            at_time: Some(Offset(12)),
+            ..known
+        };
         assert_eq!(new(Target::Current, fresh), Ok((30, true)));
         assert_eq!(new(Target::Time(Timestamp(5)), fresh), Ok((12, false)));
         assert!(new(Target::Shift(1), fresh).is_err());

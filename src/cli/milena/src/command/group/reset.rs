@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use milena_client::{
-    Client, ClientError, CommittedOffset, CommittedOffsets, GroupFilter, GroupState, Isolation, OffsetAt,
-    OffsetSpec, PerPartition,
+    Client, ClientError, CommittedOffset, CommittedOffsets, GroupFilter, GroupState, Isolation,
+    OffsetAt, OffsetSpec, PerPartition,
 };
 use milena_runtime::Runtime;
 use milena_types::{ErrorCode, Offset, Timestamp, TopicPartition};
@@ -46,7 +46,12 @@ pub struct Reset {
     #[arg(long, value_name = "DURATION", group = "target", value_parser = parse_duration)]
     by_duration: Option<Duration>,
     /// Skip so many records, or repeat them if the number is negative
-    #[arg(long, value_name = "NUMBER", group = "target", allow_negative_numbers = true)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        group = "target",
+        allow_negative_numbers = true
+    )]
     shift_by: Option<i64>,
     /// Commit the offsets in this CSV file: topic, partition, offset, with the group in front if there are
     /// several. `-` is standard input
@@ -90,6 +95,7 @@ pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
     };
     let groups = groups(&reset, &in_file)?;
     check_inactive(&client, &groups).await?;
+
     let committed = committed(&client, &groups).await?;
     let targets = match &reset.from_file {
         Some(file) => from_file(&groups, in_file).map_err(|error| format!("{file}: {error}"))?,
@@ -100,9 +106,11 @@ pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
     if reset.execute {
         return commit(&client, &plan).await;
     }
+
     if is_printed && !reset.json {
         output::problem("nothing was changed: use --execute to commit these offsets");
     }
+
     Ok(())
 }
 
@@ -110,9 +118,14 @@ pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
 fn read_file(name: &str) -> Result<Vec<u8>, Problem> {
     let mut bytes = Vec::new();
     let read = match name {
-        "-" => std::io::stdin().lock().take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes),
-        _ => std::fs::File::open(name).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)),
+        "-" => std::io::stdin()
+            .lock()
+            .take(FILE_BYTES_MAX + 1)
+            .read_to_end(&mut bytes),
+        _ => std::fs::File::open(name)
+            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)),
     };
+
     match read {
         Err(error) => Err(format!("{name}: {error}")),
         Ok(size) if size as u64 > FILE_BYTES_MAX => {
@@ -128,18 +141,32 @@ fn groups(reset: &Reset, in_file: &[FileOffset]) -> Result<Vec<String>, Problem>
     let filed: BTreeSet<String> = in_file.iter().filter_map(|one| one.group.clone()).collect();
     let file = reset.from_file.as_deref().unwrap_or_default();
     if !in_file.is_empty() && filed.is_empty() && named.len() != 1 {
-        return Err(format!("{file} does not say which group the offsets are for: name one group"));
+        return Err(format!(
+            "{file} does not say which group the offsets are for: name one group"
+        ));
     }
-    if let Some(missing) = named.difference(&filed).next().filter(|_| !filed.is_empty()) {
+
+    if let Some(missing) = named
+        .difference(&filed)
+        .next()
+        .filter(|_| !filed.is_empty())
+    {
         return Err(format!("{file} has no offsets of group {missing:?}"));
     }
-    Ok(if named.is_empty() { filed } else { named }.into_iter().collect())
+
+    Ok(if named.is_empty() { filed } else { named }
+        .into_iter()
+        .collect())
 }
 
 /// Fails if a group has members, since their next commit would replace the new offsets. A group that does not
 /// exist is created by the commit.
 async fn check_inactive(client: &Client, groups: &[String]) -> Result<(), Problem> {
-    let described = client.describe_groups(groups).await.map_err(|error| error.to_string())?;
+    let described = client
+        .describe_groups(groups)
+        .await
+        .map_err(|error| error.to_string())?;
+
     let mut missing = Vec::new();
     for (id, group) in described {
         match group {
@@ -155,16 +182,27 @@ async fn check_inactive(client: &Client, groups: &[String]) -> Result<(), Proble
             Err(error) => return Err(explain(client, &id, &error).await),
         }
     }
+
     if let Some(first) = missing.first() {
         // brokers report groups of other types as missing
-        let listed = client.list_groups(&GroupFilter::default()).await.map_err(|error| error.to_string())?;
+        let listed = client
+            .list_groups(&GroupFilter::default())
+            .await
+            .map_err(|error| error.to_string())?;
         if let Some(other) = listed.iter().find(|listed| missing.contains(&listed.id)) {
             return Err(unsupported(other));
         }
-        let more =
-            if missing.len() > 1 { format!(", and {} more", missing.len() - 1) } else { String::new() };
-        output::problem(format_args!("committing offsets creates the group {first:?}{more}"));
+
+        let more = if missing.len() > 1 {
+            format!(", and {} more", missing.len() - 1)
+        } else {
+            String::new()
+        };
+        output::problem(format_args!(
+            "committing offsets creates the group {first:?}{more}"
+        ));
     }
+
     Ok(())
 }
 
@@ -172,7 +210,10 @@ async fn committed(
     client: &Client,
     groups: &[String],
 ) -> Result<BTreeMap<String, CommittedOffsets>, Problem> {
-    let committed = client.committed_offsets(groups).await.map_err(|error| error.to_string())?;
+    let committed = client
+        .committed_offsets(groups)
+        .await
+        .map_err(|error| error.to_string())?;
     committed
         .into_iter()
         .map(|(group, offsets)| Ok((group, offsets.map_err(|error| error.to_string())?)))
@@ -186,42 +227,69 @@ async fn of_scope(
     now: Timestamp,
     committed: &BTreeMap<String, CommittedOffsets>,
 ) -> Result<Targets, Problem> {
-    let back = reset.by_duration.map(|by| i64::try_from(by.as_millis()).unwrap_or(i64::MAX));
+    let back = reset
+        .by_duration
+        .map(|by| i64::try_from(by.as_millis()).unwrap_or(i64::MAX));
     let back = back.map(|by| Target::Time(Timestamp(now.get().saturating_sub(by).max(0))));
     let target = reset.to.or(back).or(reset.shift_by.map(Target::Shift));
     let target = target.ok_or("no position is given")?;
-    let selected = match reset.all_topics {
-        true => BTreeSet::new(),
-        false => scope::partitions(client, &reset.topic).await?,
+    let selected = if reset.all_topics {
+        BTreeSet::new()
+    } else {
+        scope::partitions(client, &reset.topic).await?
     };
+
     let mut targets = Targets::new();
     for (group, offsets) in committed {
-        let partitions: BTreeSet<&TopicPartition> = match reset.all_topics {
-            true => offsets.keys().collect(),
-            false => selected.iter().collect(),
+        let partitions: BTreeSet<&TopicPartition> = if reset.all_topics {
+            offsets.keys().collect()
+        } else {
+            selected.iter().collect()
         };
         if partitions.is_empty() {
-            return Err(format!("group {group:?} has no committed offsets: name its topics with --topic"));
+            return Err(format!(
+                "group {group:?} has no committed offsets: name its topics with --topic"
+            ));
         }
-        targets.insert(group.clone(), partitions.into_iter().map(|at| (at.clone(), target)).collect());
+
+        targets.insert(
+            group.clone(),
+            partitions
+                .into_iter()
+                .map(|at| (at.clone(), target))
+                .collect(),
+        );
     }
+
     Ok(targets)
 }
 
 /// The offsets in the file, for those groups that are reset.
 fn from_file(groups: &[String], in_file: Vec<FileOffset>) -> Result<Targets, Problem> {
-    let mut targets: Targets = groups.iter().map(|group| (group.clone(), BTreeMap::new())).collect();
+    let mut targets: Targets = groups
+        .iter()
+        .map(|group| (group.clone(), BTreeMap::new()))
+        .collect();
+
     let mut left_out = 0;
     for FileOffset { group, at, offset } in in_file {
-        let group = group.as_ref().or(groups.first()).ok_or("no group is given")?;
+        let group = group
+            .as_ref()
+            .or(groups.first())
+            .ok_or("no group is given")?;
+
         match targets.get_mut(group) {
             Some(targets) => drop(targets.insert(at, Target::Offset(offset))),
             None => left_out += 1,
         }
     }
+
     if left_out > 0 {
-        output::problem(format_args!("{left_out} offsets of other groups in the file are left out"));
+        output::problem(format_args!(
+            "{left_out} offsets of other groups in the file are left out"
+        ));
     }
+
     Ok(targets)
 }
 
@@ -233,39 +301,57 @@ async fn plan(
     committed: BTreeMap<String, CommittedOffsets>,
     may_skip: bool,
 ) -> Result<Plan, Problem> {
-    let all: BTreeSet<TopicPartition> =
-        targets.values().flat_map(|targets| targets.keys().cloned()).collect();
+    let all: BTreeSet<TopicPartition> = targets
+        .values()
+        .flat_map(|targets| targets.keys().cloned())
+        .collect();
     let find = async |spec| {
-        let found = client.partition_offsets(&all, spec, Isolation::ReadUncommitted).await;
+        let found = client
+            .partition_offsets(&all, spec, Isolation::ReadUncommitted)
+            .await;
         found.map_err(|error| error.to_string())
     };
-    let (starts, ends) = (find(OffsetSpec::Earliest).await?, find(OffsetSpec::Latest).await?);
-    let time = targets.values().flat_map(BTreeMap::values).find_map(|target| match target {
-        Target::Time(time) => Some(*time),
-        _ => None,
-    });
+    let starts = find(OffsetSpec::Earliest).await?;
+    let ends = find(OffsetSpec::Latest).await?;
+
+    let time = targets
+        .values()
+        .flat_map(BTreeMap::values)
+        .find_map(|target| match target {
+            Target::Time(time) => Some(*time),
+            _ => None,
+        });
+
     let times = match time {
         Some(time) => Some(find(OffsetSpec::At(time)).await?),
         None => None,
     };
+
     let mut plan = Plan::new();
     for (group, targets) in targets {
         let changes = plan.entry(group.clone()).or_default();
         for (at, target) in targets {
-            let before = committed.get(&group).and_then(|offsets| offsets.get(&at)).map(|found| found.offset);
+            let before = committed
+                .get(&group)
+                .and_then(|offsets| offsets.get(&at))
+                .map(|found| found.offset);
+
             match known(&at, before, (&starts, &ends), times.as_ref()) {
                 Ok(known) => {
-                    let after =
-                        new_offset(target, known).map_err(|error| format!("{group:?}, {at}: {error}"))?;
+                    let after = new_offset(target, known)
+                        .map_err(|error| format!("{group:?}, {at}: {error}"))?;
                     changes.insert(at, Change { before, after });
                 }
-                Err(error) if may_skip && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                Err(error)
+                    if may_skip && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
+                {
                     output::problem(format_args!("{at} does not exist any more and is left out"));
                 }
                 Err(error) => return Err(error.to_string()),
             }
         }
     }
+
     Ok(plan)
 }
 
@@ -279,15 +365,27 @@ fn known(
         Some(found) => found.clone().map(|found| found.offset),
         None => Err(ClientError::Incomplete(format!("listing offsets of {at}"))),
     };
+
     // -1: there is no such record
-    let at_time = times.map(find).transpose()?.filter(|offset| offset.get() >= 0);
-    Ok(Known { committed, start: find(starts)?, end: find(ends)?, at_time })
+    let at_time = times
+        .map(find)
+        .transpose()?
+        .filter(|offset| offset.get() >= 0);
+    Ok(Known {
+        committed,
+        start: find(starts)?,
+        end: find(ends)?,
+        at_time,
+    })
 }
 
 /// Returns false if standard output is closed.
 fn print(reset: &Reset, plan: &Plan) -> bool {
-    let changes =
-        || plan.iter().flat_map(|(group, changes)| changes.iter().map(move |(at, one)| (group, at, one)));
+    let changes = || {
+        plan.iter()
+            .flat_map(|(group, changes)| changes.iter().map(move |(at, one)| (group, at, one)))
+    };
+
     if reset.csv {
         let is_single = plan.len() == 1;
         return changes().all(|(group, at, change)| {
@@ -295,6 +393,7 @@ fn print(reset: &Reset, plan: &Plan) -> bool {
             output::line(offsets_file::write(group, at, change.after.offset))
         });
     }
+
     if reset.json {
         return output::json_array(changes().map(|(group, at, change)| {
             json!({
@@ -307,17 +406,32 @@ fn print(reset: &Reset, plan: &Plan) -> bool {
             })
         }));
     }
+
     let row = |(group, at, change): (&String, &TopicPartition, &Change)| {
-        let before = change.before.map_or_else(|| NONE.to_owned(), |offset| offset.to_string());
-        let (topic, index) = (at.topic.to_string(), at.partition.to_string());
-        vec![group.clone(), topic, index, before, change.after.offset.to_string(), change.after.note.clone()]
+        let before = change
+            .before
+            .map_or_else(|| NONE.to_owned(), |offset| offset.to_string());
+        let topic = at.topic.to_string();
+        let index = at.partition.to_string();
+        vec![
+            group.clone(),
+            topic,
+            index,
+            before,
+            change.after.offset.to_string(),
+            change.after.note.clone(),
+        ]
     };
     let rows: Vec<Vec<String>> = changes().map(row).collect();
-    output::table(&["GROUP", "TOPIC", "PARTITION", "COMMITTED", "NEW", "NOTE"], &rows)
+    output::table(
+        &["GROUP", "TOPIC", "PARTITION", "COMMITTED", "NEW", "NOTE"],
+        &rows,
+    )
 }
 
 async fn commit(client: &Client, plan: &Plan) -> Result<(), Problem> {
-    let (mut count, mut problems) = (0, Vec::new());
+    let mut count = 0;
+    let mut problems = Vec::new();
     for (group, changes) in plan {
         let offset = |(at, change): (&TopicPartition, &Change)| {
             (at.clone(), CommittedOffset::new(change.after.offset))
@@ -331,6 +445,7 @@ async fn commit(client: &Client, plan: &Plan) -> Result<(), Problem> {
             }
         }
     }
+
     output::problem(format_args!("committed {count} offsets"));
     report(problems)
 }

@@ -23,13 +23,20 @@ impl FromStr for Scope {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Scope, String> {
-        let (topic, list) = text.split_once(':').map_or((text, None), |(topic, list)| (topic, Some(list)));
+        let (topic, list) = text
+            .split_once(':')
+            .map_or((text, None), |(topic, list)| (topic, Some(list)));
         let topic = TopicName::new(topic).map_err(|error| error.to_string())?;
+
         let mut partitions = BTreeSet::new();
         for range in list.into_iter().flat_map(|list| list.split(',')) {
             let (first, last) = range.split_once('-').unwrap_or((range, range));
-            let number =
-                |text: &str| text.trim().parse().ok().filter(|index| (0..PARTITIONS_MAX).contains(index));
+            let number = |text: &str| {
+                text.trim()
+                    .parse()
+                    .ok()
+                    .filter(|index| (0..PARTITIONS_MAX).contains(index))
+            };
             let (Some(first), Some(last)) = (number(first), number(last)) else {
                 return Err(format!(
                     "`{range}` is not a partition: expected for example {topic}:0,1 or {topic}:0-3"
@@ -38,17 +45,26 @@ impl FromStr for Scope {
             if first > last {
                 return Err(format!("the partitions {range} are in the wrong order"));
             }
+
             partitions.extend((first..=last).map(PartitionIndex));
         }
+
         Ok(Scope { topic, partitions })
     }
 }
 
 /// The partitions in `scopes`. Fails if one of them does not exist.
-pub async fn partitions(client: &Client, scopes: &[Scope]) -> Result<BTreeSet<TopicPartition>, Problem> {
+pub async fn partitions(
+    client: &Client,
+    scopes: &[Scope],
+) -> Result<BTreeSet<TopicPartition>, Problem> {
     let topics: BTreeSet<TopicName> = scopes.iter().map(|scope| scope.topic.clone()).collect();
     let topics: Vec<TopicName> = topics.into_iter().collect();
-    let cluster = client.describe_topics(&topics).await.map_err(|error| error.to_string())?;
+    let cluster = client
+        .describe_topics(&topics)
+        .await
+        .map_err(|error| error.to_string())?;
+
     let mut selected = BTreeSet::new();
     for Scope { topic, partitions } in scopes {
         let known = cluster
@@ -62,9 +78,16 @@ pub async fn partitions(client: &Client, scopes: &[Scope]) -> Result<BTreeSet<To
                 known.len()
             ));
         }
-        let wanted = known.keys().filter(|index| partitions.is_empty() || partitions.contains(*index));
-        selected.extend(wanted.map(|index| TopicPartition { topic: topic.clone(), partition: *index }));
+
+        let wanted = known
+            .keys()
+            .filter(|index| partitions.is_empty() || partitions.contains(*index));
+        selected.extend(wanted.map(|index| TopicPartition {
+            topic: topic.clone(),
+            partition: *index,
+        }));
     }
+
     Ok(selected)
 }
 
@@ -78,12 +101,15 @@ pub fn show<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Str
     let mut shown = String::new();
     let mut topic: Option<&TopicName> = None;
     for range in sorted.chunk_by(follows) {
-        let (first, last) = (range[0], range[range.len() - 1]);
+        let first = range[0];
+        let last = range[range.len() - 1];
+
         match topic {
             Some(topic) if *topic == first.topic => shown.push(','),
             Some(_) => shown.push_str(&format!(" {}:", first.topic)),
             None => shown.push_str(&format!("{}:", first.topic)),
         }
+
         topic = Some(&first.topic);
         shown.push_str(&match range.len() {
             1 => first.partition.to_string(),
@@ -91,6 +117,7 @@ pub fn show<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> Str
             _ => format!("{}-{}", first.partition, last.partition),
         });
     }
+
     shown
 }
 
@@ -110,12 +137,24 @@ mod tests {
         };
         assert_eq!(parse("orders:2,1,0,5,7,8"), "orders:0-2,5,7,8");
         assert_eq!(parse("orders:0-3,2-5"), "orders:0-5");
-        assert_eq!("orders".parse::<Scope>().unwrap().partitions, BTreeSet::new());
-        for bad in
-            ["", "orders:", "orders:x", "orders:-1", "orders:3-1", "orders:0,", "or ders", "o:0-99999999"]
-        {
+        assert_eq!(
+            "orders".parse::<Scope>().unwrap().partitions,
+            BTreeSet::new()
+        );
+
+        for bad in [
+            "",
+            "orders:",
+            "orders:x",
+            "orders:-1",
+            "orders:3-1",
+            "orders:0,",
+            "or ders",
+            "o:0-99999999",
+        ] {
             assert!(bad.parse::<Scope>().is_err(), "{bad}");
         }
+
         let at = |topic: &str, index| TopicPartition {
             topic: TopicName::new(topic).unwrap(),
             partition: PartitionIndex(index),

@@ -14,27 +14,56 @@ fn names(tasks: &BTreeSet<TaskId>) -> Vec<String> {
 
 /// Prints a table of the tasks of each member, and one of the subtopologies.
 pub fn print(groups: &BTreeMap<String, StreamsGroupDescription>) {
-    let (mut members, mut parts) = (Vec::new(), Vec::new());
+    let mut members = Vec::new();
+    let mut parts = Vec::new();
     for (group, described) in groups {
         for (id, member) in &described.members {
-            let Tasks { active, standby, warmup } = &member.tasks;
+            let Tasks {
+                active,
+                standby,
+                warmup,
+            } = &member.tasks;
             let tasks = [active, standby, warmup].map(|tasks| or_none(&names(tasks).join(",")));
             members.push([[group.clone(), id.clone(), or_none(&member.process)], tasks].concat());
         }
+
         for (id, part) in &described.topology {
             let topics: [Vec<String>; 3] = [
-                part.sources.iter().chain(part.repartition_sources.keys()).cloned().collect(),
+                part.sources
+                    .iter()
+                    .chain(part.repartition_sources.keys())
+                    .cloned()
+                    .collect(),
                 part.repartition_sinks.iter().cloned().collect(),
                 part.changelogs.keys().cloned().collect(),
             ];
             let topics = topics.map(|names| or_none(&names.join(",")));
-            parts.push([group.clone(), id.clone()].into_iter().chain(topics).collect());
+            parts.push(
+                [group.clone(), id.clone()]
+                    .into_iter()
+                    .chain(topics)
+                    .collect(),
+            );
         }
     }
+
     let tables: [(&[&str], Vec<Vec<String>>); 2] = [
-        (&["GROUP", "MEMBER", "PROCESS", "ACTIVE", "STANDBY", "WARM-UP"], members),
-        (&["GROUP", "SUBTOPOLOGY", "READS", "REPARTITIONS TO", "CHANGELOGS"], parts),
+        (
+            &["GROUP", "MEMBER", "PROCESS", "ACTIVE", "STANDBY", "WARM-UP"],
+            members,
+        ),
+        (
+            &[
+                "GROUP",
+                "SUBTOPOLOGY",
+                "READS",
+                "REPARTITIONS TO",
+                "CHANGELOGS",
+            ],
+            parts,
+        ),
     ];
+
     for (heading, rows) in tables.iter().filter(|(_, rows)| !rows.is_empty()) {
         output::line("");
         output::table(heading, rows);
@@ -45,12 +74,14 @@ pub fn print(groups: &BTreeMap<String, StreamsGroupDescription>) {
 pub fn add_details(value: &mut Value, described: &StreamsGroupDescription) {
     let tasks = |of: &Tasks| json!({ "active": names(&of.active), "standby": names(&of.standby), "warmup": names(&of.warmup) });
     for (index, member) in described.group.members.iter().enumerate() {
-        let (value, member) = (&mut value["members"][index], &described.members[&member.id]);
+        let value = &mut value["members"][index];
+        let member = &described.members[&member.id];
         value["process"] = json!(member.process);
         value["endpoint"] = json!(member.endpoint.as_ref().map(ToString::to_string));
         value["tasks"] = tasks(&member.tasks);
         value["target_tasks"] = tasks(&member.target);
     }
+
     let parts = described.topology.iter().map(|(id, part)| {
         json!({
             "subtopology": id,

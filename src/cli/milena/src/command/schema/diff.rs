@@ -34,7 +34,13 @@ pub struct Diff {
 
 pub async fn run(
     registry: &Registry,
-    Diff { subject, old, new, file, options }: Diff,
+    Diff {
+        subject,
+        old,
+        new,
+        file,
+        options,
+    }: Diff,
     json: bool,
 ) -> Outcome {
     let old = match (old, &file) {
@@ -43,47 +49,87 @@ pub async fn run(
         (None, None) => match registry.versions(&subject).await?[..] {
             [.., previous, _] => Version::Number(previous),
             _ => {
-                return Err(
-                    format!("{subject} has only one version: compare it with a file by --file").into()
-                );
+                return Err(format!(
+                    "{subject} has only one version: compare it with a file by --file"
+                )
+                .into());
             }
         },
     };
+
     let title = |version| format!("{subject} version {version}");
     let old = registry.version(&subject, old).await?;
+
     let (new_title, new) = match &file {
-        Some(path) => (path.display().to_string(), options.read(registry, &subject, path).await?),
-        None => registry.version(&subject, new).await.map(|found| (title(found.version), found.source))?,
+        Some(path) => (
+            path.display().to_string(),
+            options.read(registry, &subject, path).await?,
+        ),
+        None => registry
+            .version(&subject, new)
+            .await
+            .map(|found| (title(found.version), found.source))?,
     };
-    let (before, after) =
-        (registry.parse(&subject, &old.source).await?, registry.parse(&subject, &new).await?);
-    let (old_lines, new_lines) = (lines(&before, &old.source), lines(&after, &new));
-    let changes = TextDiff::configure().timeout(SEARCH_MAX).diff_lines(&old_lines, &new_lines);
-    let changes = changes.unified_diff().header(&title(old.version), &new_title).to_string();
+
+    let before = registry.parse(&subject, &old.source).await?;
+    let after = registry.parse(&subject, &new).await?;
+    let old_lines = lines(&before, &old.source);
+    let new_lines = lines(&after, &new);
+    let changes = TextDiff::configure()
+        .timeout(SEARCH_MAX)
+        .diff_lines(&old_lines, &new_lines);
+    let changes = changes
+        .unified_diff()
+        .header(&title(old.version), &new_title)
+        .to_string();
+
     let earlier = [(old.version, before)];
     let verdicts = [Level::Backward, Level::Forward].map(|level| {
         (
             level,
-            after.check(level, Policy::Strict, &earlier).iter().map(ToString::to_string).collect::<Vec<_>>(),
+            after
+                .check(level, Policy::Strict, &earlier)
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>(),
         )
     });
+
     if json {
-        let [backward, forward] =
-            verdicts.map(|(_, reasons)| json!({ "compatible": reasons.is_empty(), "reasons": reasons }));
+        let [backward, forward] = verdicts
+            .map(|(_, reasons)| json!({ "compatible": reasons.is_empty(), "reasons": reasons }));
         output::line(json!({ "diff": changes, "backward": backward, "forward": forward }));
         return Ok(());
     }
-    let mut text = if changes.is_empty() { "the schemas are the same\n".to_owned() } else { changes + "\n" };
+
+    let mut text = if changes.is_empty() {
+        "the schemas are the same\n".to_owned()
+    } else {
+        changes + "\n"
+    };
+
     for (level, reasons) in verdicts {
-        text += &format!("{level}: {}compatible\n", if reasons.is_empty() { "" } else { "not " });
+        text += &format!(
+            "{level}: {}compatible\n",
+            if reasons.is_empty() { "" } else { "not " }
+        );
         text.extend(reasons.iter().flat_map(|reason| ["  ", reason, "\n"]));
     }
+
     print(&text);
     Ok(())
 }
 
 fn lines(schema: &Schema, source: &SchemaSource) -> String {
-    let line =
-        |Reference { name, subject, version }: &Reference| format!("reference {name}={subject}@{version}\n");
-    source.references.iter().map(line).chain([schema.pretty()]).collect()
+    let line = |Reference {
+                    name,
+                    subject,
+                    version,
+                }: &Reference| format!("reference {name}={subject}@{version}\n");
+    source
+        .references
+        .iter()
+        .map(line)
+        .chain([schema.pretty()])
+        .collect()
 }

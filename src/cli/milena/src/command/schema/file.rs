@@ -28,58 +28,95 @@ pub struct FileOptions {
 }
 
 fn parse_reference(text: &str) -> Result<(String, String, Version), String> {
-    let (name, target) = text.split_once('=').ok_or("expected NAME=SUBJECT or NAME=SUBJECT@VERSION")?;
+    let (name, target) = text
+        .split_once('=')
+        .ok_or("expected NAME=SUBJECT or NAME=SUBJECT@VERSION")?;
     let (subject, version) = target.rsplit_once('@').unwrap_or((target, "latest"));
     Ok((name.into(), subject.into(), parse_version(version)?))
 }
 
 impl FileOptions {
     /// The schema in `path`, which is meant for `subject`.
-    pub async fn read(&self, registry: &Registry, subject: &str, path: &Path) -> Outcome<SchemaSource> {
-        let text = read_text(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    pub async fn read(
+        &self,
+        registry: &Registry,
+        subject: &str,
+        path: &Path,
+    ) -> Outcome<SchemaSource> {
+        let text =
+            read_text(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
         let format = self.format.or_else(|| detect(path, &text));
         let format = format.ok_or_else(|| {
-            format!("cannot tell the type of {}: add --type avro or --type json", path.display())
+            format!(
+                "cannot tell the type of {}: add --type avro or --type json",
+                path.display()
+            )
         })?;
+
         let mut source = SchemaSource::new(format, text);
         for (name, target, version) in &self.references {
-            source.references.push(registry.reference(subject, name, target, *version).await?);
+            source
+                .references
+                .push(registry.reference(subject, name, target, *version).await?);
         }
+
         Ok(source)
     }
 }
 
 fn read_text(path: &Path) -> Outcome<String> {
-    let input: Box<dyn Read> =
-        if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
+    let input: Box<dyn Read> = if path == Path::new("-") {
+        Box::new(io::stdin())
+    } else {
+        Box::new(File::open(path)?)
+    };
+
     let mut bytes = Vec::new();
-    if input.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)? > FILE_BYTES_MAX {
+    if input
+        .take(FILE_BYTES_MAX as u64 + 1)
+        .read_to_end(&mut bytes)?
+        > FILE_BYTES_MAX
+    {
         return Err(format!("a schema has at most {MAX_TEXT_BYTES} bytes").into());
     }
-    let text = text::decode(&bytes).filter(|text| !text.contains('\0')).ok_or("it is not text in UTF-8")?;
+
+    let text = text::decode(&bytes)
+        .filter(|text| !text.contains('\0'))
+        .ok_or("it is not text in UTF-8")?;
     if text.trim().is_empty() {
         return Err("it is empty".into());
     }
+
     // only a line feed ends a comment
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 /// Avro schemas are often saved as `.json`, so that name decides nothing.
 fn detect(path: &Path, text: &str) -> Option<Format> {
-    match path.extension().unwrap_or_default().to_ascii_lowercase().to_str() {
+    match path
+        .extension()
+        .unwrap_or_default()
+        .to_ascii_lowercase()
+        .to_str()
+    {
         Some("avsc" | "avro") => return Some(Format::Avro),
         Some("proto") => return Some(Format::Protobuf),
         _ => {}
     }
+
     let json = match serde_json::from_str(text) {
         Ok(Value::String(_) | Value::Array(_)) => return Some(Format::Avro),
         Ok(json) => json,
-        Err(_) => return (!text.trim_start().starts_with(['{', '[', '"'])).then_some(Format::Protobuf),
+        Err(_) => {
+            return (!text.trim_start().starts_with(['{', '[', '"'])).then_some(Format::Protobuf);
+        }
     };
+
     match json["type"].as_str() {
         _ if json.get("$schema").is_some() => Some(Format::Json),
         Some(
-            "record" | "error" | "enum" | "fixed" | "map" | "int" | "long" | "float" | "double" | "bytes",
+            "record" | "error" | "enum" | "fixed" | "map" | "int" | "long" | "float" | "double"
+            | "bytes",
         ) => Some(Format::Avro),
         Some("object" | "integer" | "number") | None => Some(Format::Json),
         Some(_) => None,

@@ -128,30 +128,56 @@ pub fn explain(error: &RegistryError) -> Problem {
 /// Runs the action.
 pub async fn run(
     runtime: &Runtime,
-    Schema { action, registry, login, file, json }: Schema,
+    Schema {
+        action,
+        registry,
+        login,
+        file,
+        json,
+    }: Schema,
 ) -> Result<(), Problem> {
     let file = file.read()?;
-    let registry = Registry::new(runtime, url(registry.as_deref(), &file, &login.settings(&file)?)?);
+    let registry = Registry::new(
+        runtime,
+        url(registry.as_deref(), &file, &login.settings(&file)?)?,
+    );
+
     let outcome = match action {
         Action::Register(candidate) => {
             register(&registry.normalizing(candidate.normalize), &candidate, json).await
         }
-        Action::Check(candidate) => check(&registry.normalizing(candidate.normalize), &candidate, json).await,
+        Action::Check(candidate) => {
+            check(&registry.normalizing(candidate.normalize), &candidate, json).await
+        }
         Action::List { subject } => list(&registry, subject, json).await,
-        Action::Show { subject, version, id } => {
-            show(&registry, &subject.unwrap_or_default(), version, id, json).await
-        }
+        Action::Show {
+            subject,
+            version,
+            id,
+        } => show(&registry, &subject.unwrap_or_default(), version, id, json).await,
         Action::Diff(diff) => diff::run(&registry, diff, json).await,
-        Action::Delete { subject, version, permanent } => {
-            delete(&registry, &subject, version, permanent, json).await
-        }
+        Action::Delete {
+            subject,
+            version,
+            permanent,
+        } => delete(&registry, &subject, version, permanent, json).await,
     };
-    outcome.map_err(|error| error.downcast_ref().map_or_else(|| error.to_string(), explain))
+
+    outcome.map_err(|error| {
+        error
+            .downcast_ref()
+            .map_or_else(|| error.to_string(), explain)
+    })
 }
 
 async fn register(
     registry: &Registry,
-    Candidate { subject, file, options, .. }: &Candidate,
+    Candidate {
+        subject,
+        file,
+        options,
+        ..
+    }: &Candidate,
     json: bool,
 ) -> Outcome {
     let source = options.read(registry, subject, file).await?;
@@ -160,31 +186,57 @@ async fn register(
         && let reasons @ [_, ..] = &reasons(registry, subject, &source).await?[..]
     {
         reasons.iter().for_each(output::problem);
-        return Err(format!("the schema is not compatible with {subject}; nothing was registered").into());
+        return Err(
+            format!("the schema is not compatible with {subject}; nothing was registered").into(),
+        );
     }
-    let (id, version) = (registered?, registry.look_up(subject, &source).await?.version);
-    match json {
-        true => output::line(json!({ "subject": subject, "version": version, "id": id })),
-        false => print(&format!("the schema is version {version} of {subject} and has id {id}")),
+
+    let id = registered?;
+    let version = registry.look_up(subject, &source).await?.version;
+
+    if json {
+        output::line(json!({ "subject": subject, "version": version, "id": id }))
+    } else {
+        print(&format!(
+            "the schema is version {version} of {subject} and has id {id}"
+        ))
     };
+
     Ok(())
 }
 
 async fn check(
     registry: &Registry,
-    Candidate { subject, file, options, .. }: &Candidate,
+    Candidate {
+        subject,
+        file,
+        options,
+        ..
+    }: &Candidate,
     json: bool,
 ) -> Outcome {
-    let reasons = reasons(registry, subject, &options.read(registry, subject, file).await?).await?;
+    let reasons = reasons(
+        registry,
+        subject,
+        &options.read(registry, subject, file).await?,
+    )
+    .await?;
+
     if json {
-        output::line(json!({ "subject": subject, "compatible": reasons.is_empty(), "reasons": reasons }));
+        output::line(
+            json!({ "subject": subject, "compatible": reasons.is_empty(), "reasons": reasons }),
+        );
     } else if !reasons.is_empty() {
         print(&reasons.join("\n"));
-    } else if let Err(RegistryError::Refused { status: 404, .. }) = registry.versions(subject).await {
-        print(&format!("{subject} has no versions; the schema would be its first"));
+    } else if let Err(RegistryError::Refused { status: 404, .. }) = registry.versions(subject).await
+    {
+        print(&format!(
+            "{subject} has no versions; the schema would be its first"
+        ));
     } else {
         print(&format!("the schema is compatible with {subject}"));
     }
+
     if reasons.is_empty() {
         Ok(())
     } else {
@@ -193,16 +245,26 @@ async fn check(
 }
 
 /// The sentences in the registry's messages, or the whole messages if they have another form.
-async fn reasons(registry: &Registry, subject: &str, source: &SchemaSource) -> Outcome<Vec<String>> {
+async fn reasons(
+    registry: &Registry,
+    subject: &str,
+    source: &SchemaSource,
+) -> Outcome<Vec<String>> {
     let messages = registry.check(subject, source).await?;
     let sentences = |message: &String| {
-        let (_, rest) =
-            message.strip_prefix("{errorType:")?.strip_suffix("'}")?.split_once("description:'")?;
+        let (_, rest) = message
+            .strip_prefix("{errorType:")?
+            .strip_suffix("'}")?
+            .split_once("description:'")?;
         rest.rsplit_once("', additionalInfo:'")
             .map(|(description, remedy)| format!("{description}. {remedy}."))
     };
     let reasons: Vec<_> = messages.iter().filter_map(sentences).collect();
-    Ok(if reasons.is_empty() { messages } else { reasons })
+    Ok(if reasons.is_empty() {
+        messages
+    } else {
+        reasons
+    })
 }
 
 async fn list(registry: &Registry, subject: Option<String>, json: bool) -> Outcome {
@@ -214,21 +276,46 @@ async fn list(registry: &Registry, subject: Option<String>, json: bool) -> Outco
     } else {
         found = registry.latest_versions().await?;
     }
+
     let found = found.into_iter();
     if json {
-        output::json_array(found.map(|SubjectVersion { subject, version, id, source, .. }| {
-            json!({ "subject": subject, "version": version, "id": id, "type": source.format })
-        }));
+        output::json_array(found.map(
+            |SubjectVersion {
+                 subject,
+                 version,
+                 id,
+                 source,
+                 ..
+             }| {
+                json!({ "subject": subject, "version": version, "id": id, "type": source.format })
+            },
+        ));
     } else {
         let rows = found.map(|each| {
-            vec![each.subject, each.version.to_string(), each.id.to_string(), each.source.format.to_string()]
+            vec![
+                each.subject,
+                each.version.to_string(),
+                each.id.to_string(),
+                each.source.format.to_string(),
+            ]
         });
-        output::table(&["SUBJECT", "VERSION", "ID", "TYPE"], &rows.collect::<Vec<_>>());
+
+        output::table(
+            &["SUBJECT", "VERSION", "ID", "TYPE"],
+            &rows.collect::<Vec<_>>(),
+        );
     }
+
     Ok(())
 }
 
-async fn show(registry: &Registry, subject: &str, version: Version, id: Option<i32>, json: bool) -> Outcome {
+async fn show(
+    registry: &Registry,
+    subject: &str,
+    version: Version,
+    id: Option<i32>,
+    json: bool,
+) -> Outcome {
     let (version, id, source) = match id {
         Some(id) => (None, id, registry.source(SchemaId::Id(id)).await?),
         None => registry
@@ -236,6 +323,7 @@ async fn show(registry: &Registry, subject: &str, version: Version, id: Option<i
             .await
             .map(|found| (Some(found.version), found.id, found.source))?,
     };
+
     if json {
         output::line(json!({
             "subject": version.map(|_| subject),
@@ -245,15 +333,23 @@ async fn show(registry: &Registry, subject: &str, version: Version, id: Option<i
             "references": source.references,
             "schema": source.text,
         }));
+
         return Ok(());
     }
+
     // another registry may hold a schema that Milena cannot parse
-    let text = registry.parse(subject, &source).await.map_or(source.text, |schema| schema.pretty());
+    let text = registry
+        .parse(subject, &source)
+        .await
+        .map_or(source.text, |schema| schema.pretty());
+
     // a file or a pipe gets the exact text, so that it can be registered again
-    match std::io::IsTerminal::is_terminal(&std::io::stdout()) {
-        true => print(&text),
-        false => output::line(text.trim_end()),
+    if std::io::IsTerminal::is_terminal(&std::io::stdout()) {
+        print(&text)
+    } else {
+        output::line(text.trim_end())
     };
+
     Ok(())
 }
 
@@ -265,17 +361,27 @@ async fn delete(
     json: bool,
 ) -> Outcome {
     let versions = registry.delete(subject, version, permanent).await?;
-    let numbers = versions.iter().map(i32::to_string).collect::<Vec<_>>().join(", ");
-    let (plural, how) =
-        (if versions.len() == 1 { "" } else { "s" }, if permanent { " permanently" } else { "" });
-    match json {
-        true => output::line(json!({ "subject": subject, "versions": versions, "permanent": permanent })),
-        false => print(&format!("deleted version{plural} {numbers} of {subject}{how}")),
+    let numbers = versions
+        .iter()
+        .map(i32::to_string)
+        .collect::<Vec<_>>()
+        .join(", ");
+    let plural = if versions.len() == 1 { "" } else { "s" };
+    let how = if permanent { " permanently" } else { "" };
+
+    if json {
+        output::line(json!({ "subject": subject, "versions": versions, "permanent": permanent }))
+    } else {
+        print(&format!(
+            "deleted version{plural} {numbers} of {subject}{how}"
+        ))
     };
+
     Ok(())
 }
 
 /// Prints lines that contain other people's text.
 fn print(text: &str) -> bool {
-    text.lines().all(|line| output::line(output::printable(line)))
+    text.lines()
+        .all(|line| output::line(output::printable(line)))
 }

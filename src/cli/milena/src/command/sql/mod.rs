@@ -1,6 +1,9 @@
 //! `milena sql`: runs statements from the command line, a file or standard input.
 
-#![allow(clippy::disallowed_methods, reason = "the command line reads standard input on a thread")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "the command line reads standard input on a thread"
+)]
 
 mod print;
 mod test;
@@ -85,19 +88,28 @@ pub struct Sql {
 impl Sql {
     async fn shell(&self, runtime: &Runtime) -> Result<Shell, Problem> {
         let mut settings = Settings::default();
-        settings.set("ksql.service.id", &self.service_id).map_err(|error| error.to_string())?;
+        settings
+            .set("ksql.service.id", &self.service_id)
+            .map_err(|error| error.to_string())?;
+
         let file = self.config.read()?;
         let http = self.login.settings(&file)?;
         settings.registry = Some(schema::url(self.registry.as_deref(), &file, &http)?);
         let server = http.url("--server", self.server.as_deref().unwrap_or(DEFAULT_SERVER))?;
+
         let mut brokers = None;
         if self.server.is_none() || !self.bootstrap.is_empty() {
-            let login =
-                ClusterLogin::new(runtime, or_local(file.bootstrap(&self.bootstrap)?), &file.security())
-                    .await;
+            let login = ClusterLogin::new(
+                runtime,
+                or_local(file.bootstrap(&self.bootstrap)?),
+                &file.security(),
+            )
+            .await;
             brokers = Some(login.map_err(|error| file.problem(error))?);
         }
-        let mut shell = Shell::new(runtime, brokers, server, &settings).map_err(|error| error.to_string())?;
+
+        let mut shell =
+            Shell::new(runtime, brokers, server, &settings).map_err(|error| error.to_string())?;
         shell.session = self.session()?;
         Ok(shell)
     }
@@ -109,6 +121,7 @@ impl Sql {
             let (key, value) = text.split_once('=').ok_or("--set needs KEY=VALUE")?;
             session.set(key, value).map_err(|error| error.to_string())?;
         }
+
         for text in &self.define {
             let (name, value) = text.split_once('=').ok_or("--define needs NAME=VALUE")?;
             session.define(name, value);
@@ -127,7 +140,8 @@ impl Runner {
     /// Returns the path of a script to run. SIGINT cancels the statement.
     async fn statement(&mut self, text: &str) -> Result<Option<String>, Problem> {
         let (sender, mut events) = mpsc::channel::<Event>(2);
-        let (shell, printer) = (&mut self.shell, &mut self.printer);
+        let shell = &mut self.shell;
+        let printer = &mut self.printer;
         let mut running = std::pin::pin!(shell.run(text, &sender));
         let outcome = loop {
             select! {
@@ -140,26 +154,37 @@ impl Runner {
                 }
             }
         };
+
         while let Ok(event) = events.try_recv() {
             printer.print(event);
         }
+
         printer.end();
         outcome
     }
 
-    async fn script(&mut self, script: &str, file: Option<&str>, depth: usize) -> Result<(), Problem> {
-        let within = |problem: String| file.map_or(problem.clone(), |file| format!("{file}: {problem}"));
+    async fn script(
+        &mut self,
+        script: &str,
+        file: Option<&str>,
+        depth: usize,
+    ) -> Result<(), Problem> {
+        let within =
+            |problem: String| file.map_or(problem.clone(), |file| format!("{file}: {problem}"));
         for (line, text) in statements(script).map_err(|error| within(error.to_string()))? {
             let problem = |problem| within(print::moved(problem, line, script, text));
             match self.statement(text).await.map_err(problem)? {
                 Some(_) if depth >= SCRIPT_DEPTH_MAX => {
-                    return Err(format!("scripts run each other more than {depth} levels deep"));
+                    return Err(format!(
+                        "scripts run each other more than {depth} levels deep"
+                    ));
                 }
                 Some(path) => Box::pin(self.script(&read(&path)?, Some(&path), depth + 1)).await?,
                 None if self.printer.is_closed => break,
                 None => {}
             }
         }
+
         Ok(())
     }
 
@@ -167,10 +192,15 @@ impl Runner {
     async fn prompt(&mut self) {
         let (sender, mut lines) = mpsc::channel(1);
         std::thread::spawn(move || {
-            io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.blocking_send(line))
+            io::stdin()
+                .lines()
+                .map_while(Result::ok)
+                .try_for_each(|line| sender.blocking_send(line))
         });
+
         let mut text = String::new();
-        while output::bytes(&[if text.is_empty() { b"sql> " } else { b"   > " }]) && output::flush() {
+        while output::bytes(&[if text.is_empty() { b"sql> " } else { b"   > " }]) && output::flush()
+        {
             let line = select! {
                 _ = self.signals.next() => {
                     text.clear();
@@ -179,13 +209,20 @@ impl Runner {
                 }
                 line = lines.recv() => line,
             };
+
             let is_exit = |line: &String| {
-                ["exit", "quit"].contains(&line.trim().trim_end_matches(';').to_lowercase().as_str())
+                ["exit", "quit"]
+                    .contains(&line.trim().trim_end_matches(';').to_lowercase().as_str())
             };
-            let Some(line) = line.filter(|line| !(text.is_empty() && is_exit(line))) else { return };
+            let Some(line) = line.filter(|line| !(text.is_empty() && is_exit(line))) else {
+                return;
+            };
+
             text = format!("{text}{line}\n").trim_start().to_owned();
             if Shell::is_complete(&text) {
-                self.script(&std::mem::take(&mut text), None, 0).await.unwrap_or_else(output::problem);
+                self.script(&std::mem::take(&mut text), None, 0)
+                    .await
+                    .unwrap_or_else(output::problem);
             }
         }
     }
@@ -209,9 +246,26 @@ pub async fn run(host: &Host, asked: Sql) -> Result<(), Problem> {
             Some(text_of(bytes, "standard input")?)
         }
     };
-    let signals = host.shutdown_signal().map_err(|error| format!("cannot wait for signals: {error}"))?;
-    let printer = Printer::new(&runtime, if asked.json { Format::Json } else { asked.format });
-    let mut runner = Runner { shell: asked.shell(&runtime).await?, printer, signals };
+
+    let signals = host
+        .shutdown_signal()
+        .map_err(|error| format!("cannot wait for signals: {error}"))?;
+
+    let printer = Printer::new(
+        &runtime,
+        if asked.json {
+            Format::Json
+        } else {
+            asked.format
+        },
+    );
+
+    let mut runner = Runner {
+        shell: asked.shell(&runtime).await?,
+        printer,
+        signals,
+    };
+
     match script {
         Some(script) => runner.script(&script, asked.file.as_deref(), 0).await,
         None => {

@@ -45,23 +45,40 @@ pub struct Printer {
 
 /// The text of a JSON string. `None` for other values.
 fn string(cell: &str) -> Option<String> {
-    cell.starts_with('"').then(|| serde_json::from_str(cell).ok()).flatten()
+    cell.starts_with('"')
+        .then(|| serde_json::from_str(cell).ok())
+        .flatten()
 }
 
 fn csv_text(text: &str, for_terminal: bool) -> String {
-    let shown = if for_terminal { printable(text) } else { Cow::Borrowed(text) };
-    let shown = if csv::is_formula(text) { format!("'{shown}") } else { shown.into_owned() };
+    let shown = if for_terminal {
+        printable(text)
+    } else {
+        Cow::Borrowed(text)
+    };
+    let shown = if csv::is_formula(text) {
+        format!("'{shown}")
+    } else {
+        shown.into_owned()
+    };
 
     // An empty field without quotes stands for NULL.
     let mut field = String::new();
-    csv::push_field(&shown, shown.is_empty() || csv::has_any_separator(&shown), &mut field);
+    csv::push_field(
+        &shown,
+        shown.is_empty() || csv::has_any_separator(&shown),
+        &mut field,
+    );
     field
 }
 
 fn csv_cell(cell: &str, for_terminal: bool) -> String {
     match cell.chars().next() {
         Some('n') => String::new(),
-        Some('"' | '[' | '{') => csv_text(&string(cell).unwrap_or_else(|| cell.to_owned()), for_terminal),
+        Some('"' | '[' | '{') => csv_text(
+            &string(cell).unwrap_or_else(|| cell.to_owned()),
+            for_terminal,
+        ),
         _ => cell.to_owned(),
     }
 }
@@ -71,8 +88,13 @@ pub fn moved(problem: String, first_line: usize, script: &str, statement: &str) 
     let place = || {
         let (place, message) = problem.strip_prefix("line ")?.split_once(": ")?;
         let (line, column) = place.split_once(':')?;
-        Some((line.parse::<usize>().ok()?, column.parse::<usize>().ok()?, message))
+        Some((
+            line.parse::<usize>().ok()?,
+            column.parse::<usize>().ok()?,
+            message,
+        ))
     };
+
     let before = &script[..statement.as_ptr() as usize - script.as_ptr() as usize];
     match place() {
         Some((1, column, message)) => {
@@ -81,7 +103,9 @@ pub fn moved(problem: String, first_line: usize, script: &str, statement: &str) 
                 column + before.chars().rev().take_while(|it| *it != '\n').count()
             )
         }
-        Some((line, column, message)) => format!("line {}:{column}: {message}", first_line + line - 1),
+        Some((line, column, message)) => {
+            format!("line {}:{column}: {message}", first_line + line - 1)
+        }
         None if first_line > 1 => format!("line {first_line}: {problem}"),
         None => problem,
     }
@@ -89,7 +113,10 @@ pub fn moved(problem: String, first_line: usize, script: &str, statement: &str) 
 
 impl Printer {
     pub fn new(runtime: &Runtime, format: Format) -> Printer {
-        let (names, held, widths, last_progress) = (Vec::new(), Vec::new(), Vec::new(), runtime.clock.now());
+        let names = Vec::new();
+        let held = Vec::new();
+        let widths = Vec::new();
+        let last_progress = runtime.clock.now();
         Printer {
             runtime: runtime.clone(),
             format,
@@ -129,19 +156,28 @@ impl Printer {
                     .map(|it: &String| it.width().min(WIDTH_MAX))
                     .max()
             };
-            self.widths = (0..self.names.len()).map(|at| width(at).unwrap_or(0)).collect();
+            self.widths = (0..self.names.len())
+                .map(|at| width(at).unwrap_or(0))
+                .collect();
         }
+
         let mut text = String::new();
         for line in lines {
             let padded = |(at, cell): (usize, &String)| {
                 format!(
                     "{cell}{}",
-                    " ".repeat(self.widths.get(at).map_or(0, |it| it.saturating_sub(cell.width())) + 2)
+                    " ".repeat(
+                        self.widths
+                            .get(at)
+                            .map_or(0, |it| it.saturating_sub(cell.width()))
+                            + 2
+                    )
                 )
             };
             text += String::from_iter(line.iter().enumerate().map(padded)).trim_end();
             text.push('\n');
         }
+
         self.write(&text)
     }
 
@@ -152,32 +188,49 @@ impl Printer {
     }
 
     fn rows(&mut self, rows: Vec<Vec<String>>, are_deleted: bool) -> bool {
-        let (mut text, for_terminal) = (String::new(), io::stdout().is_terminal());
+        let mut text = String::new();
+        let for_terminal = io::stdout().is_terminal();
+
         for cells in rows {
             match self.format {
                 Format::Table => {
-                    let shown =
-                        |cell: &String| printable(&string(cell).unwrap_or_else(|| cell.clone())).into_owned();
+                    let shown = |cell: &String| {
+                        printable(&string(cell).unwrap_or_else(|| cell.clone())).into_owned()
+                    };
                     self.held.push(
-                        cells.iter().map(shown).chain(are_deleted.then(|| "(deleted)".to_owned())).collect(),
+                        cells
+                            .iter()
+                            .map(shown)
+                            .chain(are_deleted.then(|| "(deleted)".to_owned()))
+                            .collect(),
                     );
                 }
                 Format::Csv => {
-                    text +=
-                        &(Vec::from_iter(cells.iter().map(|it| csv_cell(it, for_terminal))).join(",") + "\n")
+                    text += &(Vec::from_iter(cells.iter().map(|it| csv_cell(it, for_terminal)))
+                        .join(",")
+                        + "\n")
                 }
                 Format::Json => {
                     let fields = Vec::from_iter(
-                        self.names.iter().zip(&cells).map(|(name, cell)| format!("{name}:{cell}")),
+                        self.names
+                            .iter()
+                            .zip(&cells)
+                            .map(|(name, cell)| format!("{name}:{cell}")),
                     );
+
                     text += &format!(
                         "{{{}{}}}\n",
                         fields.join(","),
-                        if are_deleted { r#","@deleted":true"# } else { "" }
+                        if are_deleted {
+                            r#","@deleted":true"#
+                        } else {
+                            ""
+                        }
                     );
                 }
             }
         }
+
         if self.held.len() > HELD_ROWS_MAX || !self.widths.is_empty() {
             self.flush()
         } else {
@@ -191,13 +244,20 @@ impl Printer {
             Event::Columns(columns) if !columns.is_empty() => {
                 self.end();
                 let names = columns.iter().map(|column| column.name.as_str());
-                self.names = names.clone().map(|name| serde_json::json!(name).to_string()).collect();
+                self.names = names
+                    .clone()
+                    .map(|name| serde_json::json!(name).to_string())
+                    .collect();
                 self.last_progress = self.runtime.clock.now();
+
                 match self.format {
-                    Format::Table => self.held.push(names.map(|name| printable(name).into_owned()).collect()),
+                    Format::Table => self
+                        .held
+                        .push(names.map(|name| printable(name).into_owned()).collect()),
                     Format::Csv => {
-                        return self
-                            .write(&(Vec::from_iter(names.map(|it| csv_text(it, true))).join(",") + "\n"));
+                        return self.write(
+                            &(Vec::from_iter(names.map(|it| csv_text(it, true))).join(",") + "\n"),
+                        );
                     }
                     Format::Json => {}
                 }
@@ -208,7 +268,9 @@ impl Printer {
                 self.end();
                 return match self.format {
                     Format::Table => self.write(&format!("{}\n", printable(&line))),
-                    Format::Json => self.write(&format!("{}\n", serde_json::json!({ "message": line }))),
+                    Format::Json => {
+                        self.write(&format!("{}\n", serde_json::json!({ "message": line })))
+                    }
                     Format::Csv => self.write(&(csv_text(&line, true) + "\n")),
                 };
             }
@@ -219,8 +281,9 @@ impl Printer {
             Event::Progress { done, total }
                 if self.runtime.clock.now().since(self.last_progress) > PROGRESS_INTERVAL =>
             {
-                (self.last_progress, self.shows_progress) =
-                    (self.runtime.clock.now(), io::stderr().is_terminal());
+                self.last_progress = self.runtime.clock.now();
+                self.shows_progress = io::stderr().is_terminal();
+
                 if self.shows_progress {
                     _ = write!(
                         io::stderr(),
@@ -231,6 +294,7 @@ impl Printer {
             }
             Event::Columns(_) | Event::Progress { .. } => {}
         }
+
         true
     }
 }
@@ -258,7 +322,13 @@ mod tests {
     #[test]
     fn errors_have_their_place_in_the_script() {
         let script = "A;\n  B; C\nD;";
-        assert_eq!(moved("line 1:1: No.".to_owned(), 2, script, &script[8..]), "line 2:6: No.");
-        assert_eq!(moved("line 2:1: No.".to_owned(), 2, script, &script[8..]), "line 3:1: No.");
+        assert_eq!(
+            moved("line 1:1: No.".to_owned(), 2, script, &script[8..]),
+            "line 2:6: No."
+        );
+        assert_eq!(
+            moved("line 2:1: No.".to_owned(), 2, script, &script[8..]),
+            "line 3:1: No."
+        );
     }
 }

@@ -19,18 +19,30 @@ struct Test<'a> {
 /// A line that starts with `--@test:` begins another test, with nothing defined. `--@expected.message:` names its error.
 fn split<'a>(file: &'a str, text: &'a str) -> Vec<Test<'a>> {
     let mut tests = Vec::new();
-    let mut test = Test { name: file, expected_error: None, script: String::new() };
+    let mut test = Test {
+        name: file,
+        expected_error: None,
+        script: String::new(),
+    };
+
     for (number, line) in text.lines().enumerate() {
         if let Some(name) = line.strip_prefix("--@test:") {
             tests.push(test);
-            test = Test { name: name.trim(), expected_error: None, script: "\n".repeat(number) };
+            test = Test {
+                name: name.trim(),
+                expected_error: None,
+                script: "\n".repeat(number),
+            };
         }
+
         if let Some(message) = line.strip_prefix("--@expected.message:") {
             test.expected_error = Some(message.trim());
         }
+
         test.script.push_str(line);
         test.script.push('\n');
     }
+
     tests.push(test);
     tests.retain(|test| !statements(&test.script).is_ok_and(|all| all.is_empty()));
     tests
@@ -46,7 +58,12 @@ fn read_script(path: &str, folder: &Path) -> Result<String, Problem> {
 }
 
 /// Fails with the reason.
-fn check(runtime: &Runtime, test: &Test<'_>, folder: PathBuf, session: &Session) -> Result<(), String> {
+fn check(
+    runtime: &Runtime,
+    test: &Test<'_>,
+    folder: PathBuf,
+    session: &Session,
+) -> Result<(), String> {
     let mut sandbox = Sandbox::new(runtime, runtime.clock.wall().get());
     sandbox.session = session.clone();
     sandbox.read_scripts_with(move |path| read_script(path, &folder));
@@ -79,5 +96,9 @@ pub fn run(runtime: &Runtime, file: &str, session: &Session) -> Result<(), Probl
         };
         output::line(output::printable(&verdict));
     }
-    if failed == 0 { Ok(()) } else { Err(format!("failed tests: {failed}")) }
+    if failed == 0 {
+        Ok(())
+    } else {
+        Err(format!("failed tests: {failed}"))
+    }
 }

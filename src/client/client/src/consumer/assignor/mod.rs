@@ -34,34 +34,50 @@ pub(super) type PartitionCounts = BTreeMap<TopicName, i32>;
 pub(super) type Assignment = BTreeMap<String, BTreeSet<TopicPartition>>;
 
 /// Assigns the partitions of all topics that members are subscribed to. Every member has an entry.
-pub(super) fn assign(assignor: Assignor, members: &Members, counts: &PartitionCounts) -> Assignment {
+pub(super) fn assign(
+    assignor: Assignor,
+    members: &Members,
+    counts: &PartitionCounts,
+) -> Assignment {
     let assigned = match assignor {
         Assignor::Range => range::assign(members, counts),
         Assignor::RoundRobin => round_robin::assign(members, counts),
         Assignor::CooperativeSticky => sticky::assign(members, counts),
     };
-    let mut all: Assignment = members.keys().map(|member| (member.clone(), BTreeSet::new())).collect();
+    let mut all: Assignment = members
+        .keys()
+        .map(|member| (member.clone(), BTreeSet::new()))
+        .collect();
     for (member, at) in assigned {
         all.entry(member.to_owned()).or_default().insert(at);
     }
+
     all
 }
 
 /// The topics that members are subscribed to.
 pub(super) fn subscribed_topics(members: &Members) -> BTreeSet<TopicName> {
-    members.values().flat_map(|member| &member.subscription.topics).cloned().collect()
+    members
+        .values()
+        .flat_map(|member| &member.subscription.topics)
+        .cloned()
+        .collect()
 }
 
 /// Whether `owned` has every partition of these topics.
 pub(super) fn covers(owned: &BTreeSet<TopicPartition>, counts: &PartitionCounts) -> bool {
-    counts.iter().all(|(topic, count)| (0..*count).all(|index| owned.contains(&partition(topic, index))))
+    counts
+        .iter()
+        .all(|(topic, count)| (0..*count).all(|index| owned.contains(&partition(topic, index))))
 }
 
 /// The members in the order in which they get partitions: static ones first, by `group.instance.id`, so that
 /// the order does not change if they restart.
 fn in_order(members: &Members) -> Vec<(&str, &Member)> {
-    let mut ordered: Vec<(&str, &Member)> =
-        members.iter().map(|(id, member)| (id.as_str(), member)).collect();
+    let mut ordered: Vec<(&str, &Member)> = members
+        .iter()
+        .map(|(id, member)| (id.as_str(), member))
+        .collect();
     ordered.sort_by_key(|(id, member)| match &member.instance {
         Some(instance) => (false, instance.as_str()),
         None => (true, *id),
@@ -70,5 +86,8 @@ fn in_order(members: &Members) -> Vec<(&str, &Member)> {
 }
 
 fn partition(topic: &TopicName, index: i32) -> TopicPartition {
-    TopicPartition { topic: topic.clone(), partition: PartitionIndex(index) }
+    TopicPartition {
+        topic: topic.clone(),
+        partition: PartitionIndex(index),
+    }
 }

@@ -5,7 +5,10 @@ use milena_types::TopicPartition;
 
 use super::{Members, PartitionCounts, in_order, partition, subscribed_topics};
 
-pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<(&'m str, TopicPartition)> {
+pub(super) fn assign<'m>(
+    members: &'m Members,
+    counts: &PartitionCounts,
+) -> Vec<(&'m str, TopicPartition)> {
     let ordered = in_order(members);
     let mut assigned = Vec::new();
     for topic in subscribed_topics(members) {
@@ -14,8 +17,10 @@ pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<
             .filter(|(_, member)| member.subscription.topics.contains(&topic))
             .map(|(id, _)| *id)
             .collect();
+
         let count = counts.get(&topic).copied().unwrap_or(0).max(0) as usize;
-        let (each, extra) = (count / subscribed.len(), count % subscribed.len());
+        let each = count / subscribed.len();
+        let extra = count % subscribed.len();
         let mut next = 0;
         for (at, member) in subscribed.into_iter().enumerate() {
             let end = next + each + usize::from(at < extra);
@@ -23,5 +28,6 @@ pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<
             next = end;
         }
     }
+
     assigned
 }

@@ -5,15 +5,27 @@ use milena_types::TopicPartition;
 
 use super::{Members, PartitionCounts, in_order, partition, subscribed_topics};
 
-pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<(&'m str, TopicPartition)> {
+pub(super) fn assign<'m>(
+    members: &'m Members,
+    counts: &PartitionCounts,
+) -> Vec<(&'m str, TopicPartition)> {
     let mut turns = in_order(members).into_iter().cycle().peekable();
     let mut assigned = Vec::new();
     for topic in subscribed_topics(members) {
         for index in 0..counts.get(&topic).copied().unwrap_or(0) {
             // this ends, because a member is subscribed to the topic
-            while turns.next_if(|(_, member)| !member.subscription.topics.contains(&topic)).is_some() {}
-            assigned.extend(turns.next().map(|(member, _)| (member, partition(&topic, index))));
+            while turns
+                .next_if(|(_, member)| !member.subscription.topics.contains(&topic))
+                .is_some()
+            {}
+
+            assigned.extend(
+                turns
+                    .next()
+                    .map(|(member, _)| (member, partition(&topic, index))),
+            );
         }
     }
+
     assigned
 }

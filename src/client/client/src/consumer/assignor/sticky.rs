@@ -39,7 +39,10 @@ struct Balancer<'m> {
     load: Vec<usize>,
 }
 
-pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<(&'m str, TopicPartition)> {
+pub(super) fn assign<'m>(
+    members: &'m Members,
+    counts: &PartitionCounts,
+) -> Vec<(&'m str, TopicPartition)> {
     let mut balancer = Balancer::new(members, counts);
     balancer.keep_owned();
     balancer.assign_free(counts);
@@ -51,8 +54,11 @@ pub(super) fn assign<'m>(members: &'m Members, counts: &PartitionCounts) -> Vec<
 
 impl<'m> Balancer<'m> {
     fn new(members: &'m Members, counts: &PartitionCounts) -> Balancer<'m> {
-        let members: Vec<(&str, &super::Member)> =
-            members.iter().map(|(id, member)| (id.as_str(), member)).collect();
+        let members: Vec<(&str, &super::Member)> = members
+            .iter()
+            .map(|(id, member)| (id.as_str(), member))
+            .collect();
+
         let mut subscribed: BTreeMap<TopicName, Vec<Index>> = BTreeMap::new();
         for (index, (_, member)) in members.iter().enumerate() {
             for topic in &member.subscription.topics {
@@ -61,6 +67,7 @@ impl<'m> Balancer<'m> {
                 }
             }
         }
+
         Balancer {
             owned: owners(&members, counts),
             subscribed,
@@ -72,7 +79,10 @@ impl<'m> Balancer<'m> {
     }
 
     fn add(&mut self, member: Index, topic: &TopicName, partition: i32) {
-        self.assigned[member].entry(topic.clone()).or_default().insert(partition);
+        self.assigned[member]
+            .entry(topic.clone())
+            .or_default()
+            .insert(partition);
         self.change_load(member, self.load[member] + 1);
     }
 
@@ -91,19 +101,31 @@ impl<'m> Balancer<'m> {
     /// Gives each partition without an owner to the subscribed member with the fewest partitions. Topics with
     /// few subscribed members come first, because there is less choice.
     fn assign_free(&mut self, counts: &PartitionCounts) {
-        let mut topics: Vec<(usize, TopicName)> =
-            self.subscribed.iter().map(|(topic, members)| (members.len(), topic.clone())).collect();
+        let mut topics: Vec<(usize, TopicName)> = self
+            .subscribed
+            .iter()
+            .map(|(topic, members)| (members.len(), topic.clone()))
+            .collect();
         topics.sort();
+
         for (_, topic) in topics {
             for index in 0..counts[&topic] {
                 if self.owned.contains_key(&partition(&topic, index)) {
                     continue;
                 }
+
                 let is_subscribed =
                     |member: Index| self.members[member].1.subscription.topics.contains(&topic);
-                let least =
-                    self.loads.iter().map(|(_, member)| *member).find(|member| is_subscribed(*member));
-                self.add(least.expect("the topic has a subscribed member"), &topic, index);
+                let least = self
+                    .loads
+                    .iter()
+                    .map(|(_, member)| *member)
+                    .find(|member| is_subscribed(*member));
+                self.add(
+                    least.expect("the topic has a subscribed member"),
+                    &topic,
+                    index,
+                );
             }
         }
     }
@@ -134,12 +156,22 @@ impl<'m> Balancer<'m> {
     fn move_one(&mut self, topic: &TopicName) -> bool {
         let subscribed = &self.subscribed[topic];
         let has_some = |member: &&Index| self.assigned[**member].contains_key(topic);
-        let from = subscribed.iter().filter(has_some).max_by_key(|member| self.load[**member]).copied();
-        let to = subscribed.iter().min_by_key(|member| self.load[**member]).copied();
-        let (Some(from), Some(to)) = (from, to) else { return false };
+        let from = subscribed
+            .iter()
+            .filter(has_some)
+            .max_by_key(|member| self.load[**member])
+            .copied();
+        let to = subscribed
+            .iter()
+            .min_by_key(|member| self.load[**member])
+            .copied();
+        let (Some(from), Some(to)) = (from, to) else {
+            return false;
+        };
         if self.load[from] <= self.load[to] + 1 {
             return false;
         }
+
         self.transfer(topic, from, to);
         true
     }
@@ -165,26 +197,35 @@ impl<'m> Balancer<'m> {
             let mut givers = VecDeque::from([first]);
             while let Some(from) = givers.pop_front() {
                 for topic in self.assigned[from].keys() {
-                    let can_give = || movable == Movable::All || self.new_partition(from, topic).is_some();
+                    let can_give =
+                        || movable == Movable::All || self.new_partition(from, topic).is_some();
                     if tried.contains(topic) || !can_give() {
                         continue;
                     }
+
                     tried.insert(topic);
                     for to in self.subscribed[topic].iter().copied() {
-                        let Entry::Vacant(entry) = reached_by.entry(to) else { continue };
+                        let Entry::Vacant(entry) = reached_by.entry(to) else {
+                            continue;
+                        };
+
                         entry.insert(Some((topic, from)));
                         if self.load[to] + 1 < load {
-                            let step =
-                                |to: Index| reached_by[&to].map(|(topic, from)| (topic.clone(), from, to));
+                            let step = |to: Index| {
+                                reached_by[&to].map(|(topic, from)| (topic.clone(), from, to))
+                            };
                             return Some(
-                                std::iter::successors(step(to), |(_, from, _)| step(*from)).collect(),
+                                std::iter::successors(step(to), |(_, from, _)| step(*from))
+                                    .collect(),
                             );
                         }
+
                         givers.push_back(to);
                     }
                 }
             }
         }
+
         None
     }
 
@@ -195,13 +236,18 @@ impl<'m> Balancer<'m> {
     }
 
     fn transfer(&mut self, topic: &TopicName, from: Index, to: Index) {
-        let moved = self.new_partition(from, topic).or(self.assigned[from][topic].last());
+        let moved = self
+            .new_partition(from, topic)
+            .or(self.assigned[from][topic].last());
         let moved = *moved.expect("the member has partitions of the topic");
-        let theirs = self.assigned[from].get_mut(topic).expect("the member has partitions of the topic");
+        let theirs = self.assigned[from]
+            .get_mut(topic)
+            .expect("the member has partitions of the topic");
         theirs.remove(&moved);
         if theirs.is_empty() {
             self.assigned[from].remove(topic);
         }
+
         self.change_load(from, self.load[from] - 1);
         self.add(to, topic, moved);
     }
@@ -214,6 +260,7 @@ impl<'m> Balancer<'m> {
                 *claims.entry(at).or_default() += 1;
             }
         }
+
         let mut assigned = Vec::new();
         for (member, topics) in self.assigned.iter().enumerate() {
             let id = self.members[member].0;
@@ -225,21 +272,28 @@ impl<'m> Balancer<'m> {
                 }
             }
         }
+
         assigned
     }
 }
 
 /// The members that may keep the partitions that they claim. If several claim the same one, the newest
 /// generation counts. If that is the same too, none of them keeps it.
-fn owners(members: &[(&str, &super::Member)], counts: &PartitionCounts) -> BTreeMap<TopicPartition, Index> {
+fn owners(
+    members: &[(&str, &super::Member)],
+    counts: &PartitionCounts,
+) -> BTreeMap<TopicPartition, Index> {
     let mut claims: BTreeMap<&TopicPartition, (i32, Option<Index>)> = BTreeMap::new();
     for (index, (_, member)) in members.iter().enumerate() {
         let generation = member.subscription.generation;
         for at in &member.subscription.owned {
-            let exists = counts.get(&at.topic).is_some_and(|count| at.partition.get() < *count);
+            let exists = counts
+                .get(&at.topic)
+                .is_some_and(|count| at.partition.get() < *count);
             if !exists || !member.subscription.topics.contains(&at.topic) {
                 continue;
             }
+
             let claim = claims.entry(at).or_insert((generation, Some(index)));
             if claim.1 != Some(index) {
                 match generation.cmp(&claim.0) {
@@ -250,5 +304,9 @@ fn owners(members: &[(&str, &super::Member)], counts: &PartitionCounts) -> BTree
             }
         }
     }
-    claims.into_iter().filter_map(|(at, (_, owner))| Some((at.clone(), owner?))).collect()
+
+    claims
+        .into_iter()
+        .filter_map(|(at, (_, owner))| Some((at.clone(), owner?)))
+        .collect()
 }

@@ -12,26 +12,43 @@ fn partitions(text: &str) -> BTreeSet<TopicPartition> {
         let (topic, index) = text.split_once(':').unwrap();
         partition(&TopicName::new(topic).unwrap(), index.parse().unwrap())
     };
-    text.split(',').filter(|text| !text.is_empty()).map(one).collect()
+    text.split(',')
+        .filter(|text| !text.is_empty())
+        .map(one)
+        .collect()
 }
 
 fn member(text: &str) -> (String, Member) {
     let [id, instance, generation, topics, owned] = text.split('/').collect::<Vec<_>>()[..] else {
         panic!("{text}")
     };
+
     let subscription = Subscription {
-        topics: topics.split(',').map(|topic| TopicName::new(topic).unwrap()).collect(),
+        topics: topics
+            .split(',')
+            .map(|topic| TopicName::new(topic).unwrap())
+            .collect(),
         owned: partitions(owned),
         generation: generation.parse().unwrap(),
         rack: None,
     };
-    (id.to_owned(), Member { instance: Some(instance.to_owned()).filter(|text| text != "-"), subscription })
+
+    (
+        id.to_owned(),
+        Member {
+            instance: Some(instance.to_owned()).filter(|text| text != "-"),
+            subscription,
+        },
+    )
 }
 
 /// The assignor, what it was asked, and Kafka's answer.
 fn golden() -> Vec<(Assignor, Members, PartitionCounts, Assignment)> {
     let parse = |line: &str| {
-        let [counts, members, answer] = line.split(" ; ").collect::<Vec<_>>()[..] else { return None };
+        let [counts, members, answer] = line.split(" ; ").collect::<Vec<_>>()[..] else {
+            return None;
+        };
+
         let mut counts = counts.split(' ');
         let assignor = Assignor::from_name(counts.next().unwrap()).unwrap();
         let count = |text: &str| {
@@ -39,8 +56,15 @@ fn golden() -> Vec<(Assignor, Members, PartitionCounts, Assignment)> {
             (TopicName::new(topic).unwrap(), count.parse().unwrap())
         };
         let answer = answer.split(' ').map(|one| one.split_once('=').unwrap());
-        let answer = answer.map(|(id, assigned)| (id.to_owned(), partitions(assigned))).collect();
-        Some((assignor, members.split(' ').map(member).collect(), counts.map(count).collect(), answer))
+        let answer = answer
+            .map(|(id, assigned)| (id.to_owned(), partitions(assigned)))
+            .collect();
+        Some((
+            assignor,
+            members.split(' ').map(member).collect(),
+            counts.map(count).collect(),
+            answer,
+        ))
     };
     GOLDEN.lines().filter_map(parse).collect()
 }
@@ -50,16 +74,19 @@ fn settled(mut members: Members, counts: &PartitionCounts) -> (Assignment, usize
     for rounds in 1..10 {
         let assigned = assign(Assignor::CooperativeSticky, &members, counts);
         check(&members, counts, &assigned);
+
         let mut has_changed = false;
         for (id, member) in &mut members {
             member.subscription.generation = 1000 + rounds as i32;
             has_changed |= member.subscription.owned != assigned[id];
             member.subscription.owned.clone_from(&assigned[id]);
         }
+
         if !has_changed {
             return (assigned, rounds);
         }
     }
+
     panic!("the assignment never settles: {members:?}");
 }
 
@@ -71,15 +98,30 @@ fn check(members: &Members, counts: &PartitionCounts, assigned: &Assignment) {
     for (id, partitions) in assigned {
         for at in partitions {
             assert!(seen.insert(at), "{at} has two owners");
-            assert!(members[id].subscription.topics.contains(&at.topic), "{id} did not subscribe to {at}");
-            assert!(at.partition.get() < counts[&at.topic], "{at} does not exist");
+            assert!(
+                members[id].subscription.topics.contains(&at.topic),
+                "{id} did not subscribe to {at}"
+            );
+            assert!(
+                at.partition.get() < counts[&at.topic],
+                "{at} does not exist"
+            );
         }
     }
 }
 
 /// How many partitions the members keep.
 fn kept(members: &Members, assigned: &Assignment) -> usize {
-    members.iter().map(|(id, member)| member.subscription.owned.intersection(&assigned[id]).count()).sum()
+    members
+        .iter()
+        .map(|(id, member)| {
+            member
+                .subscription
+                .owned
+                .intersection(&assigned[id])
+                .count()
+        })
+        .sum()
 }
 
 fn sizes(assigned: &Assignment) -> Vec<usize> {
@@ -93,40 +135,70 @@ fn range_and_round_robin_answer_like_kafka() {
     let mut compared = 0;
     for (assignor, members, counts, expected) in golden() {
         if assignor != Assignor::CooperativeSticky {
-            assert_eq!(assign(assignor, &members, &counts), expected, "{assignor} {counts:?} {members:?}");
+            assert_eq!(
+                assign(assignor, &members, &counts),
+                expected,
+                "{assignor} {counts:?} {members:?}"
+            );
             compared += 1;
         }
     }
+
     assert_eq!(compared, 120);
 }
 
 #[test]
 fn the_sticky_assignor_is_as_balanced_and_sticky_as_kafkas() {
     let mut compared = 0;
-    for (_, members, counts, expected) in
-        golden().into_iter().filter(|(assignor, ..)| *assignor == Assignor::CooperativeSticky)
+    for (_, members, counts, expected) in golden()
+        .into_iter()
+        .filter(|(assignor, ..)| *assignor == Assignor::CooperativeSticky)
     {
         let (assigned, _) = settled(members.clone(), &counts);
         let show = format!("{counts:?} {members:?}\nhere {assigned:?}\nkafka {expected:?}");
-        let spread = |assigned: &Assignment| sizes(assigned).iter().map(|size| size * size).sum::<usize>();
-        assert!(spread(&assigned) <= spread(&expected), "less balanced: {show}");
+        let spread = |assigned: &Assignment| {
+            sizes(assigned)
+                .iter()
+                .map(|size| size * size)
+                .sum::<usize>()
+        };
+        assert!(
+            spread(&assigned) <= spread(&expected),
+            "less balanced: {show}"
+        );
+
         if spread(&assigned) == spread(&expected) {
-            assert!(kept(&members, &assigned) >= kept(&members, &expected), "less sticky: {show}");
+            assert!(
+                kept(&members, &assigned) >= kept(&members, &expected),
+                "less sticky: {show}"
+            );
         }
+
         let is_new = |member: &Member| member.subscription.owned.is_empty();
-        let topics: BTreeSet<_> = members.values().map(|member| &member.subscription.topics).collect();
+        let topics: BTreeSet<_> = members
+            .values()
+            .map(|member| &member.subscription.topics)
+            .collect();
         if topics.len() == 1 && members.values().all(is_new) {
             assert_eq!(assigned, expected, "a new group: {show}");
         }
+
         compared += 1;
     }
+
     assert_eq!(compared, 160);
 }
 
 fn group() -> impl Strategy<Value = (Members, PartitionCounts)> {
     let topic = |index: usize| TopicName::new(["a", "b", "c", "d"][index]).unwrap();
     let owned = prop::collection::btree_set((0..4usize, 0..6i32), 0..8);
-    let member = (prop::collection::btree_set(0..4usize, 0..4), owned, -1..3i32, any::<bool>());
+    let member = (
+        prop::collection::btree_set(0..4usize, 0..4),
+        owned,
+        -1..3i32,
+        any::<bool>(),
+    );
+
     let members = prop::collection::btree_map("[a-h]", member, 1..7);
     (members, prop::collection::vec(0..7i32, 4)).prop_map(move |(members, counts)| {
         let member = |(id, (topics, owned, generation, is_static)): (String, _)| {
@@ -134,13 +206,27 @@ fn group() -> impl Strategy<Value = (Members, PartitionCounts)> {
             let owned: BTreeSet<(usize, i32)> = owned;
             let subscription = Subscription {
                 topics: topics.into_iter().map(topic).collect(),
-                owned: owned.into_iter().map(|(at, index)| partition(&topic(at), index)).collect(),
+                owned: owned
+                    .into_iter()
+                    .map(|(at, index)| partition(&topic(at), index))
+                    .collect(),
                 generation,
                 rack: None,
             };
-            (id.clone(), Member { instance: Some(id).filter(|_| is_static), subscription })
+
+            (
+                id.clone(),
+                Member {
+                    instance: Some(id).filter(|_| is_static),
+                    subscription,
+                },
+            )
         };
-        let counts = counts.into_iter().enumerate().map(|(at, count)| (topic(at), count));
+
+        let counts = counts
+            .into_iter()
+            .enumerate()
+            .map(|(at, count)| (topic(at), count));
         (members.into_iter().map(member).collect(), counts.collect())
     })
 }
@@ -188,16 +274,33 @@ proptest! {
 
 /// The number of partitions of subscribed topics.
 fn all(members: &Members, counts: &PartitionCounts) -> usize {
-    subscribed_topics(members).iter().map(|topic| counts[topic] as usize).sum()
+    subscribed_topics(members)
+        .iter()
+        .map(|topic| counts[topic] as usize)
+        .sum()
 }
 
 #[test]
 fn a_large_group_is_assigned_quickly() {
-    let topics: Vec<TopicName> = (0..1000).map(|at| TopicName::new(&format!("t{at}")).unwrap()).collect();
+    let topics: Vec<TopicName> = (0..1000)
+        .map(|at| TopicName::new(&format!("t{at}")).unwrap())
+        .collect();
     let counts: PartitionCounts = topics.iter().map(|topic| (topic.clone(), 30)).collect();
-    let subscription = Subscription { topics: topics.into_iter().collect(), ..Subscription::default() };
-    let member =
-        |at: usize| (format!("m{at}"), Member { instance: None, subscription: subscription.clone() });
+    let subscription = Subscription {
+        topics: topics.into_iter().collect(),
+        ..Subscription::default()
+    };
+
+    let member = |at: usize| {
+        (
+            format!("m{at}"),
+            Member {
+                instance: None,
+                subscription: subscription.clone(),
+            },
+        )
+    };
+
     let mut members: Members = (0..300).map(member).collect();
     for assignor in Assignor::ALL {
         let assigned = assign(assignor, &members, &counts);

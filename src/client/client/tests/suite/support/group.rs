@@ -65,6 +65,7 @@ impl Group {
                 ..Default::default()
             })
         };
+
         let instance = request.group_instance_id.as_ref().map(|id| id.to_string());
         let mut id = request.member_id.to_string();
         if id.is_empty() {
@@ -78,8 +79,13 @@ impl Group {
         } else if !self.members.contains_key(&id) && !id.starts_with("member-") {
             return refuse(ErrorCode::UnknownMemberId, id);
         }
+
         let (sender, receiver) = oneshot::channel();
-        let protocols = request.protocols.iter().map(|one| (one.name.to_string(), one.metadata.clone()));
+        let protocols = request
+            .protocols
+            .iter()
+            .map(|one| (one.name.to_string(), one.metadata.clone()));
+
         let member = Member {
             protocols: protocols.collect(),
             instance,
@@ -95,14 +101,25 @@ impl Group {
     }
 
     fn rebalance(&mut self) {
-        self.state = if self.members.is_empty() { State::Empty } else { State::Preparing };
+        self.state = if self.members.is_empty() {
+            State::Empty
+        } else {
+            State::Preparing
+        };
+
         for member in self.members.values_mut() {
             if let Some(sync) = member.sync.take() {
                 let error_code = ErrorCode::RebalanceInProgress.code();
-                let _ = sync.send(SyncGroupResponse { error_code, ..Default::default() });
+                let _ = sync.send(SyncGroupResponse {
+                    error_code,
+                    ..Default::default()
+                });
             }
         }
-        if self.state == State::Preparing && self.members.values().all(|member| member.join.is_some()) {
+
+        if self.state == State::Preparing
+            && self.members.values().all(|member| member.join.is_some())
+        {
             self.start_generation();
         }
     }
@@ -111,19 +128,36 @@ impl Group {
         self.generation += 1;
         self.state = State::Completing;
         let supports = |name: &str| {
-            self.members.values().all(|member| member.protocols.iter().any(|(theirs, _)| theirs == name))
+            self.members
+                .values()
+                .all(|member| member.protocols.iter().any(|(theirs, _)| theirs == name))
         };
         let first = self.members.values().next().unwrap();
-        let protocol =
-            first.protocols.iter().map(|(name, _)| name.clone()).find(|name| supports(name)).unwrap();
+        let protocol = first
+            .protocols
+            .iter()
+            .map(|(name, _)| name.clone())
+            .find(|name| supports(name))
+            .unwrap();
         let leader = self.members.keys().next().unwrap().clone();
-        let listed = self.members.iter().map(|(id, member)| JoinGroupResponseMember {
-            member_id: id.clone().into(),
-            group_instance_id: member.instance.clone().map(Into::into),
-            metadata: member.protocols.iter().find(|(name, _)| *name == protocol).unwrap().1.clone(),
-            ..Default::default()
-        });
+
+        let listed = self
+            .members
+            .iter()
+            .map(|(id, member)| JoinGroupResponseMember {
+                member_id: id.clone().into(),
+                group_instance_id: member.instance.clone().map(Into::into),
+                metadata: member
+                    .protocols
+                    .iter()
+                    .find(|(name, _)| *name == protocol)
+                    .unwrap()
+                    .1
+                    .clone(),
+                ..Default::default()
+            });
         let listed: Vec<_> = listed.collect();
+
         for (id, member) in &mut self.members {
             let answer = JoinGroupResponse {
                 generation_id: self.generation,
@@ -131,7 +165,11 @@ impl Group {
                 protocol_name: Some(protocol.clone().into()),
                 leader: leader.clone().into(),
                 member_id: id.clone().into(),
-                members: if *id == leader { listed.clone() } else { Vec::new() },
+                members: if *id == leader {
+                    listed.clone()
+                } else {
+                    Vec::new()
+                },
                 ..Default::default()
             };
             let _ = member.join.take().unwrap().send(answer);
@@ -142,7 +180,12 @@ impl Group {
     pub fn check(&mut self, id: &str, generation: i32, now: Instant) -> Result<(), ErrorCode> {
         let member = self.members.get_mut(id).ok_or(ErrorCode::UnknownMemberId)?;
         member.seen = now;
-        if generation == self.generation { Ok(()) } else { Err(ErrorCode::IllegalGeneration) }
+
+        if generation == self.generation {
+            Ok(())
+        } else {
+            Err(ErrorCode::IllegalGeneration)
+        }
     }
 
     pub fn sync(&mut self, request: SyncGroupRequest, now: Instant) -> Later<SyncGroupResponse> {
@@ -152,22 +195,32 @@ impl Group {
             _ => Ok(()),
         });
         if let Err(code) = checked {
-            return now_or(SyncGroupResponse { error_code: code.code(), ..Default::default() });
+            return now_or(SyncGroupResponse {
+                error_code: code.code(),
+                ..Default::default()
+            });
         }
+
         let (sender, receiver) = oneshot::channel();
         self.members.get_mut(&*request.member_id).unwrap().sync = Some(sender);
+
         for one in request.assignments {
             self.state = State::Stable;
             self.members.get_mut(&*one.member_id).unwrap().assignment = one.assignment;
         }
+
         if self.state == State::Stable {
             for member in self.members.values_mut() {
                 if let Some(sync) = member.sync.take() {
                     let assignment = member.assignment.clone();
-                    let _ = sync.send(SyncGroupResponse { assignment, ..Default::default() });
+                    let _ = sync.send(SyncGroupResponse {
+                        assignment,
+                        ..Default::default()
+                    });
                 }
             }
         }
+
         receiver
     }
 
@@ -180,7 +233,11 @@ impl Group {
     }
 
     pub fn leave(&mut self, request: &LeaveGroupRequest) {
-        let ids: Vec<String> = request.members.iter().map(|member| member.member_id.to_string()).collect();
+        let ids: Vec<String> = request
+            .members
+            .iter()
+            .map(|member| member.member_id.to_string())
+            .collect();
         self.remove(|id, _| ids.iter().any(|left| left == id));
     }
 

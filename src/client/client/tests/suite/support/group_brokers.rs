@@ -74,7 +74,10 @@ const APIS: [(ApiKey, i16); 13] = [
 
 /// The partition `index` of `topic`.
 pub fn at(topic: &str, index: i32) -> TopicPartition {
-    TopicPartition { topic: TopicName::new(topic).unwrap(), partition: PartitionIndex(index) }
+    TopicPartition {
+        topic: TopicName::new(topic).unwrap(),
+        partition: PartitionIndex(index),
+    }
 }
 
 /// What happens to a request.
@@ -96,23 +99,39 @@ pub struct Group {
 
 impl Group {
     pub fn on(coordinator: i32) -> Group {
-        Group { coordinator, kind: "Classic", members: BTreeMap::new(), offsets: BTreeMap::new() }
+        Group {
+            coordinator,
+            kind: "Classic",
+            members: BTreeMap::new(),
+            offsets: BTreeMap::new(),
+        }
     }
 
     pub fn with_member(mut self, id: &str, partitions: &[(&str, i32)]) -> Group {
-        let partitions = partitions.iter().map(|(topic, index)| ((*topic).to_owned(), *index));
+        let partitions = partitions
+            .iter()
+            .map(|(topic, index)| ((*topic).to_owned(), *index));
         self.members.insert(id.to_owned(), partitions.collect());
         self
     }
 
-    pub fn with_offsets<'a>(mut self, offsets: impl IntoIterator<Item = (&'a str, i32, i64)>) -> Group {
-        let offsets = offsets.into_iter().map(|(topic, index, offset)| ((topic.to_owned(), index), offset));
+    pub fn with_offsets<'a>(
+        mut self,
+        offsets: impl IntoIterator<Item = (&'a str, i32, i64)>,
+    ) -> Group {
+        let offsets = offsets
+            .into_iter()
+            .map(|(topic, index, offset)| ((topic.to_owned(), index), offset));
         self.offsets.extend(offsets);
         self
     }
 
     fn state(&self) -> Str {
-        Str::from(if self.members.is_empty() { "Empty" } else { "Stable" })
+        Str::from(if self.members.is_empty() {
+            "Empty"
+        } else {
+            "Stable"
+        })
     }
 }
 
@@ -138,7 +157,9 @@ impl Brokers {
         match (fault, self.groups.get_mut(id)) {
             (Some(code), _) => Err(code.code()),
             (None, None) => Err(ErrorCode::GroupIdNotFound.code()),
-            (None, Some(group)) if group.coordinator != node => Err(ErrorCode::NotCoordinator.code()),
+            (None, Some(group)) if group.coordinator != node => {
+                Err(ErrorCode::NotCoordinator.code())
+            }
             (None, Some(group)) => Ok(group),
         }
     }
@@ -155,16 +176,30 @@ impl Brokers {
             leader_id: 1 + partition_index % 2,
             ..Default::default()
         };
+
         let topic = |name: &Str| MetadataResponseTopic {
             name: Some(name.clone()),
             topic_id: TopicId::ONE,
-            error_code: if **name == *TOPIC { 0 } else { ErrorCode::UnknownTopicOrPartition.code() },
+            error_code: if **name == *TOPIC {
+                0
+            } else {
+                ErrorCode::UnknownTopicOrPartition.code()
+            },
             partitions: (0..PARTITIONS).map(partition).collect(),
             ..Default::default()
         };
-        let asked = request.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
+
+        let asked = request
+            .topics
+            .iter()
+            .flatten()
+            .filter_map(|topic| topic.name.as_ref());
         let topics = asked.map(topic).collect();
-        MetadataResponse { brokers: vec![broker(1), broker(2)], topics, ..Default::default() }
+        MetadataResponse {
+            brokers: vec![broker(1), broker(2)],
+            topics,
+            ..Default::default()
+        }
     }
 
     fn find(&self, request: &FindCoordinatorRequest) -> FindCoordinatorResponse {
@@ -176,16 +211,35 @@ impl Brokers {
             port: 9000 + node(key),
             ..Default::default()
         };
+
         if self.are_old {
-            let Coordinator { node_id, host, port, .. } = found(&request.key);
-            return FindCoordinatorResponse { node_id, host, port, ..Default::default() };
+            let Coordinator {
+                node_id,
+                host,
+                port,
+                ..
+            } = found(&request.key);
+            return FindCoordinatorResponse {
+                node_id,
+                host,
+                port,
+                ..Default::default()
+            };
         }
+
         let coordinators = request.coordinator_keys.iter().map(found).collect();
-        FindCoordinatorResponse { coordinators, ..Default::default() }
+        FindCoordinatorResponse {
+            coordinators,
+            ..Default::default()
+        }
     }
 
     fn list(&self, node: i32) -> ListGroupsResponse {
-        let own = self.groups.iter().filter(|(_, group)| group.coordinator == node);
+        let own = self
+            .groups
+            .iter()
+            .filter(|(_, group)| group.coordinator == node);
+
         let listed = own.map(|(id, group)| ListedGroup {
             group_id: Str::copy_from(id),
             protocol_type: Str::from("consumer"),
@@ -193,10 +247,18 @@ impl Brokers {
             group_type: Str::from(group.kind),
             ..Default::default()
         });
-        ListGroupsResponse { groups: listed.collect(), ..Default::default() }
+
+        ListGroupsResponse {
+            groups: listed.collect(),
+            ..Default::default()
+        }
     }
 
-    fn describe(&mut self, node: i32, request: &DescribeGroupsRequest) -> classic::DescribeGroupsResponse {
+    fn describe(
+        &mut self,
+        node: i32,
+        request: &DescribeGroupsRequest,
+    ) -> classic::DescribeGroupsResponse {
         let are_old = self.are_old;
         let describe = |id: &Str| {
             let found = self.group(node, id, None);
@@ -204,7 +266,11 @@ impl Brokers {
                 "Classic" => Ok(group),
                 _ => Err(ErrorCode::GroupIdNotFound.code()),
             });
-            let mut described = classic::DescribedGroup { group_id: id.clone(), ..Default::default() };
+            let mut described = classic::DescribedGroup {
+                group_id: id.clone(),
+                ..Default::default()
+            };
+
             match found {
                 Err(code) if are_old && code == ErrorCode::GroupIdNotFound.code() => {
                     described.group_state = Str::from("Dead");
@@ -216,10 +282,14 @@ impl Brokers {
                     described.members = group.members.iter().map(classic_member).collect();
                 }
             }
+
             described
         };
         let groups = request.groups.iter().map(describe).collect();
-        classic::DescribeGroupsResponse { groups, ..Default::default() }
+        classic::DescribeGroupsResponse {
+            groups,
+            ..Default::default()
+        }
     }
 
     fn describe_consumers(
@@ -229,7 +299,11 @@ impl Brokers {
     ) -> consumer::ConsumerGroupDescribeResponse {
         let describe = |id: &Str| {
             let found = self.group(node, id, None);
-            let mut described = consumer::DescribedGroup { group_id: id.clone(), ..Default::default() };
+            let mut described = consumer::DescribedGroup {
+                group_id: id.clone(),
+                ..Default::default()
+            };
+
             match found {
                 Ok(group) if group.kind == "Consumer" => {
                     described.group_state = group.state();
@@ -239,10 +313,14 @@ impl Brokers {
                 Ok(_) => described.error_code = ErrorCode::GroupIdNotFound.code(),
                 Err(code) => described.error_code = code,
             }
+
             described
         };
         let groups = request.group_ids.iter().map(describe).collect();
-        consumer::ConsumerGroupDescribeResponse { groups, ..Default::default() }
+        consumer::ConsumerGroupDescribeResponse {
+            groups,
+            ..Default::default()
+        }
     }
 
     fn delete(
@@ -260,23 +338,45 @@ impl Brokers {
                     0
                 }
             };
-            DeletableGroupResult { group_id: id.clone(), error_code, ..Default::default() }
+
+            DeletableGroupResult {
+                group_id: id.clone(),
+                error_code,
+                ..Default::default()
+            }
         };
         let results = request.groups_names.iter().map(delete).collect();
-        DeleteGroupsResponse { results, ..Default::default() }
+        DeleteGroupsResponse {
+            results,
+            ..Default::default()
+        }
     }
 
     fn leave(&mut self, node: i32, request: &LeaveGroupRequest) -> LeaveGroupResponse {
         let group = match self.group(node, &request.group_id, None) {
             Ok(group) => group,
-            Err(error_code) => return LeaveGroupResponse { error_code, ..Default::default() },
+            Err(error_code) => {
+                return LeaveGroupResponse {
+                    error_code,
+                    ..Default::default()
+                };
+            }
         };
+
         let members = request.members.iter().map(|member| {
             let removed = group.members.remove(&*member.member_id);
             let error_code = removed.map_or(ErrorCode::UnknownMemberId.code(), |_| 0);
-            MemberResponse { member_id: member.member_id.clone(), error_code, ..Default::default() }
+            MemberResponse {
+                member_id: member.member_id.clone(),
+                error_code,
+                ..Default::default()
+            }
         });
-        LeaveGroupResponse { members: members.collect(), ..Default::default() }
+
+        LeaveGroupResponse {
+            members: members.collect(),
+            ..Default::default()
+        }
     }
 
     fn fetch(&mut self, node: i32, request: &OffsetFetchRequest) -> OffsetFetchResponse {
@@ -286,10 +386,19 @@ impl Brokers {
                 Err(code) if code == ErrorCode::GroupIdNotFound.code() => (Vec::new(), 0),
                 Err(code) => (Vec::new(), code),
             };
-            return OffsetFetchResponse { topics, error_code, ..Default::default() };
+            return OffsetFetchResponse {
+                topics,
+                error_code,
+                ..Default::default()
+            };
         }
+
         let mut fetch = |asked: &Str| {
-            let mut fetched = OffsetFetchResponseGroup { group_id: asked.clone(), ..Default::default() };
+            let mut fetched = OffsetFetchResponseGroup {
+                group_id: asked.clone(),
+                ..Default::default()
+            };
+
             match self.group(node, asked, None) {
                 Ok(group) => fetched.topics = group.offsets.iter().map(new_offset).collect(),
                 Err(code) if code == ErrorCode::GroupIdNotFound.code() => {}
@@ -297,8 +406,16 @@ impl Brokers {
             }
             fetched
         };
-        let groups = request.groups.iter().map(|group| fetch(&group.group_id)).collect();
-        OffsetFetchResponse { groups, ..Default::default() }
+
+        let groups = request
+            .groups
+            .iter()
+            .map(|group| fetch(&group.group_id))
+            .collect();
+        OffsetFetchResponse {
+            groups,
+            ..Default::default()
+        }
     }
 
     fn commit(&mut self, node: i32, request: &OffsetCommitRequest) -> OffsetCommitResponse {
@@ -310,44 +427,89 @@ impl Brokers {
                     Ok(group) if !group.members.is_empty() => ErrorCode::UnknownMemberId.code(),
                     Ok(_) if index >= PARTITIONS => ErrorCode::UnknownTopicOrPartition.code(),
                     Ok(group) => {
-                        group.offsets.insert((topic.name.to_string(), index), partition.committed_offset);
+                        group
+                            .offsets
+                            .insert((topic.name.to_string(), index), partition.committed_offset);
                         0
                     }
                 };
-                OffsetCommitResponsePartition { partition_index: index, error_code, ..Default::default() }
+
+                OffsetCommitResponsePartition {
+                    partition_index: index,
+                    error_code,
+                    ..Default::default()
+                }
             });
             let partitions = partitions.collect();
-            OffsetCommitResponseTopic { name: topic.name.clone(), partitions, ..Default::default() }
+            OffsetCommitResponseTopic {
+                name: topic.name.clone(),
+                partitions,
+                ..Default::default()
+            }
         });
-        OffsetCommitResponse { topics: topics.collect(), ..Default::default() }
+
+        OffsetCommitResponse {
+            topics: topics.collect(),
+            ..Default::default()
+        }
     }
 
     fn delete_offsets(&mut self, node: i32, request: &OffsetDeleteRequest) -> OffsetDeleteResponse {
         let group = match self.group(node, &request.group_id, None) {
             Ok(group) => group,
-            Err(error_code) => return OffsetDeleteResponse { error_code, ..Default::default() },
+            Err(error_code) => {
+                return OffsetDeleteResponse {
+                    error_code,
+                    ..Default::default()
+                };
+            }
         };
+
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
                 let partition_index = partition.partition_index;
                 let is_read = !group.members.is_empty();
                 if !is_read {
-                    group.offsets.remove(&(topic.name.to_string(), partition_index));
+                    group
+                        .offsets
+                        .remove(&(topic.name.to_string(), partition_index));
                 }
-                let error_code = if is_read { ErrorCode::GroupSubscribedToTopic.code() } else { 0 };
-                OffsetDeleteResponsePartition { partition_index, error_code }
+
+                let error_code = if is_read {
+                    ErrorCode::GroupSubscribedToTopic.code()
+                } else {
+                    0
+                };
+                OffsetDeleteResponsePartition {
+                    partition_index,
+                    error_code,
+                }
             });
-            OffsetDeleteResponseTopic { name: topic.name.clone(), partitions: partitions.collect() }
+
+            OffsetDeleteResponseTopic {
+                name: topic.name.clone(),
+                partitions: partitions.collect(),
+            }
         });
-        OffsetDeleteResponse { topics: topics.collect(), ..Default::default() }
+
+        OffsetDeleteResponse {
+            topics: topics.collect(),
+            ..Default::default()
+        }
     }
 }
 
-fn classic_member((id, partitions): (&String, &Vec<(String, i32)>)) -> classic::DescribedGroupMember {
-    let assigned = partitions
-        .iter()
-        .map(|(topic, index)| Assigned { topic: Str::copy_from(topic), partitions: vec![*index] });
-    let assignment = ConsumerProtocolAssignment { assigned_partitions: assigned.collect(), user_data: None };
+fn classic_member(
+    (id, partitions): (&String, &Vec<(String, i32)>),
+) -> classic::DescribedGroupMember {
+    let assigned = partitions.iter().map(|(topic, index)| Assigned {
+        topic: Str::copy_from(topic),
+        partitions: vec![*index],
+    });
+    let assignment = ConsumerProtocolAssignment {
+        assigned_partitions: assigned.collect(),
+        user_data: None,
+    };
     let bytes = [&[0, 0], &encode(&assignment, 0).unwrap()[..]].concat();
     classic::DescribedGroupMember {
         member_id: Str::copy_from(id),
@@ -363,13 +525,27 @@ fn consumer_member((id, partitions): (&String, &Vec<(String, i32)>)) -> consumer
         ..Default::default()
     };
     let topic_partitions = partitions.iter().map(topic).collect();
-    let assignment = consumer::Assignment { topic_partitions, ..Default::default() };
-    consumer::Member { member_id: Str::copy_from(id), assignment, ..Default::default() }
+    let assignment = consumer::Assignment {
+        topic_partitions,
+        ..Default::default()
+    };
+    consumer::Member {
+        member_id: Str::copy_from(id),
+        assignment,
+        ..Default::default()
+    }
 }
 
-fn new_offset(((topic, partition_index), offset): (&(String, i32), &i64)) -> OffsetFetchResponseTopics {
-    let (partition_index, committed_offset) = (*partition_index, *offset);
-    let partition = OffsetFetchResponsePartitions { partition_index, committed_offset, ..Default::default() };
+fn new_offset(
+    ((topic, partition_index), offset): (&(String, i32), &i64),
+) -> OffsetFetchResponseTopics {
+    let partition_index = *partition_index;
+    let committed_offset = *offset;
+    let partition = OffsetFetchResponsePartitions {
+        partition_index,
+        committed_offset,
+        ..Default::default()
+    };
     OffsetFetchResponseTopics {
         name: Str::copy_from(topic),
         partitions: vec![partition],
@@ -377,9 +553,16 @@ fn new_offset(((topic, partition_index), offset): (&(String, i32), &i64)) -> Off
     }
 }
 
-fn old_offset(((topic, partition_index), offset): (&(String, i32), &i64)) -> OffsetFetchResponseTopic {
-    let (partition_index, committed_offset) = (*partition_index, *offset);
-    let partition = OffsetFetchResponsePartition { partition_index, committed_offset, ..Default::default() };
+fn old_offset(
+    ((topic, partition_index), offset): (&(String, i32), &i64),
+) -> OffsetFetchResponseTopic {
+    let partition_index = *partition_index;
+    let committed_offset = *offset;
+    let partition = OffsetFetchResponsePartition {
+        partition_index,
+        committed_offset,
+        ..Default::default()
+    };
     OffsetFetchResponseTopic {
         name: Str::copy_from(topic),
         partitions: vec![partition],
@@ -387,7 +570,11 @@ fn old_offset(((topic, partition_index), offset): (&(String, i32), &i64)) -> Off
     }
 }
 
-fn list_offsets(node: i32, request: &ListOffsetsRequest, fault: Option<ErrorCode>) -> ListOffsetsResponse {
+fn list_offsets(
+    node: i32,
+    request: &ListOffsetsRequest,
+    fault: Option<ErrorCode>,
+) -> ListOffsetsResponse {
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {
             let is_leader = node == 1 + partition.partition_index % 2;
@@ -395,14 +582,26 @@ fn list_offsets(node: i32, request: &ListOffsetsRequest, fault: Option<ErrorCode
             ListOffsetsPartitionResponse {
                 partition_index: partition.partition_index,
                 error_code: fault.map_or(0, ErrorCode::code),
-                offset: if partition.timestamp == -2 { LOG.0 } else { LOG.1 },
+                offset: if partition.timestamp == -2 {
+                    LOG.0
+                } else {
+                    LOG.1
+                },
                 ..Default::default()
             }
         });
         let partitions = partitions.collect();
-        ListOffsetsTopicResponse { name: topic.name.clone(), partitions, ..Default::default() }
+        ListOffsetsTopicResponse {
+            name: topic.name.clone(),
+            partitions,
+            ..Default::default()
+        }
     });
-    ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
+
+    ListOffsetsResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    }
 }
 
 struct Node {
@@ -414,7 +613,11 @@ impl Service for Node {
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>> {
         let (_, old) = APIS.into_iter().find(|(api, _)| *api == key)?;
         let (oldest, newest) = key.versions().into_inner();
-        let newest = if self.brokers.lock().unwrap().are_old { old } else { newest };
+        let newest = if self.brokers.lock().unwrap().are_old {
+            old
+        } else {
+            newest
+        };
         (oldest <= newest).then_some(oldest..=newest)
     }
 
@@ -422,36 +625,72 @@ impl Service for Node {
         if request.key == ApiKey::ApiVersions {
             let api = |(key, _): (ApiKey, i16)| {
                 let (min_version, max_version) = self.supports(key)?.into_inner();
-                Some(ApiVersion { api_key: key.code(), min_version, max_version, ..Default::default() })
+                Some(ApiVersion {
+                    api_key: key.code(),
+                    min_version,
+                    max_version,
+                    ..Default::default()
+                })
             };
             let api_keys = APIS.into_iter().filter_map(api).collect();
-            let response = ApiVersionsResponse { api_keys, ..Default::default() };
-            return Box::pin(std::future::ready(Call::ready(Reply::of(&request, &response))));
+            let response = ApiVersionsResponse {
+                api_keys,
+                ..Default::default()
+            };
+            return Box::pin(std::future::ready(Call::ready(Reply::of(
+                &request, &response,
+            ))));
         }
+
         let mut brokers = self.brokers.lock().unwrap();
         *brokers.asked.entry(request.key).or_default() += 1;
-        let due = brokers.faults.front().is_some_and(|(key, _)| *key == request.key);
-        let fault = if due { brokers.faults.pop_front().map(|(_, fault)| fault) } else { None };
-        let code = if let Some(Fault::Answer(code)) = fault { Some(code) } else { None };
-        let (id, of) = (self.id, &request);
+        let due = brokers
+            .faults
+            .front()
+            .is_some_and(|(key, _)| *key == request.key);
+        let fault = if due {
+            brokers.faults.pop_front().map(|(_, fault)| fault)
+        } else {
+            None
+        };
+        let code = if let Some(Fault::Answer(code)) = fault {
+            Some(code)
+        } else {
+            None
+        };
+
+        let id = self.id;
+        let of = &request;
         let reply = match request.key {
             ApiKey::Metadata => Reply::of(of, &brokers.metadata(&request.decode().unwrap())),
             ApiKey::FindCoordinator => Reply::of(of, &brokers.find(&request.decode().unwrap())),
             ApiKey::ListGroups => Reply::of(of, &brokers.list(id)),
-            ApiKey::DescribeGroups => Reply::of(of, &brokers.describe(id, &request.decode().unwrap())),
-            ApiKey::ConsumerGroupDescribe => {
-                Reply::of(of, &brokers.describe_consumers(id, &request.decode().unwrap()))
+            ApiKey::DescribeGroups => {
+                Reply::of(of, &brokers.describe(id, &request.decode().unwrap()))
             }
-            ApiKey::DeleteGroups => Reply::of(of, &brokers.delete(id, &request.decode().unwrap(), code)),
+            ApiKey::ConsumerGroupDescribe => Reply::of(
+                of,
+                &brokers.describe_consumers(id, &request.decode().unwrap()),
+            ),
+            ApiKey::DeleteGroups => {
+                Reply::of(of, &brokers.delete(id, &request.decode().unwrap(), code))
+            }
             ApiKey::LeaveGroup => Reply::of(of, &brokers.leave(id, &request.decode().unwrap())),
             ApiKey::OffsetFetch => Reply::of(of, &brokers.fetch(id, &request.decode().unwrap())),
             ApiKey::OffsetCommit => Reply::of(of, &brokers.commit(id, &request.decode().unwrap())),
-            ApiKey::OffsetDelete => Reply::of(of, &brokers.delete_offsets(id, &request.decode().unwrap())),
-            ApiKey::ListOffsets => Reply::of(of, &list_offsets(id, &request.decode().unwrap(), code)),
+            ApiKey::OffsetDelete => {
+                Reply::of(of, &brokers.delete_offsets(id, &request.decode().unwrap()))
+            }
+            ApiKey::ListOffsets => {
+                Reply::of(of, &list_offsets(id, &request.decode().unwrap(), code))
+            }
             other => panic!("{other} is not served"),
         };
+
         let reply = match fault {
-            Some(Fault::LoseReply) => Reply::Close { reason: "injected fault".to_owned() },
+            Some(Fault::LoseReply) => Reply::Close {
+                reason: "injected fault".to_owned(),
+            },
             _ => reply,
         };
         Box::pin(std::future::ready(Call::ready(reply)))
@@ -468,18 +707,35 @@ pub struct Test {
 impl Test {
     /// Starts the brokers with the groups that `prepare` adds.
     pub fn new(prepare: impl FnOnce(&mut Brokers)) -> Test {
-        let (world, brokers) = (SteppedWorld::new(), Arc::new(Mutex::new(Brokers::default())));
+        let world = SteppedWorld::new();
+        let brokers = Arc::new(Mutex::new(Brokers::default()));
         prepare(&mut brokers.lock().unwrap());
+
         for id in [1, 2] {
             let runtime = world.runtime();
             let port = 9000 + id as u16;
             let listener = world.run(runtime.network.listen("node", port)).unwrap();
-            let node = Arc::new(Node { id, brokers: brokers.clone() });
-            serve(&world.runtime(), "PLAINTEXT", listener, node, Limits::default());
+            let node = Arc::new(Node {
+                id,
+                brokers: brokers.clone(),
+            });
+
+            serve(
+                &world.runtime(),
+                "PLAINTEXT",
+                listener,
+                node,
+                Limits::default(),
+            );
         }
+
         let bootstrap = vec!["node:9001".parse().unwrap()];
         let client = Client::new(&world.runtime(), bootstrap, ClientConfig::default());
-        Test { world, brokers, client }
+        Test {
+            world,
+            brokers,
+            client,
+        }
     }
 
     /// The state of the brokers.

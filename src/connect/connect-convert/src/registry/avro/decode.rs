@@ -10,7 +10,12 @@ use crate::model::{Budget, in_field, integer_as, refuse};
 
 /// The value of the type `id` that `bytes` start with.
 pub fn decode(types: &Types, id: TypeId, bytes: &[u8]) -> Result<Value> {
-    Decoder { types, input: Input(bytes), budget: Budget::default() }.value(id, 0)
+    Decoder {
+        types,
+        input: Input(bytes),
+        budget: Budget::default(),
+    }
+    .value(id, 0)
 }
 
 struct Decoder<'a> {
@@ -46,10 +51,16 @@ impl Decoder<'_> {
     fn primitive(&mut self, kind: &Type) -> Result<Value> {
         Ok(match kind {
             Type::String => self.string()?,
-            Type::Bytes => Value::Bytes(Bytes::copy_from_slice(self.input.bytes().map_err(damaged)?)),
+            Type::Bytes => {
+                Value::Bytes(Bytes::copy_from_slice(self.input.bytes().map_err(damaged)?))
+            }
             Type::Boolean => Value::Boolean(self.input.array().map_err(damaged)? == [1]),
-            Type::Float32 => Value::Float32(f32::from_le_bytes(self.input.array().map_err(damaged)?)),
-            Type::Float64 => Value::Float64(f64::from_le_bytes(self.input.array().map_err(damaged)?)),
+            Type::Float32 => {
+                Value::Float32(f32::from_le_bytes(self.input.array().map_err(damaged)?))
+            }
+            Type::Float64 => {
+                Value::Float64(f64::from_le_bytes(self.input.array().map_err(damaged)?))
+            }
             _ => integer_as(kind, self.input.long().map_err(damaged)?)?,
         })
     }
@@ -69,31 +80,38 @@ impl Decoder<'_> {
         }
 
         Ok(match &types.avro[id].kind {
-            Kind::Fixed(size) => {
-                Value::Bytes(Bytes::copy_from_slice(self.input.take(*size).map_err(damaged)?))
-            }
+            Kind::Fixed(size) => Value::Bytes(Bytes::copy_from_slice(
+                self.input.take(*size).map_err(damaged)?,
+            )),
             Kind::Enum { symbols, .. } => {
                 let symbol = self.input.choice(symbols).map_err(damaged)?;
                 self.budget.spend(symbol.len())?;
                 Value::String(symbol.clone())
             }
-            Kind::Map(values) => {
-                Value::Map(self.blocks(|decoder| Ok((decoder.string()?, decoder.value(*values, depth)?)))?)
-            }
+            Kind::Map(values) => Value::Map(
+                self.blocks(|decoder| Ok((decoder.string()?, decoder.value(*values, depth)?)))?,
+            ),
             Kind::Array(items) => match types.mapping(*items).entry {
-                Some((key, value)) => Value::Map(
-                    self.blocks(|decoder| Ok((decoder.value(key, depth)?, decoder.value(value, depth)?)))?,
-                ),
+                Some((key, value)) => Value::Map(self.blocks(|decoder| {
+                    Ok((decoder.value(key, depth)?, decoder.value(value, depth)?))
+                })?),
                 None => Value::Array(self.blocks(|decoder| decoder.value(*items, depth))?),
             },
             Kind::Union(branches) => self.union(branches, depth)?,
             Kind::Record { fields, .. } => {
                 let mut values = Vec::with_capacity(fields.len());
                 for field in fields {
-                    values.push(self.value(field.of, depth).map_err(|error| in_field(&field.name, error))?);
+                    values.push(
+                        self.value(field.of, depth)
+                            .map_err(|error| in_field(&field.name, error))?,
+                    );
                 }
+
                 if mapping.is_anything {
-                    values.into_iter().find(|value| *value != Value::Null).unwrap_or_default()
+                    values
+                        .into_iter()
+                        .find(|value| *value != Value::Null)
+                        .unwrap_or_default()
                 } else {
                     Value::Struct(values)
                 }
@@ -112,7 +130,15 @@ impl Decoder<'_> {
 
         // A struct with one field for each branch.
         self.budget.spend(branches.len() * size_of::<Value>())?;
-        let field = |branch| if branch == chosen { std::mem::take(&mut value) } else { Value::Null };
-        Ok(Value::Struct(self.types.avro.without_null(branches).map(field).collect()))
+        let field = |branch| {
+            if branch == chosen {
+                std::mem::take(&mut value)
+            } else {
+                Value::Null
+            }
+        };
+        Ok(Value::Struct(
+            self.types.avro.without_null(branches).map(field).collect(),
+        ))
     }
 }

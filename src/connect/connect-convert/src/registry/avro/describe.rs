@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use milena_connect_api::{Config, Result, Schema, Type, Value};
 
 use super::{
-    ANYTHING, DEFAULT_PRECISION, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE,
-    MAP_ENTRY, PRECISION, RECORD_DOC, UNION, UNNAMED, identifier, simple_name,
+    ANYTHING, DEFAULT_PRECISION, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC,
+    FIXED_SIZE, MAP_ENTRY, PRECISION, RECORD_DOC, UNION, UNNAMED, identifier, simple_name,
 };
 use crate::json::{Json, schemaless_document};
 use crate::model::{Logical, or_default, refuse};
@@ -17,7 +17,10 @@ type Text = Json<'static>;
 
 /// The text of the schema, and the full name of its record.
 pub fn describe(schema: Option<&Schema>, config: &Config) -> Result<(String, Option<String>)> {
-    let Some(schema) = schema else { return Ok((anything().to_text(), Some(ANYTHING.to_owned()))) };
+    let Some(schema) = schema else {
+        return Ok((anything().to_text(), Some(ANYTHING.to_owned())));
+    };
+
     let mut describer = Describer {
         has_metadata: config.flag("connect.meta.data"),
         has_enums: config.flag("enhanced.avro.schema.support"),
@@ -33,19 +36,36 @@ pub fn describe(schema: Option<&Schema>, config: &Config) -> Result<(String, Opt
 
 fn anything() -> Text {
     let field = |name: &str, of: Text| Json::Object(Vec::new()).with("name", name).with("type", of);
-    let optional = |name, of| field(name, Json::Array(vec!["null".into(), of])).with("default", Json::Null);
+    let optional =
+        |name, of| field(name, Json::Array(vec!["null".into(), of])).with("default", Json::Null);
     let array = |items: Text| Json::of_type("array").with("items", items);
-    let entry = named("record", MAP_ENTRY)
-        .with("fields", Json::Array(vec![field("key", ANYTHING.into()), field("value", ANYTHING.into())]));
-    let primitives = ["boolean", "bytes", "double", "float", "int", "long", "string"];
-    let fields = (primitives.into_iter().map(|name| optional(name, name.into())))
-        .chain([optional("array", array(ANYTHING.into())), optional("map", array(entry))]);
+
+    let entry = named("record", MAP_ENTRY).with(
+        "fields",
+        Json::Array(vec![
+            field("key", ANYTHING.into()),
+            field("value", ANYTHING.into()),
+        ]),
+    );
+
+    let primitives = [
+        "boolean", "bytes", "double", "float", "int", "long", "string",
+    ];
+    let fields = (primitives
+        .into_iter()
+        .map(|name| optional(name, name.into())))
+    .chain([
+        optional("array", array(ANYTHING.into())),
+        optional("map", array(entry)),
+    ]);
     named("record", ANYTHING).with("fields", Json::Array(fields.collect()))
 }
 
 fn named(kind: &str, full: &str) -> Text {
     let (namespace, name) = full.rsplit_once('.').unwrap_or(("", full));
-    Json::of_type(kind).with("name", name).with("namespace", namespace)
+    Json::of_type(kind)
+        .with("name", name)
+        .with("namespace", namespace)
 }
 
 struct Describer<'a> {
@@ -61,35 +81,55 @@ struct Describer<'a> {
 impl<'a> Describer<'a> {
     fn name(&mut self, schema: &'a Schema) -> String {
         if let Some(name) = &schema.name {
-            return name.split('.').map(|part| identifier(part, self.scrubs)).collect::<Vec<_>>().join(".");
+            return name
+                .split('.')
+                .map(|part| identifier(part, self.scrubs))
+                .collect::<Vec<_>>()
+                .join(".");
         }
-        let index = self.unnamed.iter().position(|known| **known == schema.kind).unwrap_or_else(|| {
-            self.unnamed.push(&schema.kind);
-            self.unnamed.len() - 1
-        });
-        if index == 0 { UNNAMED.to_owned() } else { format!("{UNNAMED}{}", index + 1) }
+
+        let index = self
+            .unnamed
+            .iter()
+            .position(|known| **known == schema.kind)
+            .unwrap_or_else(|| {
+                self.unnamed.push(&schema.kind);
+                self.unnamed.len() - 1
+            });
+
+        if index == 0 {
+            UNNAMED.to_owned()
+        } else {
+            format!("{UNNAMED}{}", index + 1)
+        }
     }
 
     /// Whether the name is new. Avro defines it at its first use.
     fn define(&mut self, name: &str, kind: &'a Type) -> Result<bool> {
         match self.defined.insert(name.to_owned(), kind) {
-            Some(earlier) if earlier != kind => refuse!("two different types have the name `{name}`"),
+            Some(earlier) if earlier != kind => {
+                refuse!("two different types have the name `{name}`")
+            }
             earlier => Ok(earlier.is_none()),
         }
     }
 
     fn any(&mut self, schema: &'a Schema) -> Result<Text> {
         let mut branches = match schema.name.as_deref() {
-            Some(UNION) => {
-                schema.fields().iter().map(|field| self.required(&field.schema)).collect::<Result<_>>()?
-            }
+            Some(UNION) => schema
+                .fields()
+                .iter()
+                .map(|field| self.required(&field.schema))
+                .collect::<Result<_>>()?,
             _ if schema.optional => vec![self.required(schema)?],
             _ => return self.required(schema),
         };
+
         if schema.optional {
             // a default has the type of the first branch
             branches.insert(if has_own_default(schema) { 1 } else { 0 }, "null".into());
         }
+
         Ok(Json::Array(branches))
     }
 
@@ -102,7 +142,11 @@ impl<'a> Describer<'a> {
             .parameter(FIXED_SIZE)
             .and_then(|size| size.parse::<i32>().ok())
             .filter(|_| schema.name.is_some());
-        let json = match (&schema.kind, schema.parameter(ENUM).filter(|_| self.has_enums)) {
+
+        let json = match (
+            &schema.kind,
+            schema.parameter(ENUM).filter(|_| self.has_enums),
+        ) {
             (Type::Int8 | Type::Int16 | Type::Int32, _) => Json::of_type("int"),
             (Type::Int64, _) => Json::of_type("long"),
             (Type::Float32, _) => Json::of_type("float"),
@@ -110,17 +154,31 @@ impl<'a> Describer<'a> {
             (Type::Boolean, _) => Json::of_type("boolean"),
             (Type::String, Some(name)) if !self.define(name, &schema.kind)? => name.into(),
             (Type::String, Some(name)) => named("enum", name)
-                .with_some("doc", schema.parameter(&format!("{ENUM_DOC}{}", simple_name(name))))
+                .with_some(
+                    "doc",
+                    schema.parameter(&format!("{ENUM_DOC}{}", simple_name(name))),
+                )
                 .with(
                     "symbols",
-                    Json::Array(symbols(schema, ENUM).map(|(symbol, _)| symbol.into()).collect()),
+                    Json::Array(
+                        symbols(schema, ENUM)
+                            .map(|(symbol, _)| symbol.into())
+                            .collect(),
+                    ),
                 )
-                .with_some("default", schema.parameter(&format!("{ENUM_DEFAULT}{}", simple_name(name)))),
+                .with_some(
+                    "default",
+                    schema.parameter(&format!("{ENUM_DEFAULT}{}", simple_name(name))),
+                ),
             (Type::String, None) => Json::of_type("string"),
             // all decimals have one name, so two of different sizes could not both be fixed
-            (Type::Bytes, _) if size.is_none() || Logical::of(schema).is_some() => Json::of_type("bytes"),
+            (Type::Bytes, _) if size.is_none() || Logical::of(schema).is_some() => {
+                Json::of_type("bytes")
+            }
             (Type::Bytes, _) => match self.name(schema) {
-                name if self.define(&name, &schema.kind)? => named("fixed", &name).with_some("size", size),
+                name if self.define(&name, &schema.kind)? => {
+                    named("fixed", &name).with_some("size", size)
+                }
                 name => name.as_str().into(),
             },
             (Type::Array(items), _) => Json::of_type("array").with("items", self.any(items)?),
@@ -136,11 +194,19 @@ impl<'a> Describer<'a> {
     }
 
     fn entry(&mut self, map: &'a Schema, keys: &'a Schema, values: &'a Schema) -> Result<Text> {
-        let name = if map.name.is_some() { self.name(map) } else { MAP_ENTRY.to_owned() };
+        let name = if map.name.is_some() {
+            self.name(map)
+        } else {
+            MAP_ENTRY.to_owned()
+        };
         if !self.define(&name, &map.kind)? {
             return Ok(name.as_str().into());
         }
-        let fields = vec![self.field("key", keys, None)?, self.field("value", values, None)?];
+
+        let fields = vec![
+            self.field("key", keys, None)?,
+            self.field("value", values, None)?,
+        ];
         let marker = map.name.is_some().then_some("MapEntry");
         Ok(named("record", &name)
             .with("fields", Json::Array(fields))
@@ -152,13 +218,16 @@ impl<'a> Describer<'a> {
         if !self.define(&name, &schema.kind)? {
             return Ok(name.as_str().into());
         }
+
         let docs: BTreeMap<_, _> = symbols(schema, FIELD_DOC.trim_end_matches('.')).collect();
         let fields = schema
             .fields()
             .iter()
             .map(|field| self.field(&field.name, &field.schema, docs.get(&*field.name).copied()));
         let fields = Json::Array(fields.collect::<Result<_>>()?);
-        Ok(named("record", &name).with_some("doc", schema.parameter(RECORD_DOC)).with("fields", fields))
+        Ok(named("record", &name)
+            .with_some("doc", schema.parameter(RECORD_DOC))
+            .with("fields", fields))
     }
 
     fn field(&mut self, name: &str, schema: &'a Schema, doc: Option<&str>) -> Result<Text> {
@@ -168,20 +237,36 @@ impl<'a> Describer<'a> {
             None => schema.optional.then_some(Json::Null),
         };
         let field = Json::Object(Vec::new()).with("name", &*identifier(name, self.scrubs));
-        Ok(field.with("type", self.any(schema)?).with_some("doc", doc).with_some("default", default))
+        Ok(field
+            .with("type", self.any(schema)?)
+            .with_some("doc", doc)
+            .with_some("default", default))
     }
 
     /// A reference to a name stays as it is.
     fn with_properties(&self, mut json: Text, schema: &Schema) -> Result<Text> {
         let logical = Logical::of(schema);
         if let Some(Logical::Decimal(scale)) = logical {
-            let precision = schema.parameter(PRECISION).and_then(|precision| precision.parse().ok());
-            json = json.with("scale", scale).with("precision", precision.unwrap_or(DEFAULT_PRECISION));
+            let precision = schema
+                .parameter(PRECISION)
+                .and_then(|precision| precision.parse().ok());
+            json = json
+                .with("scale", scale)
+                .with("precision", precision.unwrap_or(DEFAULT_PRECISION));
         }
+
         if self.has_metadata {
-            let parameters: Vec<_> =
-                schema.parameters.iter().filter(|(name, _)| name != FIELD_DEFAULT).cloned().collect();
-            let default = schema.default.as_ref().filter(|_| schema.parameter(FIELD_DEFAULT).is_none());
+            let parameters: Vec<_> = schema
+                .parameters
+                .iter()
+                .filter(|(name, _)| name != FIELD_DEFAULT)
+                .cloned()
+                .collect();
+            let default = schema
+                .default
+                .as_ref()
+                .filter(|_| schema.parameter(FIELD_DEFAULT).is_none());
+
             let narrow = matches!(schema.kind, Type::Int8 | Type::Int16)
                 .then(|| crate::model::type_name(&schema.kind));
             json = json
@@ -190,50 +275,77 @@ impl<'a> Describer<'a> {
                 .with_some("connect.parameters", Json::of_parameters(&parameters))
                 .with_some(
                     "connect.default",
-                    default.map(|default| self.default(schema, default)).transpose()?,
+                    default
+                        .map(|default| self.default(schema, default))
+                        .transpose()?,
                 )
                 .with_some("connect.name", schema.name.as_deref())
                 .with_some("connect.type", narrow);
         }
+
         let logical = logical.map(|logical| match logical {
             Logical::Decimal(_) => "decimal",
             Logical::Date => "date",
             Logical::Time => "time-millis",
             Logical::Timestamp => "timestamp-millis",
         });
-        let own = schema.parameters.iter().filter(|(name, _)| name.starts_with("avro"));
-        Ok(own.fold(json.with_some("logicalType", logical), |json, (name, value)| {
-            json.with(name, value.as_str())
-        }))
+        let own = schema
+            .parameters
+            .iter()
+            .filter(|(name, _)| name.starts_with("avro"));
+        Ok(own.fold(
+            json.with_some("logicalType", logical),
+            |json, (name, value)| json.with(name, value.as_str()),
+        ))
     }
 
     fn default(&self, schema: &Schema, value: &Value) -> Result<Text> {
         Ok(match (&schema.kind, value) {
-            (_, Value::Bytes(bytes)) => Json::String(bytes.iter().map(|byte| char::from(*byte)).collect()),
-            (Type::Array(of), Value::Array(items)) => {
-                Json::Array(items.iter().map(|item| self.default(of, item)).collect::<Result<_>>()?)
+            (_, Value::Bytes(bytes)) => {
+                Json::String(bytes.iter().map(|byte| char::from(*byte)).collect())
             }
+            (Type::Array(of), Value::Array(items)) => Json::Array(
+                items
+                    .iter()
+                    .map(|item| self.default(of, item))
+                    .collect::<Result<_>>()?,
+            ),
             (Type::Map(keys, of), Value::Map(entries)) => {
-                let (mut members, mut records) = (Vec::new(), Vec::new());
+                let mut members = Vec::new();
+                let mut records = Vec::new();
                 for (key, value) in entries {
                     match (self.default(keys, key)?, self.default(of, value)?) {
-                        (Json::String(key), value) if self.is_avro_map(keys) => members.push((key, value)),
-                        (key, value) => {
-                            records.push(Json::Object(vec![("key".into(), key), ("value".into(), value)]))
+                        (Json::String(key), value) if self.is_avro_map(keys) => {
+                            members.push((key, value))
                         }
+                        (key, value) => records.push(Json::Object(vec![
+                            ("key".into(), key),
+                            ("value".into(), value),
+                        ])),
                     }
                 }
-                if self.is_avro_map(keys) { Json::Object(members) } else { Json::Array(records) }
+
+                if self.is_avro_map(keys) {
+                    Json::Object(members)
+                } else {
+                    Json::Array(records)
+                }
             }
             (Type::Struct(fields), Value::Struct(values)) => {
                 let mut members = Vec::new();
                 for (field, value) in fields.iter().zip(values) {
                     let name = identifier(&field.name, self.scrubs).into_owned();
-                    members
-                        .push((name.into(), self.default(&field.schema, or_default(&field.schema, value))?));
+                    members.push((
+                        name.into(),
+                        self.default(&field.schema, or_default(&field.schema, value))?,
+                    ));
                 }
+
                 match schema.name.as_deref() {
-                    Some(UNION) => members.into_iter().next().map_or(Json::Null, |(_, first)| first),
+                    Some(UNION) => members
+                        .into_iter()
+                        .next()
+                        .map_or(Json::Null, |(_, first)| first),
                     _ => Json::Object(members),
                 }
             }

@@ -9,8 +9,8 @@ use super::decode::decode;
 use super::types::Types;
 use super::write::write_default;
 use super::{
-    DEFAULT_PRECISION, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE, PRECISION,
-    RECORD_DOC, UNION, UNNAMED,
+    DEFAULT_PRECISION, ENUM, ENUM_DEFAULT, ENUM_DOC, FIELD_DEFAULT, FIELD_DOC, FIXED_SIZE,
+    PRECISION, RECORD_DOC, UNION, UNNAMED,
 };
 use crate::cache::own_weight;
 use crate::json::Json;
@@ -26,9 +26,11 @@ pub fn interpret(types: &Types, version: Option<i32>, config: &Config) -> Result
     };
     let root = types.avro.root();
     let schema = interpreter.schema(root, None)?;
-    let is_nullable =
-        matches!(&types.avro[root].kind, Kind::Union(branches) if types.avro.only_branch(branches).is_some());
-    Ok(Schema { version: schema.version.or(version.filter(|_| !is_nullable)), ..schema })
+    let is_nullable = matches!(&types.avro[root].kind, Kind::Union(branches) if types.avro.only_branch(branches).is_some());
+    Ok(Schema {
+        version: schema.version.or(version.filter(|_| !is_nullable)),
+        ..schema
+    })
 }
 
 struct Interpreter<'a> {
@@ -45,8 +47,12 @@ impl Interpreter<'_> {
         if let Kind::Union(branches) = &node.kind
             && let Some(only) = self.types.avro.only_branch(branches)
         {
-            return Ok(Schema { optional: branches.len() > 1, ..self.schema(only, None)? });
+            return Ok(Schema {
+                optional: branches.len() > 1,
+                ..self.schema(only, None)?
+            });
         }
+
         self.unfolding.enter(&node.name)?;
         let mut schema = self.plain(id)?;
         self.add_properties(node, &mut schema);
@@ -54,15 +60,20 @@ impl Interpreter<'_> {
         if self.has_metadata && default.is_some() && own_default.is_none() {
             schema = schema.with_parameter(FIELD_DEFAULT, "true");
         }
+
         // Confluent's converter also ignores a default that does not fit
         let mut bytes = Vec::new();
         if default
             .or(own_default.as_ref())
             .is_some_and(|default| write_default(self.types, id, default, 0, &mut bytes).is_ok())
         {
-            schema.default = decode(self.types, id, &bytes).ok().filter(|default| *default != Value::Null);
+            schema.default = decode(self.types, id, &bytes)
+                .ok()
+                .filter(|default| *default != Value::Null);
         }
-        self.unfolding.leave(&node.name, own_weight(&schema) + bytes.len())?;
+
+        self.unfolding
+            .leave(&node.name, own_weight(&schema) + bytes.len())?;
         Ok(schema)
     }
 
@@ -78,7 +89,9 @@ impl Interpreter<'_> {
         let kind = match (&mapping.primitive, &node.kind, node.logical_type()) {
             (Some(Type::Int32), _, Some("date")) => return Ok(Logical::Date.schema()),
             (Some(Type::Int32), _, Some("time-millis")) => return Ok(Logical::Time.schema()),
-            (Some(Type::Int64), _, Some("timestamp-millis")) => return Ok(Logical::Timestamp.schema()),
+            (Some(Type::Int64), _, Some("timestamp-millis")) => {
+                return Ok(Logical::Timestamp.schema());
+            }
             (_, Kind::Bytes | Kind::Fixed(_), _) => return Ok(bytes(node, mapping.scale)),
             (Some(primitive), ..) => primitive.clone(),
             (_, Kind::Enum { symbols, default }, _) => {
@@ -100,12 +113,19 @@ impl Interpreter<'_> {
         let avro = &self.types.avro;
         let mut fields = Vec::new();
         for branch in avro.without_null(branches) {
-            let name = if self.has_full_names { avro[branch].label() } else { avro[branch].simple_label() };
+            let name = if self.has_full_names {
+                avro[branch].label()
+            } else {
+                avro[branch].simple_label()
+            };
             fields.push(Field::new(name, self.schema(branch, None)?.or_null()));
         }
 
         let optional = fields.len() < branches.len();
-        Ok(Schema { optional, ..Schema::new(structure(fields)?).named(UNION) })
+        Ok(Schema {
+            optional,
+            ..Schema::new(structure(fields)?).named(UNION)
+        })
     }
 
     fn enumeration(&self, node: &avro::Type, symbols: &[String], default: Option<&str>) -> Schema {
@@ -128,7 +148,10 @@ impl Interpreter<'_> {
     fn record(&mut self, node: &avro::Type) -> Result<Schema> {
         let mut fields = Vec::new();
         for field in node.fields() {
-            fields.push(Field::new(&field.name, self.schema(field.of, field.default_value().as_ref())?));
+            fields.push(Field::new(
+                &field.name,
+                self.schema(field.of, field.default_value().as_ref())?,
+            ));
         }
         let mut schema = Schema::new(Type::Struct(fields));
 
@@ -136,9 +159,12 @@ impl Interpreter<'_> {
             if let Some(doc) = &node.doc {
                 schema.parameters.push((RECORD_DOC.to_owned(), doc.clone()));
             }
+
             for field in node.fields() {
                 if let Some(doc) = &field.doc {
-                    schema.parameters.push((format!("{FIELD_DOC}{}", field.name), doc.clone()));
+                    schema
+                        .parameters
+                        .push((format!("{FIELD_DOC}{}", field.name), doc.clone()));
                 }
             }
         }
@@ -147,11 +173,23 @@ impl Interpreter<'_> {
 
     fn add_properties(&self, node: &avro::Type, schema: &mut Schema) {
         let properties = node.properties();
-        let parameters = properties.get("connect.parameters").filter(|_| self.has_metadata);
-        let own = properties.members().iter().filter(|(name, _)| name.starts_with("avro"));
-        set_parameters(schema, parameters.map_or(&[][..], Json::members).iter().chain(own));
-        schema.doc = properties.text("connect.doc").filter(|_| self.has_metadata).map(str::to_owned);
+        let parameters = properties
+            .get("connect.parameters")
+            .filter(|_| self.has_metadata);
+        let own = properties
+            .members()
+            .iter()
+            .filter(|(name, _)| name.starts_with("avro"));
+        set_parameters(
+            schema,
+            parameters.map_or(&[][..], Json::members).iter().chain(own),
+        );
+        schema.doc = properties
+            .text("connect.doc")
+            .filter(|_| self.has_metadata)
+            .map(str::to_owned);
         schema.version = properties.int("connect.version").or(schema.version);
+
         let name = properties.text("connect.name").unwrap_or(&node.name);
         if schema.name.is_none() && !name.is_empty() && !name.starts_with(UNNAMED) {
             schema.name = Some(name.to_owned());
@@ -161,10 +199,13 @@ impl Interpreter<'_> {
 
 fn bytes(node: &avro::Type, scale: Option<i32>) -> Schema {
     let mut schema = scale.map_or_else(|| Schema::new(Type::Bytes), Schema::decimal);
-    let precision = node.number::<i32>("precision").filter(|precision| *precision != DEFAULT_PRECISION);
+    let precision = node
+        .number::<i32>("precision")
+        .filter(|precision| *precision != DEFAULT_PRECISION);
     if let (Some(_), Some(precision)) = (scale, precision) {
         schema = schema.with_parameter(PRECISION, precision.to_string());
     }
+
     if let Kind::Fixed(size) = node.kind {
         schema.with_parameter(FIXED_SIZE, size.to_string())
     } else {

@@ -19,10 +19,18 @@ pub struct AvroReader {
 
 impl AvroReader {
     /// `version` is that of the schema in its subject.
-    pub fn new(schema: &milena_schema::Schema, version: Option<i32>, config: &Config) -> Result<AvroReader> {
+    pub fn new(
+        schema: &milena_schema::Schema,
+        version: Option<i32>,
+        config: &Config,
+    ) -> Result<AvroReader> {
         let types = Types::new(schema)?;
         let is_schemaless = types.mapping(types.avro.root()).is_anything;
-        let schema = if is_schemaless { None } else { Some(Arc::new(interpret(&types, version, config)?)) };
+        let schema = if is_schemaless {
+            None
+        } else {
+            Some(Arc::new(interpret(&types, version, config)?))
+        };
         Ok(AvroReader { types, schema })
     }
 }
@@ -39,6 +47,14 @@ impl Reader for AvroReader {
             Kind::Bytes => Value::Bytes(Bytes::copy_from_slice(payload)),
             _ => decode(&self.types, root, payload)?,
         };
-        Ok(if value == Value::Null { Data::default() } else { Data { schema: self.schema.clone(), value } })
+
+        Ok(if value == Value::Null {
+            Data::default()
+        } else {
+            Data {
+                schema: self.schema.clone(),
+                value,
+            }
+        })
     }
 }

@@ -31,7 +31,9 @@ pub struct Mapping {
 
 impl Types {
     pub fn new(schema: &milena_schema::Schema) -> Result<Types> {
-        let Some(avro) = schema.avro() else { refuse!("the schema type is {}, not AVRO", schema.format()) };
+        let Some(avro) = schema.avro() else {
+            refuse!("the schema type is {}, not AVRO", schema.format())
+        };
         let mappings = avro.types().iter().map(Mapping::new).collect();
         Ok(Types { avro, mappings })
     }
@@ -50,7 +52,11 @@ impl Mapping {
             scale: is_decimal.then(|| of.number("scale").unwrap_or(0)),
             entry: entry(of),
             is_anything: of.name == ANYTHING,
-            defaults: of.fields().iter().map(|field| field.default_value().map(Json::into_owned)).collect(),
+            defaults: of
+                .fields()
+                .iter()
+                .map(|field| field.default_value().map(Json::into_owned))
+                .collect(),
         }
     }
 }
@@ -73,7 +79,9 @@ fn primitive(of: &avro::Type) -> Option<Type> {
 fn entry(of: &avro::Type) -> Option<(TypeId, TypeId)> {
     let is_marked = of.name == MAP_ENTRY || of.text("connect.internal.type") == Some("MapEntry");
     match of.fields() {
-        [key, value] if is_marked && key.name == "key" && value.name == "value" => Some((key.of, value.of)),
+        [key, value] if is_marked && key.name == "key" && value.name == "value" => {
+            Some((key.of, value.of))
+        }
         _ => None,
     }
 }

@@ -9,7 +9,8 @@ use crate::MAX_DEPTH;
 use crate::java::Decimal;
 use crate::json::{Json, read_primitive};
 use crate::model::{
-    Logical, entry_schemas, in_field, integer, integer_as, item_schema, or_default, refuse, value_name,
+    Logical, entry_schemas, in_field, integer, integer_as, item_schema, or_default, refuse,
+    value_name,
 };
 use crate::registry::Writer;
 use crate::registry::keys::{IGNORE_DEFAULT, SCRUB};
@@ -24,7 +25,11 @@ pub struct AvroWriter {
 }
 
 fn unfit(node: &avro::Type, value: &Value) -> Error {
-    Error::Data(format!("the Avro type is {}, but the value is {}", node.label(), value_name(value)))
+    Error::Data(format!(
+        "the Avro type is {}, but the value is {}",
+        node.label(),
+        value_name(value)
+    ))
 }
 
 impl Writer for AvroWriter {
@@ -48,38 +53,54 @@ impl AvroWriter {
         })
     }
 
-    fn value(&self, id: TypeId, schema: Option<&Schema>, value: &Value, out: &mut Vec<u8>) -> Result<()> {
+    fn value(
+        &self,
+        id: TypeId,
+        schema: Option<&Schema>,
+        value: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
         let types = &self.types;
         let mapping = types.mapping(id);
 
         match (&types.avro[id].kind, value) {
             (Kind::Union(branches), _) => self.union(branches, schema, value, out),
-            (Kind::Record { fields, .. }, _) if mapping.is_anything => self.anything(fields, value, out),
+            (Kind::Record { fields, .. }, _) if mapping.is_anything => {
+                self.anything(fields, value, out)
+            }
             (Kind::Record { fields, .. }, Value::Struct(_) | Value::Map(_)) => {
                 self.record(fields, &mapping.defaults, schema, value, out)
             }
-            (Kind::Array(of), Value::Array(items)) => {
-                put_block(items.iter(), out, |item, out| self.value(*of, item_schema(schema), item, out))
-            }
+            (Kind::Array(of), Value::Array(items)) => put_block(items.iter(), out, |item, out| {
+                self.value(*of, item_schema(schema), item, out)
+            }),
             (kind @ (Kind::Array(of) | Kind::Map(of)), Value::Map(entries)) => {
                 let (key_schema, value_schema) = entry_schemas(schema);
                 let entry = types.mapping(*of).entry;
-                put_block(entries.iter(), out, |(key, value), out| match (kind, entry, key) {
-                    (Kind::Map(_), _, Value::String(key)) => {
-                        put_bytes(key.as_bytes(), out);
-                        self.value(*of, value_schema, value, out)
+                put_block(entries.iter(), out, |(key, value), out| {
+                    match (kind, entry, key) {
+                        (Kind::Map(_), _, Value::String(key)) => {
+                            put_bytes(key.as_bytes(), out);
+                            self.value(*of, value_schema, value, out)
+                        }
+                        (Kind::Array(_), Some((key_type, value_type)), _) => {
+                            self.value(key_type, key_schema, key, out)?;
+                            self.value(value_type, value_schema, value, out)
+                        }
+                        _ => refuse!(
+                            "the Avro type has no place for a key that is {}",
+                            value_name(key)
+                        ),
                     }
-                    (Kind::Array(_), Some((key_type, value_type)), _) => {
-                        self.value(key_type, key_schema, key, out)?;
-                        self.value(value_type, value_schema, value, out)
-                    }
-                    _ => refuse!("the Avro type has no place for a key that is {}", value_name(key)),
                 })
             }
             (_, Value::Bytes(unscaled)) => match (schema.and_then(Logical::of), mapping.scale) {
                 (Some(Logical::Decimal(own)), Some(scale)) if own != scale => {
-                    let rescaled =
-                        Value::Bytes(Decimal::from_bytes(unscaled, own)?.rescaled(scale)?.to_bytes());
+                    let rescaled = Value::Bytes(
+                        Decimal::from_bytes(unscaled, own)?
+                            .rescaled(scale)?
+                            .to_bytes(),
+                    );
                     single(types, id, &rescaled, out)
                 }
                 _ => single(types, id, value, out),
@@ -97,20 +118,31 @@ impl AvroWriter {
     ) -> Result<()> {
         let mut wanted = schema.and_then(|schema| schema.name.as_deref());
         if let (Some(UNION), Some(union), Value::Struct(values)) = (wanted, schema, value) {
-            let chosen = union.fields().iter().zip(values).find(|(_, value)| !matches!(value, Value::Null));
-            (wanted, schema) =
-                (chosen.map(|(field, _)| &*field.name), chosen.map(|(field, _)| &*field.schema));
+            let chosen = union
+                .fields()
+                .iter()
+                .zip(values)
+                .find(|(_, value)| !matches!(value, Value::Null));
+            wanted = chosen.map(|(field, _)| &*field.name);
+            schema = chosen.map(|(field, _)| &*field.schema);
             value = chosen.map_or(&Value::Null, |(_, value)| value);
         }
+
         let node = |index: &usize| &self.types.avro[branches[*index]];
-        let is_wanted =
-            |index: &usize| wanted.is_some_and(|name| simple_name(name) == node(index).simple_label());
-        let fitting = (0..branches.len()).filter_map(|index| Some((fit(node(&index), value)?, index)));
+        let is_wanted = |index: &usize| {
+            wanted.is_some_and(|name| simple_name(name) == node(index).simple_label())
+        };
+        let fitting =
+            (0..branches.len()).filter_map(|index| Some((fit(node(&index), value)?, index)));
         let Some((_, index)) =
             fitting.min_by_key(|(rank, index)| (branches.len() > 2 && !is_wanted(index), *rank))
         else {
-            refuse!("no branch of the Avro union fits a value that is {}", value_name(value));
+            refuse!(
+                "no branch of the Avro union fits a value that is {}",
+                value_name(value)
+            );
         };
+
         put_long(index as i64, out);
         self.value(branches[index], schema, value, out)
     }
@@ -125,23 +157,34 @@ impl AvroWriter {
     ) -> Result<()> {
         let fields = schema.map_or(&[][..], Schema::fields);
         for (index, member) in members.iter().enumerate() {
-            let is_named =
-                |name: &str| name == member.name || (self.scrubs && identifier(name, true) == member.name);
+            let is_named = |name: &str| {
+                name == member.name || (self.scrubs && identifier(name, true) == member.name)
+            };
             let found = match value {
                 Value::Struct(values) => {
                     let position = [index].into_iter().chain(0..fields.len());
-                    let mut pairs =
-                        position.filter_map(|position| fields.get(position).zip(values.get(position)));
-                    pairs.find(|(field, _)| is_named(&field.name)).map(|(field, value)| {
-                        let fills = self.fills_defaults || !field.schema.optional;
-                        (Some(&*field.schema), if fills { or_default(&field.schema, value) } else { value })
-                    })
+                    let mut pairs = position
+                        .filter_map(|position| fields.get(position).zip(values.get(position)));
+                    pairs
+                        .find(|(field, _)| is_named(&field.name))
+                        .map(|(field, value)| {
+                            let fills = self.fills_defaults || !field.schema.optional;
+                            (
+                                Some(&*field.schema),
+                                if fills {
+                                    or_default(&field.schema, value)
+                                } else {
+                                    value
+                                },
+                            )
+                        })
                 }
                 Value::Map(entries) => (entries.iter())
                     .find(|(key, _)| matches!(key, Value::String(key) if is_named(key)))
                     .map(|(_, value)| (entry_schemas(schema).1, value)),
                 _ => None,
             };
+
             let written = match (found, &defaults[index]) {
                 (Some((schema, value)), _) => self.value(member.of, schema, value, out),
                 (None, Some(default)) => write_default(&self.types, member.of, default, 0, out),
@@ -149,6 +192,7 @@ impl AvroWriter {
             };
             written.map_err(|error| in_field(&member.name, error))?;
         }
+
         Ok(())
     }
 
@@ -162,14 +206,28 @@ impl AvroWriter {
             Value::Struct(_) => refuse!("a struct has no schema"),
             _ => value_name(value),
         };
-        members.iter().try_for_each(|member| match &self.types.avro[member.of].kind {
-            Kind::Union(branches)
-                if branches.iter().all(|branch| !self.types.mapping(*branch).is_anything) =>
-            {
-                self.union(branches, None, if member.name == name { value } else { &Value::Null }, out)
-            }
-            _ => refuse!("the record `Anything` is not that of Confluent's converter"),
-        })
+
+        members
+            .iter()
+            .try_for_each(|member| match &self.types.avro[member.of].kind {
+                Kind::Union(branches)
+                    if branches
+                        .iter()
+                        .all(|branch| !self.types.mapping(*branch).is_anything) =>
+                {
+                    self.union(
+                        branches,
+                        None,
+                        if member.name == name {
+                            value
+                        } else {
+                            &Value::Null
+                        },
+                        out,
+                    )
+                }
+                _ => refuse!("the record `Anything` is not that of Confluent's converter"),
+            })
     }
 }
 
@@ -215,7 +273,9 @@ fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result
         (Kind::Float, _, Some(number)) => out.extend((number as f32).to_le_bytes()),
         (Kind::Double, _, Some(number)) => out.extend((number as f64).to_le_bytes()),
         (_, _, Some(number)) => {
-            let Some(primitive) = &mapping.primitive else { return Err(unfit(node, value)) };
+            let Some(primitive) = &mapping.primitive else {
+                return Err(unfit(node, value));
+            };
             integer_as(primitive, number)?;
             put_long(number, out);
         }
@@ -225,11 +285,17 @@ fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result
                 None => refuse!("the value is not a symbol of the enum {}", node.name),
             }
         }
-        (Kind::Fixed(size), Value::Bytes(own), _) if own.len() == *size => out.extend_from_slice(own),
+        (Kind::Fixed(size), Value::Bytes(own), _) if own.len() == *size => {
+            out.extend_from_slice(own)
+        }
         (Kind::Fixed(size @ ..=1024), Value::Bytes(own), _)
             if mapping.scale.is_some() && own.len() < *size =>
         {
-            let sign = if own.first().is_some_and(|first| *first >= 0x80) { 0xff } else { 0 };
+            let sign = if own.first().is_some_and(|first| *first >= 0x80) {
+                0xff
+            } else {
+                0
+            };
             out.extend(std::iter::repeat_n(sign, size - own.len()).chain(own.iter().copied()));
         }
         _ => return Err(unfit(node, value)),
@@ -238,13 +304,20 @@ fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result
 }
 
 /// Encodes a default, which the schema has in JSON.
-pub fn write_default(types: &Types, id: TypeId, json: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+pub fn write_default(
+    types: &Types,
+    id: TypeId,
+    json: &Json,
+    depth: usize,
+    out: &mut Vec<u8>,
+) -> Result<()> {
     if depth > MAX_DEPTH || out.len() > DEFAULT_BYTES_MAX {
         refuse!("the default is too large");
     }
 
     let node = &types.avro[id];
-    let nested = |id, json: &Json, out: &mut Vec<u8>| write_default(types, id, json, depth + 1, out);
+    let nested =
+        |id, json: &Json, out: &mut Vec<u8>| write_default(types, id, json, depth + 1, out);
     match (&node.kind, json) {
         (Kind::Union(branches), _) if !branches.is_empty() => {
             out.push(0);
@@ -253,32 +326,47 @@ pub fn write_default(types: &Types, id: TypeId, json: &Json, depth: usize, out: 
         (Kind::Array(of), Json::Array(items)) => {
             put_block(items.iter(), out, |item, out| nested(*of, item, out))
         }
-        (Kind::Map(of), Json::Object(members)) => put_block(members.iter(), out, |(key, value), out| {
-            put_bytes(key.as_bytes(), out);
-            nested(*of, value, out)
-        }),
+        (Kind::Map(of), Json::Object(members)) => {
+            put_block(members.iter(), out, |(key, value), out| {
+                put_bytes(key.as_bytes(), out);
+                nested(*of, value, out)
+            })
+        }
         (Kind::Record { fields, .. }, Json::Object(_)) => {
             for (field, default) in fields.iter().zip(&types.mapping(id).defaults) {
                 let before = out.len();
                 let given = json.get(&field.name);
-                nested(field.of, given.or(default.as_ref()).unwrap_or(&Json::Null), out)?;
+                nested(
+                    field.of,
+                    given.or(default.as_ref()).unwrap_or(&Json::Null),
+                    out,
+                )?;
 
                 // Only fields that take bytes may be missing, which limits the time too.
                 if given.is_none() && out.len() == before {
                     refuse!("the default lacks the field `{}`", field.name);
                 }
             }
+
             Ok(())
         }
-        (Kind::Bytes | Kind::Fixed(_), Json::String(text)) => {
-            single(types, id, &Value::Bytes(text.chars().map(|next| next as u8).collect()), out)
+        (Kind::Bytes | Kind::Fixed(_), Json::String(text)) => single(
+            types,
+            id,
+            &Value::Bytes(text.chars().map(|next| next as u8).collect()),
+            out,
+        ),
+        (Kind::Enum { .. }, Json::String(text)) => {
+            single(types, id, &Value::String(text.to_string()), out)
         }
-        (Kind::Enum { .. }, Json::String(text)) => single(types, id, &Value::String(text.to_string()), out),
         (Kind::Null, Json::Null) => Ok(()),
         _ => match &types.mapping(id).primitive {
-            Some(primitive) => {
-                single(types, id, &read_primitive(&Schema::new(primitive.clone()), json)?, out)
-            }
+            Some(primitive) => single(
+                types,
+                id,
+                &read_primitive(&Schema::new(primitive.clone()), json)?,
+                out,
+            ),
             None => refuse!("the default does not fit the Avro type {}", node.label()),
         },
     }

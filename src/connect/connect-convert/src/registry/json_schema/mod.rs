@@ -20,11 +20,18 @@ const ENUM: &str = "io.confluent.connect.json.Enum";
 const NULL_SYMBOL: &str = "<NULL>";
 
 fn style(config: &Config) -> Style {
-    Style { null_as_default: !config.flag(IGNORE_DEFAULT), is_confluent: true, ..json_style(config) }
+    Style {
+        null_as_default: !config.flag(IGNORE_DEFAULT),
+        is_confluent: true,
+        ..json_style(config)
+    }
 }
 
 pub fn describe(schema: &Arc<Schema>, config: &Config) -> Result<String> {
-    let describer = Describer { style: style(config), is_open: config.flag("object.additional.properties") };
+    let describer = Describer {
+        style: style(config),
+        is_open: config.flag("object.additional.properties"),
+    };
     Ok(describer.any(schema)?.to_text())
 }
 
@@ -37,7 +44,9 @@ impl Describer {
     fn any(&self, schema: &Arc<Schema>) -> Result<Json<'static>> {
         let mut branches = match schema.name.as_deref() {
             Some(ONE_OF) => (schema.fields().iter().zip(0..))
-                .map(|(field, index)| Ok(self.required(&field.schema)?.with("connect.index", index)))
+                .map(|(field, index)| {
+                    Ok(self.required(&field.schema)?.with("connect.index", index))
+                })
                 .collect::<Result<_>>()?,
             _ if schema.optional => vec![self.required(schema)?],
             _ => return self.required(schema),
@@ -45,16 +54,25 @@ impl Describer {
         if schema.optional {
             branches.insert(0, Json::of_type("null"));
         }
+
         Ok(Json::Object(vec![("oneOf".into(), Json::Array(branches))]))
     }
 
-    fn object<'a>(&self, fields: impl Iterator<Item = (&'a str, &'a Arc<Schema>)>) -> Result<Json<'static>> {
+    fn object<'a>(
+        &self,
+        fields: impl Iterator<Item = (&'a str, &'a Arc<Schema>)>,
+    ) -> Result<Json<'static>> {
         let property = |((name, schema), index): ((&str, _), i32)| {
-            Ok((name.to_owned().into(), self.any(schema)?.with("connect.index", index)))
+            Ok((
+                name.to_owned().into(),
+                self.any(schema)?.with("connect.index", index),
+            ))
         };
         let properties: Vec<_> = fields.zip(0..).map(property).collect::<Result<_>>()?;
-        Ok(Json::of_type("object")
-            .with_some("properties", (!properties.is_empty()).then_some(Json::Object(properties))))
+        Ok(Json::of_type("object").with_some(
+            "properties",
+            (!properties.is_empty()).then_some(Json::Object(properties)),
+        ))
     }
 
     fn required(&self, schema: &Arc<Schema>) -> Result<Json<'static>> {
@@ -64,27 +82,47 @@ impl Describer {
             Type::Float32 | Type::Float64 => typed("number"),
             Type::Boolean => Json::of_type("boolean"),
             Type::String if schema.parameter(ENUM).is_some() => {
-                let symbol =
-                    |(symbol, _)| if symbol == NULL_SYMBOL { Json::Null } else { Json::from(symbol) };
-                Json::Object(vec![("enum".into(), Json::Array(symbols(schema, ENUM).map(symbol).collect()))])
+                let symbol = |(symbol, _)| {
+                    if symbol == NULL_SYMBOL {
+                        Json::Null
+                    } else {
+                        Json::from(symbol)
+                    }
+                };
+
+                Json::Object(vec![(
+                    "enum".into(),
+                    Json::Array(symbols(schema, ENUM).map(symbol).collect()),
+                )])
             }
             Type::String => Json::of_type("string"),
-            Type::Bytes if self.style.numeric_decimals && Logical::of(schema).is_some() => typed("number"),
+            Type::Bytes if self.style.numeric_decimals && Logical::of(schema).is_some() => {
+                typed("number")
+            }
             Type::Bytes => typed("string"),
             Type::Array(items) => Json::of_type("array").with("items", self.any(items)?),
             Type::Map(keys, values) if self.style.is_object(keys) => {
                 typed("object").with("additionalProperties", self.any(values)?)
             }
-            Type::Map(keys, values) => {
-                typed("array").with("items", self.object([("key", keys), ("value", values)].into_iter())?)
-            }
+            Type::Map(keys, values) => typed("array").with(
+                "items",
+                self.object([("key", keys), ("value", values)].into_iter())?,
+            ),
             Type::Struct(fields) => (self
                 .object(fields.iter().map(|field| (&*field.name, &field.schema)))?)
             .with_some("additionalProperties", (!self.is_open).then_some(false)),
         };
-        let parameters: Vec<_> =
-            schema.parameters.iter().filter(|(name, _)| !name.starts_with(NAMESPACE)).cloned().collect();
-        let default = schema.default.as_ref().map(|default| Plan::new(schema, self.style).document(default));
+
+        let parameters: Vec<_> = schema
+            .parameters
+            .iter()
+            .filter(|(name, _)| !name.starts_with(NAMESPACE))
+            .cloned()
+            .collect();
+        let default = schema
+            .default
+            .as_ref()
+            .map(|default| Plan::new(schema, self.style).document(default));
         Ok(json
             .with_some("title", schema.name.as_deref())
             .with_some("description", schema.doc.as_deref())
@@ -99,7 +137,11 @@ struct Validator(Option<milena_schema::Schema>);
 
 impl Validator {
     fn new(schema: &milena_schema::Schema, config: &Config) -> Validator {
-        Validator(config.flag("json.fail.invalid.schema").then(|| schema.clone()))
+        Validator(
+            config
+                .flag("json.fail.invalid.schema")
+                .then(|| schema.clone()),
+        )
     }
 
     fn check(&self, payload: &[u8]) -> Result<()> {
@@ -122,7 +164,10 @@ impl JsonWriter {
         config: &Config,
     ) -> JsonWriter {
         let plan = schema.map(|schema| Plan::new(schema, style(config)));
-        JsonWriter { plan, validator: Validator::new(registered, config) }
+        JsonWriter {
+            plan,
+            validator: Validator::new(registered, config),
+        }
     }
 }
 
@@ -152,10 +197,21 @@ impl JsonReader {
         config: &Config,
     ) -> Result<JsonReader> {
         let schema = interpret::interpret(registered.text(), referenced, style(config), config)?;
-        let schema = Arc::new(Schema { version: schema.version.or(version), ..schema });
+        let schema = Arc::new(Schema {
+            version: schema.version.or(version),
+            ..schema
+        });
+
         // as in Confluent's converter, `ignore.default.for.nullables` applies only to writing
-        let style = Style { null_as_default: true, ..style(config) };
-        Ok(JsonReader { schema, style, validator: Validator::new(registered, config) })
+        let style = Style {
+            null_as_default: true,
+            ..style(config)
+        };
+        Ok(JsonReader {
+            schema,
+            style,
+            validator: Validator::new(registered, config),
+        })
     }
 }
 
@@ -166,7 +222,8 @@ impl Reader for JsonReader {
 
     fn read(&mut self, payload: &[u8]) -> Result<Data> {
         self.validator.check(payload)?;
-        let value = json::Reader::new(self.style).read(Some(&self.schema), &json::parse(utf8(payload)?)?)?;
+        let value = json::Reader::new(self.style)
+            .read(Some(&self.schema), &json::parse(utf8(payload)?)?)?;
         Ok(Data::new(&self.schema, value))
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use milena_connect_api::{Config, Result, Schema, Type};
 
-use super::{DATE, DECIMAL, ENUM, PRECISION, TAG, TIME, TIMESTAMP, TYPE, WRAPPERS, identifier, union_name};
+use super::{
+    DATE, DECIMAL, ENUM, PRECISION, TAG, TIME, TIMESTAMP, TYPE, WRAPPERS, identifier, union_name,
+};
 use crate::model::{Logical, refuse, type_name};
 use crate::registry::keys::SCRUB;
 use crate::registry::symbols;
@@ -24,15 +26,23 @@ const WRAPPER_OPTIONS: [&str; 7] = [
 pub fn describe(schema: &Schema, config: &Config) -> Result<(String, Option<String>)> {
     if !matches!(schema.kind, Type::Struct(_)) {
         let (Some(wrapper), None) = (scalar(schema).and_then(wrapper), Logical::of(schema)) else {
-            refuse!("a Protobuf record must be a struct or a primitive value without a logical type");
+            refuse!(
+                "a Protobuf record must be a struct or a primitive value without a logical type"
+            );
         };
-        let options = WRAPPER_OPTIONS.map(|option| format!("option {option};\n")).concat();
-        let messages = WRAPPERS.map(|(name, of)| format!("message {name} {{ {of} value = 1; }}\n")).concat();
+
+        let options = WRAPPER_OPTIONS
+            .map(|option| format!("option {option};\n"))
+            .concat();
+        let messages = WRAPPERS
+            .map(|(name, of)| format!("message {name} {{ {of} value = 1; }}\n"))
+            .concat();
         return Ok((
             format!("syntax = \"proto3\";\npackage google.protobuf;\n{options}{messages}"),
             Some(wrapper),
         ));
     }
+
     let mut file = File {
         scrubs: config.flag(SCRUB),
         marks_optional: config.flag("optional.for.nullables"),
@@ -40,20 +50,48 @@ pub fn describe(schema: &Schema, config: &Config) -> Result<(String, Option<Stri
         imports: Vec::new(),
         unnamed: 0,
     };
-    let mut parts = schema.name.as_deref().unwrap_or("").rsplit('.').skip(1).map(|part| file.checked(part));
-    let package = parts.try_fold(String::new(), |inner, part| part.map(|part| format!("{part}.{inner}")))?;
+
+    let mut parts = schema
+        .name
+        .as_deref()
+        .unwrap_or("")
+        .rsplit('.')
+        .skip(1)
+        .map(|part| file.checked(part));
+    let package = parts.try_fold(String::new(), |inner, part| {
+        part.map(|part| format!("{part}.{inner}"))
+    })?;
+
     let name = file.simple_name(schema.name.as_deref())?;
-    let message =
-        file.message(&name, schema.fields().iter().map(|field| (&*field.name, &*field.schema)), true)?;
-    let declaration =
-        package.strip_suffix('.').map(|package| format!("package {package};\n")).unwrap_or_default();
-    let imports: String = file.imports.iter().map(|import| format!("import \"{import}.proto\";\n")).collect();
-    Ok((format!("syntax = \"proto3\";\n{declaration}{imports}{message}"), Some(package + &name)))
+    let message = file.message(
+        &name,
+        schema
+            .fields()
+            .iter()
+            .map(|field| (&*field.name, &*field.schema)),
+        true,
+    )?;
+
+    let declaration = package
+        .strip_suffix('.')
+        .map(|package| format!("package {package};\n"))
+        .unwrap_or_default();
+    let imports: String = file
+        .imports
+        .iter()
+        .map(|import| format!("import \"{import}.proto\";\n"))
+        .collect();
+    Ok((
+        format!("syntax = \"proto3\";\n{declaration}{imports}{message}"),
+        Some(package + &name),
+    ))
 }
 
 fn scalar(schema: &Schema) -> Option<&str> {
-    const KINDS: [&str; 8] =
-        ["sint32", "sfixed32", "uint32", "fixed32", "uint64", "sint64", "fixed64", "sfixed64"];
+    const KINDS: [&str; 8] = [
+        "sint32", "sfixed32", "uint32", "fixed32", "uint64", "sint64", "fixed64", "sfixed64",
+    ];
+
     let own = schema.parameter(TYPE).filter(|own| KINDS.contains(own));
     Some(match &schema.kind {
         Type::Int8 | Type::Int16 | Type::Int32 => own.unwrap_or("int32"),
@@ -67,8 +105,14 @@ fn scalar(schema: &Schema) -> Option<&str> {
 }
 
 fn wrapper(scalar: &str) -> Option<String> {
-    let plain = scalar.replace("sfixed", "int").replace("fixed", "uint").replace("sint", "int");
-    WRAPPERS.iter().find(|(_, of)| *of == plain).map(|(name, _)| format!("google.protobuf.{name}"))
+    let plain = scalar
+        .replace("sfixed", "int")
+        .replace("fixed", "uint")
+        .replace("sint", "int");
+    WRAPPERS
+        .iter()
+        .find(|(_, of)| *of == plain)
+        .map(|(name, _)| format!("google.protobuf.{name}"))
 }
 
 struct File {
@@ -89,7 +133,9 @@ struct Nested<'a> {
 impl<'a> Nested<'a> {
     fn is_new(&mut self, name: &str, kind: &'a Type) -> Result<bool> {
         match self.names.insert(name.to_owned(), kind) {
-            Some(earlier) if earlier != kind => refuse!("two different types have the name `{name}`"),
+            Some(earlier) if earlier != kind => {
+                refuse!("two different types have the name `{name}`")
+            }
             earlier => Ok(earlier.is_none()),
         }
     }
@@ -99,10 +145,18 @@ impl File {
     /// Names become part of the file's text, so nothing else may pass.
     fn checked(&self, name: &str) -> Result<String> {
         let name = identifier(name, self.scrubs);
-        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-        if !is_plain || name.bytes().next().is_none_or(|first| first.is_ascii_digit()) {
+        let is_plain = name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        if !is_plain
+            || name
+                .bytes()
+                .next()
+                .is_none_or(|first| first.is_ascii_digit())
+        {
             refuse!("`{name}` is not a valid name in Protobuf; set `{SCRUB}`");
         }
+
         Ok(name.into_owned())
     }
 
@@ -129,15 +183,21 @@ impl File {
         fields: impl Iterator<Item = (&'a str, &'a Schema)>,
         is_struct: bool,
     ) -> Result<String> {
-        let (mut body, mut nested, mut counted) = (String::new(), Nested::default(), 0);
+        let mut body = String::new();
+        let mut nested = Nested::default();
+
+        let mut counted = 0;
         let mut tag = |schema: &Schema| {
-            schema.parameter(TAG).and_then(|tag| tag.parse().ok()).filter(|_| is_struct).unwrap_or_else(
-                || {
+            schema
+                .parameter(TAG)
+                .and_then(|tag| tag.parse().ok())
+                .filter(|_| is_struct)
+                .unwrap_or_else(|| {
                     counted += 1;
                     counted
-                },
-            )
+                })
         };
+
         for (name, schema) in fields {
             let number = tag(schema);
             let Some(union) = union_name(schema) else {
@@ -150,12 +210,21 @@ impl File {
                     + &self.field(name, schema, number, self.wraps_optional, &mut nested)?);
                 continue;
             };
+
             body += &format!("oneof {} {{\n", self.simple_name(Some(union))?);
             for field in schema.fields() {
-                body += &self.field(&field.name, &field.schema, tag(&field.schema), false, &mut nested)?;
+                body += &self.field(
+                    &field.name,
+                    &field.schema,
+                    tag(&field.schema),
+                    false,
+                    &mut nested,
+                )?;
             }
+
             body += "}\n";
         }
+
         Ok(format!("message {name} {{\n{body}{}}}\n", nested.text))
     }
 
@@ -167,13 +236,19 @@ impl File {
         wraps: bool,
         nested: &mut Nested<'a>,
     ) -> Result<String> {
-        let (name, schema) =
-            (self.checked(name)?, if let Type::Array(items) = &schema.kind { items } else { schema });
+        let name = self.checked(name)?;
+        let schema = if let Type::Array(items) = &schema.kind {
+            items
+        } else {
+            schema
+        };
+
         let mut parameters = Vec::new();
         let of = match (Logical::of(schema), scalar(schema)) {
             (Some(Logical::Decimal(scale)), _) => {
-                let precision =
-                    schema.parameter(PRECISION).and_then(|precision| precision.parse::<i32>().ok());
+                let precision = schema
+                    .parameter(PRECISION)
+                    .and_then(|precision| precision.parse::<i32>().ok());
                 parameters.extend(precision.map(|precision| ("precision", precision.to_string())));
                 parameters.push(("scale", scale.to_string()));
                 self.import("confluent/type/decimal", DECIMAL)
@@ -185,6 +260,7 @@ impl File {
                 if matches!(schema.kind, Type::Int8 | Type::Int16) {
                     parameters.push(("connect.type", type_name(&schema.kind).to_owned()));
                 }
+
                 match wrapper(scalar).filter(|_| wraps && schema.optional) {
                     Some(wrapper) => self.import("google/protobuf/wrappers", &wrapper),
                     None => scalar.to_owned(),
@@ -192,47 +268,69 @@ impl File {
             }
             _ => self.declare(&name, schema, nested)?,
         };
+
         let parameters: Vec<_> = parameters
             .iter()
             .map(|(key, value)| format!("{{ key: \"{key}\", value: \"{value}\" }}"))
             .collect();
-        let options = match parameters.is_empty() {
-            true => String::new(),
-            false => format!(" [(confluent.field_meta) = {{ params: [{}] }}]", parameters.join(", ")),
+
+        let options = if parameters.is_empty() {
+            String::new()
+        } else {
+            format!(
+                " [(confluent.field_meta) = {{ params: [{}] }}]",
+                parameters.join(", ")
+            )
         };
         Ok(format!("{of} {name} = {tag}{options};\n"))
     }
 
     /// Adds the message or enum of a field, and returns its name.
-    fn declare<'a>(&mut self, field: &str, schema: &'a Schema, nested: &mut Nested<'a>) -> Result<String> {
+    fn declare<'a>(
+        &mut self,
+        field: &str,
+        schema: &'a Schema,
+        nested: &mut Nested<'a>,
+    ) -> Result<String> {
         let mut name = self.simple_name(schema.parameter(ENUM).or(schema.name.as_deref()))?;
         match &schema.kind {
             Type::Array(_) => refuse!("Protobuf has no type for the array of arrays `{field}`"),
             Type::Map(..) => {
-                let capitalised = |word: &str| word.get(..1).map(|first| first.to_uppercase() + &word[1..]);
+                let capitalised =
+                    |word: &str| word.get(..1).map(|first| first.to_uppercase() + &word[1..]);
                 name = name.split('_').filter_map(capitalised).collect::<String>() + "Entry";
             }
             Type::Struct(_) if name == field => name += "Message",
             _ => {}
         }
+
         if !nested.is_new(&name, &schema.kind)? {
             return Ok(name);
         }
+
         nested.text += &match &schema.kind {
-            Type::Map(keys, values) => {
-                self.message(&name, [("key", &**keys), ("value", values)].into_iter(), false)?
-            }
-            Type::Struct(fields) => {
-                self.message(&name, fields.iter().map(|field| (&*field.name, &*field.schema)), true)?
-            }
+            Type::Map(keys, values) => self.message(
+                &name,
+                [("key", &**keys), ("value", values)].into_iter(),
+                false,
+            )?,
+            Type::Struct(fields) => self.message(
+                &name,
+                fields.iter().map(|field| (&*field.name, &*field.schema)),
+                true,
+            )?,
             _ => {
                 let numbered = symbols(schema, ENUM)
                     .filter_map(|(symbol, number)| Some((symbol, number.parse::<i32>().ok()?)));
-                let values =
-                    numbered.map(|(symbol, number)| Ok(format!("{} = {number};\n", self.checked(symbol)?)));
-                format!("enum {name} {{\n{}}}\n", values.collect::<Result<String>>()?)
+                let values = numbered
+                    .map(|(symbol, number)| Ok(format!("{} = {number};\n", self.checked(symbol)?)));
+                format!(
+                    "enum {name} {{\n{}}}\n",
+                    values.collect::<Result<String>>()?
+                )
             }
         };
+
         Ok(name)
     }
 }

@@ -41,9 +41,19 @@ pub fn unions(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescript
 
 /// In the order of the file.
 pub fn plain_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
-    let declared =
-        message.descriptor_proto().field.iter().filter_map(|field| message.get_field_by_name(field.name()));
-    declared.filter(|field| field.containing_oneof().is_none_or(|oneof| oneof.is_synthetic())).collect()
+    let declared = message
+        .descriptor_proto()
+        .field
+        .iter()
+        .filter_map(|field| message.get_field_by_name(field.name()));
+
+    declared
+        .filter(|field| {
+            field
+                .containing_oneof()
+                .is_none_or(|oneof| oneof.is_synthetic())
+        })
+        .collect()
 }
 
 /// The `endless` types are written out only where `outline` has a message. Elsewhere they are structs without fields.
@@ -53,7 +63,12 @@ pub fn interpret(
     endless: &BTreeSet<String>,
     outline: &Outline,
 ) -> Result<Schema> {
-    Interpreter { options, endless, unfolding: Unfolding::default() }.message(message, Some(outline))
+    Interpreter {
+        options,
+        endless,
+        unfolding: Unfolding::default(),
+    }
+    .message(message, Some(outline))
 }
 
 struct Interpreter<'e> {
@@ -64,10 +79,18 @@ struct Interpreter<'e> {
 
 impl Interpreter<'_> {
     fn name<'a>(&self, full: &'a str) -> &'a str {
-        if self.options.has_full_names { full } else { full.rsplit('.').next().unwrap_or(full) }
+        if self.options.has_full_names {
+            full
+        } else {
+            full.rsplit('.').next().unwrap_or(full)
+        }
     }
 
-    fn message(&mut self, message: &MessageDescriptor, outline: Option<&Outline>) -> Result<Schema> {
+    fn message(
+        &mut self,
+        message: &MessageDescriptor,
+        outline: Option<&Outline>,
+    ) -> Result<Schema> {
         let unwraps = self.options.unwraps_records || self.options.wraps_optional;
         if let Some(kind) = message.get_field(1).and_then(|value| scalar(&value.kind()))
             && unwraps
@@ -75,15 +98,20 @@ impl Interpreter<'_> {
         {
             return Ok(Schema::new(kind));
         }
+
         if outline.is_none() && self.endless.contains(message.full_name()) {
             return Ok(Schema::new(Type::Struct(Vec::new())).named(self.name(message.full_name())));
         }
+
         self.unfolding.enter("")?;
         let mut fields = Vec::new();
         for (index, oneof) in unions(message).enumerate() {
-            let members = oneof
-                .fields()
-                .map(|field| Ok(Field::new(field.name(), self.field(&field, outline)?.or_null())));
+            let members = oneof.fields().map(|field| {
+                Ok(Field::new(
+                    field.name(),
+                    self.field(&field, outline)?.or_null(),
+                ))
+            });
             let schema = Schema::new(Type::Struct(members.collect::<Result<_>>()?));
             let name = if self.options.numbers_unions {
                 format!("{}_{index}", oneof.name())
@@ -92,12 +120,16 @@ impl Interpreter<'_> {
             };
             fields.push(Field::new(
                 name,
-                schema.named(format!("{UNION}{}", self.name(oneof.full_name()))).or_null(),
+                schema
+                    .named(format!("{UNION}{}", self.name(oneof.full_name())))
+                    .or_null(),
             ));
         }
+
         for field in plain_fields(message) {
             fields.push(Field::new(field.name(), self.field(&field, outline)?));
         }
+
         let schema = Schema::new(structure(fields)?).named(self.name(message.full_name()));
         self.unfolding.leave("", own_weight(&schema))?;
         Ok(schema)
@@ -106,12 +138,20 @@ impl Interpreter<'_> {
     /// `parent` is the outline of the message that has the field.
     fn field(&mut self, field: &FieldDescriptor, parent: Option<&Outline>) -> Result<Schema> {
         self.unfolding.enter("")?;
-        let mut schema = self.single(field, parent.and_then(|parent| parent.field(field.number())))?;
+        let mut schema = self.single(
+            field,
+            parent.and_then(|parent| parent.field(field.number())),
+        )?;
         let bytes = own_weight(&schema);
         if field.is_list() && !matches!(schema.kind, Type::Map(..)) {
             schema = Schema::new(Type::Array(Arc::new(schema.or_null()))).or_null();
         }
-        let Options { marks_optional, wraps_optional, .. } = self.options;
+
+        let Options {
+            marks_optional,
+            wraps_optional,
+            ..
+        } = self.options;
         schema.optional |= field.supports_presence() || !(marks_optional || wraps_optional);
         self.unfolding.leave("", bytes)?;
         Ok(schema.with_parameter(TAG, field.number().to_string()))
@@ -126,16 +166,21 @@ impl Interpreter<'_> {
                     .with_parameter(ENUM, of.name());
                 let values = of.enum_descriptor_proto().value.iter();
                 values.fold(plain, |schema, value| {
-                    schema.with_parameter(format!("{ENUM}.{}", value.name()), value.number().to_string())
+                    schema.with_parameter(
+                        format!("{ENUM}.{}", value.name()),
+                        value.number().to_string(),
+                    )
                 })
             }
             Kind::Message(of) => self.nested(field, of, outline)?,
             _ => {
-                let schema = Schema::new(match (&kind, field_parameter(field, "connect.type").as_deref()) {
-                    (Kind::Int32, Some("int8")) => Type::Int8,
-                    (Kind::Int32, Some("int16")) => Type::Int16,
-                    _ => scalar(&kind).unwrap_or(Type::Bytes),
-                });
+                let schema = Schema::new(
+                    match (&kind, field_parameter(field, "connect.type").as_deref()) {
+                        (Kind::Int32, Some("int8")) => Type::Int8,
+                        (Kind::Int32, Some("int16")) => Type::Int16,
+                        _ => scalar(&kind).unwrap_or(Type::Bytes),
+                    },
+                );
                 let is_special = matches!(schema.kind, Type::Int32 | Type::Int64)
                     && !matches!(kind, Kind::Int32 | Kind::Int64);
                 return Ok(if is_special {
@@ -155,35 +200,49 @@ impl Interpreter<'_> {
         outline: Option<&Outline>,
     ) -> Result<Schema> {
         let entry: Vec<_> = of.fields().take(3).collect();
-        Ok(match (of.full_name(), &entry[..], of.full_name().strip_suffix("Entry")) {
-            (DECIMAL, ..) => {
-                let schema = Schema::decimal(
-                    field_parameter(field, "scale").and_then(|scale| scale.parse().ok()).unwrap_or(0),
-                );
-                field_parameter(field, "precision")
-                    .into_iter()
-                    .fold(schema, |schema, digits| schema.with_parameter(PRECISION, digits))
-            }
-            (DATE, ..) => Logical::Date.schema(),
-            (TIME, ..) => Logical::Time.schema(),
-            (TIMESTAMP, ..) => Logical::Timestamp.schema(),
-            (_, [key, value], Some(name))
-                if (field.is_list() || field.is_map()) && (key.name(), value.name()) == ("key", "value") =>
-            {
-                // an entry whose value is a list of the same entries would never end
-                let is_list = |part: &FieldDescriptor| part.is_list() || part.is_map();
-                if outline.is_none()
-                    && self.endless.contains(of.full_name())
-                    && (is_list(key) || is_list(value))
-                {
-                    return self.message(of, None);
+        Ok(
+            match (
+                of.full_name(),
+                &entry[..],
+                of.full_name().strip_suffix("Entry"),
+            ) {
+                (DECIMAL, ..) => {
+                    let schema = Schema::decimal(
+                        field_parameter(field, "scale")
+                            .and_then(|scale| scale.parse().ok())
+                            .unwrap_or(0),
+                    );
+                    field_parameter(field, "precision")
+                        .into_iter()
+                        .fold(schema, |schema, digits| {
+                            schema.with_parameter(PRECISION, digits)
+                        })
                 }
-                let kind =
-                    Type::Map(Arc::new(self.field(key, outline)?), Arc::new(self.field(value, outline)?));
-                Schema::new(kind).named(snake_case(self.name(name)))
-            }
-            _ => self.message(of, outline)?,
-        })
+                (DATE, ..) => Logical::Date.schema(),
+                (TIME, ..) => Logical::Time.schema(),
+                (TIMESTAMP, ..) => Logical::Timestamp.schema(),
+                (_, [key, value], Some(name))
+                    if (field.is_list() || field.is_map())
+                        && (key.name(), value.name()) == ("key", "value") =>
+                {
+                    // an entry whose value is a list of the same entries would never end
+                    let is_list = |part: &FieldDescriptor| part.is_list() || part.is_map();
+                    if outline.is_none()
+                        && self.endless.contains(of.full_name())
+                        && (is_list(key) || is_list(value))
+                    {
+                        return self.message(of, None);
+                    }
+
+                    let kind = Type::Map(
+                        Arc::new(self.field(key, outline)?),
+                        Arc::new(self.field(value, outline)?),
+                    );
+                    Schema::new(kind).named(snake_case(self.name(name)))
+                }
+                _ => self.message(of, outline)?,
+            },
+        )
     }
 }
 

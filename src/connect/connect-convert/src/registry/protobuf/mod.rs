@@ -50,5 +50,7 @@ fn union_name(schema: &Schema) -> Option<&str> {
 }
 
 fn identifier(name: &str, scrubs: bool) -> Cow<'_, str> {
-    super::identifier(name, scrubs, |first| first.is_ascii_digit() || first == b'_')
+    super::identifier(name, scrubs, |first| {
+        first.is_ascii_digit() || first == b'_'
+    })
 }

@@ -19,10 +19,18 @@ const MAP_VALUE: u32 = 2;
 pub fn endless_types(message: &MessageDescriptor) -> Result<BTreeSet<String>> {
     let mut is_endless = BTreeMap::new();
     visit(message, &mut is_endless, 0)?;
-    Ok(is_endless.into_iter().filter(|(_, is_endless)| *is_endless).map(|(name, _)| name).collect())
+    Ok(is_endless
+        .into_iter()
+        .filter(|(_, is_endless)| *is_endless)
+        .map(|(name, _)| name)
+        .collect())
 }
 
-fn visit(message: &MessageDescriptor, known: &mut BTreeMap<String, bool>, depth: usize) -> Result<bool> {
+fn visit(
+    message: &MessageDescriptor,
+    known: &mut BTreeMap<String, bool>,
+    depth: usize,
+) -> Result<bool> {
     if let Some(is_endless) = known.get(message.full_name()) {
         return Ok(*is_endless);
     }

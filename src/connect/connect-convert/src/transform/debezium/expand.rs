@@ -18,12 +18,26 @@ pub struct Expansion {
 impl Expansion {
     /// `None` if `text` is not an object or array that has a schema.
     pub fn expand(self, name: &str, text: &str) -> Option<Data> {
-        let json = json::parse(text).ok().filter(|_| text.starts_with(['{', '[']))?;
-        let schema = self.schema(Some(name), &json, &mut Budget::default()).ok()??;
-        Some(Data::new(&schema, Reader::new(Style::default()).read(Some(&schema), &json).ok()?))
+        let json = json::parse(text)
+            .ok()
+            .filter(|_| text.starts_with(['{', '[']))?;
+        let schema = self
+            .schema(Some(name), &json, &mut Budget::default())
+            .ok()??;
+        Some(Data::new(
+            &schema,
+            Reader::new(Style::default())
+                .read(Some(&schema), &json)
+                .ok()?,
+        ))
     }
 
-    fn schema(self, name: Option<&str>, json: &Json, budget: &mut Budget) -> Result<Option<Arc<Schema>>> {
+    fn schema(
+        self,
+        name: Option<&str>,
+        json: &Json,
+        budget: &mut Budget,
+    ) -> Result<Option<Arc<Schema>>> {
         let kind = match json {
             Json::Null if self.keeps_nulls => Type::Bytes,
             Json::Null => return Ok(None),
@@ -44,10 +58,15 @@ impl Expansion {
                     let path = name.map_or_else(|| key.to_string(), |name| format!("{name}.{key}"));
                     budget.spend(path.len())?;
                     fields.extend(
-                        self.schema(Some(&path), value, budget)?.map(|schema| Field::new(&**key, schema)),
+                        self.schema(Some(&path), value, budget)?
+                            .map(|schema| Field::new(&**key, schema)),
                     );
                 }
-                let schema = Schema { name: name.map(str::to_owned), ..Schema::new(Type::Struct(fields)) };
+
+                let schema = Schema {
+                    name: name.map(str::to_owned),
+                    ..Schema::new(Type::Struct(fields))
+                };
                 return Ok(Some(Arc::new(schema.or_null())));
             }
         };
@@ -55,7 +74,12 @@ impl Expansion {
     }
 
     /// Objects get the fields of all of them. Other items get the type of the first, which all must fit.
-    fn item_schema(self, name: Option<&str>, items: &[Json], budget: &mut Budget) -> Result<Arc<Schema>> {
+    fn item_schema(
+        self,
+        name: Option<&str>,
+        items: &[Json],
+        budget: &mut Budget,
+    ) -> Result<Arc<Schema>> {
         let mut present = items.iter().filter(|item| **item != Json::Null);
         let first = present.next().unwrap_or(&Json::Null);
         let is_object = matches!(first, Json::Object(_));
@@ -65,12 +89,23 @@ impl Expansion {
         if !is_object {
             return Ok(schema);
         }
-        let (mut fields, mut are_equal) = (schema.fields().to_vec(), true);
-        let mut positions: BTreeMap<_, _> = fields.iter().map(|field| field.name.clone()).zip(0..).collect();
+
+        let mut fields = schema.fields().to_vec();
+        let mut are_equal = true;
+        let mut positions: BTreeMap<_, _> = fields
+            .iter()
+            .map(|field| field.name.clone())
+            .zip(0..)
+            .collect();
+
         for item in present {
-            let Some(other) = self.schema(name, item, budget)?.filter(|other| *other != schema) else {
+            let Some(other) = self
+                .schema(name, item, budget)?
+                .filter(|other| *other != schema)
+            else {
                 continue;
             };
+
             are_equal = false;
             for field in other.fields() {
                 let position = *positions.entry(field.name.clone()).or_insert(fields.len());
@@ -81,6 +116,11 @@ impl Expansion {
                 }
             }
         }
-        Ok(Arc::new(Schema { kind: Type::Struct(fields), optional: are_equal, ..Schema::clone(&schema) }))
+
+        Ok(Arc::new(Schema {
+            kind: Type::Struct(fields),
+            optional: are_equal,
+            ..Schema::clone(&schema)
+        }))
     }
 }

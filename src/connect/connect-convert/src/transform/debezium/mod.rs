@@ -11,11 +11,19 @@ use milena_connect_api::{Data, Schema, Value};
 
 /// The schema of `data`, if it is a change event.
 fn envelope(data: &Data) -> Option<&Arc<Schema>> {
-    data.schema.as_ref().filter(|schema| schema.name.as_ref().is_some_and(|name| name.ends_with(".Envelope")))
+    data.schema.as_ref().filter(|schema| {
+        schema
+            .name
+            .as_ref()
+            .is_some_and(|name| name.ends_with(".Envelope"))
+    })
 }
 
 /// The schema and the value of a struct's field. The value is null if the struct is.
-fn field<'a>((schema, value): (&'a Schema, &'a Value), name: &str) -> Option<(&'a Arc<Schema>, &'a Value)> {
+fn field<'a>(
+    (schema, value): (&'a Schema, &'a Value),
+    name: &str,
+) -> Option<(&'a Arc<Schema>, &'a Value)> {
     let position = schema.position(name)?;
     Some((&schema.fields()[position].schema, at(value, position)))
 }

@@ -19,34 +19,78 @@ const PLACEMENT: &str = "table.fields.additional.placement";
 pub const EVENT_ROUTER: Definition = Definition(
     "io.debezium.transforms.outbox.EventRouter",
     &[
-        Key::optional("table.field.event.id", Text, "The column for the header id.").or("id"),
+        Key::optional(
+            "table.field.event.id",
+            Text,
+            "The column for the header id.",
+        )
+        .or("id"),
         Key::optional("table.field.event.key", Text, "The column for the key.").or("aggregateid"),
-        Key::optional("table.field.event.payload", Text, "The column for the value.").or("payload"),
-        Key::optional("table.field.event.timestamp", Text, "The column for the timestamp."),
+        Key::optional(
+            "table.field.event.payload",
+            Text,
+            "The column for the value.",
+        )
+        .or("payload"),
+        Key::optional(
+            "table.field.event.timestamp",
+            Text,
+            "The column for the timestamp.",
+        ),
         Key::optional(
             "table.field.event.schema.version",
             Text,
             "The column for the version of the envelope.",
         ),
-        Key::optional(PLACEMENT, List, "Entries such as column:header:alias; also envelope or partition."),
-        Key::optional("table.field.additional.missing", Text, "What a missing additional column is.")
-            .or("error")
-            .one_of(&["error", "ignore"]),
-        Key::optional("table.op.invalid.behavior", Text, "What an update of the table causes.")
-            .or("warn")
-            .one_of(&["warn", "error", "fatal"]),
-        Key::optional("table.expand.json.payload", Boolean, "Whether JSON in the payload becomes a struct.")
-            .or("false"),
-        Key::optional("table.json.payload.null.behavior", Text, "What null in it becomes.")
-            .or("ignore")
-            .one_of(&["ignore", "optional_bytes"]),
-        Key::optional("table.json.payload.empty.array.behavior", Text, "What an empty array in it becomes.")
-            .or("ignore")
-            .one_of(&["ignore", "optional_string"]),
-        Key::optional("route.by.field", Text, "The column that selects the topic.").or("aggregatetype"),
-        Key::optional("route.topic.regex", Text, "A regular expression for that column.")
-            .or("(?<routedByValue>.*)"),
-        Key::optional("route.topic.replacement", Text, "The topic.").or("outbox.event.${routedByValue}"),
+        Key::optional(
+            PLACEMENT,
+            List,
+            "Entries such as column:header:alias; also envelope or partition.",
+        ),
+        Key::optional(
+            "table.field.additional.missing",
+            Text,
+            "What a missing additional column is.",
+        )
+        .or("error")
+        .one_of(&["error", "ignore"]),
+        Key::optional(
+            "table.op.invalid.behavior",
+            Text,
+            "What an update of the table causes.",
+        )
+        .or("warn")
+        .one_of(&["warn", "error", "fatal"]),
+        Key::optional(
+            "table.expand.json.payload",
+            Boolean,
+            "Whether JSON in the payload becomes a struct.",
+        )
+        .or("false"),
+        Key::optional(
+            "table.json.payload.null.behavior",
+            Text,
+            "What null in it becomes.",
+        )
+        .or("ignore")
+        .one_of(&["ignore", "optional_bytes"]),
+        Key::optional(
+            "table.json.payload.empty.array.behavior",
+            Text,
+            "What an empty array in it becomes.",
+        )
+        .or("ignore")
+        .one_of(&["ignore", "optional_string"]),
+        Key::optional("route.by.field", Text, "The column that selects the topic.")
+            .or("aggregatetype"),
+        Key::optional(
+            "route.topic.regex",
+            Text,
+            "A regular expression for that column.",
+        )
+        .or("(?<routedByValue>.*)"),
+        Key::optional("route.topic.replacement", Text, "The topic.")
+            .or("outbox.event.${routedByValue}"),
         Key::optional(
             "route.tombstone.on.empty.payload",
             Boolean,
@@ -81,18 +125,31 @@ fn build(config: &Config) -> Built {
             )
         };
         let parts: Vec<_> = spec.split(':').map(str::trim).collect();
-        let (&[column @ alias, place] | &[column, place, alias]) = &parts[..] else { return Err(wrong()) };
-        let places =
-            [("header", Place::Header), ("envelope", Place::Envelope), ("partition", Place::Partition)];
-        let (_, place) =
-            places.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(place)).ok_or_else(wrong)?;
+        let (&[column @ alias, place] | &[column, place, alias]) = &parts[..] else {
+            return Err(wrong());
+        };
+
+        let places = [
+            ("header", Place::Header),
+            ("envelope", Place::Envelope),
+            ("partition", Place::Partition),
+        ];
+        let (_, place) = places
+            .into_iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(place))
+            .ok_or_else(wrong)?;
         Ok((column.to_owned(), place, alias.to_owned()))
     };
+
     let keeps = |key| !text(config, key).eq_ignore_ascii_case("ignore");
     let mut outbox = Outbox {
         config: config.clone(),
         router: Router::new(config, "route.topic.regex", "route.topic.replacement")?,
-        additions: config.list(PLACEMENT).into_iter().map(addition).collect::<std::result::Result<_, _>>()?,
+        additions: config
+            .list(PLACEMENT)
+            .into_iter()
+            .map(addition)
+            .collect::<std::result::Result<_, _>>()?,
         expansion: config.flag("table.expand.json.payload").then(|| Expansion {
             keeps_nulls: keeps("table.json.payload.null.behavior"),
             keeps_empty_arrays: keeps("table.json.payload.empty.array.behavior"),
@@ -104,8 +161,8 @@ fn build(config: &Config) -> Built {
 type Row<'a> = (&'a Schema, &'a Value);
 
 fn column(row: Row, name: &str) -> Result<Data> {
-    let (schema, value) =
-        field(row, name).ok_or_else(|| Error::Data(format!("Unable to find field {name} in event")))?;
+    let (schema, value) = field(row, name)
+        .ok_or_else(|| Error::Data(format!("Unable to find field {name} in event")))?;
     Ok(Data::new(schema, or_default(schema, value).clone()))
 }
 
@@ -123,13 +180,16 @@ impl Outbox {
     }
 
     fn is(&self, key: &str, value: &str) -> bool {
-        self.config.get(key).is_some_and(|given| given.eq_ignore_ascii_case(value))
+        self.config
+            .get(key)
+            .is_some_and(|given| given.eq_ignore_ascii_case(value))
     }
 
     fn apply(&mut self, record: &mut Record) -> Result<bool> {
         let Some(schema) = envelope(&record.value).cloned() else {
             return Ok(record.value.value != Value::Null);
         };
+
         let event = take(&mut record.value.value);
         let event = (&*schema, &event);
         if matches!(field(event, "op"), Some((_, Value::String(op))) if op == "u") {
@@ -139,29 +199,37 @@ impl Outbox {
             tracing::warn!("skipped an update of the outbox table of {}", record.topic);
             return Ok(false);
         }
-        let Some((schema, row @ Value::Struct(_))) = field(event, "after") else { return Ok(false) };
+
+        let Some((schema, row @ Value::Struct(_))) = field(event, "after") else {
+            return Ok(false);
+        };
+
         let row = (&**schema, row);
         let Value::String(route) = self.configured(row, "route.by.field")?.value else {
             refuse!("the column of `route.by.field` is not a string");
         };
+
         record.timestamp = self.timestamp(event, row)?;
         record.key = self.configured(row, "table.field.event.key")?;
         record.partition = None;
-        record
-            .headers
-            .to_mut()
-            .push(Header { name: "id".into(), value: self.configured(row, "table.field.event.id")? });
+        record.headers.to_mut().push(Header {
+            name: "id".into(),
+            value: self.configured(row, "table.field.event.id")?,
+        });
+
         let mut beside = Vec::new();
         for (name, place, alias) in &self.additions {
             match (column(row, name), place) {
                 (Err(_), _) if self.is("table.field.additional.missing", "ignore") => {}
-                (value, Place::Header) => {
-                    record.headers.to_mut().push(Header { name: alias.clone(), value: value? })
-                }
+                (value, Place::Header) => record.headers.to_mut().push(Header {
+                    name: alias.clone(),
+                    value: value?,
+                }),
                 (value, Place::Envelope) => beside.push((alias.as_str(), value?)),
                 (value, Place::Partition) => record.partition = int32(value?, "partition")?,
             }
         }
+
         record.value = self.value(row, &route, beside)?;
         let route = Arc::from(route);
         record.topic = self.router.route(&route)?.unwrap_or(route);
@@ -171,7 +239,10 @@ impl Outbox {
     fn timestamp(&self, event: Row, row: Row) -> Result<Option<i64>> {
         if let Some(name) = self.config.get("table.field.event.timestamp") {
             let Data { schema, value } = column(row, name)?;
-            match (schema.as_ref().and_then(|schema| schema.name.as_deref()), value) {
+            match (
+                schema.as_ref().and_then(|schema| schema.name.as_deref()),
+                value,
+            ) {
                 (_, Value::Null) => {}
                 (Some("io.debezium.time.Timestamp"), Value::Int64(time)) => return Ok(Some(time)),
                 (Some("io.debezium.time.MicroTimestamp"), Value::Int64(time)) => {
@@ -183,7 +254,14 @@ impl Outbox {
                 _ => refuse!("the column `{name}` is not a timestamp without time zone"),
             }
         }
-        Ok(if let Some((_, Value::Int64(time))) = field(event, "ts_ms") { Some(*time) } else { None })
+
+        Ok(
+            if let Some((_, Value::Int64(time))) = field(event, "ts_ms") {
+                Some(*time)
+            } else {
+                None
+            },
+        )
     }
 
     fn value(&self, row: Row, route: &str, beside: Vec<(&str, Data)>) -> Result<Data> {
@@ -192,27 +270,45 @@ impl Outbox {
         if let (Some(expansion), Value::String(json)) = (self.expansion, &payload.value) {
             payload = expansion.expand(name, json).unwrap_or(payload);
         }
+
         let is_empty = matches!(&payload.value, Value::String(text) if text.trim().is_empty())
             || payload.value == Value::Null;
         if is_empty && self.config.flag("route.tombstone.on.empty.payload") {
             return Ok(Data::default());
         }
-        if !self.additions.iter().any(|(_, place, _)| *place == Place::Envelope) {
+
+        if !self
+            .additions
+            .iter()
+            .any(|(_, place, _)| *place == Place::Envelope)
+        {
             return Ok(payload);
         }
+
         let parts = [("payload", payload)].into_iter().chain(beside);
-        let (fields, values) =
-            parts.filter_map(|(name, data)| Some((Field::new(name, data.schema?), data.value))).unzip();
-        let name = match row.0.name.as_deref().map(|name| (name, name.rsplit_once('.'))) {
+        let (fields, values) = parts
+            .filter_map(|(name, data)| Some((Field::new(name, data.schema?), data.value)))
+            .unzip();
+
+        let name = match row
+            .0
+            .name
+            .as_deref()
+            .map(|name| (name, name.rsplit_once('.')))
+        {
             Some((_, Some((start, end)))) => format!("{start}.{route}.{end}"),
             Some((name, None)) => format!("{route}.{name}"),
             None => route.to_owned(),
         };
+
         let version = match self.config.get("table.field.event.schema.version") {
             Some(name) => int32(column(row, name)?, "schema version")?,
             None => None,
         };
-        let schema = Schema { version, ..Schema::new(structure(fields)?).named(name) };
+        let schema = Schema {
+            version,
+            ..Schema::new(structure(fields)?).named(name)
+        };
         Ok(Data::new(&Arc::new(schema), Value::Struct(values)))
     }
 }

@@ -19,8 +19,18 @@ const MODE: &str = "delete.tombstone.handling.mode";
 pub const EXTRACT_NEW_RECORD_STATE: Definition = Definition(
     "io.debezium.transforms.ExtractNewRecordState",
     &[
-        Key::optional(MODE, Text, "What becomes of a delete and its tombstone. The default is tombstone.")
-            .one_of(&["drop", "tombstone", "rewrite", "rewrite-with-tombstone", "delete-to-tombstone"]),
+        Key::optional(
+            MODE,
+            Text,
+            "What becomes of a delete and its tombstone. The default is tombstone.",
+        )
+        .one_of(&[
+            "drop",
+            "tombstone",
+            "rewrite",
+            "rewrite-with-tombstone",
+            "delete-to-tombstone",
+        ]),
         Key::optional("delete.handling.mode", Text, "The older key for deletes.")
             .one_of(&["drop", "rewrite", "none"]),
         Key::optional("drop.tombstones", Boolean, "The older key for tombstones."),
@@ -32,14 +42,31 @@ pub const EXTRACT_NEW_RECORD_STATE: Definition = Definition(
         )
         .or(""),
         Key::optional("add.fields.prefix", Text, "What their names start with.").or("__"),
-        Key::optional("add.headers", List, "Fields of the event to add as headers.").or(""),
+        Key::optional(
+            "add.headers",
+            List,
+            "Fields of the event to add as headers.",
+        )
+        .or(""),
         Key::optional("add.headers.prefix", Text, "What their names start with.").or("__"),
         REPLACE_NULL,
-        Key::optional("drop.fields.header.name", Text, "The header that lists fields to remove."),
-        Key::optional("drop.fields.from.key", Boolean, "Whether they are removed from the key too.")
-            .or("false"),
-        Key::optional("drop.fields.keep.schema.compatible", Boolean, "Whether required fields stay.")
-            .or("true"),
+        Key::optional(
+            "drop.fields.header.name",
+            Text,
+            "The header that lists fields to remove.",
+        ),
+        Key::optional(
+            "drop.fields.from.key",
+            Boolean,
+            "Whether they are removed from the key too.",
+        )
+        .or("false"),
+        Key::optional(
+            "drop.fields.keep.schema.compatible",
+            Boolean,
+            "Whether required fields stay.",
+        )
+        .or("true"),
     ],
     Build::Record(build),
 );
@@ -66,8 +93,9 @@ impl Addition {
     fn list(config: &Config, key: &'static str) -> std::result::Result<Vec<Addition>, Invalid> {
         let prefix = text(config, &format!("{key}.prefix"));
         let parse = |spec: &str| {
-            let (path, alias) =
-                spec.split_once(':').map_or((spec, None), |(path, alias)| (path, Some(alias)));
+            let (path, alias) = spec
+                .split_once(':')
+                .map_or((spec, None), |(path, alias)| (path, Some(alias)));
             let (parent, field) = match path.split_once('.') {
                 Some((parent, field)) => (Some(parent), field),
                 None if matches!(path, "op" | "ts_ms" | "ts_us" | "ts_ns") => (None, path),
@@ -79,8 +107,16 @@ impl Addition {
             if field.contains('.') || alias.is_some_and(|alias| alias.contains(':')) {
                 return Err(Invalid::new(key, format!("Unexpected field name: {spec}")));
             }
-            let name = format!("{prefix}{}", alias.map_or_else(|| path.replace('.', "_"), str::to_owned));
-            Ok(Addition { parent: parent.map(str::to_owned), field: field.to_owned(), name })
+
+            let name = format!(
+                "{prefix}{}",
+                alias.map_or_else(|| path.replace('.', "_"), str::to_owned)
+            );
+            Ok(Addition {
+                parent: parent.map(str::to_owned),
+                field: field.to_owned(),
+                name,
+            })
         };
         config.list(key).into_iter().map(parse).collect()
     }
@@ -89,16 +125,33 @@ impl Addition {
     fn locate(&self, event: &Schema) -> Option<(Field, Vec<usize>)> {
         let nested = || {
             let parent = event.position(self.parent.as_ref()?)?;
-            Some(vec![parent, event.fields()[parent].schema.position(&self.field)?])
+            Some(vec![
+                parent,
+                event.fields()[parent].schema.position(&self.field)?,
+            ])
         };
+
         let path = nested().or_else(|| Some(vec![event.position(&self.field)?]))?;
-        let schema = path.iter().fold(event, |schema, position| &schema.fields()[*position].schema);
-        Some((Field::new(&self.name, Schema { default: None, ..schema.clone().or_null() }), path))
+        let schema = path
+            .iter()
+            .fold(event, |schema, position| &schema.fields()[*position].schema);
+        Some((
+            Field::new(
+                &self.name,
+                Schema {
+                    default: None,
+                    ..schema.clone().or_null()
+                },
+            ),
+            path,
+        ))
     }
 }
 
 fn follow(event: &Value, path: &[usize]) -> Value {
-    path.iter().fold(event, |value, position| at(value, *position)).clone()
+    path.iter()
+        .fold(event, |value, position| at(value, *position))
+        .clone()
 }
 
 /// `before` or `after`.
@@ -130,7 +183,8 @@ struct Unwrap {
 
 fn build(config: &Config) -> Built {
     let lower = |key| config.get(key).map(str::to_ascii_lowercase);
-    let (old_delete, old_tombstones) = (lower("delete.handling.mode"), lower("drop.tombstones"));
+    let old_delete = lower("delete.handling.mode");
+    let old_tombstones = lower("drop.tombstones");
     let (delete, keeps_tombstones) = match lower(MODE).as_deref() {
         Some("drop") => (Delete::Drop, false),
         Some("rewrite") => (Delete::Rewrite, false),
@@ -146,6 +200,7 @@ fn build(config: &Config) -> Built {
         }
         _ => (Delete::Null, false),
     };
+
     let unwrap = Unwrap {
         delete,
         keeps_tombstones,
@@ -157,6 +212,7 @@ fn build(config: &Config) -> Built {
         drops_from_key: config.flag("drop.fields.from.key"),
         keeps_required: config.flag("drop.fields.keep.schema.compatible"),
     };
+
     let mut plans = SchemaCache::default();
     on_record(move |record, _| {
         if record.value.value == Value::Null {
@@ -164,13 +220,22 @@ fn build(config: &Config) -> Built {
                 name: addition.name.clone(),
                 value: Data::new(&required(Type::String), Value::String("d".into())),
             };
-            record
-                .headers
-                .to_mut()
-                .extend(unwrap.headers.iter().filter(|addition| addition.field == "op").map(header));
+
+            record.headers.to_mut().extend(
+                unwrap
+                    .headers
+                    .iter()
+                    .filter(|addition| addition.field == "op")
+                    .map(header),
+            );
+
             return Ok(unwrap.keeps_tombstones);
         }
-        let Some(schema) = envelope(&record.value) else { return Ok(true) };
+
+        let Some(schema) = envelope(&record.value) else {
+            return Ok(true);
+        };
+
         let plan = plans.get(schema, || unwrap.plan(schema))?;
         unwrap.apply(plan, record)
     })
@@ -178,32 +243,59 @@ fn build(config: &Config) -> Built {
 
 impl Unwrap {
     fn plan(&self, event: &Schema) -> Result<Plan> {
-        let (added, fields): (Vec<_>, _) =
-            self.fields.iter().filter_map(|addition| addition.locate(event)).unzip();
+        let (added, fields): (Vec<_>, _) = self
+            .fields
+            .iter()
+            .filter_map(|addition| addition.locate(event))
+            .unzip();
+
         let row = |name| -> Result<Row> {
             let position = position(event, name)?;
             let schema = event.fields()[position].schema.clone();
-            let deleted =
-                (self.delete == Delete::Rewrite).then(|| Field::new("__deleted", optional(Type::String)));
-            let extended = with_fields(&schema, [schema.fields(), deleted.as_slice(), &added].concat())?;
-            Ok(Row { position, schema, extended: Arc::new(extended) })
+            let deleted = (self.delete == Delete::Rewrite)
+                .then(|| Field::new("__deleted", optional(Type::String)));
+            let extended = with_fields(
+                &schema,
+                [schema.fields(), deleted.as_slice(), &added].concat(),
+            )?;
+            Ok(Row {
+                position,
+                schema,
+                extended: Arc::new(extended),
+            })
         };
-        let headers = self.headers.iter().filter_map(|addition| addition.locate(event)).collect();
-        Ok(Plan { before: row("before")?, after: row("after")?, fields, headers })
+
+        let headers = self
+            .headers
+            .iter()
+            .filter_map(|addition| addition.locate(event))
+            .collect();
+        Ok(Plan {
+            before: row("before")?,
+            after: row("after")?,
+            fields,
+            headers,
+        })
     }
 
     fn apply(&self, plan: &Plan, record: &mut Record) -> Result<bool> {
         let mut event = take(&mut record.value.value);
         let is_delete = *at(&event, plan.after.position) == Value::Null;
         let row = if is_delete { &plan.before } else { &plan.after };
+
         // a truncation has neither row
         if is_delete && (self.delete == Delete::Drop || *at(&event, row.position) == Value::Null) {
             return Ok(false);
         }
+
         for (field, path) in &plan.headers {
             let value = Data::new(&field.schema, follow(&event, path));
-            record.headers.to_mut().push(Header { name: field.name.clone(), value });
+            record.headers.to_mut().push(Header {
+                name: field.name.clone(),
+                value,
+            });
         }
+
         if !self.route_by.is_empty() {
             let found = field((&row.schema, at(&event, row.position)), &self.route_by);
             match found.map(|(_, value)| value) {
@@ -214,9 +306,18 @@ impl Unwrap {
                 _ => refuse!("the row has no string `{}`", self.route_by),
             }
         }
-        let added: Vec<_> = plan.fields.iter().map(|path| follow(&event, path)).collect();
-        let values =
-            if let Value::Struct(parts) = &mut event { parts.get_mut(row.position).map(take) } else { None };
+
+        let added: Vec<_> = plan
+            .fields
+            .iter()
+            .map(|path| follow(&event, path))
+            .collect();
+        let values = if let Value::Struct(parts) = &mut event {
+            parts.get_mut(row.position).map(take)
+        } else {
+            None
+        };
+
         record.value = match (self.delete, values) {
             (Delete::Null, _) if is_delete => Data::new(&plan.after.schema, Value::Null),
             (Delete::Tombstone, _) if is_delete => Data::default(),
@@ -227,11 +328,13 @@ impl Unwrap {
                     }
                     values.push(Value::String(is_delete.to_string()));
                 }
+
                 values.extend(added);
                 Data::new(&row.extended, Value::Struct(values))
             }
             _ => refuse!("the row of the change event is not a struct"),
         };
+
         self.drop_fields(record)?;
         Ok(true)
     }
@@ -241,18 +344,34 @@ impl Unwrap {
             .headers
             .iter()
             .find(|header| !self.drop_header.is_empty() && header.name == self.drop_header);
-        let Some(Value::Array(names)) = header.map(|header| &header.value.value) else { return Ok(()) };
+        let Some(Value::Array(names)) = header.map(|header| &header.value.value) else {
+            return Ok(());
+        };
+
         let is_dropped = |field: &Field| {
             (field.schema.optional || !self.keeps_required)
                 && names.contains(&Value::String(field.name.clone()))
         };
-        for data in self.drops_from_key.then_some(&mut record.key).into_iter().chain([&mut record.value]) {
-            let has_any = data.schema.as_ref().is_some_and(|schema| schema.fields().iter().any(is_dropped));
+
+        for data in self
+            .drops_from_key
+            .then_some(&mut record.key)
+            .into_iter()
+            .chain([&mut record.value])
+        {
+            let has_any = data
+                .schema
+                .as_ref()
+                .is_some_and(|schema| schema.fields().iter().any(is_dropped));
+
             if has_any && let Ok(Shape::Struct(schema, values)) = Shape::of(data, true) {
-                Projection::new(schema, |field| (!is_dropped(field)).then(|| field.name.clone()))?
-                    .apply(schema, values);
+                Projection::new(schema, |field| {
+                    (!is_dropped(field)).then(|| field.name.clone())
+                })?
+                .apply(schema, values);
             }
         }
+
         Ok(())
     }
 }

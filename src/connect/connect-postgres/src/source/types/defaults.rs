@@ -6,21 +6,40 @@ use super::{Binary, Kind, Modes, text};
 
 /// The text between the first pair of quotes in SQL.
 fn first_literal(sql: &str) -> Option<String> {
-    let (mut literal, mut rest) = (String::new(), sql.split_once('\'')?.1);
+    let mut literal = String::new();
+    let mut rest = sql.split_once('\'')?.1;
     loop {
         let (part, after) = rest.split_once('\'')?;
         literal += part;
-        let Some(after) = after.strip_prefix('\'') else { return Some(literal) };
+        let Some(after) = after.strip_prefix('\'') else {
+            return Some(literal);
+        };
+
         literal.push('\'');
         rest = after;
     }
 }
 
 fn is_call(sql: &str) -> bool {
-    let is_name =
-        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c));
-    let clocks = ["current_timestamp", "current_time", "current_date", "localtime", "localtimestamp"];
-    sql.strip_prefix('(').unwrap_or(sql).split_once('(').is_some_and(|(name, _)| is_name(name))
+    let is_name = |name: &str| {
+        !name.is_empty()
+            && name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
+    };
+
+    let clocks = [
+        "current_timestamp",
+        "current_time",
+        "current_date",
+        "localtime",
+        "localtimestamp",
+    ];
+
+    sql.strip_prefix('(')
+        .unwrap_or(sql)
+        .split_once('(')
+        .is_some_and(|(name, _)| is_name(name))
         || clocks.iter().any(|clock| clock.eq_ignore_ascii_case(sql))
 }
 
@@ -67,8 +86,15 @@ impl Kind {
     pub fn unavailable(&self, modes: &Modes) -> Option<Value> {
         let text = || String::from_utf8_lossy(&modes.placeholder).into_owned();
         let numbers = |number: fn(i8) -> Value| {
-            Value::Array(modes.placeholder.iter().map(|byte| number(byte.cast_signed())).collect())
+            Value::Array(
+                modes
+                    .placeholder
+                    .iter()
+                    .map(|byte| number(byte.cast_signed()))
+                    .collect(),
+            )
         };
+
         Some(match self {
             Kind::Bytea | Kind::Unknown if modes.binary == Binary::Bytes => {
                 Value::Bytes(modes.placeholder.clone().into())

@@ -31,7 +31,9 @@ const NAMES: [(&str, Shape); 9] = [
 
 /// Little-endian WKB: the type and the counts in `head`, then the coordinates.
 fn wkb(head: &[usize], coordinates: &[f64]) -> Value {
-    let head = head.iter().flat_map(|&number| (number as u32).to_le_bytes());
+    let head = head
+        .iter()
+        .flat_map(|&number| (number as u32).to_le_bytes());
     Value::Bytes(
         [1].into_iter()
             .chain(head)
@@ -41,61 +43,108 @@ fn wkb(head: &[usize], coordinates: &[f64]) -> Value {
 }
 
 fn point(x: f64, y: f64) -> Value {
-    Value::Struct(vec![Value::Float64(x), Value::Float64(y), wkb(&[1], &[x, y]), Value::Null])
+    Value::Struct(vec![
+        Value::Float64(x),
+        Value::Float64(y),
+        wkb(&[1], &[x, y]),
+        Value::Null,
+    ])
 }
 
 impl Shape {
     pub fn named(name: &str) -> Option<Shape> {
-        NAMES.iter().find(|(known, _)| *known == name).map(|(_, shape)| *shape)
+        NAMES
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map(|(_, shape)| *shape)
     }
 
     pub fn schema(self) -> Schema {
         let number = |name| Field::new(name, Schema::new(Type::Float64));
-        let (wkb, srid) = (Schema::new(Type::Bytes), Field::new("srid", Schema::new(Type::Int32).or_null()));
+        let wkb = Schema::new(Type::Bytes);
+        let srid = Field::new("srid", Schema::new(Type::Int32).or_null());
         let (name, doc, version, fields) = match self {
             Shape::Point => (
                 "Point",
                 "Geometry (POINT)",
                 1,
-                vec![number("x"), number("y"), Field::new("wkb", wkb.or_null()), srid],
+                vec![
+                    number("x"),
+                    number("y"),
+                    Field::new("wkb", wkb.or_null()),
+                    srid,
+                ],
             ),
-            Shape::Line => ("Line", "Geometry (LINE)", 1, vec![number("a"), number("b"), number("c")]),
+            Shape::Line => (
+                "Line",
+                "Geometry (LINE)",
+                1,
+                vec![number("a"), number("b"), number("c")],
+            ),
             Shape::Circle => (
                 "Circle",
                 "Geometry (CIRCLE)",
                 1,
-                vec![Field::new("center", Shape::Point.schema()), number("radius")],
+                vec![
+                    Field::new("center", Shape::Point.schema()),
+                    number("radius"),
+                ],
             ),
-            Shape::Geography => ("Geography", "Geography", 1, vec![Field::new("wkb", wkb), srid]),
+            Shape::Geography => (
+                "Geography",
+                "Geography",
+                1,
+                vec![Field::new("wkb", wkb), srid],
+            ),
             _ => {
                 let text = Arc::new(Schema::new(Type::String));
-                let extensions =
-                    Field::new("extensions", Schema::new(Type::Map(text.clone(), text)).or_null());
-                ("Geometry", "Geometry", 2, vec![Field::new("wkb", wkb), srid, extensions])
+                let extensions = Field::new(
+                    "extensions",
+                    Schema::new(Type::Map(text.clone(), text)).or_null(),
+                );
+                (
+                    "Geometry",
+                    "Geometry",
+                    2,
+                    vec![Field::new("wkb", wkb), srid, extensions],
+                )
             }
         };
-        let schema = Schema::new(Type::Struct(fields)).named(format!("io.debezium.data.geometry.{name}"));
+        let schema =
+            Schema::new(Type::Struct(fields)).named(format!("io.debezium.data.geometry.{name}"));
+
         // Debezium makes these optional even for a column that is NOT NULL
         let optional = !matches!(self, Shape::Point | Shape::Geography);
-        Schema { doc: Some(doc.to_owned()), version: Some(version), optional, ..schema }
+        Schema {
+            doc: Some(doc.to_owned()),
+            version: Some(version),
+            optional,
+            ..schema
+        }
     }
 
     pub fn value(self, text: &str) -> Option<Value> {
         if matches!(self, Shape::Geometry | Shape::Geography) {
             return self.of_postgis(text);
         }
-        let words = text.split(|c| "()[]{}<>,".contains(c)).filter(|word| !word.is_empty());
+
+        let words = text
+            .split(|c| "()[]{}<>,".contains(c))
+            .filter(|word| !word.is_empty());
         let numbers: Vec<f64> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
         let line = || wkb(&[2, numbers.len() / 2], &numbers);
         Some(match (self, &numbers[..]) {
             (Shape::Point, &[x, y]) => point(x, y),
             (Shape::Line, &[a, b, c]) => Value::Struct([a, b, c].map(Value::Float64).into()),
-            (Shape::Circle, &[x, y, radius]) => Value::Struct(vec![point(x, y), Value::Float64(radius)]),
+            (Shape::Circle, &[x, y, radius]) => {
+                Value::Struct(vec![point(x, y), Value::Float64(radius)])
+            }
             (Shape::Segment, _) => self.figure(line(), None),
             (Shape::Path, _) => self.figure(line(), Some(text.starts_with('('))),
-            (Shape::Rectangle, &[x1, y1, x2, y2]) => {
-                self.figure(wkb(&[3, 1, 5], &[x1, y1, x1, y2, x2, y2, x2, y1, x1, y1]), None)
-            }
+            (Shape::Rectangle, &[x1, y1, x2, y2]) => self.figure(
+                wkb(&[3, 1, 5], &[x1, y1, x1, y2, x2, y2, x2, y1, x1, y1]),
+                None,
+            ),
             (Shape::Polygon, &[x, y, ..]) => {
                 let ring = if numbers.ends_with(&[x, y]) {
                     numbers.clone()
@@ -110,10 +159,13 @@ impl Shape {
 
     fn figure(self, wkb: Value, is_closed: Option<bool>) -> Value {
         let pair = |key: &str, value: String| (Value::String(key.to_owned()), Value::String(value));
-        let name =
-            NAMES.iter().find(|(_, shape)| *shape == self).map(|(name, _)| pair("type", (*name).to_owned()));
-        let extensions =
-            name.into_iter().chain(is_closed.map(|is_closed| pair("closed", is_closed.to_string())));
+        let name = NAMES
+            .iter()
+            .find(|(_, shape)| *shape == self)
+            .map(|(name, _)| pair("type", (*name).to_owned()));
+        let extensions = name
+            .into_iter()
+            .chain(is_closed.map(|is_closed| pair("closed", is_closed.to_string())));
         Value::Struct(vec![wkb, Value::Null, Value::Map(extensions.collect())])
     }
 
@@ -122,11 +174,25 @@ impl Shape {
         let bytes = super::from_hex(text)?;
         let number = |at: usize| {
             let word = *bytes.get(at..)?.first_chunk()?;
-            Some(if bytes.starts_with(&[0]) { i32::from_be_bytes(word) } else { i32::from_le_bytes(word) })
+            Some(if bytes.starts_with(&[0]) {
+                i32::from_be_bytes(word)
+            } else {
+                i32::from_le_bytes(word)
+            })
         };
-        let srid = if number(1)? & 0x2000_0000 == 0 { Value::Null } else { Value::Int32(number(5)?) };
+
+        let srid = if number(1)? & 0x2000_0000 == 0 {
+            Value::Null
+        } else {
+            Value::Int32(number(5)?)
+        };
         let extensions = (self == Shape::Geometry).then_some(Value::Null);
-        Some(Value::Struct([Value::Bytes(bytes.into()), srid].into_iter().chain(extensions).collect()))
+        Some(Value::Struct(
+            [Value::Bytes(bytes.into()), srid]
+                .into_iter()
+                .chain(extensions)
+                .collect(),
+        ))
     }
 
     pub fn zero(self) -> Value {

@@ -100,7 +100,11 @@ pub enum Kind {
 
 impl Binary {
     pub fn schema(self) -> Schema {
-        Schema::new(if self == Binary::Bytes { Type::Bytes } else { Type::String })
+        Schema::new(if self == Binary::Bytes {
+            Type::Bytes
+        } else {
+            Type::String
+        })
     }
 
     pub fn value(self, bytes: Vec<u8>) -> Value {
@@ -128,7 +132,9 @@ impl Kind {
             Kind::Enum(labels) => Schema::logical(Type::String, "io.debezium.data.Enum")
                 .with_parameter("allowed", labels.join(",")),
             Kind::Numeric(size) => number::numeric_schema(*size, modes.decimals),
-            Kind::Money if modes.decimals == Decimals::Precise => Schema::decimal(modes.money_places),
+            Kind::Money if modes.decimals == Decimals::Precise => {
+                Schema::decimal(modes.money_places)
+            }
             Kind::Money => number::numeric_schema(None, modes.decimals),
             Kind::Bytea | Kind::Unknown => modes.binary.schema(),
             Kind::Bits(length) => Schema::logical(Type::Bytes, "io.debezium.data.Bits")
@@ -137,7 +143,9 @@ impl Kind {
             Kind::Time(unit) => time::schema(*unit, "Time", Type::Int32),
             Kind::Timestamp(unit) => time::schema(*unit, "Timestamp", Type::Int64),
             Kind::ZonedTime => Schema::logical(Type::String, "io.debezium.time.ZonedTime"),
-            Kind::ZonedTimestamp(_) => Schema::logical(Type::String, "io.debezium.time.ZonedTimestamp"),
+            Kind::ZonedTimestamp(_) => {
+                Schema::logical(Type::String, "io.debezium.time.ZonedTimestamp")
+            }
             Kind::Interval if modes.is_interval_text => {
                 Schema::logical(Type::String, "io.debezium.time.Interval")
             }
@@ -175,7 +183,9 @@ impl Kind {
             Kind::Float64 => Value::Float64(text.parse().ok()?),
             Kind::Enum(labels) if !labels.iter().any(|label| label == text) => return None,
             Kind::Text(_) | Kind::Enum(_) => Value::String(text.to_owned()),
-            Kind::Numeric(size) => number::numeric(text, size.map(|(_, scale)| scale), modes.decimals)?,
+            Kind::Numeric(size) => {
+                number::numeric(text, size.map(|(_, scale)| scale), modes.decimals)?
+            }
             Kind::Money => number::money(text, modes)?,
             Kind::Bytea => modes.binary.value(from_hex(text.strip_prefix("\\x")?)?),
             Kind::Unknown => modes.binary.value(text.into()),
@@ -196,9 +206,16 @@ impl Kind {
             ),
             Kind::Array { items, has_nulls } => {
                 let value = |item: Option<String>| {
-                    item.map_or(has_nulls.then_some(Value::Null), |text| items.value(&text, modes))
+                    item.map_or(has_nulls.then_some(Value::Null), |text| {
+                        items.value(&text, modes)
+                    })
                 };
-                Value::Array(text::items(text)?.into_iter().map(value).collect::<Option<_>>()?)
+                Value::Array(
+                    text::items(text)?
+                        .into_iter()
+                        .map(value)
+                        .collect::<Option<_>>()?,
+                )
             }
         })
     }
@@ -211,10 +228,16 @@ impl Kind {
                 true
             }
             Kind::Array { items, has_nulls } => {
-                text::items(text).into_iter().flatten().fold(false, |has_changed, item| {
-                    has_changed
-                        | item.map_or_else(|| !std::mem::replace(has_nulls, true), |text| items.widen(&text))
-                })
+                text::items(text)
+                    .into_iter()
+                    .flatten()
+                    .fold(false, |has_changed, item| {
+                        has_changed
+                            | item.map_or_else(
+                                || !std::mem::replace(has_nulls, true),
+                                |text| items.widen(&text),
+                            )
+                    })
             }
             _ => false,
         }

@@ -12,16 +12,22 @@ pub fn numeric_schema(size: Option<(i32, i32)>, mode: Decimals) -> Schema {
     match (mode, size) {
         (Decimals::Double, _) => Schema::new(Type::Float64),
         (Decimals::Text, _) => Schema::new(Type::String),
-        (_, Some((precision, scale))) => {
-            Schema::decimal(scale).with_parameter("connect.decimal.precision", precision.to_string())
-        }
+        (_, Some((precision, scale))) => Schema::decimal(scale)
+            .with_parameter("connect.decimal.precision", precision.to_string()),
         (_, None) => {
             let fields = vec![
                 Field::new("scale", Schema::new(Type::Int32)),
                 Field::new("value", Schema::new(Type::Bytes)),
             ];
+
             let doc = Some("Variable scaled decimal".to_owned());
-            Schema { doc, ..Schema::logical(Type::Struct(fields), "io.debezium.data.VariableScaleDecimal") }
+            Schema {
+                doc,
+                ..Schema::logical(
+                    Type::Struct(fields),
+                    "io.debezium.data.VariableScaleDecimal",
+                )
+            }
         }
     }
 }
@@ -37,8 +43,11 @@ impl<'a> Digits<'a> {
     fn parse(text: &'a str) -> Option<Digits<'a>> {
         let unsigned = text.strip_prefix('-').unwrap_or(text);
         let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
-        let is_number =
-            !whole.is_empty() && whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+        let is_number = !whole.is_empty()
+            && whole
+                .bytes()
+                .chain(fraction.bytes())
+                .all(|byte| byte.is_ascii_digit());
         let digits = Digits {
             is_negative: unsigned.len() < text.len(),
             whole,
@@ -55,11 +64,19 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
         (Decimals::Text, "Infinity") => Value::String("POSITIVE_INFINITY".to_owned()),
         (Decimals::Text, "-Infinity") => Value::String("NEGATIVE_INFINITY".to_owned()),
         (Decimals::Text, _) => {
-            let Digits { is_negative, whole, fraction } = Digits::parse(text)?;
+            let Digits {
+                is_negative,
+                whole,
+                fraction,
+            } = Digits::parse(text)?;
+
             Value::String(match scale.and_then(|scale| usize::try_from(scale).ok()) {
                 // a default may have fewer places than its column
                 Some(places @ 1..) => {
-                    format!("{}{whole}.{fraction:0<places$}", if is_negative { "-" } else { "" })
+                    format!(
+                        "{}{whole}.{fraction:0<places$}",
+                        if is_negative { "-" } else { "" }
+                    )
                 }
                 _ => text.to_owned(),
             })
@@ -73,7 +90,11 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
 
             let number = Decimal::parse_unlimited(text)?.rescale(places, Rounding::Down);
             let bytes = Value::Bytes(number.to_be_bytes().into());
-            if scale.is_some() { bytes } else { Value::Struct(vec![Value::Int32(places), bytes]) }
+            if scale.is_some() {
+                bytes
+            } else {
+                Value::Struct(vec![Value::Int32(places), bytes])
+            }
         }
     })
 }
@@ -81,8 +102,9 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
 /// Symbols and separators depend on the locale, so only the digits and the sign count.
 pub fn money(text: &str, modes: &Modes) -> Option<Value> {
     let mut digits = text.bytes().filter(u8::is_ascii_digit);
-    let units =
-        digits.try_fold(0u64, |sum, digit| sum.checked_mul(10)?.checked_add(u64::from(digit - b'0')))?;
+    let units = digits.try_fold(0u64, |sum, digit| {
+        sum.checked_mul(10)?.checked_add(u64::from(digit - b'0'))
+    })?;
     let is_precise = modes.decimals == Decimals::Precise;
     let places = if is_precise {
         modes.server_money_places.min(modes.money_places)
@@ -90,13 +112,19 @@ pub fn money(text: &str, modes: &Modes) -> Option<Value> {
         modes.server_money_places
     };
     let power = |exponent: i32| 10u64.checked_pow(exponent.try_into().ok()?);
-    let (divisor, one) = (power(modes.server_money_places - places)?, power(places)?);
+    let divisor = power(modes.server_money_places - places)?;
+    let one = power(places)?;
     let rounded = units.checked_add(divisor / 2)? / divisor;
-    let (sign, width) = (if text.contains(['-', '(']) { "-" } else { "" }, places as usize);
+    let sign = if text.contains(['-', '(']) { "-" } else { "" };
+    let width = places as usize;
     let plain = if places == 0 {
         format!("{sign}{rounded}")
     } else {
         format!("{sign}{}.{:0width$}", rounded / one, rounded % one)
     };
-    numeric(&plain, is_precise.then_some(modes.money_places), modes.decimals)
+    numeric(
+        &plain,
+        is_precise.then_some(modes.money_places),
+        modes.decimals,
+    )
 }

@@ -21,7 +21,15 @@ pub struct TypeInfo {
 pub struct Types(pub BTreeMap<u32, TypeInfo>);
 
 /// Debezium leaves out arrays of these types.
-const NO_ARRAYS: &[&str] = &["money", "name", "interval", "varbit", "xml", "point", "refcursor"];
+const NO_ARRAYS: &[&str] = &[
+    "money",
+    "name",
+    "interval",
+    "varbit",
+    "xml",
+    "point",
+    "refcursor",
+];
 
 /// Debezium puts the default of a column into the schema for these types and for enums.
 const WITH_DEFAULTS: &[&str] = &[
@@ -52,26 +60,35 @@ impl Types {
     /// `None` if the column is left out.
     pub fn kind(&self, mut oid: u32, mut modifier: i32, modes: &Modes) -> Option<Kind> {
         for _ in 0..self.0.len() {
-            let Some(base) = self.0.get(&oid).and_then(|info| info.base) else { break };
+            let Some(base) = self.0.get(&oid).and_then(|info| info.base) else {
+                break;
+            };
             (oid, modifier) = base;
         }
+
         // a type that was dropped after the change
-        let Some(info) = self.0.get(&oid) else { return Some(Kind::Text(None)) };
+        let Some(info) = self.0.get(&oid) else {
+            return Some(Kind::Text(None));
+        };
+
         let unknown = modes.includes_unknown.then_some(Kind::Unknown);
         match info.item.and_then(|item| self.0.get(&item)) {
             None => scalar(info, modifier, modes).or(unknown),
             Some(item) if NO_ARRAYS.contains(&item.name.as_str()) => None,
             Some(item) => {
                 let items = Box::new(scalar(item, modifier, modes).or(unknown)?);
-                Some(Kind::Array { has_nulls: !matches!(*items, Kind::Enum(_) | Kind::Unknown), items })
+                Some(Kind::Array {
+                    has_nulls: !matches!(*items, Kind::Enum(_) | Kind::Unknown),
+                    items,
+                })
             }
         }
     }
 
     pub fn has_defaults(&self, oid: u32) -> bool {
-        self.0
-            .get(&oid)
-            .is_some_and(|info| info.labels.is_some() || WITH_DEFAULTS.contains(&info.name.as_str()))
+        self.0.get(&oid).is_some_and(|info| {
+            info.labels.is_some() || WITH_DEFAULTS.contains(&info.name.as_str())
+        })
     }
 }
 
@@ -79,8 +96,14 @@ fn scalar(info: &TypeInfo, modifier: i32, modes: &Modes) -> Option<Kind> {
     if let Some(labels) = &info.labels {
         return Some(Kind::Enum(labels.clone()));
     }
+
     let places = usize::try_from(modifier).unwrap_or(6);
-    let adaptive = if places <= 3 { Unit::Millis } else { Unit::Micros };
+    let adaptive = if places <= 3 {
+        Unit::Millis
+    } else {
+        Unit::Micros
+    };
+
     Some(match info.name.as_str() {
         "bool" => Kind::Boolean,
         "int2" => Kind::Int16,
@@ -89,14 +112,13 @@ fn scalar(info: &TypeInfo, modifier: i32, modes: &Modes) -> Option<Kind> {
         "float4" => Kind::Float32,
         "float8" => Kind::Float64,
         // the precision is in the upper half, and the scale, which may be negative, in the lowest 11 bits
-        "numeric" => {
-            Kind::Numeric((modifier >= 4).then(|| ((modifier - 4) >> 16, ((modifier - 4) << 21) >> 21)))
-        }
+        "numeric" => Kind::Numeric(
+            (modifier >= 4).then(|| ((modifier - 4) >> 16, ((modifier - 4) << 21) >> 21)),
+        ),
         "money" => Kind::Money,
-        "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "isbn" | "inet" | "cidr" | "macaddr"
-        | "macaddr8" | "int4range" | "int8range" | "numrange" | "daterange" | "tsrange" | "tstzrange" => {
-            Kind::Text(None)
-        }
+        "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "isbn" | "inet" | "cidr"
+        | "macaddr" | "macaddr8" | "int4range" | "int8range" | "numrange" | "daterange"
+        | "tsrange" | "tstzrange" => Kind::Text(None),
         "json" | "jsonb" => Kind::Text(Some("io.debezium.data.Json")),
         "uuid" => Kind::Text(Some("io.debezium.data.Uuid")),
         "xml" => Kind::Text(Some("io.debezium.data.Xml")),

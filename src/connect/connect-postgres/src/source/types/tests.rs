@@ -18,7 +18,9 @@ fn variants() -> [(&'static str, Modes); 5] {
         ("strings", modes(strings)),
         (
             "doubles",
-            modes("decimal.handling.mode=double time.precision.mode=connect binary.handling.mode=base64"),
+            modes(
+                "decimal.handling.mode=double time.precision.mode=connect binary.handling.mode=base64",
+            ),
         ),
         (
             "micros",
@@ -26,12 +28,18 @@ fn variants() -> [(&'static str, Modes); 5] {
                 "time.precision.mode=microseconds binary.handling.mode=base64-url-safe money.fraction.digits=3",
             ),
         ),
-        ("nanos", modes("time.precision.mode=nanoseconds include.unknown.datatypes=true")),
+        (
+            "nanos",
+            modes("time.precision.mode=nanoseconds include.unknown.datatypes=true"),
+        ),
     ]
 }
 
 fn cases() -> Vec<Json> {
-    include_str!("recorded.jsonl").lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    include_str!("recorded.jsonl")
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 fn kind(case: &Json, modes: &Modes) -> Option<Kind> {
@@ -42,16 +50,29 @@ fn kind(case: &Json, modes: &Modes) -> Option<Kind> {
         item: row[4].as_u64().map(|oid| oid as u32),
         labels: (row[1] == "mood").then(|| ["sad", "ok", "happy"].map(str::to_owned).into()),
     };
+
     let types = Types(
-        case["types"].as_array().unwrap().iter().map(|row| (number(&row[0]) as u32, info(row))).collect(),
+        case["types"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|row| (number(&row[0]) as u32, info(row)))
+            .collect(),
     );
-    types.kind(number(&case["types"][0][0]) as u32, number(&case["modifier"]) as i32, modes)
+
+    types.kind(
+        number(&case["types"][0][0]) as u32,
+        number(&case["modifier"]) as i32,
+        modes,
+    )
 }
 
 /// As JsonConverter writes it.
 fn to_json(schema: &Schema, value: &Value) -> Json {
-    let float =
-        |text: String| serde_json::from_str(&text).unwrap_or_else(|_| json!(text.replace("inf", "Infinity")));
+    let float = |text: String| {
+        serde_json::from_str(&text).unwrap_or_else(|_| json!(text.replace("inf", "Infinity")))
+    };
+
     match (&schema.kind, value) {
         (_, Value::Null) => Json::Null,
         (Type::Boolean, Value::Boolean(flag)) => json!(flag),
@@ -67,7 +88,12 @@ fn to_json(schema: &Schema, value: &Value) -> Json {
         }
         (Type::Map(keys, values), Value::Map(pairs)) => pairs
             .iter()
-            .map(|(key, value)| (to_json(keys, key).as_str().unwrap().to_owned(), to_json(values, value)))
+            .map(|(key, value)| {
+                (
+                    to_json(keys, key).as_str().unwrap().to_owned(),
+                    to_json(values, value),
+                )
+            })
             .collect(),
         (Type::Struct(fields), Value::Struct(values)) if fields.len() == values.len() => fields
             .iter()
@@ -86,17 +112,30 @@ fn each_type_gets_the_schema_and_values_that_debezium_gave_it() {
             let found = kind(&case, &modes).map(|kind| {
                 let schema = kind.schema(&modes);
                 let value = |text: &Json| {
-                    to_json(&schema, &kind.value(text.as_str().unwrap(), &modes).unwrap_or_default())
+                    to_json(
+                        &schema,
+                        &kind
+                            .value(text.as_str().unwrap(), &modes)
+                            .unwrap_or_default(),
+                    )
                 };
-                let parameters: Option<Json> =
-                    (!schema.parameters.is_empty()).then(|| schema.parameters.iter().cloned().collect());
+
+                let parameters: Option<Json> = (!schema.parameters.is_empty())
+                    .then(|| schema.parameters.iter().cloned().collect());
                 assert_ne!(to_json(&schema, &kind.zero(&modes)), Json::Null, "{kind:?}");
+
                 json!([
                     schema.name,
                     parameters,
-                    case["texts"].as_array().unwrap().iter().map(value).collect::<Json>()
+                    case["texts"]
+                        .as_array()
+                        .unwrap()
+                        .iter()
+                        .map(value)
+                        .collect::<Json>()
                 ])
             });
+
             assert_eq!(
                 &json!(found),
                 case.get(variant).unwrap_or(&case["plain"]),
@@ -110,10 +149,22 @@ fn each_type_gets_the_schema_and_values_that_debezium_gave_it() {
 #[test]
 fn literals_become_defaults_and_functions_become_zeros() {
     let default = |kind: Kind, sql: &str| kind.default(sql, &settings("").modes);
-    assert_eq!(default(Kind::Text(None), "'it''s'::text"), Some(Value::String("it's".to_owned())));
-    assert_eq!(default(Kind::Int32, "'-5'::integer"), Some(Value::Int32(-5)));
-    assert_eq!(default(Kind::Int32, "nextval('t_id_seq'::regclass)"), Some(Value::Int32(0)));
-    assert_eq!(default(Kind::Numeric(Some((10, 2))), "1.5"), Some(Value::Bytes(vec![0, 150].into())));
+    assert_eq!(
+        default(Kind::Text(None), "'it''s'::text"),
+        Some(Value::String("it's".to_owned()))
+    );
+    assert_eq!(
+        default(Kind::Int32, "'-5'::integer"),
+        Some(Value::Int32(-5))
+    );
+    assert_eq!(
+        default(Kind::Int32, "nextval('t_id_seq'::regclass)"),
+        Some(Value::Int32(0))
+    );
+    assert_eq!(
+        default(Kind::Numeric(Some((10, 2))), "1.5"),
+        Some(Value::Bytes(vec![0, 150].into()))
+    );
     assert_eq!(default(Kind::Int32, "(1 + 2)"), None);
     assert_eq!(default(Kind::Text(None), "NULL::character varying"), None);
 }
@@ -121,7 +172,10 @@ fn literals_become_defaults_and_functions_become_zeros() {
 #[test]
 fn the_longest_and_the_infinite_intervals_keep_their_value() {
     let micros = |text: &str| Kind::Interval.value(text, &settings("").modes);
-    assert_eq!(micros("2562047788:00:01"), Some(Value::Int64(9_223_372_036_801_000_000)));
+    assert_eq!(
+        micros("2562047788:00:01"),
+        Some(Value::Int64(9_223_372_036_801_000_000))
+    );
     assert_eq!(micros("infinity"), Some(Value::Int64(i64::MAX)));
     assert_eq!(micros("-infinity"), Some(Value::Int64(i64::MIN)));
 }
@@ -129,22 +183,37 @@ fn the_longest_and_the_infinite_intervals_keep_their_value() {
 #[test]
 fn money_is_read_in_any_locale() {
     let mut modes = settings("decimal.handling.mode=string").modes.clone();
-    assert_eq!(Kind::Money.value("-1.234,50 €", &modes), Some(Value::String("-1234.50".to_owned())));
+    assert_eq!(
+        Kind::Money.value("-1.234,50 €", &modes),
+        Some(Value::String("-1234.50".to_owned()))
+    );
     modes.server_money_places = 0;
-    assert_eq!(Kind::Money.value("￥1,234", &modes), Some(Value::String("1234".to_owned())));
+    assert_eq!(
+        Kind::Money.value("￥1,234", &modes),
+        Some(Value::String("1234".to_owned()))
+    );
 }
 
 #[test]
 fn any_text_gives_a_value_of_the_schema_or_none() {
     let mut columns = Vec::new();
     for (_, modes) in variants() {
-        columns.extend(
-            cases()
-                .into_iter()
-                .filter_map(|case| Some((kind(&case, &modes)?, modes.clone(), case["texts"][0].to_string()))),
-        );
+        columns.extend(cases().into_iter().filter_map(|case| {
+            Some((
+                kind(&case, &modes)?,
+                modes.clone(),
+                case["texts"][0].to_string(),
+            ))
+        }));
     }
-    let noise = prop_oneof!["[-+0-9:. ]{0,40}", "9{1,45}", r#"[{}()\[\]",\\=>'x0-9 é]{0,12}"#, ".{0,8}"];
+
+    let noise = prop_oneof![
+        "[-+0-9:. ]{0,40}",
+        "9{1,45}",
+        r#"[{}()\[\]",\\=>'x0-9 é]{0,12}"#,
+        ".{0,8}"
+    ];
+
     proptest!(ProptestConfig::with_cases(4000), |(column in 0..columns.len(), at in 0..40usize, cut in 0..40usize, noise in noise)| {
         let (mut kind, modes, valid) = columns[column].clone();
         let valid = valid.trim_matches('"').chars();

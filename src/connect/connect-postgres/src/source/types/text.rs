@@ -4,15 +4,31 @@ use milena_connect_api::Value;
 use serde_json::Value as Json;
 
 pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
+    let (pairs, []) = text.as_bytes().as_chunks::<2>() else {
+        return None;
+    };
+
     let digit = |byte: u8| char::from(byte).to_digit(16);
-    pairs.iter().map(|&[high, low]| Some((digit(high)? << 4 | digit(low)?) as u8)).collect()
+    pairs
+        .iter()
+        .map(|&[high, low]| Some((digit(high)? << 4 | digit(low)?) as u8))
+        .collect()
 }
 
 /// The bits as a little-endian number, without the bytes that are zero at its end.
 pub fn bits(text: &str) -> Value {
-    let byte = |bits: &[u8]| bits.iter().fold(0, |byte, &bit| byte << 1 | u8::from(bit == b'1'));
-    Value::Bytes(text.trim_start_matches('0').as_bytes().rchunks(8).map(byte).collect())
+    let byte = |bits: &[u8]| {
+        bits.iter()
+            .fold(0, |byte, &bit| byte << 1 | u8::from(bit == b'1'))
+    };
+
+    Value::Bytes(
+        text.trim_start_matches('0')
+            .as_bytes()
+            .rchunks(8)
+            .map(byte)
+            .collect(),
+    )
 }
 
 /// Takes an item from the start of `rest`: in quotes, or up to a comma. The inner `None` is NULL.
@@ -23,7 +39,9 @@ fn item(rest: &mut &str) -> Option<Option<String>> {
         return (!item.is_empty() && !item.starts_with('{'))
             .then(|| (item != "NULL").then(|| item.to_owned()));
     };
-    let (mut item, mut characters) = (String::new(), quoted.chars());
+
+    let mut item = String::new();
+    let mut characters = quoted.chars();
     loop {
         match characters.next()? {
             '"' => break,
@@ -31,6 +49,7 @@ fn item(rest: &mut &str) -> Option<Option<String>> {
             other => item.push(other),
         }
     }
+
     *rest = characters.as_str();
     Some(Some(item))
 }
@@ -63,10 +82,12 @@ pub fn pairs(mut rest: &str) -> Option<Vec<(String, Option<String>)>> {
 pub fn hstore(mut pairs: Vec<(String, Option<String>)>, is_map: bool) -> Value {
     let buckets = (pairs.len() * 4).div_ceil(3).next_power_of_two().max(16);
     pairs.sort_by_cached_key(|(key, _)| {
-        let hash =
-            key.encode_utf16().fold(0u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        let hash = key.encode_utf16().fold(0u32, |hash, unit| {
+            hash.wrapping_mul(31).wrapping_add(unit.into())
+        });
         (hash ^ hash >> 16) as usize % buckets
     });
+
     if is_map {
         return Value::Map(
             pairs
@@ -75,7 +96,10 @@ pub fn hstore(mut pairs: Vec<(String, Option<String>)>, is_map: bool) -> Value {
                 .collect(),
         );
     }
-    let members: Vec<String> =
-        pairs.into_iter().map(|(key, value)| format!("{}:{}", Json::from(key), Json::from(value))).collect();
+
+    let members: Vec<String> = pairs
+        .into_iter()
+        .map(|(key, value)| format!("{}:{}", Json::from(key), Json::from(value)))
+        .collect();
     Value::String(format!("{{{}}}", members.join(",")))
 }

@@ -40,32 +40,50 @@ impl Parts<'_> {
 
     /// A number of 1 to `most` digits.
     fn number(&mut self, most: usize) -> Option<i64> {
-        let count = self.0.iter().take(most).take_while(|byte| byte.is_ascii_digit()).count();
+        let count = self
+            .0
+            .iter()
+            .take(most)
+            .take_while(|byte| byte.is_ascii_digit())
+            .count();
         (count > 0).then_some(
-            self.0.split_off(..count)?.iter().fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')),
+            self.0
+                .split_off(..count)?
+                .iter()
+                .fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')),
         )
     }
 
     fn after(&mut self, separator: u8) -> Option<i64> {
-        if self.skip(separator) { self.number(2) } else { None }
+        if self.skip(separator) {
+            self.number(2)
+        } else {
+            None
+        }
     }
 
     /// Days since 1970.
     fn date(&mut self) -> Option<i64> {
         let year = self.number(7)?;
-        let year = if self.0.ends_with(b" BC") { 1 - year } else { year };
+        let year = if self.0.ends_with(b" BC") {
+            1 - year
+        } else {
+            year
+        };
         Some(Calendar::Iso.days_of(year, self.after(b'-')?, self.after(b'-')?))
     }
 
     /// The microseconds of `H[:MM[:SS[.ffffff]]]`.
     fn time(&mut self) -> Option<i64> {
         // An interval has up to 2,562,047,788 hours.
-        let seconds =
-            self.number(10)? * 3600 + self.after(b':').unwrap_or(0) * 60 + self.after(b':').unwrap_or(0);
+        let seconds = self.number(10)? * 3600
+            + self.after(b':').unwrap_or(0) * 60
+            + self.after(b':').unwrap_or(0);
         let micros = seconds.checked_mul(SECOND)?;
         if !self.skip(b'.') {
             return Some(micros);
         }
+
         let before = self.0.len();
         let fraction = self.number(6)?;
         micros.checked_add(fraction * 10i64.pow((6 - (before - self.0.len())) as u32))
@@ -73,7 +91,11 @@ impl Parts<'_> {
 
     /// A time with an optional sign, such as the offset of a zone.
     fn signed_time(&mut self) -> Option<i64> {
-        let sign = if self.skip(b'+') || !self.skip(b'-') { 1 } else { -1 };
+        let sign = if self.skip(b'+') || !self.skip(b'-') {
+            1
+        } else {
+            -1
+        };
         Some(sign * self.time()?)
     }
 
@@ -95,6 +117,7 @@ fn iso(days: Option<i64>, micros: Option<i64>, places: usize) -> Value {
         }
         push_time(&mut text, micros, places);
     }
+
     text.push('Z');
     Value::String(text)
 }
@@ -105,11 +128,17 @@ pub fn date(text: &str, unit: Unit) -> Option<Value> {
         "-infinity" => FIRST_DAY,
         _ => Parts(text.as_bytes()).date()?,
     };
-    Some(if unit == Unit::Iso { iso(Some(days), None, 0) } else { Value::Int32(days.try_into().ok()?) })
+    Some(if unit == Unit::Iso {
+        iso(Some(days), None, 0)
+    } else {
+        Value::Int32(days.try_into().ok()?)
+    })
 }
 
 pub fn time(text: &str, unit: Unit) -> Option<Value> {
-    let micros = Parts(text.as_bytes()).time().filter(|&micros| micros <= DAY)?;
+    let micros = Parts(text.as_bytes())
+        .time()
+        .filter(|&micros| micros <= DAY)?;
     Some(match unit {
         Unit::Connect | Unit::Millis => Value::Int32((micros / 1000) as i32),
         Unit::Micros => Value::Int64(micros),
@@ -119,7 +148,13 @@ pub fn time(text: &str, unit: Unit) -> Option<Value> {
 }
 
 pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
-    let split = |millis: i64| (millis.div_euclid(DAY / 1000), millis.rem_euclid(DAY / 1000) * 1000);
+    let split = |millis: i64| {
+        (
+            millis.div_euclid(DAY / 1000),
+            millis.rem_euclid(DAY / 1000) * 1000,
+        )
+    };
+
     let (days, micros) = match (text, unit) {
         ("infinity", Unit::Micros | Unit::Nanos) => return Some(Value::Int64(i64::MAX)),
         ("-infinity", Unit::Micros | Unit::Nanos) => return Some(Value::Int64(i64::MIN)),
@@ -127,8 +162,11 @@ pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
         ("-infinity", _) => split(FIRST_MILLISECOND),
         _ => Parts(text.as_bytes()).timestamp()?,
     };
+
     let number = match unit {
-        Unit::Connect | Unit::Millis => i128::from(days) * i128::from(DAY / 1000) + i128::from(micros / 1000),
+        Unit::Connect | Unit::Millis => {
+            i128::from(days) * i128::from(DAY / 1000) + i128::from(micros / 1000)
+        }
         Unit::Micros => i128::from(days) * i128::from(DAY) + i128::from(micros),
         Unit::Nanos => (i128::from(days) * i128::from(DAY) + i128::from(micros)) * 1000,
         Unit::Iso => return Some(iso(Some(days), Some(micros), 0)),
@@ -138,10 +176,15 @@ pub fn timestamp(text: &str, unit: Unit) -> Option<Value> {
 
 pub fn zoned_time(text: &str) -> Option<Value> {
     let mut parts = Parts(text.as_bytes());
-    let (local, offset) = (parts.time()?, parts.signed_time()?);
+    let local = parts.time()?;
+    let offset = parts.signed_time()?;
     Some(iso(
         None,
-        Some(if (local, offset) == (DAY, 0) { DAY } else { local.checked_sub(offset)?.rem_euclid(DAY) }),
+        Some(if (local, offset) == (DAY, 0) {
+            DAY
+        } else {
+            local.checked_sub(offset)?.rem_euclid(DAY)
+        }),
         0,
     ))
 }
@@ -164,7 +207,10 @@ pub fn interval(text: &str, is_text: bool) -> Option<Value> {
         _ => {}
     }
 
-    let (mut years, mut months, mut days, mut micros) = (0i32, 0i32, 0i32, 0);
+    let mut years = 0i32;
+    let mut months = 0i32;
+    let mut days = 0i32;
+    let mut micros = 0;
     let mut words = text.split(' ');
     while let Some(word) = words.next() {
         match words.next().map(|unit| unit.trim_end_matches('s')) {
@@ -178,13 +224,22 @@ pub fn interval(text: &str, is_text: bool) -> Option<Value> {
     if !is_text {
         let months = (i64::from(years) * 12 + i64::from(months)).checked_mul(MONTH)?;
         return Some(Value::Int64(
-            months.checked_add(i64::from(days).checked_mul(DAY)?)?.checked_add(micros)?,
+            months
+                .checked_add(i64::from(days).checked_mul(DAY)?)?
+                .checked_add(micros)?,
         ));
     }
-    let (hours, minutes, rest) =
-        (micros / (3600 * SECOND), micros / (60 * SECOND) % 60, micros % (60 * SECOND));
-    let seconds =
-        format!("{}{}.{:06}", if rest < 0 { "-" } else { "" }, rest.abs() / SECOND, rest.abs() % SECOND);
+    let hours = micros / (3600 * SECOND);
+    let minutes = micros / (60 * SECOND) % 60;
+    let rest = micros % (60 * SECOND);
+    let seconds = format!(
+        "{}{}.{:06}",
+        if rest < 0 { "-" } else { "" },
+        rest.abs() / SECOND,
+        rest.abs() % SECOND
+    );
     let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
-    Some(Value::String(format!("P{years}Y{months}M{days}DT{hours}H{minutes}M{seconds}S")))
+    Some(Value::String(format!(
+        "P{years}Y{months}M{days}DT{hours}H{minutes}M{seconds}S"
+    )))
 }

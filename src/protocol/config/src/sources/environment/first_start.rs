@@ -29,8 +29,13 @@ pub(crate) fn first_start(
     variables: &mut Variables<'_>,
     scram_users: Vec<ScramUser>,
 ) -> Result<FirstStart, ConfigError> {
-    let skip = variables.read("KAFKA_SKIP_KRAFT_STORAGE_INIT")?.unwrap_or_default();
-    if ["true", "yes", "1"].iter().any(|yes| yes.eq_ignore_ascii_case(&skip)) {
+    let skip = variables
+        .read("KAFKA_SKIP_KRAFT_STORAGE_INIT")?
+        .unwrap_or_default();
+    if ["true", "yes", "1"]
+        .iter()
+        .any(|yes| yes.eq_ignore_ascii_case(&skip))
+    {
         return Ok(FirstStart::default());
     }
 
@@ -43,5 +48,9 @@ pub(crate) fn first_start(
     }
 
     let initial_controllers = variables.read("KAFKA_INITIAL_CONTROLLERS")?;
-    Ok(FirstStart { cluster_id, initial_controllers, scram_users })
+    Ok(FirstStart {
+        cluster_id,
+        initial_controllers,
+        scram_users,
+    })
 }

@@ -24,10 +24,14 @@ pub(crate) fn apply(
     layers: &mut Layers,
 ) -> Result<(), ConfigError> {
     for variable in VARIABLES {
-        let Some(options) = variables.read(variable)? else { continue };
+        let Some(options) = variables.read(variable)? else {
+            continue;
+        };
 
         match jaas_file_in(&options) {
-            Some(path) if variable == "KAFKA_OPTS" => layers.set_over_file(JAAS_FILE, path, variable),
+            Some(path) if variable == "KAFKA_OPTS" => {
+                layers.set_over_file(JAAS_FILE, path, variable)
+            }
             Some(path) => layers.set_default(JAAS_FILE, path, variable),
             None => {}
         }
@@ -37,20 +41,27 @@ pub(crate) fn apply(
 
         for (name, value) in properties(&options) {
             let is_used = keys::security_key(name).is_some_and(|key| network.uses(key.name()));
-            if is_used && name != JAAS_FILE && !value.is_empty() && layers.value(name) != Some(value) {
-                let sentence =
-                    format!("-D{name} has no effect; set `{name}` in the file or in its own variable");
+            if is_used
+                && name != JAAS_FILE
+                && !value.is_empty()
+                && layers.value(name) != Some(value)
+            {
+                let sentence = format!(
+                    "-D{name} has no effect; set `{name}` in the file or in its own variable"
+                );
                 return Err(refuse(variable, &sentence));
             }
         }
     }
+
     Ok(())
 }
 
 fn apply_tls(options: &str, variable: &str, layers: &mut Layers) -> Result<(), ConfigError> {
     const REVOCATION: &str = "com.sun.net.ssl.checkRevocation";
     if property(options, REVOCATION).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-        let sentence = format!("-D{REVOCATION} asks to refuse revoked certificates, which Milena cannot do");
+        let sentence =
+            format!("-D{REVOCATION} asks to refuse revoked certificates, which Milena cannot do");
         return Err(refuse(variable, &sentence));
     }
 
@@ -60,7 +71,9 @@ fn apply_tls(options: &str, variable: &str, layers: &mut Layers) -> Result<(), C
 
     // The JVM's trust store counts only if the broker has none. Without it, all CAs of the system would be trusted.
     let has_trust_store = layers.get("ssl.truststore.location").is_some()
-        || layers.all().any(|setting| setting.key.ends_with("ssl.truststore.certificates"));
+        || layers
+            .all()
+            .any(|setting| setting.key.ends_with("ssl.truststore.certificates"));
     if let Some(path) = property(options, "javax.net.ssl.trustStore").filter(|_| !has_trust_store) {
         layers.set_default("ssl.truststore.location", path, variable);
         if let Some(password) = property(options, "javax.net.ssl.trustStorePassword") {
@@ -72,14 +85,20 @@ fn apply_tls(options: &str, variable: &str, layers: &mut Layers) -> Result<(), C
 
 /// The last value of the system property `name`.
 fn property<'o>(options: &'o str, name: &str) -> Option<&'o str> {
-    properties(options).rfind(|(other, _)| *other == name).map(|(_, value)| value)
+    properties(options)
+        .rfind(|(other, _)| *other == name)
+        .map(|(_, value)| value)
 }
 
 /// Names and values, without the quotes that a Compose file leaves in a variable.
 fn properties(options: &str) -> impl DoubleEndedIterator<Item = (&str, &str)> {
     const QUOTES: [char; 2] = ['"', '\''];
+
     options.split_whitespace().filter_map(|option| {
-        let (name, value) = option.trim_matches(QUOTES).strip_prefix("-D")?.split_once('=')?;
+        let (name, value) = option
+            .trim_matches(QUOTES)
+            .strip_prefix("-D")?
+            .split_once('=')?;
         Some((name, value.trim_matches(QUOTES)))
     })
 }

@@ -12,11 +12,20 @@ pub(crate) struct Layers {
 
 impl Layers {
     pub(crate) fn new(file: Vec<Setting>, variables: Vec<Setting>, flags: Vec<Setting>) -> Layers {
-        Layers { defaults: Vec::new(), file, variables, flags }
+        Layers {
+            defaults: Vec::new(),
+            file,
+            variables,
+            flags,
+        }
     }
 
     pub(crate) fn all(&self) -> impl DoubleEndedIterator<Item = &Setting> {
-        self.defaults.iter().chain(&self.file).chain(&self.variables).chain(&self.flags)
+        self.defaults
+            .iter()
+            .chain(&self.file)
+            .chain(&self.variables)
+            .chain(&self.flags)
     }
 
     /// The setting of `key` that counts.
@@ -26,7 +35,9 @@ impl Layers {
 
     /// The value of `key`, unless it is blank.
     pub(crate) fn value(&self, key: &str) -> Option<&str> {
-        self.get(key).map(|setting| setting.value.trim()).filter(|value| !value.is_empty())
+        self.get(key)
+            .map(|setting| setting.value.trim())
+            .filter(|value| !value.is_empty())
     }
 
     pub(crate) fn has_file(&self) -> bool {
@@ -42,7 +53,11 @@ impl Layers {
 
     /// Overrides the file's `key`, unless a variable with the key's own name does.
     pub(crate) fn set_over_file(&mut self, key: &str, value: &str, variable: &str) {
-        if !self.variables.iter().any(|setting| setting.key == key && !setting.value.trim().is_empty()) {
+        if !self
+            .variables
+            .iter()
+            .any(|setting| setting.key == key && !setting.value.trim().is_empty())
+        {
             self.set_over_variables(key, value, variable);
         }
     }
@@ -54,5 +69,9 @@ impl Layers {
 }
 
 fn of_variable(key: &str, value: &str, variable: &str) -> Setting {
-    Setting { key: key.to_owned(), value: value.to_owned(), origin: Origin::Environment(variable.into()) }
+    Setting {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        origin: Origin::Environment(variable.into()),
+    }
 }

@@ -64,15 +64,20 @@ impl EnvironmentSettings {
         let mut found: BTreeMap<String, Setting> = BTreeMap::new();
         let mut unknown = Vec::new();
         for (name, value) in variables {
-            let Some(mut key) = key_of(name) else { continue };
+            let Some(mut key) = key_of(name) else {
+                continue;
+            };
             let mut value = value.clone();
             let is_blank = value.trim().is_empty();
 
-            let store = key.strip_suffix(".filename").filter(|store| STORES.contains(store));
+            let store = key
+                .strip_suffix(".filename")
+                .filter(|store| STORES.contains(store));
             if store.is_some() || password_in_file(&key).is_some() {
                 if is_blank {
                     continue;
                 }
+
                 if let Some(store) = store {
                     value = format!("{SECRETS}/{}", value.trim());
                     key = format!("{store}.location");
@@ -85,26 +90,41 @@ impl EnvironmentSettings {
             }
 
             // Of two variables for one key, the later in the order of names wins.
-            let setting =
-                Setting { key: key.clone(), value, origin: Origin::Environment(name.as_str().into()) };
-            if !found.get(&key).is_some_and(|earlier| erases_protection(&setting, earlier)) {
+            let setting = Setting {
+                key: key.clone(),
+                value,
+                origin: Origin::Environment(name.as_str().into()),
+            };
+            if !found
+                .get(&key)
+                .is_some_and(|earlier| erases_protection(&setting, earlier))
+            {
                 found.insert(key, setting);
             }
         }
-        EnvironmentSettings { settings: found.into_values().collect(), unknown }
+
+        EnvironmentSettings {
+            settings: found.into_values().collect(),
+            unknown,
+        }
     }
 
     /// Ignores blank variables that would switch off what `file` asks for. Compose makes a variable blank if its
     /// value is missing.
     pub(crate) fn keep_protection_of(&mut self, file: &[Setting]) {
-        self.ignore(|setting| file.iter().any(|earlier| erases_protection(setting, earlier)));
+        self.ignore(|setting| {
+            file.iter()
+                .any(|earlier| erases_protection(setting, earlier))
+        });
     }
 
     /// Corrects the prefixes of listeners, and ignores the variables for TLS or SASL that would stop a node
     /// without them.
     pub(crate) fn adapt_to(&mut self, network: &Network) {
         for index in 0..self.settings.len() {
-            let Some(key) = key_with_real_listener(&self.settings[index].key, network) else { continue };
+            let Some(key) = key_with_real_listener(&self.settings[index].key, network) else {
+                continue;
+            };
             if self.settings.iter().all(|setting| setting.key != key) {
                 self.settings[index].key = key;
             }
@@ -114,9 +134,11 @@ impl EnvironmentSettings {
             if password_in_file(&setting.key).is_some() {
                 return !network.uses_tls();
             }
-            let Some(key) = broker_key(&setting.key).or_else(|| keys::listener_key(&setting.key)) else {
+            let Some(key) = broker_key(&setting.key).or_else(|| keys::listener_key(&setting.key))
+            else {
                 return false;
             };
+
             let asks_for_certificates = key.name() == CLIENT_AUTH && !is_off(&setting.value);
             !network.uses(key.name()) && !asks_for_certificates && !is_valid(key, &setting.value)
         });
@@ -124,38 +146,69 @@ impl EnvironmentSettings {
 
     fn ignore(&mut self, is_ignored: impl Fn(&Setting) -> bool) {
         for setting in self.settings.extract_if(.., |setting| is_ignored(setting)) {
-            self.unknown.extend(setting.origin.variable().map(str::to_owned));
+            self.unknown
+                .extend(setting.origin.variable().map(str::to_owned));
         }
     }
 
     /// If neither the environment nor `others` set `listeners`, listens on all interfaces at the advertised
     /// ports, as the images do.
     pub(crate) fn listen_as_advertised(&mut self, others: &[Setting]) {
-        let sets = |key: &str| self.settings.iter().chain(others).any(|setting| setting.key == key);
-        let advertised = self.settings.iter().find(|setting| setting.key == ADVERTISED);
-        let Some(advertised) = advertised.filter(|_| !sets(LISTENERS)) else { return };
-        let everywhere = |listener: &str| match (listener.split_once("://"), listener.rsplit_once(':')) {
-            (Some((name, _)), Some((_, port))) => format!("{}://:{port}", name.trim()),
-            _ => listener.to_owned(),
+        let sets = |key: &str| {
+            self.settings
+                .iter()
+                .chain(others)
+                .any(|setting| setting.key == key)
         };
-        let value = advertised.value.split(',').map(everywhere).collect::<Vec<_>>().join(",");
+        let advertised = self
+            .settings
+            .iter()
+            .find(|setting| setting.key == ADVERTISED);
+        let Some(advertised) = advertised.filter(|_| !sets(LISTENERS)) else {
+            return;
+        };
+
+        let everywhere =
+            |listener: &str| match (listener.split_once("://"), listener.rsplit_once(':')) {
+                (Some((name, _)), Some((_, port))) => format!("{}://:{port}", name.trim()),
+                _ => listener.to_owned(),
+            };
+        let value = advertised
+            .value
+            .split(',')
+            .map(everywhere)
+            .collect::<Vec<_>>()
+            .join(",");
         let origin = advertised.origin.clone();
-        self.settings.push(Setting { key: LISTENERS.to_owned(), value, origin });
+        self.settings.push(Setting {
+            key: LISTENERS.to_owned(),
+            value,
+            origin,
+        });
     }
 }
 
 /// The key that the variable `name` stands for, whether it exists or not. `None`: the variable is not a
 /// setting.
 fn key_of(name: &str) -> Option<String> {
-    let rest = name.strip_prefix("KAFKA_").filter(|rest| !rest.is_empty() && !NOT_KEYS.contains(&name))?;
+    let rest = name
+        .strip_prefix("KAFKA_")
+        .filter(|rest| !rest.is_empty() && !NOT_KEYS.contains(&name))?;
     let rest = rest.strip_prefix("CFG_").unwrap_or(rest).to_lowercase();
+
     // as in the images: `_` is a dot, `__` an underscore, `___` a dash
-    Some(rest.replace('_', ".").replace("...", "-").replace("..", "_"))
+    Some(
+        rest.replace('_', ".")
+            .replace("...", "-")
+            .replace("..", "_"),
+    )
 }
 
 /// Whether `value`, valid or not, asks for no client certificates.
 fn is_off(value: &str) -> bool {
-    ["", "none", "false", "no", "off"].iter().any(|off| off.eq_ignore_ascii_case(value.trim()))
+    ["", "none", "false", "no", "off"]
+        .iter()
+        .any(|off| off.eq_ignore_ascii_case(value.trim()))
 }
 
 /// Whether `later` is blank, and would remove the value that `earlier` gives to a security key.
@@ -178,7 +231,9 @@ fn key_with_real_listener(name: &str, network: &Network) -> Option<String> {
     let mut scopes = Vec::new();
     for (listener, _) in network.protocols() {
         scopes.push(listener.to_ascii_lowercase());
-        scopes.extend(MECHANISMS.map(|mechanism| format!("{listener}.{mechanism}").to_ascii_lowercase()));
+        scopes.extend(
+            MECHANISMS.map(|mechanism| format!("{listener}.{mechanism}").to_ascii_lowercase()),
+        );
     }
     scopes.retain(|real| letters(real) == letters(scope));
 
@@ -203,17 +258,29 @@ pub struct ConfiguredDirectories {
 pub fn directories_of(settings: &[Setting]) -> ConfiguredDirectories {
     let last = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
     let logs = last("log.dirs").or_else(|| last("log.dir"));
-    let default = || broker_key("log.dir").and_then(|key| key.default().text()).unwrap_or_default();
+    let default = || {
+        broker_key("log.dir")
+            .and_then(|key| key.default().text())
+            .unwrap_or_default()
+    };
     let value = logs.map_or_else(default, |setting| setting.value.as_str());
-    let mut all: Vec<String> = value.split(',').map(|path| path.trim().to_owned()).collect();
+    let mut all: Vec<String> = value
+        .split(',')
+        .map(|path| path.trim().to_owned())
+        .collect();
     let own = last("metadata.log.dir").filter(|setting| !setting.value.trim().is_empty());
     let metadata = own.map_or_else(|| all[0].clone(), |setting| setting.value.trim().to_owned());
     if !all.contains(&metadata) {
         all.push(metadata.clone());
     }
+
     let variable = own.and_then(|setting| setting.origin.variable());
     let variable = variable.or_else(|| logs.and_then(|setting| setting.origin.variable()));
-    ConfiguredDirectories { all, metadata, variable: variable.map(str::to_owned) }
+    ConfiguredDirectories {
+        all,
+        metadata,
+        variable: variable.map(str::to_owned),
+    }
 }
 
 /// Whether a variable for `key` is meant for this broker. If it is, an invalid value stops the start.
@@ -224,12 +291,14 @@ fn is_of_broker(key: &str, value: &str) -> bool {
     if is_valid(known, value) {
         return true;
     }
+
     if value.trim().is_empty() {
         // A blank variable asks for nothing. But if it was not filled in by mistake, the default must not leave the
         // node open, or its data in another directory.
         let protects = keys::security_key(key).is_some() && known.kind() != Kind::Class;
         return protects || key.starts_with("log.dir");
     }
+
     !ALSO_OF_CLIENTS.iter().any(|prefix| key.starts_with(prefix))
 }
 
@@ -247,6 +316,7 @@ impl Setting {
             Origin::Provided { written, .. } => written,
             _ => self.value.as_str(),
         };
+
         match broker_key(&self.key) {
             Some(key) if key.kind() != Kind::Password => {
                 Some(format!("{variable} sets {}={value}", self.key))
@@ -266,7 +336,11 @@ mod tests {
     }
 
     fn pairs(environment: &EnvironmentSettings) -> Vec<(&str, &str)> {
-        environment.settings.iter().map(|setting| (setting.key.as_str(), setting.value.as_str())).collect()
+        environment
+            .settings
+            .iter()
+            .map(|setting| (setting.key.as_str(), setting.value.as_str()))
+            .collect()
     }
 
     #[test]
@@ -280,6 +354,7 @@ mod tests {
             ("KAFKA_HEAP_OPTS", "-Xmx1G"),
             ("PATH", "/bin"),
         ]);
+
         assert_eq!(
             pairs(&environment),
             [
@@ -289,19 +364,33 @@ mod tests {
                 ("num.partitions", "3"),
             ]
         );
+
         assert_eq!(environment.unknown, [""; 0]);
-        assert_eq!(environment.settings[3].origin.to_string(), "KAFKA_NUM_PARTITIONS");
+        assert_eq!(
+            environment.settings[3].origin.to_string(),
+            "KAFKA_NUM_PARTITIONS"
+        );
     }
 
     #[test]
     fn variables_that_match_no_key_are_reported() {
-        let environment =
-            of(&[("KAFKA_HOME", "/opt"), ("KAFKA_PORT", "tcp://10.0.0.1:9092"), ("KAFKA_", "")]);
+        let environment = of(&[
+            ("KAFKA_HOME", "/opt"),
+            ("KAFKA_PORT", "tcp://10.0.0.1:9092"),
+            ("KAFKA_", ""),
+        ]);
         assert_eq!(environment.unknown, ["KAFKA_HOME", "KAFKA_PORT"]);
         assert_eq!(pairs(&environment), []);
-        let producer = [("KAFKA_COMPRESSION_TYPE", "none"), ("KAFKA_REQUEST_TIMEOUT_MS", "30s")];
+
+        let producer = [
+            ("KAFKA_COMPRESSION_TYPE", "none"),
+            ("KAFKA_REQUEST_TIMEOUT_MS", "30s"),
+        ];
         assert_eq!(of(&producer).unknown.len(), 2);
-        assert_eq!(pairs(&of(&[("KAFKA_COMPRESSION_TYPE", "zstd")])), [("compression.type", "zstd")]);
+        assert_eq!(
+            pairs(&of(&[("KAFKA_COMPRESSION_TYPE", "zstd")])),
+            [("compression.type", "zstd")]
+        );
         assert_eq!(
             of(&[("KAFKA_NUM_PARTITIONS", "many")]).unknown,
             [""; 0],
@@ -313,18 +402,30 @@ mod tests {
     fn the_later_of_two_variables_wins_unless_it_erases_protection() {
         let both = of(&[("KAFKA_NODE_ID", "1"), ("KAFKA_CFG_NODE_ID", "2")]);
         assert_eq!(pairs(&both), [("node.id", "1")]);
-        let blank = of(&[("KAFKA_SSL_CLIENT_AUTH", ""), ("KAFKA_CFG_SSL_CLIENT_AUTH", "required")]);
+        let blank = of(&[
+            ("KAFKA_SSL_CLIENT_AUTH", ""),
+            ("KAFKA_CFG_SSL_CLIENT_AUTH", "required"),
+        ]);
         assert_eq!(pairs(&blank), [("ssl.client.auth", "required")]);
     }
 
     #[test]
     fn a_node_listens_at_its_advertised_ports_unless_listeners_is_set() {
-        let advertised = [("KAFKA_ADVERTISED_LISTENERS", "PLAINTEXT://broker:9092,INSIDE://[::1]:9094")];
+        let advertised = [(
+            "KAFKA_ADVERTISED_LISTENERS",
+            "PLAINTEXT://broker:9092,INSIDE://[::1]:9094",
+        )];
         let mut environment = of(&advertised);
         environment.listen_as_advertised(&[]);
-        assert_eq!(pairs(&environment)[1], ("listeners", "PLAINTEXT://:9092,INSIDE://:9094"));
+        assert_eq!(
+            pairs(&environment)[1],
+            ("listeners", "PLAINTEXT://:9092,INSIDE://:9094")
+        );
+
         let mut set = of(&advertised);
-        set.listen_as_advertised(&crate::parse_properties("listeners=PLAINTEXT://:1", "f").unwrap());
+        set.listen_as_advertised(
+            &crate::parse_properties("listeners=PLAINTEXT://:1", "f").unwrap(),
+        );
         assert_eq!(set.settings.len(), 1);
     }
 
@@ -336,6 +437,7 @@ mod tests {
             (before.all, before.metadata, before.variable),
             (vec!["/a".into(), "/b".into()], "/a".into(), None)
         );
+
         let moved = of(&[("KAFKA_METADATA_LOG_DIR", "/c")]);
         let after = directories_of(&[file, moved.settings].concat());
         assert_eq!((after.all.len(), after.metadata.as_str()), (3, "/c"));
@@ -350,7 +452,12 @@ mod tests {
             ("KAFKA_LISTENER_NAME_A_SASL_JAAS_CONFIG", "hunter2"),
             ("KAFKA_NUM_PARTITIONS", "3"),
         ]);
-        let told: Vec<String> = environment.settings.iter().filter_map(Setting::told_of_variable).collect();
+        let told: Vec<String> = environment
+            .settings
+            .iter()
+            .filter_map(Setting::told_of_variable)
+            .collect();
+
         assert_eq!(
             told,
             [

@@ -25,7 +25,11 @@ impl<'s> Variables<'s> {
         all: impl IntoIterator<Item = (String, String)>,
         sources: &'s dyn ConfigSources,
     ) -> Variables<'s> {
-        Variables { all: all.into_iter().collect(), read: BTreeSet::new(), sources }
+        Variables {
+            all: all.into_iter().collect(),
+            read: BTreeSet::new(),
+            sources,
+        }
     }
 
     pub(crate) fn all(&self) -> &BTreeMap<String, String> {
@@ -34,7 +38,9 @@ impl<'s> Variables<'s> {
 
     /// Whether `name` or `name_FILE` has a value.
     pub(crate) fn has(&self, name: &str) -> bool {
-        self.text(name).or_else(|| self.text(&format!("{name}_FILE"))).is_some()
+        self.text(name)
+            .or_else(|| self.text(&format!("{name}_FILE")))
+            .is_some()
     }
 
     /// The value of `name`, or `None` if it is blank. As in Bitnami's image, the content of the file that
@@ -49,7 +55,10 @@ impl<'s> Variables<'s> {
         // The path is not shown, since the password itself may have been put there.
         match self.file(path) {
             Ok(Some(text)) if !text.trim().is_empty() => Ok(Some(text.trim().to_owned())),
-            _ => Err(refuse(&of_file, "it must name a readable file that is not empty")),
+            _ => Err(refuse(
+                &of_file,
+                "it must name a readable file that is not empty",
+            )),
         }
     }
 
@@ -67,7 +76,10 @@ impl<'s> Variables<'s> {
     }
 
     fn text(&self, name: &str) -> Option<&str> {
-        self.all.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+        self.all
+            .get(name)
+            .map(|value| value.trim())
+            .filter(|value| !value.is_empty())
     }
 
     /// Fails for a variable that sets a security key of this node in a way that would be lost: its name is
@@ -75,7 +87,9 @@ impl<'s> Variables<'s> {
     pub(crate) fn check(&self, network: &Network, layers: &Layers) -> Result<(), ConfigError> {
         for (name, value) in &self.all {
             let value = value.trim();
-            let Some(key) = key_of(&name.to_ascii_uppercase()) else { continue };
+            let Some(key) = key_of(&name.to_ascii_uppercase()) else {
+                continue;
+            };
             if value.is_empty() {
                 continue;
             }
@@ -95,8 +109,12 @@ impl<'s> Variables<'s> {
 
             // Only Bitnami's own variables can be read from a file, but a start script may have read another.
             let of_file = key.strip_suffix(".file");
-            let Some(meant) = unknown_keys::meant_security_key(of_file.unwrap_or(&key)) else { continue };
-            let is_met = layers.value(meant).is_some_and(|set| set == value || of_file.is_some());
+            let Some(meant) = unknown_keys::meant_security_key(of_file.unwrap_or(&key)) else {
+                continue;
+            };
+            let is_met = layers
+                .value(meant)
+                .is_some_and(|set| set == value || of_file.is_some());
             let asks_for_nothing = meant == CLIENT_AUTH && is_off(value);
             if network.uses(meant) && !is_met && !asks_for_nothing {
                 return Err(refuse(
@@ -105,22 +123,31 @@ impl<'s> Variables<'s> {
                 ));
             }
         }
+
         Ok(())
     }
 
     /// Fails if `name` is `KAFKA_CFG_X`, and `KAFKA_X` gives the same security key another value.
     fn check_twin(&self, name: &str, key: &str, network: &Network) -> Result<(), ConfigError> {
-        let Some(twin) = name.strip_prefix("KAFKA_CFG_").map(|rest| format!("KAFKA_{rest}")) else {
+        let Some(twin) = name
+            .strip_prefix("KAFKA_CFG_")
+            .map(|rest| format!("KAFKA_{rest}"))
+        else {
             return Ok(());
         };
         let Some(used) = keys::security_key(key).filter(|key| network.uses(key.name())) else {
             return Ok(());
         };
-        let Some((own, other)) = self.text(name).zip(self.text(&twin)) else { return Ok(()) };
+        let Some((own, other)) = self.text(name).zip(self.text(&twin)) else {
+            return Ok(());
+        };
 
         let is_image_default = own == IMAGE_MECHANISMS;
         if !is_image_default && requests(used, own) != requests(used, other) {
-            return Err(refuse(name, &format!("{twin} gives `{key}` another value; remove one of them")));
+            return Err(refuse(
+                name,
+                &format!("{twin} gives `{key}` another value; remove one of them"),
+            ));
         }
         Ok(())
     }
@@ -132,7 +159,10 @@ fn requests(key: &Key, value: &str) -> BTreeSet<String> {
     if !is_map && !matches!(key.kind(), Kind::Boolean | Kind::List) {
         return BTreeSet::from([value.to_owned()]);
     }
-    let items = value.split(',').map(|item| item.trim().to_ascii_uppercase());
+
+    let items = value
+        .split(',')
+        .map(|item| item.trim().to_ascii_uppercase());
     items.filter(|item| !item.ends_with(":PLAINTEXT")).collect()
 }
 

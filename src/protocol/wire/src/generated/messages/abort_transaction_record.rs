@@ -28,14 +28,23 @@ impl Message for AbortTransactionRecord {
             }
             Ok(true)
         })?;
-        Ok(AbortTransactionRecord { reason, unknown_tagged_fields })
+        Ok(AbortTransactionRecord {
+            reason,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "AbortTransactionRecord.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "AbortTransactionRecord.tags",
+        );
         if self.reason.is_some() {
-            tags.field(e, 0, |e| e.nullable_string(true, &self.reason, "AbortTransactionRecord.Reason"))?;
+            tags.field(e, 0, |e| {
+                e.nullable_string(true, &self.reason, "AbortTransactionRecord.Reason")
+            })?;
         }
         tags.finish(e)?;
         Ok(())

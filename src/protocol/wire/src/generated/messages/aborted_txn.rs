@@ -28,7 +28,12 @@ impl Message for AbortedTxn {
         let first_offset = d.int64("AbortedTxn.FirstOffset")?;
         let last_offset = d.int64("AbortedTxn.LastOffset")?;
         let last_stable_offset = d.int64("AbortedTxn.LastStableOffset")?;
-        Ok(AbortedTxn { producer_id, first_offset, last_offset, last_stable_offset })
+        Ok(AbortedTxn {
+            producer_id,
+            first_offset,
+            last_offset,
+            last_stable_offset,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

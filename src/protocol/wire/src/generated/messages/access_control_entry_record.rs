@@ -65,7 +65,11 @@ impl Message for AccessControlEntryRecord {
             w.int8(self.resource_type);
         });
 
-        e.string(true, &self.resource_name, "AccessControlEntryRecord.ResourceName")?;
+        e.string(
+            true,
+            &self.resource_name,
+            "AccessControlEntryRecord.ResourceName",
+        )?;
         e.int8(self.pattern_type);
         e.string(true, &self.principal, "AccessControlEntryRecord.Principal")?;
         e.string(true, &self.host, "AccessControlEntryRecord.Host")?;

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AddOffsetsToTxnRequest`: API 25, versions 0 to 4, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,8 +34,11 @@ impl Message for AddOffsetsToTxnRequest {
         let producer_id = d.int64("AddOffsetsToTxnRequest.ProducerId")?;
         let producer_epoch = d.int16("AddOffsetsToTxnRequest.ProducerEpoch")?;
         let group_id = d.string(flexible, "AddOffsetsToTxnRequest.GroupId")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AddOffsetsToTxnRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AddOffsetsToTxnRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(AddOffsetsToTxnRequest {
             transactional_id,
             producer_id,
@@ -46,7 +51,11 @@ impl Message for AddOffsetsToTxnRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        e.string(flexible, &self.transactional_id, "AddOffsetsToTxnRequest.TransactionalId")?;
+        e.string(
+            flexible,
+            &self.transactional_id,
+            "AddOffsetsToTxnRequest.TransactionalId",
+        )?;
         e.fixed::<10>(|w| {
             w.int64(self.producer_id);
             w.int16(self.producer_epoch);

@@ -26,9 +26,16 @@ impl Message for AddOffsetsToTxnResponse {
         let flexible = version >= 3;
         let throttle_time_ms = d.int32("AddOffsetsToTxnResponse.ThrottleTimeMs")?;
         let error_code = d.int16("AddOffsetsToTxnResponse.ErrorCode")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AddOffsetsToTxnResponse.tags")? } else { UnknownTags::new() };
-        Ok(AddOffsetsToTxnResponse { throttle_time_ms, error_code, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AddOffsetsToTxnResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AddOffsetsToTxnResponse {
+            throttle_time_ms,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AddPartitionsToTxnRequest`: API 24, versions 0 to 5, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -38,23 +40,37 @@ impl Message for AddPartitionsToTxnRequest {
             Vec::new()
         };
         let v3_and_below_transactional_id = if version <= 3 {
-            d.string(flexible, "AddPartitionsToTxnRequest.V3AndBelowTransactionalId")?
+            d.string(
+                flexible,
+                "AddPartitionsToTxnRequest.V3AndBelowTransactionalId",
+            )?
         } else {
             Str::new()
         };
-        let v3_and_below_producer_id =
-            if version <= 3 { d.int64("AddPartitionsToTxnRequest.V3AndBelowProducerId")? } else { 0 };
-        let v3_and_below_producer_epoch =
-            if version <= 3 { d.int16("AddPartitionsToTxnRequest.V3AndBelowProducerEpoch")? } else { 0 };
+        let v3_and_below_producer_id = if version <= 3 {
+            d.int64("AddPartitionsToTxnRequest.V3AndBelowProducerId")?
+        } else {
+            0
+        };
+        let v3_and_below_producer_epoch = if version <= 3 {
+            d.int16("AddPartitionsToTxnRequest.V3AndBelowProducerEpoch")?
+        } else {
+            0
+        };
         let v3_and_below_topics = if version <= 3 {
-            d.array(flexible, "AddPartitionsToTxnRequest.V3AndBelowTopics", |d| {
-                AddPartitionsToTxnTopic::decode(d, version)
-            })?
+            d.array(
+                flexible,
+                "AddPartitionsToTxnRequest.V3AndBelowTopics",
+                |d| AddPartitionsToTxnTopic::decode(d, version),
+            )?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AddPartitionsToTxnRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AddPartitionsToTxnRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(AddPartitionsToTxnRequest {
             transactions,
             v3_and_below_transactional_id,
@@ -69,11 +85,17 @@ impl Message for AddPartitionsToTxnRequest {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         if version >= 4 {
-            e.array(true, &self.transactions, "AddPartitionsToTxnRequest.Transactions", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.transactions,
+                "AddPartitionsToTxnRequest.Transactions",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
-            e.absent(self.transactions.is_empty(), "AddPartitionsToTxnRequest.Transactions")?;
+            e.absent(
+                self.transactions.is_empty(),
+                "AddPartitionsToTxnRequest.Transactions",
+            )?;
         }
         if version <= 3 {
             e.string(
@@ -96,7 +118,10 @@ impl Message for AddPartitionsToTxnRequest {
             }
         });
         if version > 3 {
-            e.absent(self.v3_and_below_producer_id == 0, "AddPartitionsToTxnRequest.V3AndBelowProducerId")?;
+            e.absent(
+                self.v3_and_below_producer_id == 0,
+                "AddPartitionsToTxnRequest.V3AndBelowProducerId",
+            )?;
         }
         if version > 3 {
             e.absent(
@@ -113,12 +138,21 @@ impl Message for AddPartitionsToTxnRequest {
                 |e, it| it.encode(e, version),
             )?;
         } else {
-            e.absent(self.v3_and_below_topics.is_empty(), "AddPartitionsToTxnRequest.V3AndBelowTopics")?;
+            e.absent(
+                self.v3_and_below_topics.is_empty(),
+                "AddPartitionsToTxnRequest.V3AndBelowTopics",
+            )?;
         }
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnRequest.tags",
+            )?;
         }
         Ok(())
     }
@@ -164,15 +198,27 @@ impl AddPartitionsToTxnTransaction {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.transactional_id, "AddPartitionsToTxnTransaction.TransactionalId")?;
+        e.string(
+            true,
+            &self.transactional_id,
+            "AddPartitionsToTxnTransaction.TransactionalId",
+        )?;
         e.fixed::<11>(|w| {
             w.int64(self.producer_id);
             w.int16(self.producer_epoch);
             w.boolean(self.verify_only);
         });
 
-        e.array(true, &self.topics, "AddPartitionsToTxnTransaction.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnTransaction.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "AddPartitionsToTxnTransaction.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AddPartitionsToTxnTransaction.tags",
+        )?;
         Ok(())
     }
 }
@@ -193,17 +239,33 @@ impl AddPartitionsToTxnTopic {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
         let name = d.string(flexible, "AddPartitionsToTxnTopic.Name")?;
-        let partitions = d.numbers(flexible, "AddPartitionsToTxnTopic.Partitions", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AddPartitionsToTxnTopic.tags")? } else { UnknownTags::new() };
-        Ok(AddPartitionsToTxnTopic { name, partitions, unknown_tagged_fields })
+        let partitions = d.numbers(
+            flexible,
+            "AddPartitionsToTxnTopic.Partitions",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AddPartitionsToTxnTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AddPartitionsToTxnTopic {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 3;
         e.string(flexible, &self.name, "AddPartitionsToTxnTopic.Name")?;
-        e.numbers(flexible, &self.partitions, "AddPartitionsToTxnTopic.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.partitions,
+            "AddPartitionsToTxnTopic.Partitions",
+            i32::to_be_bytes,
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnTopic.tags")?;
         } else {

@@ -29,23 +29,34 @@ impl Message for AddPartitionsToTxnResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         let throttle_time_ms = d.int32("AddPartitionsToTxnResponse.ThrottleTimeMs")?;
-        let error_code = if version >= 4 { d.int16("AddPartitionsToTxnResponse.ErrorCode")? } else { 0 };
+        let error_code = if version >= 4 {
+            d.int16("AddPartitionsToTxnResponse.ErrorCode")?
+        } else {
+            0
+        };
         let results_by_transaction = if version >= 4 {
-            d.array(true, "AddPartitionsToTxnResponse.ResultsByTransaction", |d| {
-                AddPartitionsToTxnResult::decode(d, version)
-            })?
+            d.array(
+                true,
+                "AddPartitionsToTxnResponse.ResultsByTransaction",
+                |d| AddPartitionsToTxnResult::decode(d, version),
+            )?
         } else {
             Vec::new()
         };
         let results_by_topic_v3_and_below = if version <= 3 {
-            d.array(flexible, "AddPartitionsToTxnResponse.ResultsByTopicV3AndBelow", |d| {
-                AddPartitionsToTxnTopicResult::decode(d, version)
-            })?
+            d.array(
+                flexible,
+                "AddPartitionsToTxnResponse.ResultsByTopicV3AndBelow",
+                |d| AddPartitionsToTxnTopicResult::decode(d, version),
+            )?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AddPartitionsToTxnResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AddPartitionsToTxnResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(AddPartitionsToTxnResponse {
             throttle_time_ms,
             error_code,
@@ -92,9 +103,15 @@ impl Message for AddPartitionsToTxnResponse {
             )?;
         }
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -119,15 +136,26 @@ impl AddPartitionsToTxnResult {
             AddPartitionsToTxnTopicResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("AddPartitionsToTxnResult.tags")?;
-        Ok(AddPartitionsToTxnResult { transactional_id, topic_results, unknown_tagged_fields })
+        Ok(AddPartitionsToTxnResult {
+            transactional_id,
+            topic_results,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.transactional_id, "AddPartitionsToTxnResult.TransactionalId")?;
-        e.array(true, &self.topic_results, "AddPartitionsToTxnResult.TopicResults", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.string(
+            true,
+            &self.transactional_id,
+            "AddPartitionsToTxnResult.TransactionalId",
+        )?;
+        e.array(
+            true,
+            &self.topic_results,
+            "AddPartitionsToTxnResult.TopicResults",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnResult.tags")?;
         Ok(())
     }
@@ -149,13 +177,21 @@ impl AddPartitionsToTxnTopicResult {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
         let name = d.string(flexible, "AddPartitionsToTxnTopicResult.Name")?;
-        let results_by_partition =
-            d.array(flexible, "AddPartitionsToTxnTopicResult.ResultsByPartition", |d| {
-                AddPartitionsToTxnPartitionResult::decode(d, version)
-            })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AddPartitionsToTxnTopicResult.tags")? } else { UnknownTags::new() };
-        Ok(AddPartitionsToTxnTopicResult { name, results_by_partition, unknown_tagged_fields })
+        let results_by_partition = d.array(
+            flexible,
+            "AddPartitionsToTxnTopicResult.ResultsByPartition",
+            |d| AddPartitionsToTxnPartitionResult::decode(d, version),
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AddPartitionsToTxnTopicResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AddPartitionsToTxnTopicResult {
+            name,
+            results_by_partition,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -169,9 +205,15 @@ impl AddPartitionsToTxnTopicResult {
             |e, it| it.encode(e, version),
         )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnTopicResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnTopicResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnTopicResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnTopicResult.tags",
+            )?;
         }
         Ok(())
     }
@@ -193,13 +235,18 @@ impl AddPartitionsToTxnPartitionResult {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
         let partition_index = d.int32("AddPartitionsToTxnPartitionResult.PartitionIndex")?;
-        let partition_error_code = d.int16("AddPartitionsToTxnPartitionResult.PartitionErrorCode")?;
+        let partition_error_code =
+            d.int16("AddPartitionsToTxnPartitionResult.PartitionErrorCode")?;
         let unknown_tagged_fields = if flexible {
             d.unknown_tags("AddPartitionsToTxnPartitionResult.tags")?
         } else {
             UnknownTags::new()
         };
-        Ok(AddPartitionsToTxnPartitionResult { partition_index, partition_error_code, unknown_tagged_fields })
+        Ok(AddPartitionsToTxnPartitionResult {
+            partition_index,
+            partition_error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -211,9 +258,15 @@ impl AddPartitionsToTxnPartitionResult {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnPartitionResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnPartitionResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnPartitionResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AddPartitionsToTxnPartitionResult.tags",
+            )?;
         }
         Ok(())
     }

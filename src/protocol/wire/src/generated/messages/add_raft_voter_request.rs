@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::add_raft_voter_response::AddRaftVoterResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AddRaftVoterRequest`: API 80, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,9 +54,14 @@ impl Message for AddRaftVoterRequest {
         let timeout_ms = d.int32("AddRaftVoterRequest.TimeoutMs")?;
         let voter_id = d.int32("AddRaftVoterRequest.VoterId")?;
         let voter_directory_id = d.uuid("AddRaftVoterRequest.VoterDirectoryId")?;
-        let listeners = d.array(true, "AddRaftVoterRequest.Listeners", |d| Listener::decode(d, version))?;
-        let ack_when_committed =
-            if version >= 1 { d.boolean("AddRaftVoterRequest.AckWhenCommitted")? } else { true };
+        let listeners = d.array(true, "AddRaftVoterRequest.Listeners", |d| {
+            Listener::decode(d, version)
+        })?;
+        let ack_when_committed = if version >= 1 {
+            d.boolean("AddRaftVoterRequest.AckWhenCommitted")?
+        } else {
+            true
+        };
         let unknown_tagged_fields = d.unknown_tags("AddRaftVoterRequest.tags")?;
         Ok(AddRaftVoterRequest {
             cluster_id,
@@ -76,11 +83,19 @@ impl Message for AddRaftVoterRequest {
             w.uuid(self.voter_directory_id);
         });
 
-        e.array(true, &self.listeners, "AddRaftVoterRequest.Listeners", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.listeners,
+            "AddRaftVoterRequest.Listeners",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 1 {
             e.boolean(self.ack_when_committed);
         } else {
-            e.absent(self.ack_when_committed, "AddRaftVoterRequest.AckWhenCommitted")?;
+            e.absent(
+                self.ack_when_committed,
+                "AddRaftVoterRequest.AckWhenCommitted",
+            )?;
         }
         e.unknown_tags(&self.unknown_tagged_fields, "AddRaftVoterRequest.tags")?;
         Ok(())
@@ -107,7 +122,12 @@ impl Listener {
         let host = d.string(true, "Listener.Host")?;
         let port = d.uint16("Listener.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Listener.tags")?;
-        Ok(Listener { name, host, port, unknown_tagged_fields })
+        Ok(Listener {
+            name,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

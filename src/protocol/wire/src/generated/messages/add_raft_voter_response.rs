@@ -40,7 +40,12 @@ impl Message for AddRaftVoterResponse {
         let error_code = d.int16("AddRaftVoterResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "AddRaftVoterResponse.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("AddRaftVoterResponse.tags")?;
-        Ok(AddRaftVoterResponse { throttle_time_ms, error_code, error_message, unknown_tagged_fields })
+        Ok(AddRaftVoterResponse {
+            throttle_time_ms,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -50,7 +55,11 @@ impl Message for AddRaftVoterResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "AddRaftVoterResponse.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "AddRaftVoterResponse.ErrorMessage",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AddRaftVoterResponse.tags")?;
         Ok(())
     }

@@ -36,7 +36,11 @@ impl Message for AllocateProducerIdsRequest {
         let broker_id = d.int32("AllocateProducerIdsRequest.BrokerId")?;
         let broker_epoch = d.int64("AllocateProducerIdsRequest.BrokerEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("AllocateProducerIdsRequest.tags")?;
-        Ok(AllocateProducerIdsRequest { broker_id, broker_epoch, unknown_tagged_fields })
+        Ok(AllocateProducerIdsRequest {
+            broker_id,
+            broker_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -46,7 +50,10 @@ impl Message for AllocateProducerIdsRequest {
             w.int64(self.broker_epoch);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "AllocateProducerIdsRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AllocateProducerIdsRequest.tags",
+        )?;
         Ok(())
     }
 }

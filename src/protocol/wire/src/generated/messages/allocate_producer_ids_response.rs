@@ -50,7 +50,10 @@ impl Message for AllocateProducerIdsResponse {
             w.int32(self.producer_id_len);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "AllocateProducerIdsResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AllocateProducerIdsResponse.tags",
+        )?;
         Ok(())
     }
 }

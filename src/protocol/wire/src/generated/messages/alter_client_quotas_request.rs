@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::alter_client_quotas_response::AlterClientQuotasResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AlterClientQuotasRequest`: API 49, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,18 +26,31 @@ impl Message for AlterClientQuotasRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
-        let entries =
-            d.array(flexible, "AlterClientQuotasRequest.Entries", |d| EntryData::decode(d, version))?;
+        let entries = d.array(flexible, "AlterClientQuotasRequest.Entries", |d| {
+            EntryData::decode(d, version)
+        })?;
         let validate_only = d.boolean("AlterClientQuotasRequest.ValidateOnly")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterClientQuotasRequest.tags")? } else { UnknownTags::new() };
-        Ok(AlterClientQuotasRequest { entries, validate_only, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterClientQuotasRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterClientQuotasRequest {
+            entries,
+            validate_only,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
-        e.array(flexible, &self.entries, "AlterClientQuotasRequest.Entries", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.entries,
+            "AlterClientQuotasRequest.Entries",
+            |e, it| it.encode(e, version),
+        )?;
         e.boolean(self.validate_only);
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterClientQuotasRequest.tags")?;
@@ -61,18 +76,31 @@ impl EntryData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
-        let entity = d.array(flexible, "EntryData.Entity", |d| EntityData::decode(d, version))?;
+        let entity = d.array(flexible, "EntryData.Entity", |d| {
+            EntityData::decode(d, version)
+        })?;
         let ops = d.array(flexible, "EntryData.Ops", |d| OpData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EntryData.tags")? } else { UnknownTags::new() };
-        Ok(EntryData { entity, ops, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EntryData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EntryData {
+            entity,
+            ops,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
-        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| it.encode(e, version))?;
-        e.array(flexible, &self.ops, "EntryData.Ops", |e, it| it.encode(e, version))?;
+        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| {
+            it.encode(e, version)
+        })?;
+        e.array(flexible, &self.ops, "EntryData.Ops", |e, it| {
+            it.encode(e, version)
+        })?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EntryData.tags")?;
         } else {
@@ -109,9 +137,16 @@ impl EntityData {
         let flexible = version >= 1;
         let entity_type = d.string(flexible, "EntityData.EntityType")?;
         let entity_name = d.nullable_string(flexible, "EntityData.EntityName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EntityData.tags")? } else { UnknownTags::new() };
-        Ok(EntityData { entity_type, entity_name, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EntityData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EntityData {
+            entity_type,
+            entity_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -148,9 +183,17 @@ impl OpData {
         let key = d.string(flexible, "OpData.Key")?;
         let value = d.float64("OpData.Value")?;
         let remove = d.boolean("OpData.Remove")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OpData.tags")? } else { UnknownTags::new() };
-        Ok(OpData { key, value, remove, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OpData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OpData {
+            key,
+            value,
+            remove,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -25,22 +25,41 @@ impl Message for AlterClientQuotasResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         let throttle_time_ms = d.int32("AlterClientQuotasResponse.ThrottleTimeMs")?;
-        let entries =
-            d.array(flexible, "AlterClientQuotasResponse.Entries", |d| EntryData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterClientQuotasResponse.tags")? } else { UnknownTags::new() };
-        Ok(AlterClientQuotasResponse { throttle_time_ms, entries, unknown_tagged_fields })
+        let entries = d.array(flexible, "AlterClientQuotasResponse.Entries", |d| {
+            EntryData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterClientQuotasResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterClientQuotasResponse {
+            throttle_time_ms,
+            entries,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.entries, "AlterClientQuotasResponse.Entries", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.entries,
+            "AlterClientQuotasResponse.Entries",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AlterClientQuotasResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AlterClientQuotasResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AlterClientQuotasResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AlterClientQuotasResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -76,10 +95,20 @@ impl EntryData {
         let flexible = version >= 1;
         let error_code = d.int16("EntryData.ErrorCode")?;
         let error_message = d.nullable_string(flexible, "EntryData.ErrorMessage")?;
-        let entity = d.array(flexible, "EntryData.Entity", |d| EntityData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EntryData.tags")? } else { UnknownTags::new() };
-        Ok(EntryData { error_code, error_message, entity, unknown_tagged_fields })
+        let entity = d.array(flexible, "EntryData.Entity", |d| {
+            EntityData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EntryData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EntryData {
+            error_code,
+            error_message,
+            entity,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -87,7 +116,9 @@ impl EntryData {
         let flexible = version >= 1;
         e.int16(self.error_code);
         e.nullable_string(flexible, &self.error_message, "EntryData.ErrorMessage")?;
-        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| it.encode(e, version))?;
+        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| {
+            it.encode(e, version)
+        })?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EntryData.tags")?;
         } else {
@@ -124,9 +155,16 @@ impl EntityData {
         let flexible = version >= 1;
         let entity_type = d.string(flexible, "EntityData.EntityType")?;
         let entity_name = d.nullable_string(flexible, "EntityData.EntityName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EntityData.tags")? } else { UnknownTags::new() };
-        Ok(EntityData { entity_type, entity_name, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EntityData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EntityData {
+            entity_type,
+            entity_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

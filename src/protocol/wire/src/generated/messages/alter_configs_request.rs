@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::alter_configs_response::AlterConfigsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AlterConfigsRequest`: API 33, versions 0 to 2, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,18 +26,31 @@ impl Message for AlterConfigsRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        let resources =
-            d.array(flexible, "AlterConfigsRequest.Resources", |d| AlterConfigsResource::decode(d, version))?;
+        let resources = d.array(flexible, "AlterConfigsRequest.Resources", |d| {
+            AlterConfigsResource::decode(d, version)
+        })?;
         let validate_only = d.boolean("AlterConfigsRequest.ValidateOnly")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterConfigsRequest.tags")? } else { UnknownTags::new() };
-        Ok(AlterConfigsRequest { resources, validate_only, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterConfigsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterConfigsRequest {
+            resources,
+            validate_only,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.array(flexible, &self.resources, "AlterConfigsRequest.Resources", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.resources,
+            "AlterConfigsRequest.Resources",
+            |e, it| it.encode(e, version),
+        )?;
         e.boolean(self.validate_only);
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsRequest.tags")?;
@@ -65,19 +80,37 @@ impl AlterConfigsResource {
         let flexible = version >= 2;
         let resource_type = d.int8("AlterConfigsResource.ResourceType")?;
         let resource_name = d.string(flexible, "AlterConfigsResource.ResourceName")?;
-        let configs =
-            d.array(flexible, "AlterConfigsResource.Configs", |d| AlterableConfig::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterConfigsResource.tags")? } else { UnknownTags::new() };
-        Ok(AlterConfigsResource { resource_type, resource_name, configs, unknown_tagged_fields })
+        let configs = d.array(flexible, "AlterConfigsResource.Configs", |d| {
+            AlterableConfig::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterConfigsResource.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterConfigsResource {
+            resource_type,
+            resource_name,
+            configs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "AlterConfigsResource.ResourceName")?;
-        e.array(flexible, &self.configs, "AlterConfigsResource.Configs", |e, it| it.encode(e, version))?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "AlterConfigsResource.ResourceName",
+        )?;
+        e.array(
+            flexible,
+            &self.configs,
+            "AlterConfigsResource.Configs",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResource.tags")?;
         } else {
@@ -114,9 +147,16 @@ impl AlterableConfig {
         let flexible = version >= 2;
         let name = d.string(flexible, "AlterableConfig.Name")?;
         let value = d.nullable_string(flexible, "AlterableConfig.Value")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterableConfig.tags")? } else { UnknownTags::new() };
-        Ok(AlterableConfig { name, value, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterableConfig.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterableConfig {
+            name,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -28,16 +28,28 @@ impl Message for AlterConfigsResponse {
         let responses = d.array(flexible, "AlterConfigsResponse.Responses", |d| {
             AlterConfigsResourceResponse::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterConfigsResponse.tags")? } else { UnknownTags::new() };
-        Ok(AlterConfigsResponse { throttle_time_ms, responses, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterConfigsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterConfigsResponse {
+            throttle_time_ms,
+            responses,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.responses, "AlterConfigsResponse.Responses", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.responses,
+            "AlterConfigsResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResponse.tags")?;
         } else {
@@ -79,11 +91,15 @@ impl AlterConfigsResourceResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 2;
         let error_code = d.int16("AlterConfigsResourceResponse.ErrorCode")?;
-        let error_message = d.nullable_string(flexible, "AlterConfigsResourceResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(flexible, "AlterConfigsResourceResponse.ErrorMessage")?;
         let resource_type = d.int8("AlterConfigsResourceResponse.ResourceType")?;
         let resource_name = d.string(flexible, "AlterConfigsResourceResponse.ResourceName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterConfigsResourceResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterConfigsResourceResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(AlterConfigsResourceResponse {
             error_code,
             error_message,
@@ -97,13 +113,27 @@ impl AlterConfigsResourceResponse {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "AlterConfigsResourceResponse.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "AlterConfigsResourceResponse.ErrorMessage",
+        )?;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "AlterConfigsResourceResponse.ResourceName")?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "AlterConfigsResourceResponse.ResourceName",
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResourceResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AlterConfigsResourceResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AlterConfigsResourceResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AlterConfigsResourceResponse.tags",
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::alter_partition_reassignments_response::AlterPartitionReassignmentsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AlterPartitionReassignmentsRequest`: API 45, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,10 +72,16 @@ impl Message for AlterPartitionReassignmentsRequest {
             )?;
         }
 
-        e.array(true, &self.topics, "AlterPartitionReassignmentsRequest.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterPartitionReassignmentsRequest.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "AlterPartitionReassignmentsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterPartitionReassignmentsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -93,16 +101,26 @@ impl ReassignableTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "ReassignableTopic.Name")?;
-        let partitions =
-            d.array(true, "ReassignableTopic.Partitions", |d| ReassignablePartition::decode(d, version))?;
+        let partitions = d.array(true, "ReassignableTopic.Partitions", |d| {
+            ReassignablePartition::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReassignableTopic.tags")?;
-        Ok(ReassignableTopic { name, partitions, unknown_tagged_fields })
+        Ok(ReassignableTopic {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "ReassignableTopic.Name")?;
-        e.array(true, &self.partitions, "ReassignableTopic.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "ReassignableTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReassignableTopic.tags")?;
         Ok(())
     }
@@ -123,15 +141,25 @@ impl ReassignablePartition {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("ReassignablePartition.PartitionIndex")?;
-        let replicas = d.nullable_numbers(true, "ReassignablePartition.Replicas", i32::from_be_bytes)?;
+        let replicas =
+            d.nullable_numbers(true, "ReassignablePartition.Replicas", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("ReassignablePartition.tags")?;
-        Ok(ReassignablePartition { partition_index, replicas, unknown_tagged_fields })
+        Ok(ReassignablePartition {
+            partition_index,
+            replicas,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.int32(self.partition_index);
-        e.nullable_numbers(true, &self.replicas, "ReassignablePartition.Replicas", i32::to_be_bytes)?;
+        e.nullable_numbers(
+            true,
+            &self.replicas,
+            "ReassignablePartition.Replicas",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReassignablePartition.tags")?;
         Ok(())
     }

@@ -50,7 +50,8 @@ impl Message for AlterPartitionReassignmentsResponse {
             true
         };
         let error_code = d.int16("AlterPartitionReassignmentsResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "AlterPartitionReassignmentsResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "AlterPartitionReassignmentsResponse.ErrorMessage")?;
         let responses = d.array(true, "AlterPartitionReassignmentsResponse.Responses", |d| {
             ReassignableTopicResponse::decode(d, version)
         })?;
@@ -75,11 +76,21 @@ impl Message for AlterPartitionReassignmentsResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "AlterPartitionReassignmentsResponse.ErrorMessage")?;
-        e.array(true, &self.responses, "AlterPartitionReassignmentsResponse.Responses", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterPartitionReassignmentsResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "AlterPartitionReassignmentsResponse.ErrorMessage",
+        )?;
+        e.array(
+            true,
+            &self.responses,
+            "AlterPartitionReassignmentsResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterPartitionReassignmentsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -103,16 +114,26 @@ impl ReassignableTopicResponse {
             ReassignablePartitionResponse::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("ReassignableTopicResponse.tags")?;
-        Ok(ReassignableTopicResponse { name, partitions, unknown_tagged_fields })
+        Ok(ReassignableTopicResponse {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "ReassignableTopicResponse.Name")?;
-        e.array(true, &self.partitions, "ReassignableTopicResponse.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ReassignableTopicResponse.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "ReassignableTopicResponse.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ReassignableTopicResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -146,7 +167,8 @@ impl ReassignablePartitionResponse {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("ReassignablePartitionResponse.PartitionIndex")?;
         let error_code = d.int16("ReassignablePartitionResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "ReassignablePartitionResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "ReassignablePartitionResponse.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("ReassignablePartitionResponse.tags")?;
         Ok(ReassignablePartitionResponse {
             partition_index,
@@ -163,8 +185,15 @@ impl ReassignablePartitionResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "ReassignablePartitionResponse.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ReassignablePartitionResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "ReassignablePartitionResponse.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ReassignablePartitionResponse.tags",
+        )?;
         Ok(())
     }
 }

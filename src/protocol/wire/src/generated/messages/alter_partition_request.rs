@@ -40,9 +40,16 @@ impl Message for AlterPartitionRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let broker_id = d.int32("AlterPartitionRequest.BrokerId")?;
         let broker_epoch = d.int64("AlterPartitionRequest.BrokerEpoch")?;
-        let topics = d.array(true, "AlterPartitionRequest.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "AlterPartitionRequest.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("AlterPartitionRequest.tags")?;
-        Ok(AlterPartitionRequest { broker_id, broker_epoch, topics, unknown_tagged_fields })
+        Ok(AlterPartitionRequest {
+            broker_id,
+            broker_epoch,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -52,7 +59,12 @@ impl Message for AlterPartitionRequest {
             w.int64(self.broker_epoch);
         });
 
-        e.array(true, &self.topics, "AlterPartitionRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "AlterPartitionRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AlterPartitionRequest.tags")?;
         Ok(())
     }
@@ -73,15 +85,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("TopicData.TopicId")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }
@@ -117,7 +137,9 @@ impl PartitionData {
             Vec::new()
         };
         let new_isr_with_epochs = if version >= 3 {
-            d.array(true, "PartitionData.NewIsrWithEpochs", |d| BrokerState::decode(d, version))?
+            d.array(true, "PartitionData.NewIsrWithEpochs", |d| {
+                BrokerState::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
@@ -143,16 +165,27 @@ impl PartitionData {
         });
 
         if version <= 2 {
-            e.numbers(true, &self.new_isr, "PartitionData.NewIsr", i32::to_be_bytes)?;
+            e.numbers(
+                true,
+                &self.new_isr,
+                "PartitionData.NewIsr",
+                i32::to_be_bytes,
+            )?;
         } else {
             e.absent(self.new_isr.is_empty(), "PartitionData.NewIsr")?;
         }
         if version >= 3 {
-            e.array(true, &self.new_isr_with_epochs, "PartitionData.NewIsrWithEpochs", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.new_isr_with_epochs,
+                "PartitionData.NewIsrWithEpochs",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
-            e.absent(self.new_isr_with_epochs.is_empty(), "PartitionData.NewIsrWithEpochs")?;
+            e.absent(
+                self.new_isr_with_epochs.is_empty(),
+                "PartitionData.NewIsrWithEpochs",
+            )?;
         }
         e.fixed::<5>(|w| {
             w.int8(self.leader_recovery_state);
@@ -177,7 +210,11 @@ pub struct BrokerState {
 
 impl Default for BrokerState {
     fn default() -> Self {
-        BrokerState { broker_id: 0, broker_epoch: -1, unknown_tagged_fields: UnknownTags::new() }
+        BrokerState {
+            broker_id: 0,
+            broker_epoch: -1,
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -187,7 +224,11 @@ impl BrokerState {
         let broker_id = d.int32("BrokerState.BrokerId")?;
         let broker_epoch = d.int64("BrokerState.BrokerEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("BrokerState.tags")?;
-        Ok(BrokerState { broker_id, broker_epoch, unknown_tagged_fields })
+        Ok(BrokerState {
+            broker_id,
+            broker_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -29,9 +29,16 @@ impl Message for AlterPartitionResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("AlterPartitionResponse.ThrottleTimeMs")?;
         let error_code = d.int16("AlterPartitionResponse.ErrorCode")?;
-        let topics = d.array(true, "AlterPartitionResponse.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "AlterPartitionResponse.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("AlterPartitionResponse.tags")?;
-        Ok(AlterPartitionResponse { throttle_time_ms, error_code, topics, unknown_tagged_fields })
+        Ok(AlterPartitionResponse {
+            throttle_time_ms,
+            error_code,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -41,7 +48,12 @@ impl Message for AlterPartitionResponse {
             w.int16(self.error_code);
         });
 
-        e.array(true, &self.topics, "AlterPartitionResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "AlterPartitionResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AlterPartitionResponse.tags")?;
         Ok(())
     }
@@ -62,15 +74,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("TopicData.TopicId")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }

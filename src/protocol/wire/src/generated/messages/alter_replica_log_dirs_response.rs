@@ -28,22 +28,38 @@ impl Message for AlterReplicaLogDirsResponse {
         let results = d.array(flexible, "AlterReplicaLogDirsResponse.Results", |d| {
             AlterReplicaLogDirTopicResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterReplicaLogDirsResponse.tags")? } else { UnknownTags::new() };
-        Ok(AlterReplicaLogDirsResponse { throttle_time_ms, results, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterReplicaLogDirsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterReplicaLogDirsResponse {
+            throttle_time_ms,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.results, "AlterReplicaLogDirsResponse.Results", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.results,
+            "AlterReplicaLogDirsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AlterReplicaLogDirsResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AlterReplicaLogDirsResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AlterReplicaLogDirsResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AlterReplicaLogDirsResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -68,22 +84,42 @@ impl AlterReplicaLogDirTopicResult {
         let partitions = d.array(flexible, "AlterReplicaLogDirTopicResult.Partitions", |d| {
             AlterReplicaLogDirPartitionResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterReplicaLogDirTopicResult.tags")? } else { UnknownTags::new() };
-        Ok(AlterReplicaLogDirTopicResult { topic_name, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterReplicaLogDirTopicResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterReplicaLogDirTopicResult {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
-        e.string(flexible, &self.topic_name, "AlterReplicaLogDirTopicResult.TopicName")?;
-        e.array(flexible, &self.partitions, "AlterReplicaLogDirTopicResult.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.string(
+            flexible,
+            &self.topic_name,
+            "AlterReplicaLogDirTopicResult.TopicName",
+        )?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "AlterReplicaLogDirTopicResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AlterReplicaLogDirTopicResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AlterReplicaLogDirTopicResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AlterReplicaLogDirTopicResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AlterReplicaLogDirTopicResult.tags",
+            )?;
         }
         Ok(())
     }
@@ -111,7 +147,11 @@ impl AlterReplicaLogDirPartitionResult {
         } else {
             UnknownTags::new()
         };
-        Ok(AlterReplicaLogDirPartitionResult { partition_index, error_code, unknown_tagged_fields })
+        Ok(AlterReplicaLogDirPartitionResult {
+            partition_index,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -123,9 +163,15 @@ impl AlterReplicaLogDirPartitionResult {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AlterReplicaLogDirPartitionResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AlterReplicaLogDirPartitionResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AlterReplicaLogDirPartitionResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AlterReplicaLogDirPartitionResult.tags",
+            )?;
         }
         Ok(())
     }

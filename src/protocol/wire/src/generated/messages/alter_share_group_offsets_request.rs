@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::alter_share_group_offsets_response::AlterShareGroupOffsetsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AlterShareGroupOffsetsRequest`: API 91, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,14 +30,30 @@ impl Message for AlterShareGroupOffsetsRequest {
             AlterShareGroupOffsetsRequestTopic::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("AlterShareGroupOffsetsRequest.tags")?;
-        Ok(AlterShareGroupOffsetsRequest { group_id, topics, unknown_tagged_fields })
+        Ok(AlterShareGroupOffsetsRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(true, &self.group_id, "AlterShareGroupOffsetsRequest.GroupId")?;
-        e.array(true, &self.topics, "AlterShareGroupOffsetsRequest.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterShareGroupOffsetsRequest.tags")?;
+        e.string(
+            true,
+            &self.group_id,
+            "AlterShareGroupOffsetsRequest.GroupId",
+        )?;
+        e.array(
+            true,
+            &self.topics,
+            "AlterShareGroupOffsetsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterShareGroupOffsetsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -59,16 +77,30 @@ impl AlterShareGroupOffsetsRequestTopic {
             AlterShareGroupOffsetsRequestPartition::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("AlterShareGroupOffsetsRequestTopic.tags")?;
-        Ok(AlterShareGroupOffsetsRequestTopic { topic_name, partitions, unknown_tagged_fields })
+        Ok(AlterShareGroupOffsetsRequestTopic {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.topic_name, "AlterShareGroupOffsetsRequestTopic.TopicName")?;
-        e.array(true, &self.partitions, "AlterShareGroupOffsetsRequestTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterShareGroupOffsetsRequestTopic.tags")?;
+        e.string(
+            true,
+            &self.topic_name,
+            "AlterShareGroupOffsetsRequestTopic.TopicName",
+        )?;
+        e.array(
+            true,
+            &self.partitions,
+            "AlterShareGroupOffsetsRequestTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterShareGroupOffsetsRequestTopic.tags",
+        )?;
         Ok(())
     }
 }
@@ -89,8 +121,13 @@ impl AlterShareGroupOffsetsRequestPartition {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("AlterShareGroupOffsetsRequestPartition.PartitionIndex")?;
         let start_offset = d.int64("AlterShareGroupOffsetsRequestPartition.StartOffset")?;
-        let unknown_tagged_fields = d.unknown_tags("AlterShareGroupOffsetsRequestPartition.tags")?;
-        Ok(AlterShareGroupOffsetsRequestPartition { partition_index, start_offset, unknown_tagged_fields })
+        let unknown_tagged_fields =
+            d.unknown_tags("AlterShareGroupOffsetsRequestPartition.tags")?;
+        Ok(AlterShareGroupOffsetsRequestPartition {
+            partition_index,
+            start_offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -100,7 +137,10 @@ impl AlterShareGroupOffsetsRequestPartition {
             w.int64(self.start_offset);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterShareGroupOffsetsRequestPartition.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterShareGroupOffsetsRequestPartition.tags",
+        )?;
         Ok(())
     }
 }

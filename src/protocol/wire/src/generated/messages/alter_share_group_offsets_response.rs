@@ -31,7 +31,8 @@ impl Message for AlterShareGroupOffsetsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("AlterShareGroupOffsetsResponse.ThrottleTimeMs")?;
         let error_code = d.int16("AlterShareGroupOffsetsResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "AlterShareGroupOffsetsResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "AlterShareGroupOffsetsResponse.ErrorMessage")?;
         let responses = d.array(true, "AlterShareGroupOffsetsResponse.Responses", |d| {
             AlterShareGroupOffsetsResponseTopic::decode(d, version)
         })?;
@@ -52,11 +53,21 @@ impl Message for AlterShareGroupOffsetsResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "AlterShareGroupOffsetsResponse.ErrorMessage")?;
-        e.array(true, &self.responses, "AlterShareGroupOffsetsResponse.Responses", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterShareGroupOffsetsResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "AlterShareGroupOffsetsResponse.ErrorMessage",
+        )?;
+        e.array(
+            true,
+            &self.responses,
+            "AlterShareGroupOffsetsResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterShareGroupOffsetsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -79,21 +90,38 @@ impl AlterShareGroupOffsetsResponseTopic {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "AlterShareGroupOffsetsResponseTopic.TopicName")?;
         let topic_id = d.uuid("AlterShareGroupOffsetsResponseTopic.TopicId")?;
-        let partitions = d.array(true, "AlterShareGroupOffsetsResponseTopic.Partitions", |d| {
-            AlterShareGroupOffsetsResponsePartition::decode(d, version)
-        })?;
+        let partitions = d.array(
+            true,
+            "AlterShareGroupOffsetsResponseTopic.Partitions",
+            |d| AlterShareGroupOffsetsResponsePartition::decode(d, version),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("AlterShareGroupOffsetsResponseTopic.tags")?;
-        Ok(AlterShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions, unknown_tagged_fields })
+        Ok(AlterShareGroupOffsetsResponseTopic {
+            topic_name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.topic_name, "AlterShareGroupOffsetsResponseTopic.TopicName")?;
+        e.string(
+            true,
+            &self.topic_name,
+            "AlterShareGroupOffsetsResponseTopic.TopicName",
+        )?;
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "AlterShareGroupOffsetsResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterShareGroupOffsetsResponseTopic.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "AlterShareGroupOffsetsResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterShareGroupOffsetsResponseTopic.tags",
+        )?;
         Ok(())
     }
 }
@@ -118,7 +146,8 @@ impl AlterShareGroupOffsetsResponsePartition {
         let error_code = d.int16("AlterShareGroupOffsetsResponsePartition.ErrorCode")?;
         let error_message =
             d.nullable_string(true, "AlterShareGroupOffsetsResponsePartition.ErrorMessage")?;
-        let unknown_tagged_fields = d.unknown_tags("AlterShareGroupOffsetsResponsePartition.tags")?;
+        let unknown_tagged_fields =
+            d.unknown_tags("AlterShareGroupOffsetsResponsePartition.tags")?;
         Ok(AlterShareGroupOffsetsResponsePartition {
             partition_index,
             error_code,
@@ -134,8 +163,15 @@ impl AlterShareGroupOffsetsResponsePartition {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "AlterShareGroupOffsetsResponsePartition.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterShareGroupOffsetsResponsePartition.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "AlterShareGroupOffsetsResponsePartition.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterShareGroupOffsetsResponsePartition.tags",
+        )?;
         Ok(())
     }
 }

@@ -6,7 +6,9 @@
 use bytes::Bytes;
 
 use super::alter_user_scram_credentials_response::AlterUserScramCredentialsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `AlterUserScramCredentialsRequest`: API 51, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,18 +34,31 @@ impl Message for AlterUserScramCredentialsRequest {
             ScramCredentialUpsertion::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("AlterUserScramCredentialsRequest.tags")?;
-        Ok(AlterUserScramCredentialsRequest { deletions, upsertions, unknown_tagged_fields })
+        Ok(AlterUserScramCredentialsRequest {
+            deletions,
+            upsertions,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.deletions, "AlterUserScramCredentialsRequest.Deletions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.upsertions, "AlterUserScramCredentialsRequest.Upsertions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterUserScramCredentialsRequest.tags")?;
+        e.array(
+            true,
+            &self.deletions,
+            "AlterUserScramCredentialsRequest.Deletions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.upsertions,
+            "AlterUserScramCredentialsRequest.Upsertions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterUserScramCredentialsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -65,7 +80,11 @@ impl ScramCredentialDeletion {
         let name = d.string(true, "ScramCredentialDeletion.Name")?;
         let mechanism = d.int8("ScramCredentialDeletion.Mechanism")?;
         let unknown_tagged_fields = d.unknown_tags("ScramCredentialDeletion.tags")?;
-        Ok(ScramCredentialDeletion { name, mechanism, unknown_tagged_fields })
+        Ok(ScramCredentialDeletion {
+            name,
+            mechanism,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -122,7 +141,11 @@ impl ScramCredentialUpsertion {
         });
 
         e.bytes(true, &self.salt, "ScramCredentialUpsertion.Salt")?;
-        e.bytes(true, &self.salted_password, "ScramCredentialUpsertion.SaltedPassword")?;
+        e.bytes(
+            true,
+            &self.salted_password,
+            "ScramCredentialUpsertion.SaltedPassword",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ScramCredentialUpsertion.tags")?;
         Ok(())
     }

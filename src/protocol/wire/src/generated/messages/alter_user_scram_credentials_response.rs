@@ -28,16 +28,26 @@ impl Message for AlterUserScramCredentialsResponse {
             AlterUserScramCredentialsResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("AlterUserScramCredentialsResponse.tags")?;
-        Ok(AlterUserScramCredentialsResponse { throttle_time_ms, results, unknown_tagged_fields })
+        Ok(AlterUserScramCredentialsResponse {
+            throttle_time_ms,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.results, "AlterUserScramCredentialsResponse.Results", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterUserScramCredentialsResponse.tags")?;
+        e.array(
+            true,
+            &self.results,
+            "AlterUserScramCredentialsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterUserScramCredentialsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -71,17 +81,30 @@ impl AlterUserScramCredentialsResult {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let user = d.string(true, "AlterUserScramCredentialsResult.User")?;
         let error_code = d.int16("AlterUserScramCredentialsResult.ErrorCode")?;
-        let error_message = d.nullable_string(true, "AlterUserScramCredentialsResult.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "AlterUserScramCredentialsResult.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("AlterUserScramCredentialsResult.tags")?;
-        Ok(AlterUserScramCredentialsResult { user, error_code, error_message, unknown_tagged_fields })
+        Ok(AlterUserScramCredentialsResult {
+            user,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.user, "AlterUserScramCredentialsResult.User")?;
         e.int16(self.error_code);
-        e.nullable_string(true, &self.error_message, "AlterUserScramCredentialsResult.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AlterUserScramCredentialsResult.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "AlterUserScramCredentialsResult.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AlterUserScramCredentialsResult.tags",
+        )?;
         Ok(())
     }
 }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::api_versions_response::ApiVersionsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ApiVersionsRequest`: API 18, versions 0 to 5, flexible from 3.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,18 +44,31 @@ impl Message for ApiVersionsRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        let client_software_name =
-            if version >= 3 { d.string(true, "ApiVersionsRequest.ClientSoftwareName")? } else { Str::new() };
+        let client_software_name = if version >= 3 {
+            d.string(true, "ApiVersionsRequest.ClientSoftwareName")?
+        } else {
+            Str::new()
+        };
         let client_software_version = if version >= 3 {
             d.string(true, "ApiVersionsRequest.ClientSoftwareVersion")?
         } else {
             Str::new()
         };
-        let cluster_id =
-            if version >= 5 { d.nullable_string(true, "ApiVersionsRequest.ClusterId")? } else { None };
-        let node_id = if version >= 5 { d.int32("ApiVersionsRequest.NodeId")? } else { -1 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ApiVersionsRequest.tags")? } else { UnknownTags::new() };
+        let cluster_id = if version >= 5 {
+            d.nullable_string(true, "ApiVersionsRequest.ClusterId")?
+        } else {
+            None
+        };
+        let node_id = if version >= 5 {
+            d.int32("ApiVersionsRequest.NodeId")?
+        } else {
+            -1
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ApiVersionsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(ApiVersionsRequest {
             client_software_name,
             client_software_version,
@@ -67,10 +82,18 @@ impl Message for ApiVersionsRequest {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         if version >= 3 {
-            e.string(true, &self.client_software_name, "ApiVersionsRequest.ClientSoftwareName")?;
+            e.string(
+                true,
+                &self.client_software_name,
+                "ApiVersionsRequest.ClientSoftwareName",
+            )?;
         }
         if version >= 3 {
-            e.string(true, &self.client_software_version, "ApiVersionsRequest.ClientSoftwareVersion")?;
+            e.string(
+                true,
+                &self.client_software_version,
+                "ApiVersionsRequest.ClientSoftwareVersion",
+            )?;
         }
         if version >= 5 {
             e.nullable_string(true, &self.cluster_id, "ApiVersionsRequest.ClusterId")?;

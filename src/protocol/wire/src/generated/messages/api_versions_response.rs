@@ -54,9 +54,14 @@ impl Message for ApiVersionsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         let error_code = d.int16("ApiVersionsResponse.ErrorCode")?;
-        let api_keys =
-            d.array(flexible, "ApiVersionsResponse.ApiKeys", |d| ApiVersion::decode(d, version))?;
-        let throttle_time_ms = if version >= 1 { d.int32("ApiVersionsResponse.ThrottleTimeMs")? } else { 0 };
+        let api_keys = d.array(flexible, "ApiVersionsResponse.ApiKeys", |d| {
+            ApiVersion::decode(d, version)
+        })?;
+        let throttle_time_ms = if version >= 1 {
+            d.int32("ApiVersionsResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let mut supported_features = Vec::new();
         let mut finalized_features_epoch = -1;
         let mut finalized_features = Vec::new();
@@ -65,15 +70,20 @@ impl Message for ApiVersionsResponse {
             d.tags("ApiVersionsResponse.tags", |d, tag| {
                 match tag {
                     0 => {
-                        supported_features = d.array(true, "ApiVersionsResponse.SupportedFeatures", |d| {
-                            SupportedFeatureKey::decode(d, version)
-                        })?
+                        supported_features =
+                            d.array(true, "ApiVersionsResponse.SupportedFeatures", |d| {
+                                SupportedFeatureKey::decode(d, version)
+                            })?
                     }
-                    1 => finalized_features_epoch = d.int64("ApiVersionsResponse.FinalizedFeaturesEpoch")?,
+                    1 => {
+                        finalized_features_epoch =
+                            d.int64("ApiVersionsResponse.FinalizedFeaturesEpoch")?
+                    }
                     2 => {
-                        finalized_features = d.array(true, "ApiVersionsResponse.FinalizedFeatures", |d| {
-                            FinalizedFeatureKey::decode(d, version)
-                        })?
+                        finalized_features =
+                            d.array(true, "ApiVersionsResponse.FinalizedFeatures", |d| {
+                                FinalizedFeatureKey::decode(d, version)
+                            })?
                     }
                     3 => zk_migration_ready = d.boolean("ApiVersionsResponse.ZkMigrationReady")?,
                     _ => return Ok(false),
@@ -99,7 +109,12 @@ impl Message for ApiVersionsResponse {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         e.int16(self.error_code);
-        e.array(flexible, &self.api_keys, "ApiVersionsResponse.ApiKeys", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.api_keys,
+            "ApiVersionsResponse.ApiKeys",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 1 {
             e.int32(self.throttle_time_ms);
         }
@@ -165,9 +180,17 @@ impl ApiVersion {
         let api_key = d.int16("ApiVersion.ApiKey")?;
         let min_version = d.int16("ApiVersion.MinVersion")?;
         let max_version = d.int16("ApiVersion.MaxVersion")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ApiVersion.tags")? } else { UnknownTags::new() };
-        Ok(ApiVersion { api_key, min_version, max_version, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ApiVersion.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ApiVersion {
+            api_key,
+            min_version,
+            max_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -209,7 +232,12 @@ impl SupportedFeatureKey {
         let min_version = d.int16("SupportedFeatureKey.MinVersion")?;
         let max_version = d.int16("SupportedFeatureKey.MaxVersion")?;
         let unknown_tagged_fields = d.unknown_tags("SupportedFeatureKey.tags")?;
-        Ok(SupportedFeatureKey { name, min_version, max_version, unknown_tagged_fields })
+        Ok(SupportedFeatureKey {
+            name,
+            min_version,
+            max_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -246,7 +274,12 @@ impl FinalizedFeatureKey {
         let max_version_level = d.int16("FinalizedFeatureKey.MaxVersionLevel")?;
         let min_version_level = d.int16("FinalizedFeatureKey.MinVersionLevel")?;
         let unknown_tagged_fields = d.unknown_tags("FinalizedFeatureKey.tags")?;
-        Ok(FinalizedFeatureKey { name, max_version_level, min_version_level, unknown_tagged_fields })
+        Ok(FinalizedFeatureKey {
+            name,
+            max_version_level,
+            min_version_level,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -40,10 +40,16 @@ impl Message for AssignReplicasToDirsRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let broker_id = d.int32("AssignReplicasToDirsRequest.BrokerId")?;
         let broker_epoch = d.int64("AssignReplicasToDirsRequest.BrokerEpoch")?;
-        let directories =
-            d.array(true, "AssignReplicasToDirsRequest.Directories", |d| DirectoryData::decode(d, version))?;
+        let directories = d.array(true, "AssignReplicasToDirsRequest.Directories", |d| {
+            DirectoryData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("AssignReplicasToDirsRequest.tags")?;
-        Ok(AssignReplicasToDirsRequest { broker_id, broker_epoch, directories, unknown_tagged_fields })
+        Ok(AssignReplicasToDirsRequest {
+            broker_id,
+            broker_epoch,
+            directories,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -53,10 +59,16 @@ impl Message for AssignReplicasToDirsRequest {
             w.int64(self.broker_epoch);
         });
 
-        e.array(true, &self.directories, "AssignReplicasToDirsRequest.Directories", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AssignReplicasToDirsRequest.tags")?;
+        e.array(
+            true,
+            &self.directories,
+            "AssignReplicasToDirsRequest.Directories",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AssignReplicasToDirsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -76,15 +88,23 @@ impl DirectoryData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let id = d.uuid("DirectoryData.Id")?;
-        let topics = d.array(true, "DirectoryData.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "DirectoryData.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DirectoryData.tags")?;
-        Ok(DirectoryData { id, topics, unknown_tagged_fields })
+        Ok(DirectoryData {
+            id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.id);
-        e.array(true, &self.topics, "DirectoryData.Topics", |e, it| it.encode(e, version))?;
+        e.array(true, &self.topics, "DirectoryData.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "DirectoryData.tags")?;
         Ok(())
     }
@@ -105,15 +125,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("TopicData.TopicId")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }
@@ -133,7 +161,10 @@ impl PartitionData {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("PartitionData.PartitionIndex")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
-        Ok(PartitionData { partition_index, unknown_tagged_fields })
+        Ok(PartitionData {
+            partition_index,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

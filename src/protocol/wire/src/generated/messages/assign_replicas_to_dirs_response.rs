@@ -29,10 +29,16 @@ impl Message for AssignReplicasToDirsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("AssignReplicasToDirsResponse.ThrottleTimeMs")?;
         let error_code = d.int16("AssignReplicasToDirsResponse.ErrorCode")?;
-        let directories =
-            d.array(true, "AssignReplicasToDirsResponse.Directories", |d| DirectoryData::decode(d, version))?;
+        let directories = d.array(true, "AssignReplicasToDirsResponse.Directories", |d| {
+            DirectoryData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("AssignReplicasToDirsResponse.tags")?;
-        Ok(AssignReplicasToDirsResponse { throttle_time_ms, error_code, directories, unknown_tagged_fields })
+        Ok(AssignReplicasToDirsResponse {
+            throttle_time_ms,
+            error_code,
+            directories,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -42,10 +48,16 @@ impl Message for AssignReplicasToDirsResponse {
             w.int16(self.error_code);
         });
 
-        e.array(true, &self.directories, "AssignReplicasToDirsResponse.Directories", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "AssignReplicasToDirsResponse.tags")?;
+        e.array(
+            true,
+            &self.directories,
+            "AssignReplicasToDirsResponse.Directories",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "AssignReplicasToDirsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -65,15 +77,23 @@ impl DirectoryData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let id = d.uuid("DirectoryData.Id")?;
-        let topics = d.array(true, "DirectoryData.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "DirectoryData.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DirectoryData.tags")?;
-        Ok(DirectoryData { id, topics, unknown_tagged_fields })
+        Ok(DirectoryData {
+            id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.id);
-        e.array(true, &self.topics, "DirectoryData.Topics", |e, it| it.encode(e, version))?;
+        e.array(true, &self.topics, "DirectoryData.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "DirectoryData.tags")?;
         Ok(())
     }
@@ -94,15 +114,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("TopicData.TopicId")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }
@@ -125,7 +153,11 @@ impl PartitionData {
         let partition_index = d.int32("PartitionData.PartitionIndex")?;
         let error_code = d.int16("PartitionData.ErrorCode")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
-        Ok(PartitionData { partition_index, error_code, unknown_tagged_fields })
+        Ok(PartitionData {
+            partition_index,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::begin_quorum_epoch_response::BeginQuorumEpochResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `BeginQuorumEpochRequest`: API 53, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,31 +45,59 @@ impl Message for BeginQuorumEpochRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         let cluster_id = d.nullable_string(flexible, "BeginQuorumEpochRequest.ClusterId")?;
-        let voter_id = if version >= 1 { d.int32("BeginQuorumEpochRequest.VoterId")? } else { -1 };
-        let topics =
-            d.array(flexible, "BeginQuorumEpochRequest.Topics", |d| TopicData::decode(d, version))?;
+        let voter_id = if version >= 1 {
+            d.int32("BeginQuorumEpochRequest.VoterId")?
+        } else {
+            -1
+        };
+        let topics = d.array(flexible, "BeginQuorumEpochRequest.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let leader_endpoints = if version >= 1 {
-            d.array(true, "BeginQuorumEpochRequest.LeaderEndpoints", |d| LeaderEndpoint::decode(d, version))?
+            d.array(true, "BeginQuorumEpochRequest.LeaderEndpoints", |d| {
+                LeaderEndpoint::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("BeginQuorumEpochRequest.tags")? } else { UnknownTags::new() };
-        Ok(BeginQuorumEpochRequest { cluster_id, voter_id, topics, leader_endpoints, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("BeginQuorumEpochRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(BeginQuorumEpochRequest {
+            cluster_id,
+            voter_id,
+            topics,
+            leader_endpoints,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
-        e.nullable_string(flexible, &self.cluster_id, "BeginQuorumEpochRequest.ClusterId")?;
+        e.nullable_string(
+            flexible,
+            &self.cluster_id,
+            "BeginQuorumEpochRequest.ClusterId",
+        )?;
         if version >= 1 {
             e.int32(self.voter_id);
         }
-        e.array(flexible, &self.topics, "BeginQuorumEpochRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "BeginQuorumEpochRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 1 {
-            e.array(true, &self.leader_endpoints, "BeginQuorumEpochRequest.LeaderEndpoints", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.leader_endpoints,
+                "BeginQuorumEpochRequest.LeaderEndpoints",
+                |e, it| it.encode(e, version),
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "BeginQuorumEpochRequest.tags")?;
@@ -94,17 +124,31 @@ impl TopicData {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
         let topic_name = d.string(flexible, "TopicData.TopicName")?;
-        let partitions = d.array(flexible, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TopicData.tags")? } else { UnknownTags::new() };
-        Ok(TopicData { topic_name, partitions, unknown_tagged_fields })
+        let partitions = d.array(flexible, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TopicData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TopicData {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
         e.string(flexible, &self.topic_name, "TopicData.TopicName")?;
-        e.array(flexible, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "TopicData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         } else {
@@ -134,12 +178,18 @@ impl PartitionData {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
         let partition_index = d.int32("PartitionData.PartitionIndex")?;
-        let voter_directory_id =
-            if version >= 1 { d.uuid("PartitionData.VoterDirectoryId")? } else { Uuid::ZERO };
+        let voter_directory_id = if version >= 1 {
+            d.uuid("PartitionData.VoterDirectoryId")?
+        } else {
+            Uuid::ZERO
+        };
         let leader_id = d.int32("PartitionData.LeaderId")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("PartitionData.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("PartitionData.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(PartitionData {
             partition_index,
             voter_directory_id,
@@ -190,7 +240,12 @@ impl LeaderEndpoint {
         let host = d.string(true, "LeaderEndpoint.Host")?;
         let port = d.uint16("LeaderEndpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderEndpoint.tags")?;
-        Ok(LeaderEndpoint { name, host, port, unknown_tagged_fields })
+        Ok(LeaderEndpoint {
+            name,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

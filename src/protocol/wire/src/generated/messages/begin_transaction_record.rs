@@ -28,14 +28,23 @@ impl Message for BeginTransactionRecord {
             }
             Ok(true)
         })?;
-        Ok(BeginTransactionRecord { name, unknown_tagged_fields })
+        Ok(BeginTransactionRecord {
+            name,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "BeginTransactionRecord.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "BeginTransactionRecord.tags",
+        );
         if self.name.is_some() {
-            tags.field(e, 0, |e| e.nullable_string(true, &self.name, "BeginTransactionRecord.Name"))?;
+            tags.field(e, 0, |e| {
+                e.nullable_string(true, &self.name, "BeginTransactionRecord.Name")
+            })?;
         }
         tags.finish(e)?;
         Ok(())

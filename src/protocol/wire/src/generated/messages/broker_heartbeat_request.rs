@@ -7,7 +7,8 @@ use milena_types::Uuid;
 
 use super::broker_heartbeat_response::BrokerHeartbeatResponse;
 use crate::{
-    ApiKey, DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Request, Tags, UnknownTags,
+    ApiKey, DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Request, Tags,
+    UnknownTags,
 };
 
 /// Kafka's `BrokerHeartbeatRequest`: API 63, versions 0 to 2, flexible.
@@ -63,14 +64,25 @@ impl Message for BrokerHeartbeatRequest {
         let unknown_tagged_fields = d.tags("BrokerHeartbeatRequest.tags", |d, tag| {
             match tag {
                 0 if version >= 1 => {
-                    offline_log_dirs = d.numbers(true, "BrokerHeartbeatRequest.OfflineLogDirs", Uuid)?
+                    offline_log_dirs =
+                        d.numbers(true, "BrokerHeartbeatRequest.OfflineLogDirs", Uuid)?
                 }
-                0 => return Err(d.error("BrokerHeartbeatRequest.tags", DecodeProblem::TagNotInVersion(0))),
+                0 => {
+                    return Err(d.error(
+                        "BrokerHeartbeatRequest.tags",
+                        DecodeProblem::TagNotInVersion(0),
+                    ));
+                }
                 1 if version >= 2 => {
                     cordoned_log_dirs =
                         d.nullable_numbers(true, "BrokerHeartbeatRequest.CordonedLogDirs", Uuid)?
                 }
-                1 => return Err(d.error("BrokerHeartbeatRequest.tags", DecodeProblem::TagNotInVersion(1))),
+                1 => {
+                    return Err(d.error(
+                        "BrokerHeartbeatRequest.tags",
+                        DecodeProblem::TagNotInVersion(1),
+                    ));
+                }
                 _ => return Ok(false),
             }
             Ok(true)
@@ -90,10 +102,16 @@ impl Message for BrokerHeartbeatRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         if version < 1 {
-            e.absent(self.offline_log_dirs.is_empty(), "BrokerHeartbeatRequest.OfflineLogDirs")?;
+            e.absent(
+                self.offline_log_dirs.is_empty(),
+                "BrokerHeartbeatRequest.OfflineLogDirs",
+            )?;
         }
         if version < 2 {
-            e.absent(self.cordoned_log_dirs.is_none(), "BrokerHeartbeatRequest.CordonedLogDirs")?;
+            e.absent(
+                self.cordoned_log_dirs.is_none(),
+                "BrokerHeartbeatRequest.CordonedLogDirs",
+            )?;
         }
         e.fixed::<22>(|w| {
             w.int32(self.broker_id);
@@ -103,10 +121,19 @@ impl Message for BrokerHeartbeatRequest {
             w.boolean(self.want_shut_down);
         });
 
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "BrokerHeartbeatRequest.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "BrokerHeartbeatRequest.tags",
+        );
         if version >= 1 && !self.offline_log_dirs.is_empty() {
             tags.field(e, 0, |e| {
-                e.numbers(true, &self.offline_log_dirs, "BrokerHeartbeatRequest.OfflineLogDirs", |it| it.0)
+                e.numbers(
+                    true,
+                    &self.offline_log_dirs,
+                    "BrokerHeartbeatRequest.OfflineLogDirs",
+                    |it| it.0,
+                )
             })?;
         }
         if version >= 2 && self.cordoned_log_dirs.is_some() {

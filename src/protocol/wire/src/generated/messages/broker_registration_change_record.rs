@@ -5,7 +5,9 @@
 
 use milena_types::Uuid;
 
-use crate::{DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Tags, UnknownTags};
+use crate::{
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Tags, UnknownTags,
+};
 
 /// Kafka's `BrokerRegistrationChangeRecord`: record type 17, versions 0 to 3, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -42,29 +44,36 @@ impl Message for BrokerRegistrationChangeRecord {
             match tag {
                 0 => fenced = d.int8("BrokerRegistrationChangeRecord.Fenced")?,
                 1 if version >= 1 => {
-                    in_controlled_shutdown = d.int8("BrokerRegistrationChangeRecord.InControlledShutdown")?
+                    in_controlled_shutdown =
+                        d.int8("BrokerRegistrationChangeRecord.InControlledShutdown")?
                 }
                 1 => {
-                    return Err(
-                        d.error("BrokerRegistrationChangeRecord.tags", DecodeProblem::TagNotInVersion(1))
-                    );
+                    return Err(d.error(
+                        "BrokerRegistrationChangeRecord.tags",
+                        DecodeProblem::TagNotInVersion(1),
+                    ));
                 }
                 2 if version >= 2 => {
                     log_dirs = d.numbers(true, "BrokerRegistrationChangeRecord.LogDirs", Uuid)?
                 }
                 2 => {
-                    return Err(
-                        d.error("BrokerRegistrationChangeRecord.tags", DecodeProblem::TagNotInVersion(2))
-                    );
+                    return Err(d.error(
+                        "BrokerRegistrationChangeRecord.tags",
+                        DecodeProblem::TagNotInVersion(2),
+                    ));
                 }
                 3 if version >= 3 => {
-                    cordoned_log_dirs =
-                        d.nullable_numbers(true, "BrokerRegistrationChangeRecord.CordonedLogDirs", Uuid)?
+                    cordoned_log_dirs = d.nullable_numbers(
+                        true,
+                        "BrokerRegistrationChangeRecord.CordonedLogDirs",
+                        Uuid,
+                    )?
                 }
                 3 => {
-                    return Err(
-                        d.error("BrokerRegistrationChangeRecord.tags", DecodeProblem::TagNotInVersion(3))
-                    );
+                    return Err(d.error(
+                        "BrokerRegistrationChangeRecord.tags",
+                        DecodeProblem::TagNotInVersion(3),
+                    ));
                 }
                 _ => return Ok(false),
             }
@@ -90,17 +99,27 @@ impl Message for BrokerRegistrationChangeRecord {
             )?;
         }
         if version < 2 {
-            e.absent(self.log_dirs.is_empty(), "BrokerRegistrationChangeRecord.LogDirs")?;
+            e.absent(
+                self.log_dirs.is_empty(),
+                "BrokerRegistrationChangeRecord.LogDirs",
+            )?;
         }
         if version < 3 {
-            e.absent(self.cordoned_log_dirs.is_none(), "BrokerRegistrationChangeRecord.CordonedLogDirs")?;
+            e.absent(
+                self.cordoned_log_dirs.is_none(),
+                "BrokerRegistrationChangeRecord.CordonedLogDirs",
+            )?;
         }
         e.fixed::<12>(|w| {
             w.int32(self.broker_id);
             w.int64(self.broker_epoch);
         });
 
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "BrokerRegistrationChangeRecord.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "BrokerRegistrationChangeRecord.tags",
+        );
         if self.fenced != 0 {
             tags.field(e, 0, |e| {
                 e.int8(self.fenced);
@@ -115,7 +134,12 @@ impl Message for BrokerRegistrationChangeRecord {
         }
         if version >= 2 && !self.log_dirs.is_empty() {
             tags.field(e, 2, |e| {
-                e.numbers(true, &self.log_dirs, "BrokerRegistrationChangeRecord.LogDirs", |it| it.0)
+                e.numbers(
+                    true,
+                    &self.log_dirs,
+                    "BrokerRegistrationChangeRecord.LogDirs",
+                    |it| it.0,
+                )
             })?;
         }
         if version >= 3 && self.cordoned_log_dirs.is_some() {

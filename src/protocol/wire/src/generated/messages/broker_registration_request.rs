@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::broker_registration_response::BrokerRegistrationResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `BrokerRegistrationRequest`: API 62, versions 0 to 4, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -60,20 +62,28 @@ impl Message for BrokerRegistrationRequest {
         let broker_id = d.int32("BrokerRegistrationRequest.BrokerId")?;
         let cluster_id = d.string(true, "BrokerRegistrationRequest.ClusterId")?;
         let incarnation_id = d.uuid("BrokerRegistrationRequest.IncarnationId")?;
-        let listeners =
-            d.array(true, "BrokerRegistrationRequest.Listeners", |d| Listener::decode(d, version))?;
-        let features =
-            d.array(true, "BrokerRegistrationRequest.Features", |d| Feature::decode(d, version))?;
+        let listeners = d.array(true, "BrokerRegistrationRequest.Listeners", |d| {
+            Listener::decode(d, version)
+        })?;
+        let features = d.array(true, "BrokerRegistrationRequest.Features", |d| {
+            Feature::decode(d, version)
+        })?;
         let rack = d.nullable_string(true, "BrokerRegistrationRequest.Rack")?;
-        let is_migrating_zk_broker =
-            if version >= 1 { d.boolean("BrokerRegistrationRequest.IsMigratingZkBroker")? } else { false };
+        let is_migrating_zk_broker = if version >= 1 {
+            d.boolean("BrokerRegistrationRequest.IsMigratingZkBroker")?
+        } else {
+            false
+        };
         let log_dirs = if version >= 2 {
             d.numbers(true, "BrokerRegistrationRequest.LogDirs", Uuid)?
         } else {
             Vec::new()
         };
-        let previous_broker_epoch =
-            if version >= 3 { d.int64("BrokerRegistrationRequest.PreviousBrokerEpoch")? } else { -1 };
+        let previous_broker_epoch = if version >= 3 {
+            d.int64("BrokerRegistrationRequest.PreviousBrokerEpoch")?
+        } else {
+            -1
+        };
         let unknown_tagged_fields = d.unknown_tags("BrokerRegistrationRequest.tags")?;
         Ok(BrokerRegistrationRequest {
             broker_id,
@@ -92,23 +102,48 @@ impl Message for BrokerRegistrationRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.broker_id);
-        e.string(true, &self.cluster_id, "BrokerRegistrationRequest.ClusterId")?;
+        e.string(
+            true,
+            &self.cluster_id,
+            "BrokerRegistrationRequest.ClusterId",
+        )?;
         e.uuid(self.incarnation_id);
-        e.array(true, &self.listeners, "BrokerRegistrationRequest.Listeners", |e, it| it.encode(e, version))?;
-        e.array(true, &self.features, "BrokerRegistrationRequest.Features", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.listeners,
+            "BrokerRegistrationRequest.Listeners",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.features,
+            "BrokerRegistrationRequest.Features",
+            |e, it| it.encode(e, version),
+        )?;
         e.nullable_string(true, &self.rack, "BrokerRegistrationRequest.Rack")?;
         if version >= 1 {
             e.boolean(self.is_migrating_zk_broker);
         } else {
-            e.absent(!self.is_migrating_zk_broker, "BrokerRegistrationRequest.IsMigratingZkBroker")?;
+            e.absent(
+                !self.is_migrating_zk_broker,
+                "BrokerRegistrationRequest.IsMigratingZkBroker",
+            )?;
         }
         if version >= 2 {
-            e.numbers(true, &self.log_dirs, "BrokerRegistrationRequest.LogDirs", |it| it.0)?;
+            e.numbers(
+                true,
+                &self.log_dirs,
+                "BrokerRegistrationRequest.LogDirs",
+                |it| it.0,
+            )?;
         }
         if version >= 3 {
             e.int64(self.previous_broker_epoch);
         }
-        e.unknown_tags(&self.unknown_tagged_fields, "BrokerRegistrationRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "BrokerRegistrationRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -136,7 +171,13 @@ impl Listener {
         let port = d.uint16("Listener.Port")?;
         let security_protocol = d.int16("Listener.SecurityProtocol")?;
         let unknown_tagged_fields = d.unknown_tags("Listener.tags")?;
-        Ok(Listener { name, host, port, security_protocol, unknown_tagged_fields })
+        Ok(Listener {
+            name,
+            host,
+            port,
+            security_protocol,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -173,7 +214,12 @@ impl Feature {
         let min_supported_version = d.int16("Feature.MinSupportedVersion")?;
         let max_supported_version = d.int16("Feature.MaxSupportedVersion")?;
         let unknown_tagged_fields = d.unknown_tags("Feature.tags")?;
-        Ok(Feature { name, min_supported_version, max_supported_version, unknown_tagged_fields })
+        Ok(Feature {
+            name,
+            min_supported_version,
+            max_supported_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -40,7 +40,12 @@ impl Message for BrokerRegistrationResponse {
         let error_code = d.int16("BrokerRegistrationResponse.ErrorCode")?;
         let broker_epoch = d.int64("BrokerRegistrationResponse.BrokerEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("BrokerRegistrationResponse.tags")?;
-        Ok(BrokerRegistrationResponse { throttle_time_ms, error_code, broker_epoch, unknown_tagged_fields })
+        Ok(BrokerRegistrationResponse {
+            throttle_time_ms,
+            error_code,
+            broker_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -51,7 +56,10 @@ impl Message for BrokerRegistrationResponse {
             w.int64(self.broker_epoch);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "BrokerRegistrationResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "BrokerRegistrationResponse.tags",
+        )?;
         Ok(())
     }
 }

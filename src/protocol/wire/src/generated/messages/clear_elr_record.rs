@@ -22,7 +22,10 @@ impl Message for ClearElrRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let topic_name = d.string(true, "ClearElrRecord.TopicName")?;
         let unknown_tagged_fields = d.unknown_tags("ClearElrRecord.tags")?;
-        Ok(ClearElrRecord { topic_name, unknown_tagged_fields })
+        Ok(ClearElrRecord {
+            topic_name,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

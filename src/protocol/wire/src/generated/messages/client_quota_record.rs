@@ -26,17 +26,27 @@ impl Message for ClientQuotaRecord {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let entity = d.array(true, "ClientQuotaRecord.Entity", |d| EntityData::decode(d, version))?;
+        let entity = d.array(true, "ClientQuotaRecord.Entity", |d| {
+            EntityData::decode(d, version)
+        })?;
         let key = d.string(true, "ClientQuotaRecord.Key")?;
         let value = d.float64("ClientQuotaRecord.Value")?;
         let remove = d.boolean("ClientQuotaRecord.Remove")?;
         let unknown_tagged_fields = d.unknown_tags("ClientQuotaRecord.tags")?;
-        Ok(ClientQuotaRecord { entity, key, value, remove, unknown_tagged_fields })
+        Ok(ClientQuotaRecord {
+            entity,
+            key,
+            value,
+            remove,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.entity, "ClientQuotaRecord.Entity", |e, it| it.encode(e, version))?;
+        e.array(true, &self.entity, "ClientQuotaRecord.Entity", |e, it| {
+            it.encode(e, version)
+        })?;
         e.string(true, &self.key, "ClientQuotaRecord.Key")?;
         e.fixed::<9>(|w| {
             w.float64(self.value);
@@ -75,7 +85,11 @@ impl EntityData {
         let entity_type = d.string(true, "EntityData.EntityType")?;
         let entity_name = d.nullable_string(true, "EntityData.EntityName")?;
         let unknown_tagged_fields = d.unknown_tags("EntityData.tags")?;
-        Ok(EntityData { entity_type, entity_name, unknown_tagged_fields })
+        Ok(EntityData {
+            entity_type,
+            entity_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

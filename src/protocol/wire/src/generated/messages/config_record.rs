@@ -43,7 +43,13 @@ impl Message for ConfigRecord {
         let name = d.string(true, "ConfigRecord.Name")?;
         let value = d.nullable_string(true, "ConfigRecord.Value")?;
         let unknown_tagged_fields = d.unknown_tags("ConfigRecord.tags")?;
-        Ok(ConfigRecord { resource_type, resource_name, name, value, unknown_tagged_fields })
+        Ok(ConfigRecord {
+            resource_type,
+            resource_name,
+            name,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -22,13 +22,24 @@ impl Message for ConsumerGroupCurrentMemberAssignmentKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ConsumerGroupCurrentMemberAssignmentKey.GroupId")?;
         let member_id = d.string(false, "ConsumerGroupCurrentMemberAssignmentKey.MemberId")?;
-        Ok(ConsumerGroupCurrentMemberAssignmentKey { group_id, member_id })
+        Ok(ConsumerGroupCurrentMemberAssignmentKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ConsumerGroupCurrentMemberAssignmentKey.GroupId")?;
-        e.string(false, &self.member_id, "ConsumerGroupCurrentMemberAssignmentKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ConsumerGroupCurrentMemberAssignmentKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "ConsumerGroupCurrentMemberAssignmentKey.MemberId",
+        )?;
         Ok(())
     }
 }

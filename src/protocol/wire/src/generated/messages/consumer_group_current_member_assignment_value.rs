@@ -35,15 +35,18 @@ impl Message for ConsumerGroupCurrentMemberAssignmentValue {
         let previous_member_epoch =
             d.int32("ConsumerGroupCurrentMemberAssignmentValue.PreviousMemberEpoch")?;
         let state = d.int8("ConsumerGroupCurrentMemberAssignmentValue.State")?;
-        let assigned_partitions =
-            d.array(true, "ConsumerGroupCurrentMemberAssignmentValue.AssignedPartitions", |d| {
-                TopicPartitions::decode(d, version)
-            })?;
-        let partitions_pending_revocation =
-            d.array(true, "ConsumerGroupCurrentMemberAssignmentValue.PartitionsPendingRevocation", |d| {
-                TopicPartitions::decode(d, version)
-            })?;
-        let unknown_tagged_fields = d.unknown_tags("ConsumerGroupCurrentMemberAssignmentValue.tags")?;
+        let assigned_partitions = d.array(
+            true,
+            "ConsumerGroupCurrentMemberAssignmentValue.AssignedPartitions",
+            |d| TopicPartitions::decode(d, version),
+        )?;
+        let partitions_pending_revocation = d.array(
+            true,
+            "ConsumerGroupCurrentMemberAssignmentValue.PartitionsPendingRevocation",
+            |d| TopicPartitions::decode(d, version),
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("ConsumerGroupCurrentMemberAssignmentValue.tags")?;
         Ok(ConsumerGroupCurrentMemberAssignmentValue {
             member_epoch,
             previous_member_epoch,
@@ -74,7 +77,10 @@ impl Message for ConsumerGroupCurrentMemberAssignmentValue {
             "ConsumerGroupCurrentMemberAssignmentValue.PartitionsPendingRevocation",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupCurrentMemberAssignmentValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupCurrentMemberAssignmentValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -113,22 +119,39 @@ impl TopicPartitions {
         let unknown_tagged_fields = d.tags("TopicPartitions.tags", |d, tag| {
             match tag {
                 0 => {
-                    assignment_epochs =
-                        d.nullable_numbers(true, "TopicPartitions.AssignmentEpochs", i32::from_be_bytes)?
+                    assignment_epochs = d.nullable_numbers(
+                        true,
+                        "TopicPartitions.AssignmentEpochs",
+                        i32::from_be_bytes,
+                    )?
                 }
                 _ => return Ok(false),
             }
             Ok(true)
         })?;
-        Ok(TopicPartitions { topic_id, partitions, assignment_epochs, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            partitions,
+            assignment_epochs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "TopicPartitions.tags");
-        if !self.assignment_epochs.as_ref().is_some_and(|it| it.is_empty()) {
+        if !self
+            .assignment_epochs
+            .as_ref()
+            .is_some_and(|it| it.is_empty())
+        {
             tags.field(e, 0, |e| {
                 e.nullable_numbers(
                     true,

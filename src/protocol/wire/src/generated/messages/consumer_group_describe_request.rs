@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::consumer_group_describe_response::ConsumerGroupDescribeResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ConsumerGroupDescribeRequest`: API 69, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,16 +31,26 @@ impl Message for ConsumerGroupDescribeRequest {
         let include_authorized_operations =
             d.boolean("ConsumerGroupDescribeRequest.IncludeAuthorizedOperations")?;
         let unknown_tagged_fields = d.unknown_tags("ConsumerGroupDescribeRequest.tags")?;
-        Ok(ConsumerGroupDescribeRequest { group_ids, include_authorized_operations, unknown_tagged_fields })
+        Ok(ConsumerGroupDescribeRequest {
+            group_ids,
+            include_authorized_operations,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.group_ids, "ConsumerGroupDescribeRequest.GroupIds", |e, it| {
-            e.string(true, it, "ConsumerGroupDescribeRequest.GroupIds")
-        })?;
+        e.array(
+            true,
+            &self.group_ids,
+            "ConsumerGroupDescribeRequest.GroupIds",
+            |e, it| e.string(true, it, "ConsumerGroupDescribeRequest.GroupIds"),
+        )?;
         e.boolean(self.include_authorized_operations);
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupDescribeRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupDescribeRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -26,17 +26,30 @@ impl Message for ConsumerGroupDescribeResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ConsumerGroupDescribeResponse.ThrottleTimeMs")?;
-        let groups =
-            d.array(true, "ConsumerGroupDescribeResponse.Groups", |d| DescribedGroup::decode(d, version))?;
+        let groups = d.array(true, "ConsumerGroupDescribeResponse.Groups", |d| {
+            DescribedGroup::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ConsumerGroupDescribeResponse.tags")?;
-        Ok(ConsumerGroupDescribeResponse { throttle_time_ms, groups, unknown_tagged_fields })
+        Ok(ConsumerGroupDescribeResponse {
+            throttle_time_ms,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.groups, "ConsumerGroupDescribeResponse.Groups", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupDescribeResponse.tags")?;
+        e.array(
+            true,
+            &self.groups,
+            "ConsumerGroupDescribeResponse.Groups",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupDescribeResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -93,7 +106,9 @@ impl DescribedGroup {
         let group_epoch = d.int32("DescribedGroup.GroupEpoch")?;
         let assignment_epoch = d.int32("DescribedGroup.AssignmentEpoch")?;
         let assignor_name = d.string(true, "DescribedGroup.AssignorName")?;
-        let members = d.array(true, "DescribedGroup.Members", |d| Member::decode(d, version))?;
+        let members = d.array(true, "DescribedGroup.Members", |d| {
+            Member::decode(d, version)
+        })?;
         let authorized_operations = d.int32("DescribedGroup.AuthorizedOperations")?;
         let unknown_tagged_fields = d.unknown_tags("DescribedGroup.tags")?;
         Ok(DescribedGroup {
@@ -122,7 +137,9 @@ impl DescribedGroup {
         });
 
         e.string(true, &self.assignor_name, "DescribedGroup.AssignorName")?;
-        e.array(true, &self.members, "DescribedGroup.Members", |e, it| it.encode(e, version))?;
+        e.array(true, &self.members, "DescribedGroup.Members", |e, it| {
+            it.encode(e, version)
+        })?;
         e.int32(self.authorized_operations);
         e.unknown_tags(&self.unknown_tagged_fields, "DescribedGroup.tags")?;
         Ok(())
@@ -186,12 +203,17 @@ impl Member {
         let member_epoch = d.int32("Member.MemberEpoch")?;
         let client_id = d.string(true, "Member.ClientId")?;
         let client_host = d.string(true, "Member.ClientHost")?;
-        let subscribed_topic_names =
-            d.array(true, "Member.SubscribedTopicNames", |d| d.string(true, "Member.SubscribedTopicNames"))?;
+        let subscribed_topic_names = d.array(true, "Member.SubscribedTopicNames", |d| {
+            d.string(true, "Member.SubscribedTopicNames")
+        })?;
         let subscribed_topic_regex = d.nullable_string(true, "Member.SubscribedTopicRegex")?;
         let assignment = Assignment::decode(d, version)?;
         let target_assignment = Assignment::decode(d, version)?;
-        let member_type = if version >= 1 { d.int8("Member.MemberType")? } else { -1 };
+        let member_type = if version >= 1 {
+            d.int8("Member.MemberType")?
+        } else {
+            -1
+        };
         let unknown_tagged_fields = d.unknown_tags("Member.tags")?;
         Ok(Member {
             member_id,
@@ -217,10 +239,17 @@ impl Member {
         e.int32(self.member_epoch);
         e.string(true, &self.client_id, "Member.ClientId")?;
         e.string(true, &self.client_host, "Member.ClientHost")?;
-        e.array(true, &self.subscribed_topic_names, "Member.SubscribedTopicNames", |e, it| {
-            e.string(true, it, "Member.SubscribedTopicNames")
-        })?;
-        e.nullable_string(true, &self.subscribed_topic_regex, "Member.SubscribedTopicRegex")?;
+        e.array(
+            true,
+            &self.subscribed_topic_names,
+            "Member.SubscribedTopicNames",
+            |e, it| e.string(true, it, "Member.SubscribedTopicNames"),
+        )?;
+        e.nullable_string(
+            true,
+            &self.subscribed_topic_regex,
+            "Member.SubscribedTopicRegex",
+        )?;
         self.assignment.encode(e, version)?;
         self.target_assignment.encode(e, version)?;
         if version >= 1 {
@@ -251,14 +280,24 @@ impl TopicPartitions {
         let topic_name = d.string(true, "TopicPartitions.TopicName")?;
         let partitions = d.numbers(true, "TopicPartitions.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitions.tags")?;
-        Ok(TopicPartitions { topic_id, topic_name, partitions, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
         e.string(true, &self.topic_name, "TopicPartitions.TopicName")?;
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         Ok(())
     }
@@ -276,15 +315,24 @@ pub struct Assignment {
 impl Assignment {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let topic_partitions =
-            d.array(true, "Assignment.TopicPartitions", |d| TopicPartitions::decode(d, version))?;
+        let topic_partitions = d.array(true, "Assignment.TopicPartitions", |d| {
+            TopicPartitions::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Assignment.tags")?;
-        Ok(Assignment { topic_partitions, unknown_tagged_fields })
+        Ok(Assignment {
+            topic_partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.topic_partitions, "Assignment.TopicPartitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_partitions,
+            "Assignment.TopicPartitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())
     }

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ConsumerGroupHeartbeatRequest`: API 68, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,16 +73,18 @@ impl Message for ConsumerGroupHeartbeatRequest {
         let instance_id = d.nullable_string(true, "ConsumerGroupHeartbeatRequest.InstanceId")?;
         let rack_id = d.nullable_string(true, "ConsumerGroupHeartbeatRequest.RackId")?;
         let rebalance_timeout_ms = d.int32("ConsumerGroupHeartbeatRequest.RebalanceTimeoutMs")?;
-        let subscribed_topic_names =
-            d.nullable_array(true, "ConsumerGroupHeartbeatRequest.SubscribedTopicNames", |d| {
-                d.string(true, "ConsumerGroupHeartbeatRequest.SubscribedTopicNames")
-            })?;
+        let subscribed_topic_names = d.nullable_array(
+            true,
+            "ConsumerGroupHeartbeatRequest.SubscribedTopicNames",
+            |d| d.string(true, "ConsumerGroupHeartbeatRequest.SubscribedTopicNames"),
+        )?;
         let subscribed_topic_regex = if version >= 1 {
             d.nullable_string(true, "ConsumerGroupHeartbeatRequest.SubscribedTopicRegex")?
         } else {
             None
         };
-        let server_assignor = d.nullable_string(true, "ConsumerGroupHeartbeatRequest.ServerAssignor")?;
+        let server_assignor =
+            d.nullable_string(true, "ConsumerGroupHeartbeatRequest.ServerAssignor")?;
         let topic_partitions =
             d.nullable_array(true, "ConsumerGroupHeartbeatRequest.TopicPartitions", |d| {
                 TopicPartitions::decode(d, version)
@@ -103,17 +107,35 @@ impl Message for ConsumerGroupHeartbeatRequest {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(true, &self.group_id, "ConsumerGroupHeartbeatRequest.GroupId")?;
-        e.string(true, &self.member_id, "ConsumerGroupHeartbeatRequest.MemberId")?;
+        e.string(
+            true,
+            &self.group_id,
+            "ConsumerGroupHeartbeatRequest.GroupId",
+        )?;
+        e.string(
+            true,
+            &self.member_id,
+            "ConsumerGroupHeartbeatRequest.MemberId",
+        )?;
         e.int32(self.member_epoch);
-        e.nullable_string(true, &self.instance_id, "ConsumerGroupHeartbeatRequest.InstanceId")?;
+        e.nullable_string(
+            true,
+            &self.instance_id,
+            "ConsumerGroupHeartbeatRequest.InstanceId",
+        )?;
         e.nullable_string(true, &self.rack_id, "ConsumerGroupHeartbeatRequest.RackId")?;
         e.int32(self.rebalance_timeout_ms);
         e.nullable_array(
             true,
             &self.subscribed_topic_names,
             "ConsumerGroupHeartbeatRequest.SubscribedTopicNames",
-            |e, it| e.string(true, it, "ConsumerGroupHeartbeatRequest.SubscribedTopicNames"),
+            |e, it| {
+                e.string(
+                    true,
+                    it,
+                    "ConsumerGroupHeartbeatRequest.SubscribedTopicNames",
+                )
+            },
         )?;
         if version >= 1 {
             e.nullable_string(
@@ -127,14 +149,21 @@ impl Message for ConsumerGroupHeartbeatRequest {
                 "ConsumerGroupHeartbeatRequest.SubscribedTopicRegex",
             )?;
         }
-        e.nullable_string(true, &self.server_assignor, "ConsumerGroupHeartbeatRequest.ServerAssignor")?;
+        e.nullable_string(
+            true,
+            &self.server_assignor,
+            "ConsumerGroupHeartbeatRequest.ServerAssignor",
+        )?;
         e.nullable_array(
             true,
             &self.topic_partitions,
             "ConsumerGroupHeartbeatRequest.TopicPartitions",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupHeartbeatRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupHeartbeatRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -156,13 +185,22 @@ impl TopicPartitions {
         let topic_id = d.uuid("TopicPartitions.TopicId")?;
         let partitions = d.numbers(true, "TopicPartitions.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitions.tags")?;
-        Ok(TopicPartitions { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         Ok(())
     }

@@ -38,10 +38,12 @@ impl Message for ConsumerGroupHeartbeatResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ConsumerGroupHeartbeatResponse.ThrottleTimeMs")?;
         let error_code = d.int16("ConsumerGroupHeartbeatResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "ConsumerGroupHeartbeatResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "ConsumerGroupHeartbeatResponse.ErrorMessage")?;
         let member_id = d.nullable_string(true, "ConsumerGroupHeartbeatResponse.MemberId")?;
         let member_epoch = d.int32("ConsumerGroupHeartbeatResponse.MemberEpoch")?;
-        let heartbeat_interval_ms = d.int32("ConsumerGroupHeartbeatResponse.HeartbeatIntervalMs")?;
+        let heartbeat_interval_ms =
+            d.int32("ConsumerGroupHeartbeatResponse.HeartbeatIntervalMs")?;
         let assignment = d.nullable_struct("ConsumerGroupHeartbeatResponse.Assignment", |d| {
             Assignment::decode(d, version)
         })?;
@@ -65,15 +67,26 @@ impl Message for ConsumerGroupHeartbeatResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "ConsumerGroupHeartbeatResponse.ErrorMessage")?;
-        e.nullable_string(true, &self.member_id, "ConsumerGroupHeartbeatResponse.MemberId")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "ConsumerGroupHeartbeatResponse.ErrorMessage",
+        )?;
+        e.nullable_string(
+            true,
+            &self.member_id,
+            "ConsumerGroupHeartbeatResponse.MemberId",
+        )?;
         e.fixed::<8>(|w| {
             w.int32(self.member_epoch);
             w.int32(self.heartbeat_interval_ms);
         });
 
         e.nullable_struct(&self.assignment, |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupHeartbeatResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupHeartbeatResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -90,15 +103,24 @@ pub struct Assignment {
 impl Assignment {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let topic_partitions =
-            d.array(true, "Assignment.TopicPartitions", |d| TopicPartitions::decode(d, version))?;
+        let topic_partitions = d.array(true, "Assignment.TopicPartitions", |d| {
+            TopicPartitions::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Assignment.tags")?;
-        Ok(Assignment { topic_partitions, unknown_tagged_fields })
+        Ok(Assignment {
+            topic_partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.topic_partitions, "Assignment.TopicPartitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_partitions,
+            "Assignment.TopicPartitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())
     }
@@ -121,13 +143,22 @@ impl TopicPartitions {
         let topic_id = d.uuid("TopicPartitions.TopicId")?;
         let partitions = d.numbers(true, "TopicPartitions.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitions.tags")?;
-        Ok(TopicPartitions { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         Ok(())
     }

@@ -22,13 +22,24 @@ impl Message for ConsumerGroupMemberMetadataKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ConsumerGroupMemberMetadataKey.GroupId")?;
         let member_id = d.string(false, "ConsumerGroupMemberMetadataKey.MemberId")?;
-        Ok(ConsumerGroupMemberMetadataKey { group_id, member_id })
+        Ok(ConsumerGroupMemberMetadataKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ConsumerGroupMemberMetadataKey.GroupId")?;
-        e.string(false, &self.member_id, "ConsumerGroupMemberMetadataKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ConsumerGroupMemberMetadataKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "ConsumerGroupMemberMetadataKey.MemberId",
+        )?;
         Ok(())
     }
 }

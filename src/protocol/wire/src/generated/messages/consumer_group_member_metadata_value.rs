@@ -60,14 +60,24 @@ impl Message for ConsumerGroupMemberMetadataValue {
         let rack_id = d.nullable_string(true, "ConsumerGroupMemberMetadataValue.RackId")?;
         let client_id = d.string(true, "ConsumerGroupMemberMetadataValue.ClientId")?;
         let client_host = d.string(true, "ConsumerGroupMemberMetadataValue.ClientHost")?;
-        let subscribed_topic_names =
-            d.array(true, "ConsumerGroupMemberMetadataValue.SubscribedTopicNames", |d| {
-                d.string(true, "ConsumerGroupMemberMetadataValue.SubscribedTopicNames")
-            })?;
-        let subscribed_topic_regex =
-            d.nullable_string(true, "ConsumerGroupMemberMetadataValue.SubscribedTopicRegex")?;
-        let rebalance_timeout_ms = d.int32("ConsumerGroupMemberMetadataValue.RebalanceTimeoutMs")?;
-        let server_assignor = d.nullable_string(true, "ConsumerGroupMemberMetadataValue.ServerAssignor")?;
+        let subscribed_topic_names = d.array(
+            true,
+            "ConsumerGroupMemberMetadataValue.SubscribedTopicNames",
+            |d| {
+                d.string(
+                    true,
+                    "ConsumerGroupMemberMetadataValue.SubscribedTopicNames",
+                )
+            },
+        )?;
+        let subscribed_topic_regex = d.nullable_string(
+            true,
+            "ConsumerGroupMemberMetadataValue.SubscribedTopicRegex",
+        )?;
+        let rebalance_timeout_ms =
+            d.int32("ConsumerGroupMemberMetadataValue.RebalanceTimeoutMs")?;
+        let server_assignor =
+            d.nullable_string(true, "ConsumerGroupMemberMetadataValue.ServerAssignor")?;
         let mut classic_member_metadata = Some(ClassicMemberMetadata::default());
         let unknown_tagged_fields = d.tags("ConsumerGroupMemberMetadataValue.tags", |d, tag| {
             match tag {
@@ -97,15 +107,37 @@ impl Message for ConsumerGroupMemberMetadataValue {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.nullable_string(true, &self.instance_id, "ConsumerGroupMemberMetadataValue.InstanceId")?;
-        e.nullable_string(true, &self.rack_id, "ConsumerGroupMemberMetadataValue.RackId")?;
-        e.string(true, &self.client_id, "ConsumerGroupMemberMetadataValue.ClientId")?;
-        e.string(true, &self.client_host, "ConsumerGroupMemberMetadataValue.ClientHost")?;
+        e.nullable_string(
+            true,
+            &self.instance_id,
+            "ConsumerGroupMemberMetadataValue.InstanceId",
+        )?;
+        e.nullable_string(
+            true,
+            &self.rack_id,
+            "ConsumerGroupMemberMetadataValue.RackId",
+        )?;
+        e.string(
+            true,
+            &self.client_id,
+            "ConsumerGroupMemberMetadataValue.ClientId",
+        )?;
+        e.string(
+            true,
+            &self.client_host,
+            "ConsumerGroupMemberMetadataValue.ClientHost",
+        )?;
         e.array(
             true,
             &self.subscribed_topic_names,
             "ConsumerGroupMemberMetadataValue.SubscribedTopicNames",
-            |e, it| e.string(true, it, "ConsumerGroupMemberMetadataValue.SubscribedTopicNames"),
+            |e, it| {
+                e.string(
+                    true,
+                    it,
+                    "ConsumerGroupMemberMetadataValue.SubscribedTopicNames",
+                )
+            },
         )?;
         e.nullable_string(
             true,
@@ -113,11 +145,21 @@ impl Message for ConsumerGroupMemberMetadataValue {
             "ConsumerGroupMemberMetadataValue.SubscribedTopicRegex",
         )?;
         e.int32(self.rebalance_timeout_ms);
-        e.nullable_string(true, &self.server_assignor, "ConsumerGroupMemberMetadataValue.ServerAssignor")?;
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ConsumerGroupMemberMetadataValue.tags");
+        e.nullable_string(
+            true,
+            &self.server_assignor,
+            "ConsumerGroupMemberMetadataValue.ServerAssignor",
+        )?;
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "ConsumerGroupMemberMetadataValue.tags",
+        );
         if self.classic_member_metadata.as_ref() != Some(&ClassicMemberMetadata::default()) {
             tags.field(e, 0, |e| {
-                e.nullable_tagged_struct(&self.classic_member_metadata, |e, it| it.encode(e, version))
+                e.nullable_tagged_struct(&self.classic_member_metadata, |e, it| {
+                    it.encode(e, version)
+                })
             })?;
         }
         tags.finish(e)?;
@@ -141,19 +183,27 @@ impl ClassicMemberMetadata {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let session_timeout_ms = d.int32("ClassicMemberMetadata.SessionTimeoutMs")?;
-        let supported_protocols = d.array(true, "ClassicMemberMetadata.SupportedProtocols", |d| {
-            ClassicProtocol::decode(d, version)
-        })?;
+        let supported_protocols =
+            d.array(true, "ClassicMemberMetadata.SupportedProtocols", |d| {
+                ClassicProtocol::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("ClassicMemberMetadata.tags")?;
-        Ok(ClassicMemberMetadata { session_timeout_ms, supported_protocols, unknown_tagged_fields })
+        Ok(ClassicMemberMetadata {
+            session_timeout_ms,
+            supported_protocols,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int32(self.session_timeout_ms);
-        e.array(true, &self.supported_protocols, "ClassicMemberMetadata.SupportedProtocols", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.supported_protocols,
+            "ClassicMemberMetadata.SupportedProtocols",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ClassicMemberMetadata.tags")?;
         Ok(())
     }
@@ -176,7 +226,11 @@ impl ClassicProtocol {
         let name = d.string(true, "ClassicProtocol.Name")?;
         let metadata = d.bytes(true, "ClassicProtocol.Metadata")?;
         let unknown_tagged_fields = d.unknown_tags("ClassicProtocol.tags")?;
-        Ok(ClassicProtocol { name, metadata, unknown_tagged_fields })
+        Ok(ClassicProtocol {
+            name,
+            metadata,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

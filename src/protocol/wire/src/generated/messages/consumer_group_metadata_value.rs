@@ -31,13 +31,21 @@ impl Message for ConsumerGroupMetadataValue {
             }
             Ok(true)
         })?;
-        Ok(ConsumerGroupMetadataValue { epoch, metadata_hash, unknown_tagged_fields })
+        Ok(ConsumerGroupMetadataValue {
+            epoch,
+            metadata_hash,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.epoch);
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ConsumerGroupMetadataValue.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "ConsumerGroupMetadataValue.tags",
+        );
         if self.metadata_hash != 0 {
             tags.field(e, 0, |e| {
                 e.int64(self.metadata_hash);

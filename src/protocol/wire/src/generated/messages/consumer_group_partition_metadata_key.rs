@@ -24,7 +24,11 @@ impl Message for ConsumerGroupPartitionMetadataKey {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ConsumerGroupPartitionMetadataKey.GroupId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ConsumerGroupPartitionMetadataKey.GroupId",
+        )?;
         Ok(())
     }
 }

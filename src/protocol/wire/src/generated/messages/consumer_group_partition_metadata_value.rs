@@ -26,15 +26,24 @@ impl Message for ConsumerGroupPartitionMetadataValue {
             TopicMetadata::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("ConsumerGroupPartitionMetadataValue.tags")?;
-        Ok(ConsumerGroupPartitionMetadataValue { topics, unknown_tagged_fields })
+        Ok(ConsumerGroupPartitionMetadataValue {
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.topics, "ConsumerGroupPartitionMetadataValue.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupPartitionMetadataValue.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "ConsumerGroupPartitionMetadataValue.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupPartitionMetadataValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -61,10 +70,17 @@ impl TopicMetadata {
         let topic_id = d.uuid("TopicMetadata.TopicId")?;
         let topic_name = d.string(true, "TopicMetadata.TopicName")?;
         let num_partitions = d.int32("TopicMetadata.NumPartitions")?;
-        let partition_metadata =
-            d.array(true, "TopicMetadata.PartitionMetadata", |d| PartitionMetadata::decode(d, version))?;
+        let partition_metadata = d.array(true, "TopicMetadata.PartitionMetadata", |d| {
+            PartitionMetadata::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicMetadata.tags")?;
-        Ok(TopicMetadata { topic_id, topic_name, num_partitions, partition_metadata, unknown_tagged_fields })
+        Ok(TopicMetadata {
+            topic_id,
+            topic_name,
+            num_partitions,
+            partition_metadata,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -72,9 +88,12 @@ impl TopicMetadata {
         e.uuid(self.topic_id);
         e.string(true, &self.topic_name, "TopicMetadata.TopicName")?;
         e.int32(self.num_partitions);
-        e.array(true, &self.partition_metadata, "TopicMetadata.PartitionMetadata", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.partition_metadata,
+            "TopicMetadata.PartitionMetadata",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicMetadata.tags")?;
         Ok(())
     }
@@ -96,10 +115,15 @@ impl PartitionMetadata {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition = d.int32("PartitionMetadata.Partition")?;
-        let racks =
-            d.array(true, "PartitionMetadata.Racks", |d| d.string(true, "PartitionMetadata.Racks"))?;
+        let racks = d.array(true, "PartitionMetadata.Racks", |d| {
+            d.string(true, "PartitionMetadata.Racks")
+        })?;
         let unknown_tagged_fields = d.unknown_tags("PartitionMetadata.tags")?;
-        Ok(PartitionMetadata { partition, racks, unknown_tagged_fields })
+        Ok(PartitionMetadata {
+            partition,
+            racks,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -21,14 +21,26 @@ impl Message for ConsumerGroupRegularExpressionKey {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ConsumerGroupRegularExpressionKey.GroupId")?;
-        let regular_expression = d.string(false, "ConsumerGroupRegularExpressionKey.RegularExpression")?;
-        Ok(ConsumerGroupRegularExpressionKey { group_id, regular_expression })
+        let regular_expression =
+            d.string(false, "ConsumerGroupRegularExpressionKey.RegularExpression")?;
+        Ok(ConsumerGroupRegularExpressionKey {
+            group_id,
+            regular_expression,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ConsumerGroupRegularExpressionKey.GroupId")?;
-        e.string(false, &self.regular_expression, "ConsumerGroupRegularExpressionKey.RegularExpression")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ConsumerGroupRegularExpressionKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.regular_expression,
+            "ConsumerGroupRegularExpressionKey.RegularExpression",
+        )?;
         Ok(())
     }
 }

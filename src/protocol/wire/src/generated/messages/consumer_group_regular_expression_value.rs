@@ -40,15 +40,21 @@ impl Message for ConsumerGroupRegularExpressionValue {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.topics, "ConsumerGroupRegularExpressionValue.Topics", |e, it| {
-            e.string(true, it, "ConsumerGroupRegularExpressionValue.Topics")
-        })?;
+        e.array(
+            true,
+            &self.topics,
+            "ConsumerGroupRegularExpressionValue.Topics",
+            |e, it| e.string(true, it, "ConsumerGroupRegularExpressionValue.Topics"),
+        )?;
         e.fixed::<16>(|w| {
             w.int64(self.version);
             w.int64(self.timestamp);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "ConsumerGroupRegularExpressionValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ConsumerGroupRegularExpressionValue.tags",
+        )?;
         Ok(())
     }
 }

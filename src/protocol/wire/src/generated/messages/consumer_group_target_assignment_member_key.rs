@@ -22,13 +22,24 @@ impl Message for ConsumerGroupTargetAssignmentMemberKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ConsumerGroupTargetAssignmentMemberKey.GroupId")?;
         let member_id = d.string(false, "ConsumerGroupTargetAssignmentMemberKey.MemberId")?;
-        Ok(ConsumerGroupTargetAssignmentMemberKey { group_id, member_id })
+        Ok(ConsumerGroupTargetAssignmentMemberKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ConsumerGroupTargetAssignmentMemberKey.GroupId")?;
-        e.string(false, &self.member_id, "ConsumerGroupTargetAssignmentMemberKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ConsumerGroupTargetAssignmentMemberKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "ConsumerGroupTargetAssignmentMemberKey.MemberId",
+        )?;
         Ok(())
     }
 }

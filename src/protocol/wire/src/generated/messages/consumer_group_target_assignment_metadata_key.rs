@@ -24,7 +24,11 @@ impl Message for ConsumerGroupTargetAssignmentMetadataKey {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ConsumerGroupTargetAssignmentMetadataKey.GroupId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ConsumerGroupTargetAssignmentMetadataKey.GroupId",
+        )?;
         Ok(())
     }
 }

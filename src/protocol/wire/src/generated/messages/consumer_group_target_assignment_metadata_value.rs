@@ -22,18 +22,23 @@ impl Message for ConsumerGroupTargetAssignmentMetadataValue {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let assignment_epoch = d.int32("ConsumerGroupTargetAssignmentMetadataValue.AssignmentEpoch")?;
+        let assignment_epoch =
+            d.int32("ConsumerGroupTargetAssignmentMetadataValue.AssignmentEpoch")?;
         let mut assignment_timestamp = 0;
-        let unknown_tagged_fields = d.tags("ConsumerGroupTargetAssignmentMetadataValue.tags", |d, tag| {
-            match tag {
-                0 => {
-                    assignment_timestamp =
-                        d.int64("ConsumerGroupTargetAssignmentMetadataValue.AssignmentTimestamp")?
+        let unknown_tagged_fields = d.tags(
+            "ConsumerGroupTargetAssignmentMetadataValue.tags",
+            |d, tag| {
+                match tag {
+                    0 => {
+                        assignment_timestamp = d.int64(
+                            "ConsumerGroupTargetAssignmentMetadataValue.AssignmentTimestamp",
+                        )?
+                    }
+                    _ => return Ok(false),
                 }
-                _ => return Ok(false),
-            }
-            Ok(true)
-        })?;
+                Ok(true)
+            },
+        )?;
         Ok(ConsumerGroupTargetAssignmentMetadataValue {
             assignment_epoch,
             assignment_timestamp,
@@ -44,8 +49,11 @@ impl Message for ConsumerGroupTargetAssignmentMetadataValue {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.assignment_epoch);
-        let mut tags =
-            Tags::begin(e, &self.unknown_tagged_fields, "ConsumerGroupTargetAssignmentMetadataValue.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "ConsumerGroupTargetAssignmentMetadataValue.tags",
+        );
         if self.assignment_timestamp != 0 {
             tags.field(e, 0, |e| {
                 e.int64(self.assignment_timestamp);

@@ -22,11 +22,16 @@ impl Message for ConsumerProtocolAssignment {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let assigned_partitions = d.array(false, "ConsumerProtocolAssignment.AssignedPartitions", |d| {
-            TopicPartition::decode(d, version)
-        })?;
+        let assigned_partitions = d.array(
+            false,
+            "ConsumerProtocolAssignment.AssignedPartitions",
+            |d| TopicPartition::decode(d, version),
+        )?;
         let user_data = d.nullable_bytes(false, "ConsumerProtocolAssignment.UserData")?;
-        Ok(ConsumerProtocolAssignment { assigned_partitions, user_data })
+        Ok(ConsumerProtocolAssignment {
+            assigned_partitions,
+            user_data,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -37,7 +42,11 @@ impl Message for ConsumerProtocolAssignment {
             "ConsumerProtocolAssignment.AssignedPartitions",
             |e, it| it.encode(e, version),
         )?;
-        e.nullable_bytes(false, &self.user_data, "ConsumerProtocolAssignment.UserData")?;
+        e.nullable_bytes(
+            false,
+            &self.user_data,
+            "ConsumerProtocolAssignment.UserData",
+        )?;
         Ok(())
     }
 }
@@ -62,7 +71,12 @@ impl TopicPartition {
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(false, &self.topic, "TopicPartition.Topic")?;
-        e.numbers(false, &self.partitions, "TopicPartition.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            false,
+            &self.partitions,
+            "TopicPartition.Partitions",
+            i32::to_be_bytes,
+        )?;
         Ok(())
     }
 }

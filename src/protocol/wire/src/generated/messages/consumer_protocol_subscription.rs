@@ -51,22 +51,38 @@ impl Message for ConsumerProtocolSubscription {
         } else {
             Vec::new()
         };
-        let generation_id =
-            if version >= 2 { d.int32("ConsumerProtocolSubscription.GenerationId")? } else { -1 };
+        let generation_id = if version >= 2 {
+            d.int32("ConsumerProtocolSubscription.GenerationId")?
+        } else {
+            -1
+        };
         let rack_id = if version >= 3 {
             d.nullable_string(false, "ConsumerProtocolSubscription.RackId")?
         } else {
             None
         };
-        Ok(ConsumerProtocolSubscription { topics, user_data, owned_partitions, generation_id, rack_id })
+        Ok(ConsumerProtocolSubscription {
+            topics,
+            user_data,
+            owned_partitions,
+            generation_id,
+            rack_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(false, &self.topics, "ConsumerProtocolSubscription.Topics", |e, it| {
-            e.string(false, it, "ConsumerProtocolSubscription.Topics")
-        })?;
-        e.nullable_bytes(false, &self.user_data, "ConsumerProtocolSubscription.UserData")?;
+        e.array(
+            false,
+            &self.topics,
+            "ConsumerProtocolSubscription.Topics",
+            |e, it| e.string(false, it, "ConsumerProtocolSubscription.Topics"),
+        )?;
+        e.nullable_bytes(
+            false,
+            &self.user_data,
+            "ConsumerProtocolSubscription.UserData",
+        )?;
         if version >= 1 {
             e.array(
                 false,
@@ -105,7 +121,12 @@ impl TopicPartition {
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(false, &self.topic, "TopicPartition.Topic")?;
-        e.numbers(false, &self.partitions, "TopicPartition.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            false,
+            &self.partitions,
+            "TopicPartition.Partitions",
+            i32::to_be_bytes,
+        )?;
         Ok(())
     }
 }

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::controller_registration_response::ControllerRegistrationResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ControllerRegistrationRequest`: API 70, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -34,10 +36,12 @@ impl Message for ControllerRegistrationRequest {
         let controller_id = d.int32("ControllerRegistrationRequest.ControllerId")?;
         let incarnation_id = d.uuid("ControllerRegistrationRequest.IncarnationId")?;
         let zk_migration_ready = d.boolean("ControllerRegistrationRequest.ZkMigrationReady")?;
-        let listeners =
-            d.array(true, "ControllerRegistrationRequest.Listeners", |d| Listener::decode(d, version))?;
-        let features =
-            d.array(true, "ControllerRegistrationRequest.Features", |d| Feature::decode(d, version))?;
+        let listeners = d.array(true, "ControllerRegistrationRequest.Listeners", |d| {
+            Listener::decode(d, version)
+        })?;
+        let features = d.array(true, "ControllerRegistrationRequest.Features", |d| {
+            Feature::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ControllerRegistrationRequest.tags")?;
         Ok(ControllerRegistrationRequest {
             controller_id,
@@ -57,13 +61,22 @@ impl Message for ControllerRegistrationRequest {
             w.boolean(self.zk_migration_ready);
         });
 
-        e.array(true, &self.listeners, "ControllerRegistrationRequest.Listeners", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.features, "ControllerRegistrationRequest.Features", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ControllerRegistrationRequest.tags")?;
+        e.array(
+            true,
+            &self.listeners,
+            "ControllerRegistrationRequest.Listeners",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.features,
+            "ControllerRegistrationRequest.Features",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ControllerRegistrationRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -91,7 +104,13 @@ impl Listener {
         let port = d.uint16("Listener.Port")?;
         let security_protocol = d.int16("Listener.SecurityProtocol")?;
         let unknown_tagged_fields = d.unknown_tags("Listener.tags")?;
-        Ok(Listener { name, host, port, security_protocol, unknown_tagged_fields })
+        Ok(Listener {
+            name,
+            host,
+            port,
+            security_protocol,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -128,7 +147,12 @@ impl Feature {
         let min_supported_version = d.int16("Feature.MinSupportedVersion")?;
         let max_supported_version = d.int16("Feature.MaxSupportedVersion")?;
         let unknown_tagged_fields = d.unknown_tags("Feature.tags")?;
-        Ok(Feature { name, min_supported_version, max_supported_version, unknown_tagged_fields })
+        Ok(Feature {
+            name,
+            min_supported_version,
+            max_supported_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -38,7 +38,8 @@ impl Message for ControllerRegistrationResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ControllerRegistrationResponse.ThrottleTimeMs")?;
         let error_code = d.int16("ControllerRegistrationResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "ControllerRegistrationResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "ControllerRegistrationResponse.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("ControllerRegistrationResponse.tags")?;
         Ok(ControllerRegistrationResponse {
             throttle_time_ms,
@@ -55,8 +56,15 @@ impl Message for ControllerRegistrationResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "ControllerRegistrationResponse.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ControllerRegistrationResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "ControllerRegistrationResponse.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ControllerRegistrationResponse.tags",
+        )?;
         Ok(())
     }
 }

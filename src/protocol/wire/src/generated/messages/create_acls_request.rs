@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::create_acls_response::CreateAclsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `CreateAclsRequest`: API 30, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -22,17 +24,29 @@ impl Message for CreateAclsRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        let creations =
-            d.array(flexible, "CreateAclsRequest.Creations", |d| AclCreation::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreateAclsRequest.tags")? } else { UnknownTags::new() };
-        Ok(CreateAclsRequest { creations, unknown_tagged_fields })
+        let creations = d.array(flexible, "CreateAclsRequest.Creations", |d| {
+            AclCreation::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreateAclsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreateAclsRequest {
+            creations,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.array(flexible, &self.creations, "CreateAclsRequest.Creations", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.creations,
+            "CreateAclsRequest.Creations",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreateAclsRequest.tags")?;
         } else {
@@ -89,8 +103,11 @@ impl AclCreation {
         let host = d.string(flexible, "AclCreation.Host")?;
         let operation = d.int8("AclCreation.Operation")?;
         let permission_type = d.int8("AclCreation.PermissionType")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AclCreation.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AclCreation.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(AclCreation {
             resource_type,
             resource_name,

@@ -25,18 +25,31 @@ impl Message for CreateAclsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         let throttle_time_ms = d.int32("CreateAclsResponse.ThrottleTimeMs")?;
-        let results =
-            d.array(flexible, "CreateAclsResponse.Results", |d| AclCreationResult::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreateAclsResponse.tags")? } else { UnknownTags::new() };
-        Ok(CreateAclsResponse { throttle_time_ms, results, unknown_tagged_fields })
+        let results = d.array(flexible, "CreateAclsResponse.Results", |d| {
+            AclCreationResult::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreateAclsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreateAclsResponse {
+            throttle_time_ms,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.results, "CreateAclsResponse.Results", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.results,
+            "CreateAclsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreateAclsResponse.tags")?;
         } else {
@@ -73,16 +86,27 @@ impl AclCreationResult {
         let flexible = version >= 2;
         let error_code = d.int16("AclCreationResult.ErrorCode")?;
         let error_message = d.nullable_string(flexible, "AclCreationResult.ErrorMessage")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AclCreationResult.tags")? } else { UnknownTags::new() };
-        Ok(AclCreationResult { error_code, error_message, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AclCreationResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AclCreationResult {
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "AclCreationResult.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "AclCreationResult.ErrorMessage",
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AclCreationResult.tags")?;
         } else {

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::create_delegation_token_response::CreateDelegationTokenResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `CreateDelegationTokenRequest`: API 38, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
@@ -56,8 +58,11 @@ impl Message for CreateDelegationTokenRequest {
             CreatableRenewers::decode(d, version)
         })?;
         let max_lifetime_ms = d.int64("CreateDelegationTokenRequest.MaxLifetimeMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreateDelegationTokenRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreateDelegationTokenRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(CreateDelegationTokenRequest {
             owner_principal_type,
             owner_principal_name,
@@ -78,7 +83,9 @@ impl Message for CreateDelegationTokenRequest {
             )?;
         } else {
             e.absent(
-                self.owner_principal_type.as_ref().is_some_and(|it| it.is_empty()),
+                self.owner_principal_type
+                    .as_ref()
+                    .is_some_and(|it| it.is_empty()),
                 "CreateDelegationTokenRequest.OwnerPrincipalType",
             )?;
         }
@@ -90,18 +97,29 @@ impl Message for CreateDelegationTokenRequest {
             )?;
         } else {
             e.absent(
-                self.owner_principal_name.as_ref().is_some_and(|it| it.is_empty()),
+                self.owner_principal_name
+                    .as_ref()
+                    .is_some_and(|it| it.is_empty()),
                 "CreateDelegationTokenRequest.OwnerPrincipalName",
             )?;
         }
-        e.array(flexible, &self.renewers, "CreateDelegationTokenRequest.Renewers", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.renewers,
+            "CreateDelegationTokenRequest.Renewers",
+            |e, it| it.encode(e, version),
+        )?;
         e.int64(self.max_lifetime_ms);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "CreateDelegationTokenRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "CreateDelegationTokenRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "CreateDelegationTokenRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "CreateDelegationTokenRequest.tags",
+            )?;
         }
         Ok(())
     }
@@ -124,16 +142,31 @@ impl CreatableRenewers {
         let flexible = version >= 2;
         let principal_type = d.string(flexible, "CreatableRenewers.PrincipalType")?;
         let principal_name = d.string(flexible, "CreatableRenewers.PrincipalName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatableRenewers.tags")? } else { UnknownTags::new() };
-        Ok(CreatableRenewers { principal_type, principal_name, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatableRenewers.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatableRenewers {
+            principal_type,
+            principal_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
-        e.string(flexible, &self.principal_type, "CreatableRenewers.PrincipalType")?;
-        e.string(flexible, &self.principal_name, "CreatableRenewers.PrincipalName")?;
+        e.string(
+            flexible,
+            &self.principal_type,
+            "CreatableRenewers.PrincipalType",
+        )?;
+        e.string(
+            flexible,
+            &self.principal_name,
+            "CreatableRenewers.PrincipalName",
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreatableRenewers.tags")?;
         } else {

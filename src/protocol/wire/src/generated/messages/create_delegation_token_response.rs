@@ -48,12 +48,18 @@ impl Message for CreateDelegationTokenResponse {
         let principal_type = d.string(flexible, "CreateDelegationTokenResponse.PrincipalType")?;
         let principal_name = d.string(flexible, "CreateDelegationTokenResponse.PrincipalName")?;
         let token_requester_principal_type = if version >= 3 {
-            d.string(true, "CreateDelegationTokenResponse.TokenRequesterPrincipalType")?
+            d.string(
+                true,
+                "CreateDelegationTokenResponse.TokenRequesterPrincipalType",
+            )?
         } else {
             Str::new()
         };
         let token_requester_principal_name = if version >= 3 {
-            d.string(true, "CreateDelegationTokenResponse.TokenRequesterPrincipalName")?
+            d.string(
+                true,
+                "CreateDelegationTokenResponse.TokenRequesterPrincipalName",
+            )?
         } else {
             Str::new()
         };
@@ -63,8 +69,11 @@ impl Message for CreateDelegationTokenResponse {
         let token_id = d.string(flexible, "CreateDelegationTokenResponse.TokenId")?;
         let hmac = d.bytes(flexible, "CreateDelegationTokenResponse.Hmac")?;
         let throttle_time_ms = d.int32("CreateDelegationTokenResponse.ThrottleTimeMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreateDelegationTokenResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreateDelegationTokenResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(CreateDelegationTokenResponse {
             error_code,
             principal_type,
@@ -85,8 +94,16 @@ impl Message for CreateDelegationTokenResponse {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.string(flexible, &self.principal_type, "CreateDelegationTokenResponse.PrincipalType")?;
-        e.string(flexible, &self.principal_name, "CreateDelegationTokenResponse.PrincipalName")?;
+        e.string(
+            flexible,
+            &self.principal_type,
+            "CreateDelegationTokenResponse.PrincipalType",
+        )?;
+        e.string(
+            flexible,
+            &self.principal_name,
+            "CreateDelegationTokenResponse.PrincipalName",
+        )?;
         if version >= 3 {
             e.string(
                 true,
@@ -117,13 +134,23 @@ impl Message for CreateDelegationTokenResponse {
             w.int64(self.max_timestamp_ms);
         });
 
-        e.string(flexible, &self.token_id, "CreateDelegationTokenResponse.TokenId")?;
+        e.string(
+            flexible,
+            &self.token_id,
+            "CreateDelegationTokenResponse.TokenId",
+        )?;
         e.bytes(flexible, &self.hmac, "CreateDelegationTokenResponse.Hmac")?;
         e.int32(self.throttle_time_ms);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "CreateDelegationTokenResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "CreateDelegationTokenResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "CreateDelegationTokenResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "CreateDelegationTokenResponse.tags",
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::create_partitions_response::CreatePartitionsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `CreatePartitionsRequest`: API 37, versions 0 to 3, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -31,15 +33,28 @@ impl Message for CreatePartitionsRequest {
         })?;
         let timeout_ms = d.int32("CreatePartitionsRequest.TimeoutMs")?;
         let validate_only = d.boolean("CreatePartitionsRequest.ValidateOnly")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatePartitionsRequest.tags")? } else { UnknownTags::new() };
-        Ok(CreatePartitionsRequest { topics, timeout_ms, validate_only, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatePartitionsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatePartitionsRequest {
+            topics,
+            timeout_ms,
+            validate_only,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.array(flexible, &self.topics, "CreatePartitionsRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "CreatePartitionsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.fixed::<5>(|w| {
             w.int32(self.timeout_ms);
             w.boolean(self.validate_only);
@@ -87,9 +102,17 @@ impl CreatePartitionsTopic {
         let assignments = d.nullable_array(flexible, "CreatePartitionsTopic.Assignments", |d| {
             CreatePartitionsAssignment::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatePartitionsTopic.tags")? } else { UnknownTags::new() };
-        Ok(CreatePartitionsTopic { name, count, assignments, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatePartitionsTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatePartitionsTopic {
+            name,
+            count,
+            assignments,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -97,9 +120,12 @@ impl CreatePartitionsTopic {
         let flexible = version >= 2;
         e.string(flexible, &self.name, "CreatePartitionsTopic.Name")?;
         e.int32(self.count);
-        e.nullable_array(flexible, &self.assignments, "CreatePartitionsTopic.Assignments", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            flexible,
+            &self.assignments,
+            "CreatePartitionsTopic.Assignments",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreatePartitionsTopic.tags")?;
         } else {
@@ -122,20 +148,41 @@ impl CreatePartitionsAssignment {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 2;
-        let broker_ids = d.numbers(flexible, "CreatePartitionsAssignment.BrokerIds", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatePartitionsAssignment.tags")? } else { UnknownTags::new() };
-        Ok(CreatePartitionsAssignment { broker_ids, unknown_tagged_fields })
+        let broker_ids = d.numbers(
+            flexible,
+            "CreatePartitionsAssignment.BrokerIds",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatePartitionsAssignment.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatePartitionsAssignment {
+            broker_ids,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
-        e.numbers(flexible, &self.broker_ids, "CreatePartitionsAssignment.BrokerIds", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.broker_ids,
+            "CreatePartitionsAssignment.BrokerIds",
+            i32::to_be_bytes,
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "CreatePartitionsAssignment.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "CreatePartitionsAssignment.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "CreatePartitionsAssignment.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "CreatePartitionsAssignment.tags",
+            )?;
         }
         Ok(())
     }

@@ -28,16 +28,28 @@ impl Message for CreatePartitionsResponse {
         let results = d.array(flexible, "CreatePartitionsResponse.Results", |d| {
             CreatePartitionsTopicResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatePartitionsResponse.tags")? } else { UnknownTags::new() };
-        Ok(CreatePartitionsResponse { throttle_time_ms, results, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatePartitionsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatePartitionsResponse {
+            throttle_time_ms,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.results, "CreatePartitionsResponse.Results", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.results,
+            "CreatePartitionsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreatePartitionsResponse.tags")?;
         } else {
@@ -66,10 +78,19 @@ impl CreatePartitionsTopicResult {
         let flexible = version >= 2;
         let name = d.string(flexible, "CreatePartitionsTopicResult.Name")?;
         let error_code = d.int16("CreatePartitionsTopicResult.ErrorCode")?;
-        let error_message = d.nullable_string(flexible, "CreatePartitionsTopicResult.ErrorMessage")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatePartitionsTopicResult.tags")? } else { UnknownTags::new() };
-        Ok(CreatePartitionsTopicResult { name, error_code, error_message, unknown_tagged_fields })
+        let error_message =
+            d.nullable_string(flexible, "CreatePartitionsTopicResult.ErrorMessage")?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatePartitionsTopicResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatePartitionsTopicResult {
+            name,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -77,11 +98,21 @@ impl CreatePartitionsTopicResult {
         let flexible = version >= 2;
         e.string(flexible, &self.name, "CreatePartitionsTopicResult.Name")?;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "CreatePartitionsTopicResult.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "CreatePartitionsTopicResult.ErrorMessage",
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "CreatePartitionsTopicResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "CreatePartitionsTopicResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "CreatePartitionsTopicResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "CreatePartitionsTopicResult.tags",
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::create_topics_response::CreateTopicsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `CreateTopicsRequest`: API 19, versions 2 to 7, flexible from 5.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,19 +39,33 @@ impl Message for CreateTopicsRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 5;
-        let topics =
-            d.array(flexible, "CreateTopicsRequest.Topics", |d| CreatableTopic::decode(d, version))?;
+        let topics = d.array(flexible, "CreateTopicsRequest.Topics", |d| {
+            CreatableTopic::decode(d, version)
+        })?;
         let timeout_ms = d.int32("CreateTopicsRequest.timeoutMs")?;
         let validate_only = d.boolean("CreateTopicsRequest.validateOnly")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreateTopicsRequest.tags")? } else { UnknownTags::new() };
-        Ok(CreateTopicsRequest { topics, timeout_ms, validate_only, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreateTopicsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreateTopicsRequest {
+            topics,
+            timeout_ms,
+            validate_only,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 5;
-        e.array(flexible, &self.topics, "CreateTopicsRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "CreateTopicsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.fixed::<5>(|w| {
             w.int32(self.timeout_ms);
             w.boolean(self.validate_only);
@@ -93,10 +109,14 @@ impl CreatableTopic {
         let assignments = d.array(flexible, "CreatableTopic.Assignments", |d| {
             CreatableReplicaAssignment::decode(d, version)
         })?;
-        let configs =
-            d.array(flexible, "CreatableTopic.Configs", |d| CreatableTopicConfig::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatableTopic.tags")? } else { UnknownTags::new() };
+        let configs = d.array(flexible, "CreatableTopic.Configs", |d| {
+            CreatableTopicConfig::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatableTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(CreatableTopic {
             name,
             num_partitions,
@@ -116,8 +136,18 @@ impl CreatableTopic {
             w.int16(self.replication_factor);
         });
 
-        e.array(flexible, &self.assignments, "CreatableTopic.Assignments", |e, it| it.encode(e, version))?;
-        e.array(flexible, &self.configs, "CreatableTopic.Configs", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.assignments,
+            "CreatableTopic.Assignments",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            flexible,
+            &self.configs,
+            "CreatableTopic.Configs",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreatableTopic.tags")?;
         } else {
@@ -143,21 +173,43 @@ impl CreatableReplicaAssignment {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 5;
         let partition_index = d.int32("CreatableReplicaAssignment.PartitionIndex")?;
-        let broker_ids = d.numbers(flexible, "CreatableReplicaAssignment.BrokerIds", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatableReplicaAssignment.tags")? } else { UnknownTags::new() };
-        Ok(CreatableReplicaAssignment { partition_index, broker_ids, unknown_tagged_fields })
+        let broker_ids = d.numbers(
+            flexible,
+            "CreatableReplicaAssignment.BrokerIds",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatableReplicaAssignment.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatableReplicaAssignment {
+            partition_index,
+            broker_ids,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 5;
         e.int32(self.partition_index);
-        e.numbers(flexible, &self.broker_ids, "CreatableReplicaAssignment.BrokerIds", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.broker_ids,
+            "CreatableReplicaAssignment.BrokerIds",
+            i32::to_be_bytes,
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "CreatableReplicaAssignment.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "CreatableReplicaAssignment.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "CreatableReplicaAssignment.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "CreatableReplicaAssignment.tags",
+            )?;
         }
         Ok(())
     }
@@ -190,9 +242,16 @@ impl CreatableTopicConfig {
         let flexible = version >= 5;
         let name = d.string(flexible, "CreatableTopicConfig.Name")?;
         let value = d.nullable_string(flexible, "CreatableTopicConfig.Value")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreatableTopicConfig.tags")? } else { UnknownTags::new() };
-        Ok(CreatableTopicConfig { name, value, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreatableTopicConfig.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreatableTopicConfig {
+            name,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -27,18 +27,31 @@ impl Message for CreateTopicsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 5;
         let throttle_time_ms = d.int32("CreateTopicsResponse.ThrottleTimeMs")?;
-        let topics =
-            d.array(flexible, "CreateTopicsResponse.Topics", |d| CreatableTopicResult::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("CreateTopicsResponse.tags")? } else { UnknownTags::new() };
-        Ok(CreateTopicsResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        let topics = d.array(flexible, "CreateTopicsResponse.Topics", |d| {
+            CreatableTopicResult::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("CreateTopicsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(CreateTopicsResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 5;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.topics, "CreateTopicsResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "CreateTopicsResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreateTopicsResponse.tags")?;
         } else {
@@ -93,13 +106,24 @@ impl CreatableTopicResult {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 5;
         let name = d.string(flexible, "CreatableTopicResult.Name")?;
-        let topic_id = if version >= 7 { d.uuid("CreatableTopicResult.TopicId")? } else { Uuid::ZERO };
+        let topic_id = if version >= 7 {
+            d.uuid("CreatableTopicResult.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let error_code = d.int16("CreatableTopicResult.ErrorCode")?;
         let error_message = d.nullable_string(flexible, "CreatableTopicResult.ErrorMessage")?;
         let mut topic_config_error_code = 0;
-        let num_partitions = if version >= 5 { d.int32("CreatableTopicResult.NumPartitions")? } else { -1 };
-        let replication_factor =
-            if version >= 5 { d.int16("CreatableTopicResult.ReplicationFactor")? } else { -1 };
+        let num_partitions = if version >= 5 {
+            d.int32("CreatableTopicResult.NumPartitions")?
+        } else {
+            -1
+        };
+        let replication_factor = if version >= 5 {
+            d.int16("CreatableTopicResult.ReplicationFactor")?
+        } else {
+            -1
+        };
         let configs = if version >= 5 {
             d.nullable_array(true, "CreatableTopicResult.Configs", |d| {
                 CreatableTopicConfigs::decode(d, version)
@@ -110,7 +134,10 @@ impl CreatableTopicResult {
         let unknown_tagged_fields = if flexible {
             d.tags("CreatableTopicResult.tags", |d, tag| {
                 match tag {
-                    0 => topic_config_error_code = d.int16("CreatableTopicResult.TopicConfigErrorCode")?,
+                    0 => {
+                        topic_config_error_code =
+                            d.int16("CreatableTopicResult.TopicConfigErrorCode")?
+                    }
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -142,7 +169,11 @@ impl CreatableTopicResult {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(flexible, &self.error_message, "CreatableTopicResult.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "CreatableTopicResult.ErrorMessage",
+        )?;
         e.fixed::<6>(|w| {
             if version >= 5 {
                 w.int32(self.num_partitions);
@@ -153,9 +184,12 @@ impl CreatableTopicResult {
         });
 
         if version >= 5 {
-            e.nullable_array(true, &self.configs, "CreatableTopicResult.Configs", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.nullable_array(
+                true,
+                &self.configs,
+                "CreatableTopicResult.Configs",
+                |e, it| it.encode(e, version),
+            )?;
         }
         if flexible {
             let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "CreatableTopicResult.tags");

@@ -28,7 +28,12 @@ impl Message for DefaultPrincipalData {
         let name = d.string(true, "DefaultPrincipalData.Name")?;
         let token_authenticated = d.boolean("DefaultPrincipalData.TokenAuthenticated")?;
         let unknown_tagged_fields = d.unknown_tags("DefaultPrincipalData.tags")?;
-        Ok(DefaultPrincipalData { r#type, name, token_authenticated, unknown_tagged_fields })
+        Ok(DefaultPrincipalData {
+            r#type,
+            name,
+            token_authenticated,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

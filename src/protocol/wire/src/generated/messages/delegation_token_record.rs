@@ -58,9 +58,12 @@ impl Message for DelegationTokenRecord {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.owner, "DelegationTokenRecord.Owner")?;
         e.string(true, &self.requester, "DelegationTokenRecord.Requester")?;
-        e.array(true, &self.renewers, "DelegationTokenRecord.Renewers", |e, it| {
-            e.string(true, it, "DelegationTokenRecord.Renewers")
-        })?;
+        e.array(
+            true,
+            &self.renewers,
+            "DelegationTokenRecord.Renewers",
+            |e, it| e.string(true, it, "DelegationTokenRecord.Renewers"),
+        )?;
         e.fixed::<24>(|w| {
             w.int64(self.issue_timestamp);
             w.int64(self.max_timestamp);

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::delete_acls_response::DeleteAclsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DeleteAclsRequest`: API 31, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -22,17 +24,29 @@ impl Message for DeleteAclsRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        let filters =
-            d.array(flexible, "DeleteAclsRequest.Filters", |d| DeleteAclsFilter::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteAclsRequest.tags")? } else { UnknownTags::new() };
-        Ok(DeleteAclsRequest { filters, unknown_tagged_fields })
+        let filters = d.array(flexible, "DeleteAclsRequest.Filters", |d| {
+            DeleteAclsFilter::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteAclsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteAclsRequest {
+            filters,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.array(flexible, &self.filters, "DeleteAclsRequest.Filters", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.filters,
+            "DeleteAclsRequest.Filters",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteAclsRequest.tags")?;
         } else {
@@ -83,14 +97,18 @@ impl DeleteAclsFilter {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 2;
         let resource_type_filter = d.int8("DeleteAclsFilter.ResourceTypeFilter")?;
-        let resource_name_filter = d.nullable_string(flexible, "DeleteAclsFilter.ResourceNameFilter")?;
+        let resource_name_filter =
+            d.nullable_string(flexible, "DeleteAclsFilter.ResourceNameFilter")?;
         let pattern_type_filter = d.int8("DeleteAclsFilter.PatternTypeFilter")?;
         let principal_filter = d.nullable_string(flexible, "DeleteAclsFilter.PrincipalFilter")?;
         let host_filter = d.nullable_string(flexible, "DeleteAclsFilter.HostFilter")?;
         let operation = d.int8("DeleteAclsFilter.Operation")?;
         let permission_type = d.int8("DeleteAclsFilter.PermissionType")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteAclsFilter.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteAclsFilter.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DeleteAclsFilter {
             resource_type_filter,
             resource_name_filter,
@@ -107,9 +125,17 @@ impl DeleteAclsFilter {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int8(self.resource_type_filter);
-        e.nullable_string(flexible, &self.resource_name_filter, "DeleteAclsFilter.ResourceNameFilter")?;
+        e.nullable_string(
+            flexible,
+            &self.resource_name_filter,
+            "DeleteAclsFilter.ResourceNameFilter",
+        )?;
         e.int8(self.pattern_type_filter);
-        e.nullable_string(flexible, &self.principal_filter, "DeleteAclsFilter.PrincipalFilter")?;
+        e.nullable_string(
+            flexible,
+            &self.principal_filter,
+            "DeleteAclsFilter.PrincipalFilter",
+        )?;
         e.nullable_string(flexible, &self.host_filter, "DeleteAclsFilter.HostFilter")?;
         e.fixed::<2>(|w| {
             w.int8(self.operation);

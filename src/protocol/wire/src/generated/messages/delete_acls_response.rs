@@ -28,18 +28,28 @@ impl Message for DeleteAclsResponse {
         let filter_results = d.array(flexible, "DeleteAclsResponse.FilterResults", |d| {
             DeleteAclsFilterResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteAclsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DeleteAclsResponse { throttle_time_ms, filter_results, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteAclsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteAclsResponse {
+            throttle_time_ms,
+            filter_results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.filter_results, "DeleteAclsResponse.FilterResults", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.filter_results,
+            "DeleteAclsResponse.FilterResults",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteAclsResponse.tags")?;
         } else {
@@ -82,19 +92,34 @@ impl DeleteAclsFilterResult {
         let matching_acls = d.array(flexible, "DeleteAclsFilterResult.MatchingAcls", |d| {
             DeleteAclsMatchingAcl::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteAclsFilterResult.tags")? } else { UnknownTags::new() };
-        Ok(DeleteAclsFilterResult { error_code, error_message, matching_acls, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteAclsFilterResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteAclsFilterResult {
+            error_code,
+            error_message,
+            matching_acls,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "DeleteAclsFilterResult.ErrorMessage")?;
-        e.array(flexible, &self.matching_acls, "DeleteAclsFilterResult.MatchingAcls", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "DeleteAclsFilterResult.ErrorMessage",
+        )?;
+        e.array(
+            flexible,
+            &self.matching_acls,
+            "DeleteAclsFilterResult.MatchingAcls",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteAclsFilterResult.tags")?;
         } else {
@@ -159,8 +184,11 @@ impl DeleteAclsMatchingAcl {
         let host = d.string(flexible, "DeleteAclsMatchingAcl.Host")?;
         let operation = d.int8("DeleteAclsMatchingAcl.Operation")?;
         let permission_type = d.int8("DeleteAclsMatchingAcl.PermissionType")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteAclsMatchingAcl.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteAclsMatchingAcl.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DeleteAclsMatchingAcl {
             error_code,
             error_message,
@@ -179,9 +207,17 @@ impl DeleteAclsMatchingAcl {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "DeleteAclsMatchingAcl.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "DeleteAclsMatchingAcl.ErrorMessage",
+        )?;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "DeleteAclsMatchingAcl.ResourceName")?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "DeleteAclsMatchingAcl.ResourceName",
+        )?;
         e.int8(self.pattern_type);
         e.string(flexible, &self.principal, "DeleteAclsMatchingAcl.Principal")?;
         e.string(flexible, &self.host, "DeleteAclsMatchingAcl.Host")?;

@@ -25,18 +25,31 @@ impl Message for DeleteGroupsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         let throttle_time_ms = d.int32("DeleteGroupsResponse.ThrottleTimeMs")?;
-        let results =
-            d.array(flexible, "DeleteGroupsResponse.Results", |d| DeletableGroupResult::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteGroupsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DeleteGroupsResponse { throttle_time_ms, results, unknown_tagged_fields })
+        let results = d.array(flexible, "DeleteGroupsResponse.Results", |d| {
+            DeletableGroupResult::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteGroupsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteGroupsResponse {
+            throttle_time_ms,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.results, "DeleteGroupsResponse.Results", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.results,
+            "DeleteGroupsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteGroupsResponse.tags")?;
         } else {
@@ -65,11 +78,22 @@ impl DeletableGroupResult {
         let flexible = version >= 2;
         let group_id = d.string(flexible, "DeletableGroupResult.GroupId")?;
         let error_code = d.int16("DeletableGroupResult.ErrorCode")?;
-        let error_message =
-            if version >= 3 { d.nullable_string(true, "DeletableGroupResult.ErrorMessage")? } else { None };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeletableGroupResult.tags")? } else { UnknownTags::new() };
-        Ok(DeletableGroupResult { group_id, error_code, error_message, unknown_tagged_fields })
+        let error_message = if version >= 3 {
+            d.nullable_string(true, "DeletableGroupResult.ErrorMessage")?
+        } else {
+            None
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeletableGroupResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeletableGroupResult {
+            group_id,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -78,7 +102,11 @@ impl DeletableGroupResult {
         e.string(flexible, &self.group_id, "DeletableGroupResult.GroupId")?;
         e.int16(self.error_code);
         if version >= 3 {
-            e.nullable_string(true, &self.error_message, "DeletableGroupResult.ErrorMessage")?;
+            e.nullable_string(
+                true,
+                &self.error_message,
+                "DeletableGroupResult.ErrorMessage",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeletableGroupResult.tags")?;

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::delete_records_response::DeleteRecordsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DeleteRecordsRequest`: API 21, versions 0 to 2, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,18 +26,31 @@ impl Message for DeleteRecordsRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        let topics =
-            d.array(flexible, "DeleteRecordsRequest.Topics", |d| DeleteRecordsTopic::decode(d, version))?;
+        let topics = d.array(flexible, "DeleteRecordsRequest.Topics", |d| {
+            DeleteRecordsTopic::decode(d, version)
+        })?;
         let timeout_ms = d.int32("DeleteRecordsRequest.TimeoutMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteRecordsRequest.tags")? } else { UnknownTags::new() };
-        Ok(DeleteRecordsRequest { topics, timeout_ms, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteRecordsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteRecordsRequest {
+            topics,
+            timeout_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.array(flexible, &self.topics, "DeleteRecordsRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "DeleteRecordsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.int32(self.timeout_ms);
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteRecordsRequest.tags")?;
@@ -65,16 +80,28 @@ impl DeleteRecordsTopic {
         let partitions = d.array(flexible, "DeleteRecordsTopic.Partitions", |d| {
             DeleteRecordsPartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteRecordsTopic.tags")? } else { UnknownTags::new() };
-        Ok(DeleteRecordsTopic { name, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteRecordsTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteRecordsTopic {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.string(flexible, &self.name, "DeleteRecordsTopic.Name")?;
-        e.array(flexible, &self.partitions, "DeleteRecordsTopic.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "DeleteRecordsTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteRecordsTopic.tags")?;
         } else {
@@ -101,9 +128,16 @@ impl DeleteRecordsPartition {
         let flexible = version >= 2;
         let partition_index = d.int32("DeleteRecordsPartition.PartitionIndex")?;
         let offset = d.int64("DeleteRecordsPartition.Offset")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteRecordsPartition.tags")? } else { UnknownTags::new() };
-        Ok(DeleteRecordsPartition { partition_index, offset, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteRecordsPartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteRecordsPartition {
+            partition_index,
+            offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

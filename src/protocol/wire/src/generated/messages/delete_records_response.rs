@@ -28,16 +28,28 @@ impl Message for DeleteRecordsResponse {
         let topics = d.array(flexible, "DeleteRecordsResponse.Topics", |d| {
             DeleteRecordsTopicResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteRecordsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DeleteRecordsResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteRecordsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteRecordsResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.topics, "DeleteRecordsResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "DeleteRecordsResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteRecordsResponse.tags")?;
         } else {
@@ -66,18 +78,28 @@ impl DeleteRecordsTopicResult {
         let partitions = d.array(flexible, "DeleteRecordsTopicResult.Partitions", |d| {
             DeleteRecordsPartitionResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteRecordsTopicResult.tags")? } else { UnknownTags::new() };
-        Ok(DeleteRecordsTopicResult { name, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteRecordsTopicResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteRecordsTopicResult {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.string(flexible, &self.name, "DeleteRecordsTopicResult.Name")?;
-        e.array(flexible, &self.partitions, "DeleteRecordsTopicResult.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "DeleteRecordsTopicResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteRecordsTopicResult.tags")?;
         } else {
@@ -107,9 +129,17 @@ impl DeleteRecordsPartitionResult {
         let partition_index = d.int32("DeleteRecordsPartitionResult.PartitionIndex")?;
         let low_watermark = d.int64("DeleteRecordsPartitionResult.LowWatermark")?;
         let error_code = d.int16("DeleteRecordsPartitionResult.ErrorCode")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteRecordsPartitionResult.tags")? } else { UnknownTags::new() };
-        Ok(DeleteRecordsPartitionResult { partition_index, low_watermark, error_code, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteRecordsPartitionResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteRecordsPartitionResult {
+            partition_index,
+            low_watermark,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -122,9 +152,15 @@ impl DeleteRecordsPartitionResult {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DeleteRecordsPartitionResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DeleteRecordsPartitionResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DeleteRecordsPartitionResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DeleteRecordsPartitionResult.tags",
+            )?;
         }
         Ok(())
     }

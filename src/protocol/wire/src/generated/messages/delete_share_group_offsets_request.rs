@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DeleteShareGroupOffsetsRequest`: API 92, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,14 +30,30 @@ impl Message for DeleteShareGroupOffsetsRequest {
             DeleteShareGroupOffsetsRequestTopic::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("DeleteShareGroupOffsetsRequest.tags")?;
-        Ok(DeleteShareGroupOffsetsRequest { group_id, topics, unknown_tagged_fields })
+        Ok(DeleteShareGroupOffsetsRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(true, &self.group_id, "DeleteShareGroupOffsetsRequest.GroupId")?;
-        e.array(true, &self.topics, "DeleteShareGroupOffsetsRequest.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DeleteShareGroupOffsetsRequest.tags")?;
+        e.string(
+            true,
+            &self.group_id,
+            "DeleteShareGroupOffsetsRequest.GroupId",
+        )?;
+        e.array(
+            true,
+            &self.topics,
+            "DeleteShareGroupOffsetsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DeleteShareGroupOffsetsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -54,13 +72,23 @@ impl DeleteShareGroupOffsetsRequestTopic {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "DeleteShareGroupOffsetsRequestTopic.TopicName")?;
         let unknown_tagged_fields = d.unknown_tags("DeleteShareGroupOffsetsRequestTopic.tags")?;
-        Ok(DeleteShareGroupOffsetsRequestTopic { topic_name, unknown_tagged_fields })
+        Ok(DeleteShareGroupOffsetsRequestTopic {
+            topic_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.topic_name, "DeleteShareGroupOffsetsRequestTopic.TopicName")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DeleteShareGroupOffsetsRequestTopic.tags")?;
+        e.string(
+            true,
+            &self.topic_name,
+            "DeleteShareGroupOffsetsRequestTopic.TopicName",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DeleteShareGroupOffsetsRequestTopic.tags",
+        )?;
         Ok(())
     }
 }

@@ -31,7 +31,8 @@ impl Message for DeleteShareGroupOffsetsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("DeleteShareGroupOffsetsResponse.ThrottleTimeMs")?;
         let error_code = d.int16("DeleteShareGroupOffsetsResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "DeleteShareGroupOffsetsResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "DeleteShareGroupOffsetsResponse.ErrorMessage")?;
         let responses = d.array(true, "DeleteShareGroupOffsetsResponse.Responses", |d| {
             DeleteShareGroupOffsetsResponseTopic::decode(d, version)
         })?;
@@ -52,11 +53,21 @@ impl Message for DeleteShareGroupOffsetsResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "DeleteShareGroupOffsetsResponse.ErrorMessage")?;
-        e.array(true, &self.responses, "DeleteShareGroupOffsetsResponse.Responses", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DeleteShareGroupOffsetsResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "DeleteShareGroupOffsetsResponse.ErrorMessage",
+        )?;
+        e.array(
+            true,
+            &self.responses,
+            "DeleteShareGroupOffsetsResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DeleteShareGroupOffsetsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -82,7 +93,8 @@ impl DeleteShareGroupOffsetsResponseTopic {
         let topic_name = d.string(true, "DeleteShareGroupOffsetsResponseTopic.TopicName")?;
         let topic_id = d.uuid("DeleteShareGroupOffsetsResponseTopic.TopicId")?;
         let error_code = d.int16("DeleteShareGroupOffsetsResponseTopic.ErrorCode")?;
-        let error_message = d.nullable_string(true, "DeleteShareGroupOffsetsResponseTopic.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "DeleteShareGroupOffsetsResponseTopic.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("DeleteShareGroupOffsetsResponseTopic.tags")?;
         Ok(DeleteShareGroupOffsetsResponseTopic {
             topic_name,
@@ -95,14 +107,25 @@ impl DeleteShareGroupOffsetsResponseTopic {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.topic_name, "DeleteShareGroupOffsetsResponseTopic.TopicName")?;
+        e.string(
+            true,
+            &self.topic_name,
+            "DeleteShareGroupOffsetsResponseTopic.TopicName",
+        )?;
         e.fixed::<18>(|w| {
             w.uuid(self.topic_id);
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "DeleteShareGroupOffsetsResponseTopic.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DeleteShareGroupOffsetsResponseTopic.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "DeleteShareGroupOffsetsResponseTopic.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DeleteShareGroupOffsetsResponseTopic.tags",
+        )?;
         Ok(())
     }
 }

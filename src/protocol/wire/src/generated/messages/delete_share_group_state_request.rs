@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::delete_share_group_state_response::DeleteShareGroupStateResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DeleteShareGroupStateRequest`: API 86, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,17 +28,30 @@ impl Message for DeleteShareGroupStateRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(true, "DeleteShareGroupStateRequest.GroupId")?;
-        let topics =
-            d.array(true, "DeleteShareGroupStateRequest.Topics", |d| DeleteStateData::decode(d, version))?;
+        let topics = d.array(true, "DeleteShareGroupStateRequest.Topics", |d| {
+            DeleteStateData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DeleteShareGroupStateRequest.tags")?;
-        Ok(DeleteShareGroupStateRequest { group_id, topics, unknown_tagged_fields })
+        Ok(DeleteShareGroupStateRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.group_id, "DeleteShareGroupStateRequest.GroupId")?;
-        e.array(true, &self.topics, "DeleteShareGroupStateRequest.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DeleteShareGroupStateRequest.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "DeleteShareGroupStateRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DeleteShareGroupStateRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -56,16 +71,26 @@ impl DeleteStateData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("DeleteStateData.TopicId")?;
-        let partitions =
-            d.array(true, "DeleteStateData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "DeleteStateData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DeleteStateData.tags")?;
-        Ok(DeleteStateData { topic_id, partitions, unknown_tagged_fields })
+        Ok(DeleteStateData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "DeleteStateData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "DeleteStateData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "DeleteStateData.tags")?;
         Ok(())
     }
@@ -85,7 +110,10 @@ impl PartitionData {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition = d.int32("PartitionData.Partition")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
-        Ok(PartitionData { partition, unknown_tagged_fields })
+        Ok(PartitionData {
+            partition,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -26,13 +26,24 @@ impl Message for DeleteShareGroupStateResponse {
             DeleteStateResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("DeleteShareGroupStateResponse.tags")?;
-        Ok(DeleteShareGroupStateResponse { results, unknown_tagged_fields })
+        Ok(DeleteShareGroupStateResponse {
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.results, "DeleteShareGroupStateResponse.Results", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DeleteShareGroupStateResponse.tags")?;
+        e.array(
+            true,
+            &self.results,
+            "DeleteShareGroupStateResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DeleteShareGroupStateResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -52,16 +63,26 @@ impl DeleteStateResult {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("DeleteStateResult.TopicId")?;
-        let partitions =
-            d.array(true, "DeleteStateResult.Partitions", |d| PartitionResult::decode(d, version))?;
+        let partitions = d.array(true, "DeleteStateResult.Partitions", |d| {
+            PartitionResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DeleteStateResult.tags")?;
-        Ok(DeleteStateResult { topic_id, partitions, unknown_tagged_fields })
+        Ok(DeleteStateResult {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "DeleteStateResult.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "DeleteStateResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "DeleteStateResult.tags")?;
         Ok(())
     }
@@ -87,7 +108,12 @@ impl PartitionResult {
         let error_code = d.int16("PartitionResult.ErrorCode")?;
         let error_message = d.nullable_string(true, "PartitionResult.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionResult.tags")?;
-        Ok(PartitionResult { partition, error_code, error_message, unknown_tagged_fields })
+        Ok(PartitionResult {
+            partition,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::delete_topics_response::DeleteTopicsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DeleteTopicsRequest`: API 20, versions 1 to 6, flexible from 4.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,7 +31,9 @@ impl Message for DeleteTopicsRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         let topics = if version >= 6 {
-            d.array(true, "DeleteTopicsRequest.Topics", |d| DeleteTopicState::decode(d, version))?
+            d.array(true, "DeleteTopicsRequest.Topics", |d| {
+                DeleteTopicState::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
@@ -41,23 +45,36 @@ impl Message for DeleteTopicsRequest {
             Vec::new()
         };
         let timeout_ms = d.int32("DeleteTopicsRequest.TimeoutMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteTopicsRequest.tags")? } else { UnknownTags::new() };
-        Ok(DeleteTopicsRequest { topics, topic_names, timeout_ms, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteTopicsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteTopicsRequest {
+            topics,
+            topic_names,
+            timeout_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         if version >= 6 {
-            e.array(true, &self.topics, "DeleteTopicsRequest.Topics", |e, it| it.encode(e, version))?;
+            e.array(true, &self.topics, "DeleteTopicsRequest.Topics", |e, it| {
+                it.encode(e, version)
+            })?;
         } else {
             e.absent(self.topics.is_empty(), "DeleteTopicsRequest.Topics")?;
         }
         if version <= 5 {
-            e.array(flexible, &self.topic_names, "DeleteTopicsRequest.TopicNames", |e, it| {
-                e.string(flexible, it, "DeleteTopicsRequest.TopicNames")
-            })?;
+            e.array(
+                flexible,
+                &self.topic_names,
+                "DeleteTopicsRequest.TopicNames",
+                |e, it| e.string(flexible, it, "DeleteTopicsRequest.TopicNames"),
+            )?;
         }
         e.int32(self.timeout_ms);
         if flexible {
@@ -86,7 +103,11 @@ impl DeleteTopicState {
         let name = d.nullable_string(true, "DeleteTopicState.Name")?;
         let topic_id = d.uuid("DeleteTopicState.TopicId")?;
         let unknown_tagged_fields = d.unknown_tags("DeleteTopicState.tags")?;
-        Ok(DeleteTopicState { name, topic_id, unknown_tagged_fields })
+        Ok(DeleteTopicState {
+            name,
+            topic_id,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -30,16 +30,28 @@ impl Message for DeleteTopicsResponse {
         let responses = d.array(flexible, "DeleteTopicsResponse.Responses", |d| {
             DeletableTopicResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeleteTopicsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DeleteTopicsResponse { throttle_time_ms, responses, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeleteTopicsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeleteTopicsResponse {
+            throttle_time_ms,
+            responses,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.responses, "DeleteTopicsResponse.Responses", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.responses,
+            "DeleteTopicsResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteTopicsResponse.tags")?;
         } else {
@@ -85,13 +97,29 @@ impl DeletableTopicResult {
         } else {
             Some(d.string(flexible, "DeletableTopicResult.Name")?)
         };
-        let topic_id = if version >= 6 { d.uuid("DeletableTopicResult.TopicId")? } else { Uuid::ZERO };
+        let topic_id = if version >= 6 {
+            d.uuid("DeletableTopicResult.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let error_code = d.int16("DeletableTopicResult.ErrorCode")?;
-        let error_message =
-            if version >= 5 { d.nullable_string(true, "DeletableTopicResult.ErrorMessage")? } else { None };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DeletableTopicResult.tags")? } else { UnknownTags::new() };
-        Ok(DeletableTopicResult { name, topic_id, error_code, error_message, unknown_tagged_fields })
+        let error_message = if version >= 5 {
+            d.nullable_string(true, "DeletableTopicResult.ErrorMessage")?
+        } else {
+            None
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DeletableTopicResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DeletableTopicResult {
+            name,
+            topic_id,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -114,7 +142,11 @@ impl DeletableTopicResult {
         });
 
         if version >= 5 {
-            e.nullable_string(true, &self.error_message, "DeletableTopicResult.ErrorMessage")?;
+            e.nullable_string(
+                true,
+                &self.error_message,
+                "DeletableTopicResult.ErrorMessage",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeletableTopicResult.tags")?;

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_acls_response::DescribeAclsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeAclsRequest`: API 29, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,14 +52,19 @@ impl Message for DescribeAclsRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         let resource_type_filter = d.int8("DescribeAclsRequest.ResourceTypeFilter")?;
-        let resource_name_filter = d.nullable_string(flexible, "DescribeAclsRequest.ResourceNameFilter")?;
+        let resource_name_filter =
+            d.nullable_string(flexible, "DescribeAclsRequest.ResourceNameFilter")?;
         let pattern_type_filter = d.int8("DescribeAclsRequest.PatternTypeFilter")?;
-        let principal_filter = d.nullable_string(flexible, "DescribeAclsRequest.PrincipalFilter")?;
+        let principal_filter =
+            d.nullable_string(flexible, "DescribeAclsRequest.PrincipalFilter")?;
         let host_filter = d.nullable_string(flexible, "DescribeAclsRequest.HostFilter")?;
         let operation = d.int8("DescribeAclsRequest.Operation")?;
         let permission_type = d.int8("DescribeAclsRequest.PermissionType")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeAclsRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeAclsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeAclsRequest {
             resource_type_filter,
             resource_name_filter,
@@ -74,10 +81,22 @@ impl Message for DescribeAclsRequest {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int8(self.resource_type_filter);
-        e.nullable_string(flexible, &self.resource_name_filter, "DescribeAclsRequest.ResourceNameFilter")?;
+        e.nullable_string(
+            flexible,
+            &self.resource_name_filter,
+            "DescribeAclsRequest.ResourceNameFilter",
+        )?;
         e.int8(self.pattern_type_filter);
-        e.nullable_string(flexible, &self.principal_filter, "DescribeAclsRequest.PrincipalFilter")?;
-        e.nullable_string(flexible, &self.host_filter, "DescribeAclsRequest.HostFilter")?;
+        e.nullable_string(
+            flexible,
+            &self.principal_filter,
+            "DescribeAclsRequest.PrincipalFilter",
+        )?;
+        e.nullable_string(
+            flexible,
+            &self.host_filter,
+            "DescribeAclsRequest.HostFilter",
+        )?;
         e.fixed::<2>(|w| {
             w.int8(self.operation);
             w.int8(self.permission_type);

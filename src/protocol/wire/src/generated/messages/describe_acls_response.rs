@@ -46,8 +46,11 @@ impl Message for DescribeAclsResponse {
         let resources = d.array(flexible, "DescribeAclsResponse.Resources", |d| {
             DescribeAclsResource::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeAclsResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeAclsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeAclsResponse {
             throttle_time_ms,
             error_code,
@@ -65,8 +68,17 @@ impl Message for DescribeAclsResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(flexible, &self.error_message, "DescribeAclsResponse.ErrorMessage")?;
-        e.array(flexible, &self.resources, "DescribeAclsResponse.Resources", |e, it| it.encode(e, version))?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "DescribeAclsResponse.ErrorMessage",
+        )?;
+        e.array(
+            flexible,
+            &self.resources,
+            "DescribeAclsResponse.Resources",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeAclsResponse.tags")?;
         } else {
@@ -110,19 +122,39 @@ impl DescribeAclsResource {
         let resource_type = d.int8("DescribeAclsResource.ResourceType")?;
         let resource_name = d.string(flexible, "DescribeAclsResource.ResourceName")?;
         let pattern_type = d.int8("DescribeAclsResource.PatternType")?;
-        let acls = d.array(flexible, "DescribeAclsResource.Acls", |d| AclDescription::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeAclsResource.tags")? } else { UnknownTags::new() };
-        Ok(DescribeAclsResource { resource_type, resource_name, pattern_type, acls, unknown_tagged_fields })
+        let acls = d.array(flexible, "DescribeAclsResource.Acls", |d| {
+            AclDescription::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeAclsResource.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeAclsResource {
+            resource_type,
+            resource_name,
+            pattern_type,
+            acls,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "DescribeAclsResource.ResourceName")?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "DescribeAclsResource.ResourceName",
+        )?;
         e.int8(self.pattern_type);
-        e.array(flexible, &self.acls, "DescribeAclsResource.Acls", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.acls,
+            "DescribeAclsResource.Acls",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeAclsResource.tags")?;
         } else {
@@ -155,9 +187,18 @@ impl AclDescription {
         let host = d.string(flexible, "AclDescription.Host")?;
         let operation = d.int8("AclDescription.Operation")?;
         let permission_type = d.int8("AclDescription.PermissionType")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AclDescription.tags")? } else { UnknownTags::new() };
-        Ok(AclDescription { principal, host, operation, permission_type, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AclDescription.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AclDescription {
+            principal,
+            host,
+            operation,
+            permission_type,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_client_quotas_response::DescribeClientQuotasResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeClientQuotasRequest`: API 48, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,22 +30,38 @@ impl Message for DescribeClientQuotasRequest {
             ComponentData::decode(d, version)
         })?;
         let strict = d.boolean("DescribeClientQuotasRequest.Strict")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeClientQuotasRequest.tags")? } else { UnknownTags::new() };
-        Ok(DescribeClientQuotasRequest { components, strict, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeClientQuotasRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeClientQuotasRequest {
+            components,
+            strict,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
-        e.array(flexible, &self.components, "DescribeClientQuotasRequest.Components", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.components,
+            "DescribeClientQuotasRequest.Components",
+            |e, it| it.encode(e, version),
+        )?;
         e.boolean(self.strict);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribeClientQuotasRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribeClientQuotasRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribeClientQuotasRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribeClientQuotasRequest.tags",
+            )?;
         }
         Ok(())
     }
@@ -80,9 +98,17 @@ impl ComponentData {
         let entity_type = d.string(flexible, "ComponentData.EntityType")?;
         let match_type = d.int8("ComponentData.MatchType")?;
         let r#match = d.nullable_string(flexible, "ComponentData.Match")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ComponentData.tags")? } else { UnknownTags::new() };
-        Ok(ComponentData { entity_type, match_type, r#match, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ComponentData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ComponentData {
+            entity_type,
+            match_type,
+            r#match,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -42,12 +42,16 @@ impl Message for DescribeClientQuotasResponse {
         let flexible = version >= 1;
         let throttle_time_ms = d.int32("DescribeClientQuotasResponse.ThrottleTimeMs")?;
         let error_code = d.int16("DescribeClientQuotasResponse.ErrorCode")?;
-        let error_message = d.nullable_string(flexible, "DescribeClientQuotasResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(flexible, "DescribeClientQuotasResponse.ErrorMessage")?;
         let entries = d.nullable_array(flexible, "DescribeClientQuotasResponse.Entries", |d| {
             EntryData::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeClientQuotasResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeClientQuotasResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeClientQuotasResponse {
             throttle_time_ms,
             error_code,
@@ -65,14 +69,27 @@ impl Message for DescribeClientQuotasResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(flexible, &self.error_message, "DescribeClientQuotasResponse.ErrorMessage")?;
-        e.nullable_array(flexible, &self.entries, "DescribeClientQuotasResponse.Entries", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "DescribeClientQuotasResponse.ErrorMessage",
+        )?;
+        e.nullable_array(
+            flexible,
+            &self.entries,
+            "DescribeClientQuotasResponse.Entries",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribeClientQuotasResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribeClientQuotasResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribeClientQuotasResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribeClientQuotasResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -93,18 +110,33 @@ impl EntryData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
-        let entity = d.array(flexible, "EntryData.Entity", |d| EntityData::decode(d, version))?;
-        let values = d.array(flexible, "EntryData.Values", |d| ValueData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EntryData.tags")? } else { UnknownTags::new() };
-        Ok(EntryData { entity, values, unknown_tagged_fields })
+        let entity = d.array(flexible, "EntryData.Entity", |d| {
+            EntityData::decode(d, version)
+        })?;
+        let values = d.array(flexible, "EntryData.Values", |d| {
+            ValueData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EntryData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EntryData {
+            entity,
+            values,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
-        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| it.encode(e, version))?;
-        e.array(flexible, &self.values, "EntryData.Values", |e, it| it.encode(e, version))?;
+        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| {
+            it.encode(e, version)
+        })?;
+        e.array(flexible, &self.values, "EntryData.Values", |e, it| {
+            it.encode(e, version)
+        })?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EntryData.tags")?;
         } else {
@@ -141,9 +173,16 @@ impl EntityData {
         let flexible = version >= 1;
         let entity_type = d.string(flexible, "EntityData.EntityType")?;
         let entity_name = d.nullable_string(flexible, "EntityData.EntityName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EntityData.tags")? } else { UnknownTags::new() };
-        Ok(EntityData { entity_type, entity_name, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EntityData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EntityData {
+            entity_type,
+            entity_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -177,9 +216,16 @@ impl ValueData {
         let flexible = version >= 1;
         let key = d.string(flexible, "ValueData.Key")?;
         let value = d.float64("ValueData.Value")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ValueData.tags")? } else { UnknownTags::new() };
-        Ok(ValueData { key, value, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ValueData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ValueData {
+            key,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

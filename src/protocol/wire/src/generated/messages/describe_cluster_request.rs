@@ -38,9 +38,16 @@ impl Message for DescribeClusterRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let include_cluster_authorized_operations =
             d.boolean("DescribeClusterRequest.IncludeClusterAuthorizedOperations")?;
-        let endpoint_type = if version >= 1 { d.int8("DescribeClusterRequest.EndpointType")? } else { 1 };
-        let include_fenced_brokers =
-            if version >= 2 { d.boolean("DescribeClusterRequest.IncludeFencedBrokers")? } else { false };
+        let endpoint_type = if version >= 1 {
+            d.int8("DescribeClusterRequest.EndpointType")?
+        } else {
+            1
+        };
+        let include_fenced_brokers = if version >= 2 {
+            d.boolean("DescribeClusterRequest.IncludeFencedBrokers")?
+        } else {
+            false
+        };
         let unknown_tagged_fields = d.unknown_tags("DescribeClusterRequest.tags")?;
         Ok(DescribeClusterRequest {
             include_cluster_authorized_operations,
@@ -62,10 +69,16 @@ impl Message for DescribeClusterRequest {
             }
         });
         if version < 1 {
-            e.absent(self.endpoint_type == 1, "DescribeClusterRequest.EndpointType")?;
+            e.absent(
+                self.endpoint_type == 1,
+                "DescribeClusterRequest.EndpointType",
+            )?;
         }
         if version < 2 {
-            e.absent(!self.include_fenced_brokers, "DescribeClusterRequest.IncludeFencedBrokers")?;
+            e.absent(
+                !self.include_fenced_brokers,
+                "DescribeClusterRequest.IncludeFencedBrokers",
+            )?;
         }
 
         e.unknown_tags(&self.unknown_tagged_fields, "DescribeClusterRequest.tags")?;

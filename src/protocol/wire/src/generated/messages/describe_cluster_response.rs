@@ -55,12 +55,18 @@ impl Message for DescribeClusterResponse {
         let throttle_time_ms = d.int32("DescribeClusterResponse.ThrottleTimeMs")?;
         let error_code = d.int16("DescribeClusterResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "DescribeClusterResponse.ErrorMessage")?;
-        let endpoint_type = if version >= 1 { d.int8("DescribeClusterResponse.EndpointType")? } else { 1 };
+        let endpoint_type = if version >= 1 {
+            d.int8("DescribeClusterResponse.EndpointType")?
+        } else {
+            1
+        };
         let cluster_id = d.string(true, "DescribeClusterResponse.ClusterId")?;
         let controller_id = d.int32("DescribeClusterResponse.ControllerId")?;
-        let brokers =
-            d.array(true, "DescribeClusterResponse.Brokers", |d| DescribeClusterBroker::decode(d, version))?;
-        let cluster_authorized_operations = d.int32("DescribeClusterResponse.ClusterAuthorizedOperations")?;
+        let brokers = d.array(true, "DescribeClusterResponse.Brokers", |d| {
+            DescribeClusterBroker::decode(d, version)
+        })?;
+        let cluster_authorized_operations =
+            d.int32("DescribeClusterResponse.ClusterAuthorizedOperations")?;
         let unknown_tagged_fields = d.unknown_tags("DescribeClusterResponse.tags")?;
         Ok(DescribeClusterResponse {
             throttle_time_ms,
@@ -82,15 +88,27 @@ impl Message for DescribeClusterResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "DescribeClusterResponse.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "DescribeClusterResponse.ErrorMessage",
+        )?;
         if version >= 1 {
             e.int8(self.endpoint_type);
         } else {
-            e.absent(self.endpoint_type == 1, "DescribeClusterResponse.EndpointType")?;
+            e.absent(
+                self.endpoint_type == 1,
+                "DescribeClusterResponse.EndpointType",
+            )?;
         }
         e.string(true, &self.cluster_id, "DescribeClusterResponse.ClusterId")?;
         e.int32(self.controller_id);
-        e.array(true, &self.brokers, "DescribeClusterResponse.Brokers", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.brokers,
+            "DescribeClusterResponse.Brokers",
+            |e, it| it.encode(e, version),
+        )?;
         e.int32(self.cluster_authorized_operations);
         e.unknown_tags(&self.unknown_tagged_fields, "DescribeClusterResponse.tags")?;
         Ok(())
@@ -121,9 +139,20 @@ impl DescribeClusterBroker {
         let host = d.string(true, "DescribeClusterBroker.Host")?;
         let port = d.int32("DescribeClusterBroker.Port")?;
         let rack = d.nullable_string(true, "DescribeClusterBroker.Rack")?;
-        let is_fenced = if version >= 2 { d.boolean("DescribeClusterBroker.IsFenced")? } else { false };
+        let is_fenced = if version >= 2 {
+            d.boolean("DescribeClusterBroker.IsFenced")?
+        } else {
+            false
+        };
         let unknown_tagged_fields = d.unknown_tags("DescribeClusterBroker.tags")?;
-        Ok(DescribeClusterBroker { broker_id, host, port, rack, is_fenced, unknown_tagged_fields })
+        Ok(DescribeClusterBroker {
+            broker_id,
+            host,
+            port,
+            rack,
+            is_fenced,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_configs_response::DescribeConfigsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeConfigsRequest`: API 32, versions 1 to 4, flexible from 4.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,10 +32,16 @@ impl Message for DescribeConfigsRequest {
             DescribeConfigsResource::decode(d, version)
         })?;
         let include_synonyms = d.boolean("DescribeConfigsRequest.IncludeSynonyms")?;
-        let include_documentation =
-            if version >= 3 { d.boolean("DescribeConfigsRequest.IncludeDocumentation")? } else { false };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeConfigsRequest.tags")? } else { UnknownTags::new() };
+        let include_documentation = if version >= 3 {
+            d.boolean("DescribeConfigsRequest.IncludeDocumentation")?
+        } else {
+            false
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeConfigsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeConfigsRequest {
             resources,
             include_synonyms,
@@ -45,9 +53,12 @@ impl Message for DescribeConfigsRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
-        e.array(flexible, &self.resources, "DescribeConfigsRequest.Resources", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.resources,
+            "DescribeConfigsRequest.Resources",
+            |e, it| it.encode(e, version),
+        )?;
         e.fixed::<2>(|w| {
             w.boolean(self.include_synonyms);
             if version >= 3 {
@@ -55,7 +66,10 @@ impl Message for DescribeConfigsRequest {
             }
         });
         if version < 3 {
-            e.absent(!self.include_documentation, "DescribeConfigsRequest.IncludeDocumentation")?;
+            e.absent(
+                !self.include_documentation,
+                "DescribeConfigsRequest.IncludeDocumentation",
+            )?;
         }
 
         if flexible {
@@ -101,8 +115,11 @@ impl DescribeConfigsResource {
             d.nullable_array(flexible, "DescribeConfigsResource.ConfigurationKeys", |d| {
                 d.string(flexible, "DescribeConfigsResource.ConfigurationKeys")
             })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeConfigsResource.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeConfigsResource.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeConfigsResource {
             resource_type,
             resource_name,
@@ -115,7 +132,11 @@ impl DescribeConfigsResource {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "DescribeConfigsResource.ResourceName")?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "DescribeConfigsResource.ResourceName",
+        )?;
         e.nullable_array(
             flexible,
             &self.configuration_keys,

@@ -28,16 +28,28 @@ impl Message for DescribeConfigsResponse {
         let results = d.array(flexible, "DescribeConfigsResponse.Results", |d| {
             DescribeConfigsResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeConfigsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DescribeConfigsResponse { throttle_time_ms, results, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeConfigsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeConfigsResponse {
+            throttle_time_ms,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.results, "DescribeConfigsResponse.Results", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.results,
+            "DescribeConfigsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeConfigsResponse.tags")?;
         } else {
@@ -88,8 +100,11 @@ impl DescribeConfigsResult {
         let configs = d.array(flexible, "DescribeConfigsResult.Configs", |d| {
             DescribeConfigsResourceResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeConfigsResult.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeConfigsResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeConfigsResult {
             error_code,
             error_message,
@@ -104,10 +119,23 @@ impl DescribeConfigsResult {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "DescribeConfigsResult.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "DescribeConfigsResult.ErrorMessage",
+        )?;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "DescribeConfigsResult.ResourceName")?;
-        e.array(flexible, &self.configs, "DescribeConfigsResult.Configs", |e, it| it.encode(e, version))?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "DescribeConfigsResult.ResourceName",
+        )?;
+        e.array(
+            flexible,
+            &self.configs,
+            "DescribeConfigsResult.Configs",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeConfigsResult.tags")?;
         } else {
@@ -169,14 +197,21 @@ impl DescribeConfigsResourceResult {
         let synonyms = d.array(flexible, "DescribeConfigsResourceResult.Synonyms", |d| {
             DescribeConfigsSynonym::decode(d, version)
         })?;
-        let config_type = if version >= 3 { d.int8("DescribeConfigsResourceResult.ConfigType")? } else { 0 };
+        let config_type = if version >= 3 {
+            d.int8("DescribeConfigsResourceResult.ConfigType")?
+        } else {
+            0
+        };
         let documentation = if version >= 3 {
             d.nullable_string(flexible, "DescribeConfigsResourceResult.Documentation")?
         } else {
             Some(Str::new())
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeConfigsResourceResult.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeConfigsResourceResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeConfigsResourceResult {
             name,
             value,
@@ -201,19 +236,32 @@ impl DescribeConfigsResourceResult {
             w.boolean(self.is_sensitive);
         });
 
-        e.array(flexible, &self.synonyms, "DescribeConfigsResourceResult.Synonyms", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.synonyms,
+            "DescribeConfigsResourceResult.Synonyms",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 3 {
             e.int8(self.config_type);
         }
         if version >= 3 {
-            e.nullable_string(flexible, &self.documentation, "DescribeConfigsResourceResult.Documentation")?;
+            e.nullable_string(
+                flexible,
+                &self.documentation,
+                "DescribeConfigsResourceResult.Documentation",
+            )?;
         }
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribeConfigsResourceResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribeConfigsResourceResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribeConfigsResourceResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribeConfigsResourceResult.tags",
+            )?;
         }
         Ok(())
     }
@@ -250,9 +298,17 @@ impl DescribeConfigsSynonym {
         let name = d.string(flexible, "DescribeConfigsSynonym.Name")?;
         let value = d.nullable_string(flexible, "DescribeConfigsSynonym.Value")?;
         let source = d.int8("DescribeConfigsSynonym.Source")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeConfigsSynonym.tags")? } else { UnknownTags::new() };
-        Ok(DescribeConfigsSynonym { name, value, source, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeConfigsSynonym.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeConfigsSynonym {
+            name,
+            value,
+            source,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_delegation_token_response::DescribeDelegationTokenResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeDelegationTokenRequest`: API 41, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,7 +19,10 @@ pub struct DescribeDelegationTokenRequest {
 
 impl Default for DescribeDelegationTokenRequest {
     fn default() -> Self {
-        DescribeDelegationTokenRequest { owners: Some(Vec::new()), unknown_tagged_fields: UnknownTags::new() }
+        DescribeDelegationTokenRequest {
+            owners: Some(Vec::new()),
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -36,19 +41,31 @@ impl Message for DescribeDelegationTokenRequest {
         } else {
             UnknownTags::new()
         };
-        Ok(DescribeDelegationTokenRequest { owners, unknown_tagged_fields })
+        Ok(DescribeDelegationTokenRequest {
+            owners,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.nullable_array(flexible, &self.owners, "DescribeDelegationTokenRequest.Owners", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            flexible,
+            &self.owners,
+            "DescribeDelegationTokenRequest.Owners",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribeDelegationTokenRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribeDelegationTokenRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribeDelegationTokenRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribeDelegationTokenRequest.tags",
+            )?;
         }
         Ok(())
     }
@@ -71,20 +88,41 @@ impl DescribeDelegationTokenOwner {
         let flexible = version >= 2;
         let principal_type = d.string(flexible, "DescribeDelegationTokenOwner.PrincipalType")?;
         let principal_name = d.string(flexible, "DescribeDelegationTokenOwner.PrincipalName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeDelegationTokenOwner.tags")? } else { UnknownTags::new() };
-        Ok(DescribeDelegationTokenOwner { principal_type, principal_name, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeDelegationTokenOwner.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeDelegationTokenOwner {
+            principal_type,
+            principal_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
-        e.string(flexible, &self.principal_type, "DescribeDelegationTokenOwner.PrincipalType")?;
-        e.string(flexible, &self.principal_name, "DescribeDelegationTokenOwner.PrincipalName")?;
+        e.string(
+            flexible,
+            &self.principal_type,
+            "DescribeDelegationTokenOwner.PrincipalType",
+        )?;
+        e.string(
+            flexible,
+            &self.principal_name,
+            "DescribeDelegationTokenOwner.PrincipalName",
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribeDelegationTokenOwner.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribeDelegationTokenOwner.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribeDelegationTokenOwner.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribeDelegationTokenOwner.tags",
+            )?;
         }
         Ok(())
     }

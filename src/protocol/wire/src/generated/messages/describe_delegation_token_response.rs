@@ -38,21 +38,35 @@ impl Message for DescribeDelegationTokenResponse {
         } else {
             UnknownTags::new()
         };
-        Ok(DescribeDelegationTokenResponse { error_code, tokens, throttle_time_ms, unknown_tagged_fields })
+        Ok(DescribeDelegationTokenResponse {
+            error_code,
+            tokens,
+            throttle_time_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.array(flexible, &self.tokens, "DescribeDelegationTokenResponse.Tokens", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.tokens,
+            "DescribeDelegationTokenResponse.Tokens",
+            |e, it| it.encode(e, version),
+        )?;
         e.int32(self.throttle_time_ms);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribeDelegationTokenResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribeDelegationTokenResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribeDelegationTokenResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribeDelegationTokenResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -109,8 +123,11 @@ impl DescribedDelegationToken {
         let renewers = d.array(flexible, "DescribedDelegationToken.Renewers", |d| {
             DescribedDelegationTokenRenewer::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribedDelegationToken.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribedDelegationToken.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribedDelegationToken {
             principal_type,
             principal_name,
@@ -129,8 +146,16 @@ impl DescribedDelegationToken {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
-        e.string(flexible, &self.principal_type, "DescribedDelegationToken.PrincipalType")?;
-        e.string(flexible, &self.principal_name, "DescribedDelegationToken.PrincipalName")?;
+        e.string(
+            flexible,
+            &self.principal_type,
+            "DescribedDelegationToken.PrincipalType",
+        )?;
+        e.string(
+            flexible,
+            &self.principal_name,
+            "DescribedDelegationToken.PrincipalName",
+        )?;
         if version >= 3 {
             e.string(
                 true,
@@ -163,9 +188,12 @@ impl DescribedDelegationToken {
 
         e.string(flexible, &self.token_id, "DescribedDelegationToken.TokenId")?;
         e.bytes(flexible, &self.hmac, "DescribedDelegationToken.Hmac")?;
-        e.array(flexible, &self.renewers, "DescribedDelegationToken.Renewers", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.renewers,
+            "DescribedDelegationToken.Renewers",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribedDelegationToken.tags")?;
         } else {
@@ -197,18 +225,36 @@ impl DescribedDelegationTokenRenewer {
         } else {
             UnknownTags::new()
         };
-        Ok(DescribedDelegationTokenRenewer { principal_type, principal_name, unknown_tagged_fields })
+        Ok(DescribedDelegationTokenRenewer {
+            principal_type,
+            principal_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
-        e.string(flexible, &self.principal_type, "DescribedDelegationTokenRenewer.PrincipalType")?;
-        e.string(flexible, &self.principal_name, "DescribedDelegationTokenRenewer.PrincipalName")?;
+        e.string(
+            flexible,
+            &self.principal_type,
+            "DescribedDelegationTokenRenewer.PrincipalType",
+        )?;
+        e.string(
+            flexible,
+            &self.principal_name,
+            "DescribedDelegationTokenRenewer.PrincipalName",
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "DescribedDelegationTokenRenewer.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "DescribedDelegationTokenRenewer.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "DescribedDelegationTokenRenewer.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "DescribedDelegationTokenRenewer.tags",
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_groups_response::DescribeGroupsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeGroupsRequest`: API 15, versions 0 to 6, flexible from 5.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,17 +34,27 @@ impl Message for DescribeGroupsRequest {
         } else {
             false
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeGroupsRequest.tags")? } else { UnknownTags::new() };
-        Ok(DescribeGroupsRequest { groups, include_authorized_operations, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeGroupsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeGroupsRequest {
+            groups,
+            include_authorized_operations,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 5;
-        e.array(flexible, &self.groups, "DescribeGroupsRequest.Groups", |e, it| {
-            e.string(flexible, it, "DescribeGroupsRequest.Groups")
-        })?;
+        e.array(
+            flexible,
+            &self.groups,
+            "DescribeGroupsRequest.Groups",
+            |e, it| e.string(flexible, it, "DescribeGroupsRequest.Groups"),
+        )?;
         if version >= 3 {
             e.boolean(self.include_authorized_operations);
         } else {

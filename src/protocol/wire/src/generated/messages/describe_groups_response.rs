@@ -26,13 +26,24 @@ impl Message for DescribeGroupsResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 5;
-        let throttle_time_ms =
-            if version >= 1 { d.int32("DescribeGroupsResponse.ThrottleTimeMs")? } else { 0 };
-        let groups =
-            d.array(flexible, "DescribeGroupsResponse.Groups", |d| DescribedGroup::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeGroupsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DescribeGroupsResponse { throttle_time_ms, groups, unknown_tagged_fields })
+        let throttle_time_ms = if version >= 1 {
+            d.int32("DescribeGroupsResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
+        let groups = d.array(flexible, "DescribeGroupsResponse.Groups", |d| {
+            DescribedGroup::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeGroupsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeGroupsResponse {
+            throttle_time_ms,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -41,7 +52,12 @@ impl Message for DescribeGroupsResponse {
         if version >= 1 {
             e.int32(self.throttle_time_ms);
         }
-        e.array(flexible, &self.groups, "DescribeGroupsResponse.Groups", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.groups,
+            "DescribeGroupsResponse.Groups",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeGroupsResponse.tags")?;
         } else {
@@ -95,18 +111,28 @@ impl DescribedGroup {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 5;
         let error_code = d.int16("DescribedGroup.ErrorCode")?;
-        let error_message =
-            if version >= 6 { d.nullable_string(true, "DescribedGroup.ErrorMessage")? } else { None };
+        let error_message = if version >= 6 {
+            d.nullable_string(true, "DescribedGroup.ErrorMessage")?
+        } else {
+            None
+        };
         let group_id = d.string(flexible, "DescribedGroup.GroupId")?;
         let group_state = d.string(flexible, "DescribedGroup.GroupState")?;
         let protocol_type = d.string(flexible, "DescribedGroup.ProtocolType")?;
         let protocol_data = d.string(flexible, "DescribedGroup.ProtocolData")?;
-        let members =
-            d.array(flexible, "DescribedGroup.Members", |d| DescribedGroupMember::decode(d, version))?;
-        let authorized_operations =
-            if version >= 3 { d.int32("DescribedGroup.AuthorizedOperations")? } else { i32::MIN };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribedGroup.tags")? } else { UnknownTags::new() };
+        let members = d.array(flexible, "DescribedGroup.Members", |d| {
+            DescribedGroupMember::decode(d, version)
+        })?;
+        let authorized_operations = if version >= 3 {
+            d.int32("DescribedGroup.AuthorizedOperations")?
+        } else {
+            i32::MIN
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribedGroup.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribedGroup {
             error_code,
             error_message,
@@ -133,11 +159,19 @@ impl DescribedGroup {
         e.string(flexible, &self.group_state, "DescribedGroup.GroupState")?;
         e.string(flexible, &self.protocol_type, "DescribedGroup.ProtocolType")?;
         e.string(flexible, &self.protocol_data, "DescribedGroup.ProtocolData")?;
-        e.array(flexible, &self.members, "DescribedGroup.Members", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.members,
+            "DescribedGroup.Members",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 3 {
             e.int32(self.authorized_operations);
         } else {
-            e.absent(self.authorized_operations == i32::MIN, "DescribedGroup.AuthorizedOperations")?;
+            e.absent(
+                self.authorized_operations == i32::MIN,
+                "DescribedGroup.AuthorizedOperations",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribedGroup.tags")?;
@@ -181,8 +215,11 @@ impl DescribedGroupMember {
         let client_host = d.string(flexible, "DescribedGroupMember.ClientHost")?;
         let member_metadata = d.bytes(flexible, "DescribedGroupMember.MemberMetadata")?;
         let member_assignment = d.bytes(flexible, "DescribedGroupMember.MemberAssignment")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribedGroupMember.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribedGroupMember.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribedGroupMember {
             member_id,
             group_instance_id,
@@ -199,12 +236,28 @@ impl DescribedGroupMember {
         let flexible = version >= 5;
         e.string(flexible, &self.member_id, "DescribedGroupMember.MemberId")?;
         if version >= 4 {
-            e.nullable_string(flexible, &self.group_instance_id, "DescribedGroupMember.GroupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "DescribedGroupMember.GroupInstanceId",
+            )?;
         }
         e.string(flexible, &self.client_id, "DescribedGroupMember.ClientId")?;
-        e.string(flexible, &self.client_host, "DescribedGroupMember.ClientHost")?;
-        e.bytes(flexible, &self.member_metadata, "DescribedGroupMember.MemberMetadata")?;
-        e.bytes(flexible, &self.member_assignment, "DescribedGroupMember.MemberAssignment")?;
+        e.string(
+            flexible,
+            &self.client_host,
+            "DescribedGroupMember.ClientHost",
+        )?;
+        e.bytes(
+            flexible,
+            &self.member_metadata,
+            "DescribedGroupMember.MemberMetadata",
+        )?;
+        e.bytes(
+            flexible,
+            &self.member_assignment,
+            "DescribedGroupMember.MemberAssignment",
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribedGroupMember.tags")?;
         } else {

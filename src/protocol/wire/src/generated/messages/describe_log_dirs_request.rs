@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_log_dirs_response::DescribeLogDirsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeLogDirsRequest`: API 35, versions 1 to 5, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,7 +19,10 @@ pub struct DescribeLogDirsRequest {
 
 impl Default for DescribeLogDirsRequest {
     fn default() -> Self {
-        DescribeLogDirsRequest { topics: Some(Vec::new()), unknown_tagged_fields: UnknownTags::new() }
+        DescribeLogDirsRequest {
+            topics: Some(Vec::new()),
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -31,17 +36,26 @@ impl Message for DescribeLogDirsRequest {
         let topics = d.nullable_array(flexible, "DescribeLogDirsRequest.Topics", |d| {
             DescribableLogDirTopic::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeLogDirsRequest.tags")? } else { UnknownTags::new() };
-        Ok(DescribeLogDirsRequest { topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeLogDirsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeLogDirsRequest {
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.nullable_array(flexible, &self.topics, "DescribeLogDirsRequest.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            flexible,
+            &self.topics,
+            "DescribeLogDirsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeLogDirsRequest.tags")?;
         } else {
@@ -67,17 +81,33 @@ impl DescribableLogDirTopic {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 2;
         let topic = d.string(flexible, "DescribableLogDirTopic.Topic")?;
-        let partitions = d.numbers(flexible, "DescribableLogDirTopic.Partitions", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribableLogDirTopic.tags")? } else { UnknownTags::new() };
-        Ok(DescribableLogDirTopic { topic, partitions, unknown_tagged_fields })
+        let partitions = d.numbers(
+            flexible,
+            "DescribableLogDirTopic.Partitions",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribableLogDirTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribableLogDirTopic {
+            topic,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.string(flexible, &self.topic, "DescribableLogDirTopic.Topic")?;
-        e.numbers(flexible, &self.partitions, "DescribableLogDirTopic.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.partitions,
+            "DescribableLogDirTopic.Partitions",
+            i32::to_be_bytes,
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribableLogDirTopic.tags")?;
         } else {

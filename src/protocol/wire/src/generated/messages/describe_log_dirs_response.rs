@@ -27,13 +27,25 @@ impl Message for DescribeLogDirsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         let throttle_time_ms = d.int32("DescribeLogDirsResponse.ThrottleTimeMs")?;
-        let error_code = if version >= 3 { d.int16("DescribeLogDirsResponse.ErrorCode")? } else { 0 };
+        let error_code = if version >= 3 {
+            d.int16("DescribeLogDirsResponse.ErrorCode")?
+        } else {
+            0
+        };
         let results = d.array(flexible, "DescribeLogDirsResponse.Results", |d| {
             DescribeLogDirsResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeLogDirsResponse.tags")? } else { UnknownTags::new() };
-        Ok(DescribeLogDirsResponse { throttle_time_ms, error_code, results, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeLogDirsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeLogDirsResponse {
+            throttle_time_ms,
+            error_code,
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -46,7 +58,12 @@ impl Message for DescribeLogDirsResponse {
             }
         });
 
-        e.array(flexible, &self.results, "DescribeLogDirsResponse.Results", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.results,
+            "DescribeLogDirsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeLogDirsResponse.tags")?;
         } else {
@@ -97,13 +114,29 @@ impl DescribeLogDirsResult {
         let flexible = version >= 2;
         let error_code = d.int16("DescribeLogDirsResult.ErrorCode")?;
         let log_dir = d.string(flexible, "DescribeLogDirsResult.LogDir")?;
-        let topics =
-            d.array(flexible, "DescribeLogDirsResult.Topics", |d| DescribeLogDirsTopic::decode(d, version))?;
-        let total_bytes = if version >= 4 { d.int64("DescribeLogDirsResult.TotalBytes")? } else { -1 };
-        let usable_bytes = if version >= 4 { d.int64("DescribeLogDirsResult.UsableBytes")? } else { -1 };
-        let is_cordoned = if version >= 5 { d.boolean("DescribeLogDirsResult.IsCordoned")? } else { false };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeLogDirsResult.tags")? } else { UnknownTags::new() };
+        let topics = d.array(flexible, "DescribeLogDirsResult.Topics", |d| {
+            DescribeLogDirsTopic::decode(d, version)
+        })?;
+        let total_bytes = if version >= 4 {
+            d.int64("DescribeLogDirsResult.TotalBytes")?
+        } else {
+            -1
+        };
+        let usable_bytes = if version >= 4 {
+            d.int64("DescribeLogDirsResult.UsableBytes")?
+        } else {
+            -1
+        };
+        let is_cordoned = if version >= 5 {
+            d.boolean("DescribeLogDirsResult.IsCordoned")?
+        } else {
+            false
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeLogDirsResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeLogDirsResult {
             error_code,
             log_dir,
@@ -120,7 +153,12 @@ impl DescribeLogDirsResult {
         let flexible = version >= 2;
         e.int16(self.error_code);
         e.string(flexible, &self.log_dir, "DescribeLogDirsResult.LogDir")?;
-        e.array(flexible, &self.topics, "DescribeLogDirsResult.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "DescribeLogDirsResult.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.fixed::<17>(|w| {
             if version >= 4 {
                 w.int64(self.total_bytes);
@@ -161,18 +199,28 @@ impl DescribeLogDirsTopic {
         let partitions = d.array(flexible, "DescribeLogDirsTopic.Partitions", |d| {
             DescribeLogDirsPartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeLogDirsTopic.tags")? } else { UnknownTags::new() };
-        Ok(DescribeLogDirsTopic { name, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeLogDirsTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(DescribeLogDirsTopic {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.string(flexible, &self.name, "DescribeLogDirsTopic.Name")?;
-        e.array(flexible, &self.partitions, "DescribeLogDirsTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "DescribeLogDirsTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeLogDirsTopic.tags")?;
         } else {
@@ -207,8 +255,11 @@ impl DescribeLogDirsPartition {
         let partition_size = d.int64("DescribeLogDirsPartition.PartitionSize")?;
         let offset_lag = d.int64("DescribeLogDirsPartition.OffsetLag")?;
         let is_future_key = d.boolean("DescribeLogDirsPartition.IsFutureKey")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("DescribeLogDirsPartition.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("DescribeLogDirsPartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(DescribeLogDirsPartition {
             partition_index,
             partition_size,

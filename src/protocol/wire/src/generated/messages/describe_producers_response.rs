@@ -24,17 +24,30 @@ impl Message for DescribeProducersResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("DescribeProducersResponse.ThrottleTimeMs")?;
-        let topics =
-            d.array(true, "DescribeProducersResponse.Topics", |d| TopicResponse::decode(d, version))?;
+        let topics = d.array(true, "DescribeProducersResponse.Topics", |d| {
+            TopicResponse::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeProducersResponse.tags")?;
-        Ok(DescribeProducersResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        Ok(DescribeProducersResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.topics, "DescribeProducersResponse.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeProducersResponse.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "DescribeProducersResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeProducersResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -54,16 +67,26 @@ impl TopicResponse {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "TopicResponse.Name")?;
-        let partitions =
-            d.array(true, "TopicResponse.Partitions", |d| PartitionResponse::decode(d, version))?;
+        let partitions = d.array(true, "TopicResponse.Partitions", |d| {
+            PartitionResponse::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicResponse.tags")?;
-        Ok(TopicResponse { name, partitions, unknown_tagged_fields })
+        Ok(TopicResponse {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "TopicResponse.Name")?;
-        e.array(true, &self.partitions, "TopicResponse.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "TopicResponse.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicResponse.tags")?;
         Ok(())
     }
@@ -90,8 +113,9 @@ impl PartitionResponse {
         let partition_index = d.int32("PartitionResponse.PartitionIndex")?;
         let error_code = d.int16("PartitionResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "PartitionResponse.ErrorMessage")?;
-        let active_producers =
-            d.array(true, "PartitionResponse.ActiveProducers", |d| ProducerState::decode(d, version))?;
+        let active_producers = d.array(true, "PartitionResponse.ActiveProducers", |d| {
+            ProducerState::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("PartitionResponse.tags")?;
         Ok(PartitionResponse {
             partition_index,
@@ -110,9 +134,12 @@ impl PartitionResponse {
         });
 
         e.nullable_string(true, &self.error_message, "PartitionResponse.ErrorMessage")?;
-        e.array(true, &self.active_producers, "PartitionResponse.ActiveProducers", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.active_producers,
+            "PartitionResponse.ActiveProducers",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionResponse.tags")?;
         Ok(())
     }

@@ -46,25 +46,49 @@ impl Message for DescribeQuorumResponse {
         } else {
             Some(Str::new())
         };
-        let topics = d.array(true, "DescribeQuorumResponse.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "DescribeQuorumResponse.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let nodes = if version >= 2 {
-            d.array(true, "DescribeQuorumResponse.Nodes", |d| Node::decode(d, version))?
+            d.array(true, "DescribeQuorumResponse.Nodes", |d| {
+                Node::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
         let unknown_tagged_fields = d.unknown_tags("DescribeQuorumResponse.tags")?;
-        Ok(DescribeQuorumResponse { error_code, error_message, topics, nodes, unknown_tagged_fields })
+        Ok(DescribeQuorumResponse {
+            error_code,
+            error_message,
+            topics,
+            nodes,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int16(self.error_code);
         if version >= 2 {
-            e.nullable_string(true, &self.error_message, "DescribeQuorumResponse.ErrorMessage")?;
+            e.nullable_string(
+                true,
+                &self.error_message,
+                "DescribeQuorumResponse.ErrorMessage",
+            )?;
         }
-        e.array(true, &self.topics, "DescribeQuorumResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "DescribeQuorumResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 2 {
-            e.array(true, &self.nodes, "DescribeQuorumResponse.Nodes", |e, it| it.encode(e, version))?;
+            e.array(
+                true,
+                &self.nodes,
+                "DescribeQuorumResponse.Nodes",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
             e.absent(self.nodes.is_empty(), "DescribeQuorumResponse.Nodes")?;
         }
@@ -88,15 +112,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "TopicData.TopicName")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_name, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }
@@ -154,9 +186,12 @@ impl PartitionData {
         let leader_id = d.int32("PartitionData.LeaderId")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
         let high_watermark = d.int64("PartitionData.HighWatermark")?;
-        let current_voters =
-            d.array(true, "PartitionData.CurrentVoters", |d| ReplicaState::decode(d, version))?;
-        let observers = d.array(true, "PartitionData.Observers", |d| ReplicaState::decode(d, version))?;
+        let current_voters = d.array(true, "PartitionData.CurrentVoters", |d| {
+            ReplicaState::decode(d, version)
+        })?;
+        let observers = d.array(true, "PartitionData.Observers", |d| {
+            ReplicaState::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
         Ok(PartitionData {
             partition_index,
@@ -187,8 +222,15 @@ impl PartitionData {
             w.int64(self.high_watermark);
         });
 
-        e.array(true, &self.current_voters, "PartitionData.CurrentVoters", |e, it| it.encode(e, version))?;
-        e.array(true, &self.observers, "PartitionData.Observers", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.current_voters,
+            "PartitionData.CurrentVoters",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(true, &self.observers, "PartitionData.Observers", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
         Ok(())
     }
@@ -211,13 +253,19 @@ impl Node {
         let node_id = d.int32("Node.NodeId")?;
         let listeners = d.array(true, "Node.Listeners", |d| Listener::decode(d, version))?;
         let unknown_tagged_fields = d.unknown_tags("Node.tags")?;
-        Ok(Node { node_id, listeners, unknown_tagged_fields })
+        Ok(Node {
+            node_id,
+            listeners,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int32(self.node_id);
-        e.array(true, &self.listeners, "Node.Listeners", |e, it| it.encode(e, version))?;
+        e.array(true, &self.listeners, "Node.Listeners", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "Node.tags")?;
         Ok(())
     }
@@ -243,7 +291,12 @@ impl Listener {
         let host = d.string(true, "Listener.Host")?;
         let port = d.uint16("Listener.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Listener.tags")?;
-        Ok(Listener { name, host, port, unknown_tagged_fields })
+        Ok(Listener {
+            name,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -293,13 +346,22 @@ impl ReplicaState {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let replica_id = d.int32("ReplicaState.ReplicaId")?;
-        let replica_directory_id =
-            if version >= 2 { d.uuid("ReplicaState.ReplicaDirectoryId")? } else { Uuid::ZERO };
+        let replica_directory_id = if version >= 2 {
+            d.uuid("ReplicaState.ReplicaDirectoryId")?
+        } else {
+            Uuid::ZERO
+        };
         let log_end_offset = d.int64("ReplicaState.LogEndOffset")?;
-        let last_fetch_timestamp =
-            if version >= 1 { d.int64("ReplicaState.LastFetchTimestamp")? } else { -1 };
-        let last_caught_up_timestamp =
-            if version >= 1 { d.int64("ReplicaState.LastCaughtUpTimestamp")? } else { -1 };
+        let last_fetch_timestamp = if version >= 1 {
+            d.int64("ReplicaState.LastFetchTimestamp")?
+        } else {
+            -1
+        };
+        let last_caught_up_timestamp = if version >= 1 {
+            d.int64("ReplicaState.LastCaughtUpTimestamp")?
+        } else {
+            -1
+        };
         let unknown_tagged_fields = d.unknown_tags("ReplicaState.tags")?;
         Ok(ReplicaState {
             replica_id,
@@ -327,7 +389,10 @@ impl ReplicaState {
             }
         });
         if version < 2 {
-            e.absent(self.replica_directory_id.is_zero(), "ReplicaState.ReplicaDirectoryId")?;
+            e.absent(
+                self.replica_directory_id.is_zero(),
+                "ReplicaState.ReplicaDirectoryId",
+            )?;
         }
 
         e.unknown_tags(&self.unknown_tagged_fields, "ReplicaState.tags")?;

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeShareGroupOffsetsRequest`: API 90, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -25,15 +27,24 @@ impl Message for DescribeShareGroupOffsetsRequest {
             DescribeShareGroupOffsetsRequestGroup::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsRequest.tags")?;
-        Ok(DescribeShareGroupOffsetsRequest { groups, unknown_tagged_fields })
+        Ok(DescribeShareGroupOffsetsRequest {
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.groups, "DescribeShareGroupOffsetsRequest.Groups", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsRequest.tags")?;
+        e.array(
+            true,
+            &self.groups,
+            "DescribeShareGroupOffsetsRequest.Groups",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -63,20 +74,35 @@ impl DescribeShareGroupOffsetsRequestGroup {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let group_id = d.string(true, "DescribeShareGroupOffsetsRequestGroup.GroupId")?;
-        let topics = d.nullable_array(true, "DescribeShareGroupOffsetsRequestGroup.Topics", |d| {
-            DescribeShareGroupOffsetsRequestTopic::decode(d, version)
-        })?;
+        let topics =
+            d.nullable_array(true, "DescribeShareGroupOffsetsRequestGroup.Topics", |d| {
+                DescribeShareGroupOffsetsRequestTopic::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsRequestGroup.tags")?;
-        Ok(DescribeShareGroupOffsetsRequestGroup { group_id, topics, unknown_tagged_fields })
+        Ok(DescribeShareGroupOffsetsRequestGroup {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.group_id, "DescribeShareGroupOffsetsRequestGroup.GroupId")?;
-        e.nullable_array(true, &self.topics, "DescribeShareGroupOffsetsRequestGroup.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsRequestGroup.tags")?;
+        e.string(
+            true,
+            &self.group_id,
+            "DescribeShareGroupOffsetsRequestGroup.GroupId",
+        )?;
+        e.nullable_array(
+            true,
+            &self.topics,
+            "DescribeShareGroupOffsetsRequestGroup.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsRequestGroup.tags",
+        )?;
         Ok(())
     }
 }
@@ -96,22 +122,36 @@ impl DescribeShareGroupOffsetsRequestTopic {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "DescribeShareGroupOffsetsRequestTopic.TopicName")?;
-        let partitions =
-            d.numbers(true, "DescribeShareGroupOffsetsRequestTopic.Partitions", i32::from_be_bytes)?;
+        let partitions = d.numbers(
+            true,
+            "DescribeShareGroupOffsetsRequestTopic.Partitions",
+            i32::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsRequestTopic.tags")?;
-        Ok(DescribeShareGroupOffsetsRequestTopic { topic_name, partitions, unknown_tagged_fields })
+        Ok(DescribeShareGroupOffsetsRequestTopic {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.topic_name, "DescribeShareGroupOffsetsRequestTopic.TopicName")?;
+        e.string(
+            true,
+            &self.topic_name,
+            "DescribeShareGroupOffsetsRequestTopic.TopicName",
+        )?;
         e.numbers(
             true,
             &self.partitions,
             "DescribeShareGroupOffsetsRequestTopic.Partitions",
             i32::to_be_bytes,
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsRequestTopic.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsRequestTopic.tags",
+        )?;
         Ok(())
     }
 }

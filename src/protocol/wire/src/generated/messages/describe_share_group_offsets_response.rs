@@ -30,16 +30,26 @@ impl Message for DescribeShareGroupOffsetsResponse {
             DescribeShareGroupOffsetsResponseGroup::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsResponse.tags")?;
-        Ok(DescribeShareGroupOffsetsResponse { throttle_time_ms, groups, unknown_tagged_fields })
+        Ok(DescribeShareGroupOffsetsResponse {
+            throttle_time_ms,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.groups, "DescribeShareGroupOffsetsResponse.Groups", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsResponse.tags")?;
+        e.array(
+            true,
+            &self.groups,
+            "DescribeShareGroupOffsetsResponse.Groups",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -67,8 +77,10 @@ impl DescribeShareGroupOffsetsResponseGroup {
             DescribeShareGroupOffsetsResponseTopic::decode(d, version)
         })?;
         let error_code = d.int16("DescribeShareGroupOffsetsResponseGroup.ErrorCode")?;
-        let error_message = d.nullable_string(true, "DescribeShareGroupOffsetsResponseGroup.ErrorMessage")?;
-        let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsResponseGroup.tags")?;
+        let error_message =
+            d.nullable_string(true, "DescribeShareGroupOffsetsResponseGroup.ErrorMessage")?;
+        let unknown_tagged_fields =
+            d.unknown_tags("DescribeShareGroupOffsetsResponseGroup.tags")?;
         Ok(DescribeShareGroupOffsetsResponseGroup {
             group_id,
             topics,
@@ -80,13 +92,27 @@ impl DescribeShareGroupOffsetsResponseGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.group_id, "DescribeShareGroupOffsetsResponseGroup.GroupId")?;
-        e.array(true, &self.topics, "DescribeShareGroupOffsetsResponseGroup.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.string(
+            true,
+            &self.group_id,
+            "DescribeShareGroupOffsetsResponseGroup.GroupId",
+        )?;
+        e.array(
+            true,
+            &self.topics,
+            "DescribeShareGroupOffsetsResponseGroup.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.int16(self.error_code);
-        e.nullable_string(true, &self.error_message, "DescribeShareGroupOffsetsResponseGroup.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsResponseGroup.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "DescribeShareGroupOffsetsResponseGroup.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsResponseGroup.tags",
+        )?;
         Ok(())
     }
 }
@@ -109,21 +135,39 @@ impl DescribeShareGroupOffsetsResponseTopic {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "DescribeShareGroupOffsetsResponseTopic.TopicName")?;
         let topic_id = d.uuid("DescribeShareGroupOffsetsResponseTopic.TopicId")?;
-        let partitions = d.array(true, "DescribeShareGroupOffsetsResponseTopic.Partitions", |d| {
-            DescribeShareGroupOffsetsResponsePartition::decode(d, version)
-        })?;
-        let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsResponseTopic.tags")?;
-        Ok(DescribeShareGroupOffsetsResponseTopic { topic_name, topic_id, partitions, unknown_tagged_fields })
+        let partitions = d.array(
+            true,
+            "DescribeShareGroupOffsetsResponseTopic.Partitions",
+            |d| DescribeShareGroupOffsetsResponsePartition::decode(d, version),
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("DescribeShareGroupOffsetsResponseTopic.tags")?;
+        Ok(DescribeShareGroupOffsetsResponseTopic {
+            topic_name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.topic_name, "DescribeShareGroupOffsetsResponseTopic.TopicName")?;
+        e.string(
+            true,
+            &self.topic_name,
+            "DescribeShareGroupOffsetsResponseTopic.TopicName",
+        )?;
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "DescribeShareGroupOffsetsResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsResponseTopic.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "DescribeShareGroupOffsetsResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsResponseTopic.tags",
+        )?;
         Ok(())
     }
 }
@@ -164,14 +208,22 @@ impl Default for DescribeShareGroupOffsetsResponsePartition {
 impl DescribeShareGroupOffsetsResponsePartition {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let partition_index = d.int32("DescribeShareGroupOffsetsResponsePartition.PartitionIndex")?;
+        let partition_index =
+            d.int32("DescribeShareGroupOffsetsResponsePartition.PartitionIndex")?;
         let start_offset = d.int64("DescribeShareGroupOffsetsResponsePartition.StartOffset")?;
         let leader_epoch = d.int32("DescribeShareGroupOffsetsResponsePartition.LeaderEpoch")?;
-        let lag = if version >= 1 { d.int64("DescribeShareGroupOffsetsResponsePartition.Lag")? } else { -1 };
+        let lag = if version >= 1 {
+            d.int64("DescribeShareGroupOffsetsResponsePartition.Lag")?
+        } else {
+            -1
+        };
         let error_code = d.int16("DescribeShareGroupOffsetsResponsePartition.ErrorCode")?;
-        let error_message =
-            d.nullable_string(true, "DescribeShareGroupOffsetsResponsePartition.ErrorMessage")?;
-        let unknown_tagged_fields = d.unknown_tags("DescribeShareGroupOffsetsResponsePartition.tags")?;
+        let error_message = d.nullable_string(
+            true,
+            "DescribeShareGroupOffsetsResponsePartition.ErrorMessage",
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("DescribeShareGroupOffsetsResponsePartition.tags")?;
         Ok(DescribeShareGroupOffsetsResponsePartition {
             partition_index,
             start_offset,
@@ -200,7 +252,10 @@ impl DescribeShareGroupOffsetsResponsePartition {
             &self.error_message,
             "DescribeShareGroupOffsetsResponsePartition.ErrorMessage",
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeShareGroupOffsetsResponsePartition.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeShareGroupOffsetsResponsePartition.tags",
+        )?;
         Ok(())
     }
 }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_topic_partitions_response::DescribeTopicPartitionsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeTopicPartitionsRequest`: API 75, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,21 +38,37 @@ impl Message for DescribeTopicPartitionsRequest {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let topics =
-            d.array(true, "DescribeTopicPartitionsRequest.Topics", |d| TopicRequest::decode(d, version))?;
-        let response_partition_limit = d.int32("DescribeTopicPartitionsRequest.ResponsePartitionLimit")?;
-        let cursor =
-            d.nullable_struct("DescribeTopicPartitionsRequest.Cursor", |d| Cursor::decode(d, version))?;
+        let topics = d.array(true, "DescribeTopicPartitionsRequest.Topics", |d| {
+            TopicRequest::decode(d, version)
+        })?;
+        let response_partition_limit =
+            d.int32("DescribeTopicPartitionsRequest.ResponsePartitionLimit")?;
+        let cursor = d.nullable_struct("DescribeTopicPartitionsRequest.Cursor", |d| {
+            Cursor::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeTopicPartitionsRequest.tags")?;
-        Ok(DescribeTopicPartitionsRequest { topics, response_partition_limit, cursor, unknown_tagged_fields })
+        Ok(DescribeTopicPartitionsRequest {
+            topics,
+            response_partition_limit,
+            cursor,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.topics, "DescribeTopicPartitionsRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "DescribeTopicPartitionsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.int32(self.response_partition_limit);
         e.nullable_struct(&self.cursor, |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeTopicPartitionsRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeTopicPartitionsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -69,7 +87,10 @@ impl TopicRequest {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "TopicRequest.Name")?;
         let unknown_tagged_fields = d.unknown_tags("TopicRequest.tags")?;
-        Ok(TopicRequest { name, unknown_tagged_fields })
+        Ok(TopicRequest {
+            name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -97,7 +118,11 @@ impl Cursor {
         let topic_name = d.string(true, "Cursor.TopicName")?;
         let partition_index = d.int32("Cursor.PartitionIndex")?;
         let unknown_tagged_fields = d.unknown_tags("Cursor.tags")?;
-        Ok(Cursor { topic_name, partition_index, unknown_tagged_fields })
+        Ok(Cursor {
+            topic_name,
+            partition_index,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -31,18 +31,32 @@ impl Message for DescribeTopicPartitionsResponse {
         let topics = d.array(true, "DescribeTopicPartitionsResponse.Topics", |d| {
             DescribeTopicPartitionsResponseTopic::decode(d, version)
         })?;
-        let next_cursor =
-            d.nullable_struct("DescribeTopicPartitionsResponse.NextCursor", |d| Cursor::decode(d, version))?;
+        let next_cursor = d.nullable_struct("DescribeTopicPartitionsResponse.NextCursor", |d| {
+            Cursor::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeTopicPartitionsResponse.tags")?;
-        Ok(DescribeTopicPartitionsResponse { throttle_time_ms, topics, next_cursor, unknown_tagged_fields })
+        Ok(DescribeTopicPartitionsResponse {
+            throttle_time_ms,
+            topics,
+            next_cursor,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.topics, "DescribeTopicPartitionsResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "DescribeTopicPartitionsResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.nullable_struct(&self.next_cursor, |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeTopicPartitionsResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeTopicPartitionsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -87,9 +101,11 @@ impl DescribeTopicPartitionsResponseTopic {
         let name = d.nullable_string(true, "DescribeTopicPartitionsResponseTopic.Name")?;
         let topic_id = d.uuid("DescribeTopicPartitionsResponseTopic.TopicId")?;
         let is_internal = d.boolean("DescribeTopicPartitionsResponseTopic.IsInternal")?;
-        let partitions = d.array(true, "DescribeTopicPartitionsResponseTopic.Partitions", |d| {
-            DescribeTopicPartitionsResponsePartition::decode(d, version)
-        })?;
+        let partitions = d.array(
+            true,
+            "DescribeTopicPartitionsResponseTopic.Partitions",
+            |d| DescribeTopicPartitionsResponsePartition::decode(d, version),
+        )?;
         let topic_authorized_operations =
             d.int32("DescribeTopicPartitionsResponseTopic.TopicAuthorizedOperations")?;
         let unknown_tagged_fields = d.unknown_tags("DescribeTopicPartitionsResponseTopic.tags")?;
@@ -107,17 +123,27 @@ impl DescribeTopicPartitionsResponseTopic {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int16(self.error_code);
-        e.nullable_string(true, &self.name, "DescribeTopicPartitionsResponseTopic.Name")?;
+        e.nullable_string(
+            true,
+            &self.name,
+            "DescribeTopicPartitionsResponseTopic.Name",
+        )?;
         e.fixed::<17>(|w| {
             w.uuid(self.topic_id);
             w.boolean(self.is_internal);
         });
 
-        e.array(true, &self.partitions, "DescribeTopicPartitionsResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.partitions,
+            "DescribeTopicPartitionsResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.int32(self.topic_authorized_operations);
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeTopicPartitionsResponseTopic.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeTopicPartitionsResponseTopic.tags",
+        )?;
         Ok(())
     }
 }
@@ -171,10 +197,16 @@ impl DescribeTopicPartitionsResponsePartition {
         let partition_index = d.int32("DescribeTopicPartitionsResponsePartition.PartitionIndex")?;
         let leader_id = d.int32("DescribeTopicPartitionsResponsePartition.LeaderId")?;
         let leader_epoch = d.int32("DescribeTopicPartitionsResponsePartition.LeaderEpoch")?;
-        let replica_nodes =
-            d.numbers(true, "DescribeTopicPartitionsResponsePartition.ReplicaNodes", i32::from_be_bytes)?;
-        let isr_nodes =
-            d.numbers(true, "DescribeTopicPartitionsResponsePartition.IsrNodes", i32::from_be_bytes)?;
+        let replica_nodes = d.numbers(
+            true,
+            "DescribeTopicPartitionsResponsePartition.ReplicaNodes",
+            i32::from_be_bytes,
+        )?;
+        let isr_nodes = d.numbers(
+            true,
+            "DescribeTopicPartitionsResponsePartition.IsrNodes",
+            i32::from_be_bytes,
+        )?;
         let eligible_leader_replicas = d.nullable_numbers(
             true,
             "DescribeTopicPartitionsResponsePartition.EligibleLeaderReplicas",
@@ -185,9 +217,13 @@ impl DescribeTopicPartitionsResponsePartition {
             "DescribeTopicPartitionsResponsePartition.LastKnownElr",
             i32::from_be_bytes,
         )?;
-        let offline_replicas =
-            d.numbers(true, "DescribeTopicPartitionsResponsePartition.OfflineReplicas", i32::from_be_bytes)?;
-        let unknown_tagged_fields = d.unknown_tags("DescribeTopicPartitionsResponsePartition.tags")?;
+        let offline_replicas = d.numbers(
+            true,
+            "DescribeTopicPartitionsResponsePartition.OfflineReplicas",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("DescribeTopicPartitionsResponsePartition.tags")?;
         Ok(DescribeTopicPartitionsResponsePartition {
             error_code,
             partition_index,
@@ -241,7 +277,10 @@ impl DescribeTopicPartitionsResponsePartition {
             "DescribeTopicPartitionsResponsePartition.OfflineReplicas",
             i32::to_be_bytes,
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeTopicPartitionsResponsePartition.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeTopicPartitionsResponsePartition.tags",
+        )?;
         Ok(())
     }
 }
@@ -263,7 +302,11 @@ impl Cursor {
         let topic_name = d.string(true, "Cursor.TopicName")?;
         let partition_index = d.int32("Cursor.PartitionIndex")?;
         let unknown_tagged_fields = d.unknown_tags("Cursor.tags")?;
-        Ok(Cursor { topic_name, partition_index, unknown_tagged_fields })
+        Ok(Cursor {
+            topic_name,
+            partition_index,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

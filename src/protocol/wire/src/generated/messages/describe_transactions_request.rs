@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_transactions_response::DescribeTransactionsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeTransactionsRequest`: API 65, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,19 +23,29 @@ impl Message for DescribeTransactionsRequest {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let transactional_ids = d.array(true, "DescribeTransactionsRequest.TransactionalIds", |d| {
-            d.string(true, "DescribeTransactionsRequest.TransactionalIds")
-        })?;
+        let transactional_ids =
+            d.array(true, "DescribeTransactionsRequest.TransactionalIds", |d| {
+                d.string(true, "DescribeTransactionsRequest.TransactionalIds")
+            })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeTransactionsRequest.tags")?;
-        Ok(DescribeTransactionsRequest { transactional_ids, unknown_tagged_fields })
+        Ok(DescribeTransactionsRequest {
+            transactional_ids,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.transactional_ids, "DescribeTransactionsRequest.TransactionalIds", |e, it| {
-            e.string(true, it, "DescribeTransactionsRequest.TransactionalIds")
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeTransactionsRequest.tags")?;
+        e.array(
+            true,
+            &self.transactional_ids,
+            "DescribeTransactionsRequest.TransactionalIds",
+            |e, it| e.string(true, it, "DescribeTransactionsRequest.TransactionalIds"),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeTransactionsRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -24,11 +24,17 @@ impl Message for DescribeTransactionsResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("DescribeTransactionsResponse.ThrottleTimeMs")?;
-        let transaction_states = d.array(true, "DescribeTransactionsResponse.TransactionStates", |d| {
-            TransactionState::decode(d, version)
-        })?;
+        let transaction_states = d.array(
+            true,
+            "DescribeTransactionsResponse.TransactionStates",
+            |d| TransactionState::decode(d, version),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("DescribeTransactionsResponse.tags")?;
-        Ok(DescribeTransactionsResponse { throttle_time_ms, transaction_states, unknown_tagged_fields })
+        Ok(DescribeTransactionsResponse {
+            throttle_time_ms,
+            transaction_states,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -40,7 +46,10 @@ impl Message for DescribeTransactionsResponse {
             "DescribeTransactionsResponse.TransactionStates",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeTransactionsResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeTransactionsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -79,7 +88,9 @@ impl TransactionState {
         let transaction_start_time_ms = d.int64("TransactionState.TransactionStartTimeMs")?;
         let producer_id = d.int64("TransactionState.ProducerId")?;
         let producer_epoch = d.int16("TransactionState.ProducerEpoch")?;
-        let topics = d.array(true, "TransactionState.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "TransactionState.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TransactionState.tags")?;
         Ok(TransactionState {
             error_code,
@@ -97,8 +108,16 @@ impl TransactionState {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int16(self.error_code);
-        e.string(true, &self.transactional_id, "TransactionState.TransactionalId")?;
-        e.string(true, &self.transaction_state, "TransactionState.TransactionState")?;
+        e.string(
+            true,
+            &self.transactional_id,
+            "TransactionState.TransactionalId",
+        )?;
+        e.string(
+            true,
+            &self.transaction_state,
+            "TransactionState.TransactionState",
+        )?;
         e.fixed::<22>(|w| {
             w.int32(self.transaction_timeout_ms);
             w.int64(self.transaction_start_time_ms);
@@ -106,7 +125,9 @@ impl TransactionState {
             w.int16(self.producer_epoch);
         });
 
-        e.array(true, &self.topics, "TransactionState.Topics", |e, it| it.encode(e, version))?;
+        e.array(true, &self.topics, "TransactionState.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TransactionState.tags")?;
         Ok(())
     }
@@ -130,13 +151,22 @@ impl TopicData {
         let topic = d.string(true, "TopicData.Topic")?;
         let partitions = d.numbers(true, "TopicData.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic, "TopicData.Topic")?;
-        e.numbers(true, &self.partitions, "TopicData.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicData.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `DescribeUserScramCredentialsRequest`: API 50, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,15 +36,24 @@ impl Message for DescribeUserScramCredentialsRequest {
             UserName::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("DescribeUserScramCredentialsRequest.tags")?;
-        Ok(DescribeUserScramCredentialsRequest { users, unknown_tagged_fields })
+        Ok(DescribeUserScramCredentialsRequest {
+            users,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.nullable_array(true, &self.users, "DescribeUserScramCredentialsRequest.Users", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeUserScramCredentialsRequest.tags")?;
+        e.nullable_array(
+            true,
+            &self.users,
+            "DescribeUserScramCredentialsRequest.Users",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeUserScramCredentialsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -61,7 +72,10 @@ impl UserName {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "UserName.Name")?;
         let unknown_tagged_fields = d.unknown_tags("UserName.tags")?;
-        Ok(UserName { name, unknown_tagged_fields })
+        Ok(UserName {
+            name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

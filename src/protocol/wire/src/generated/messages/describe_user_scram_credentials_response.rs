@@ -41,7 +41,8 @@ impl Message for DescribeUserScramCredentialsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("DescribeUserScramCredentialsResponse.ThrottleTimeMs")?;
         let error_code = d.int16("DescribeUserScramCredentialsResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "DescribeUserScramCredentialsResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "DescribeUserScramCredentialsResponse.ErrorMessage")?;
         let results = d.array(true, "DescribeUserScramCredentialsResponse.Results", |d| {
             DescribeUserScramCredentialsResult::decode(d, version)
         })?;
@@ -62,11 +63,21 @@ impl Message for DescribeUserScramCredentialsResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "DescribeUserScramCredentialsResponse.ErrorMessage")?;
-        e.array(true, &self.results, "DescribeUserScramCredentialsResponse.Results", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeUserScramCredentialsResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "DescribeUserScramCredentialsResponse.ErrorMessage",
+        )?;
+        e.array(
+            true,
+            &self.results,
+            "DescribeUserScramCredentialsResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeUserScramCredentialsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -103,10 +114,13 @@ impl DescribeUserScramCredentialsResult {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let user = d.string(true, "DescribeUserScramCredentialsResult.User")?;
         let error_code = d.int16("DescribeUserScramCredentialsResult.ErrorCode")?;
-        let error_message = d.nullable_string(true, "DescribeUserScramCredentialsResult.ErrorMessage")?;
-        let credential_infos = d.array(true, "DescribeUserScramCredentialsResult.CredentialInfos", |d| {
-            CredentialInfo::decode(d, version)
-        })?;
+        let error_message =
+            d.nullable_string(true, "DescribeUserScramCredentialsResult.ErrorMessage")?;
+        let credential_infos = d.array(
+            true,
+            "DescribeUserScramCredentialsResult.CredentialInfos",
+            |d| CredentialInfo::decode(d, version),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("DescribeUserScramCredentialsResult.tags")?;
         Ok(DescribeUserScramCredentialsResult {
             user,
@@ -121,14 +135,21 @@ impl DescribeUserScramCredentialsResult {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.user, "DescribeUserScramCredentialsResult.User")?;
         e.int16(self.error_code);
-        e.nullable_string(true, &self.error_message, "DescribeUserScramCredentialsResult.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "DescribeUserScramCredentialsResult.ErrorMessage",
+        )?;
         e.array(
             true,
             &self.credential_infos,
             "DescribeUserScramCredentialsResult.CredentialInfos",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "DescribeUserScramCredentialsResult.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "DescribeUserScramCredentialsResult.tags",
+        )?;
         Ok(())
     }
 }
@@ -150,7 +171,11 @@ impl CredentialInfo {
         let mechanism = d.int8("CredentialInfo.Mechanism")?;
         let iterations = d.int32("CredentialInfo.Iterations")?;
         let unknown_tagged_fields = d.unknown_tags("CredentialInfo.tags")?;
-        Ok(CredentialInfo { mechanism, iterations, unknown_tagged_fields })
+        Ok(CredentialInfo {
+            mechanism,
+            iterations,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

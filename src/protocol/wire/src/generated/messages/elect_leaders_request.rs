@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::elect_leaders_response::ElectLeadersResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ElectLeadersRequest`: API 43, versions 0 to 2, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,14 +40,27 @@ impl Message for ElectLeadersRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        let election_type = if version >= 1 { d.int8("ElectLeadersRequest.ElectionType")? } else { 0 };
-        let topic_partitions = d.nullable_array(flexible, "ElectLeadersRequest.TopicPartitions", |d| {
-            TopicPartitions::decode(d, version)
-        })?;
+        let election_type = if version >= 1 {
+            d.int8("ElectLeadersRequest.ElectionType")?
+        } else {
+            0
+        };
+        let topic_partitions =
+            d.nullable_array(flexible, "ElectLeadersRequest.TopicPartitions", |d| {
+                TopicPartitions::decode(d, version)
+            })?;
         let timeout_ms = d.int32("ElectLeadersRequest.TimeoutMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ElectLeadersRequest.tags")? } else { UnknownTags::new() };
-        Ok(ElectLeadersRequest { election_type, topic_partitions, timeout_ms, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ElectLeadersRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ElectLeadersRequest {
+            election_type,
+            topic_partitions,
+            timeout_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -89,16 +104,28 @@ impl TopicPartitions {
         let flexible = version >= 2;
         let topic = d.string(flexible, "TopicPartitions.Topic")?;
         let partitions = d.numbers(flexible, "TopicPartitions.Partitions", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TopicPartitions.tags")? } else { UnknownTags::new() };
-        Ok(TopicPartitions { topic, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TopicPartitions.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TopicPartitions {
+            topic,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.string(flexible, &self.topic, "TopicPartitions.Topic")?;
-        e.numbers(flexible, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         } else {

@@ -28,13 +28,21 @@ impl Message for ElectLeadersResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         let throttle_time_ms = d.int32("ElectLeadersResponse.ThrottleTimeMs")?;
-        let error_code = if version >= 1 { d.int16("ElectLeadersResponse.ErrorCode")? } else { 0 };
-        let replica_election_results =
-            d.array(flexible, "ElectLeadersResponse.ReplicaElectionResults", |d| {
-                ReplicaElectionResult::decode(d, version)
-            })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ElectLeadersResponse.tags")? } else { UnknownTags::new() };
+        let error_code = if version >= 1 {
+            d.int16("ElectLeadersResponse.ErrorCode")?
+        } else {
+            0
+        };
+        let replica_election_results = d.array(
+            flexible,
+            "ElectLeadersResponse.ReplicaElectionResults",
+            |d| ReplicaElectionResult::decode(d, version),
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ElectLeadersResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(ElectLeadersResponse {
             throttle_time_ms,
             error_code,
@@ -91,18 +99,28 @@ impl ReplicaElectionResult {
         let partition_result = d.array(flexible, "ReplicaElectionResult.PartitionResult", |d| {
             PartitionResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ReplicaElectionResult.tags")? } else { UnknownTags::new() };
-        Ok(ReplicaElectionResult { topic, partition_result, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ReplicaElectionResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ReplicaElectionResult {
+            topic,
+            partition_result,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 2;
         e.string(flexible, &self.topic, "ReplicaElectionResult.Topic")?;
-        e.array(flexible, &self.partition_result, "ReplicaElectionResult.PartitionResult", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partition_result,
+            "ReplicaElectionResult.PartitionResult",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ReplicaElectionResult.tags")?;
         } else {
@@ -143,9 +161,17 @@ impl PartitionResult {
         let partition_id = d.int32("PartitionResult.PartitionId")?;
         let error_code = d.int16("PartitionResult.ErrorCode")?;
         let error_message = d.nullable_string(flexible, "PartitionResult.ErrorMessage")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("PartitionResult.tags")? } else { UnknownTags::new() };
-        Ok(PartitionResult { partition_id, error_code, error_message, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("PartitionResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(PartitionResult {
+            partition_id,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -156,7 +182,11 @@ impl PartitionResult {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(flexible, &self.error_message, "PartitionResult.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "PartitionResult.ErrorMessage",
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "PartitionResult.tags")?;
         } else {

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::end_quorum_epoch_response::EndQuorumEpochResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `EndQuorumEpochRequest`: API 54, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,26 +31,50 @@ impl Message for EndQuorumEpochRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         let cluster_id = d.nullable_string(flexible, "EndQuorumEpochRequest.ClusterId")?;
-        let topics = d.array(flexible, "EndQuorumEpochRequest.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(flexible, "EndQuorumEpochRequest.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let leader_endpoints = if version >= 1 {
-            d.array(true, "EndQuorumEpochRequest.LeaderEndpoints", |d| LeaderEndpoint::decode(d, version))?
+            d.array(true, "EndQuorumEpochRequest.LeaderEndpoints", |d| {
+                LeaderEndpoint::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EndQuorumEpochRequest.tags")? } else { UnknownTags::new() };
-        Ok(EndQuorumEpochRequest { cluster_id, topics, leader_endpoints, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EndQuorumEpochRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EndQuorumEpochRequest {
+            cluster_id,
+            topics,
+            leader_endpoints,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
-        e.nullable_string(flexible, &self.cluster_id, "EndQuorumEpochRequest.ClusterId")?;
-        e.array(flexible, &self.topics, "EndQuorumEpochRequest.Topics", |e, it| it.encode(e, version))?;
+        e.nullable_string(
+            flexible,
+            &self.cluster_id,
+            "EndQuorumEpochRequest.ClusterId",
+        )?;
+        e.array(
+            flexible,
+            &self.topics,
+            "EndQuorumEpochRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 1 {
-            e.array(true, &self.leader_endpoints, "EndQuorumEpochRequest.LeaderEndpoints", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.leader_endpoints,
+                "EndQuorumEpochRequest.LeaderEndpoints",
+                |e, it| it.encode(e, version),
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EndQuorumEpochRequest.tags")?;
@@ -75,17 +101,31 @@ impl TopicData {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
         let topic_name = d.string(flexible, "TopicData.TopicName")?;
-        let partitions = d.array(flexible, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TopicData.tags")? } else { UnknownTags::new() };
-        Ok(TopicData { topic_name, partitions, unknown_tagged_fields })
+        let partitions = d.array(flexible, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TopicData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TopicData {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
         e.string(flexible, &self.topic_name, "TopicData.TopicName")?;
-        e.array(flexible, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "TopicData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         } else {
@@ -120,17 +160,26 @@ impl PartitionData {
         let leader_id = d.int32("PartitionData.LeaderId")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
         let preferred_successors = if version <= 0 {
-            d.numbers(false, "PartitionData.PreferredSuccessors", i32::from_be_bytes)?
+            d.numbers(
+                false,
+                "PartitionData.PreferredSuccessors",
+                i32::from_be_bytes,
+            )?
         } else {
             Vec::new()
         };
         let preferred_candidates = if version >= 1 {
-            d.array(true, "PartitionData.PreferredCandidates", |d| ReplicaInfo::decode(d, version))?
+            d.array(true, "PartitionData.PreferredCandidates", |d| {
+                ReplicaInfo::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("PartitionData.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("PartitionData.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(PartitionData {
             partition_index,
             leader_id,
@@ -159,9 +208,12 @@ impl PartitionData {
             )?;
         }
         if version >= 1 {
-            e.array(true, &self.preferred_candidates, "PartitionData.PreferredCandidates", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.preferred_candidates,
+                "PartitionData.PreferredCandidates",
+                |e, it| it.encode(e, version),
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
@@ -189,7 +241,11 @@ impl ReplicaInfo {
         let candidate_id = d.int32("ReplicaInfo.CandidateId")?;
         let candidate_directory_id = d.uuid("ReplicaInfo.CandidateDirectoryId")?;
         let unknown_tagged_fields = d.unknown_tags("ReplicaInfo.tags")?;
-        Ok(ReplicaInfo { candidate_id, candidate_directory_id, unknown_tagged_fields })
+        Ok(ReplicaInfo {
+            candidate_id,
+            candidate_directory_id,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -224,7 +280,12 @@ impl LeaderEndpoint {
         let host = d.string(true, "LeaderEndpoint.Host")?;
         let port = d.uint16("LeaderEndpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderEndpoint.tags")?;
-        Ok(LeaderEndpoint { name, host, port, unknown_tagged_fields })
+        Ok(LeaderEndpoint {
+            name,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -26,15 +26,18 @@ impl Message for EndQuorumEpochResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         let error_code = d.int16("EndQuorumEpochResponse.ErrorCode")?;
-        let topics = d.array(flexible, "EndQuorumEpochResponse.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(flexible, "EndQuorumEpochResponse.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let mut node_endpoints = Vec::new();
         let unknown_tagged_fields = if flexible {
             d.tags("EndQuorumEpochResponse.tags", |d, tag| {
                 match tag {
                     0 => {
-                        node_endpoints = d.array(true, "EndQuorumEpochResponse.NodeEndpoints", |d| {
-                            NodeEndpoint::decode(d, version)
-                        })?
+                        node_endpoints =
+                            d.array(true, "EndQuorumEpochResponse.NodeEndpoints", |d| {
+                                NodeEndpoint::decode(d, version)
+                            })?
                     }
                     _ => return Ok(false),
                 }
@@ -43,24 +46,44 @@ impl Message for EndQuorumEpochResponse {
         } else {
             UnknownTags::new()
         };
-        Ok(EndQuorumEpochResponse { error_code, topics, node_endpoints, unknown_tagged_fields })
+        Ok(EndQuorumEpochResponse {
+            error_code,
+            topics,
+            node_endpoints,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         e.int16(self.error_code);
-        e.array(flexible, &self.topics, "EndQuorumEpochResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "EndQuorumEpochResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if version < 1 {
-            e.absent(self.node_endpoints.is_empty(), "EndQuorumEpochResponse.NodeEndpoints")?;
+            e.absent(
+                self.node_endpoints.is_empty(),
+                "EndQuorumEpochResponse.NodeEndpoints",
+            )?;
         }
         if flexible {
-            let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "EndQuorumEpochResponse.tags");
+            let mut tags = Tags::begin(
+                e,
+                &self.unknown_tagged_fields,
+                "EndQuorumEpochResponse.tags",
+            );
             if !self.node_endpoints.is_empty() {
                 tags.field(e, 0, |e| {
-                    e.array(true, &self.node_endpoints, "EndQuorumEpochResponse.NodeEndpoints", |e, it| {
-                        it.encode(e, version)
-                    })
+                    e.array(
+                        true,
+                        &self.node_endpoints,
+                        "EndQuorumEpochResponse.NodeEndpoints",
+                        |e, it| it.encode(e, version),
+                    )
                 })?;
             }
             tags.finish(e)?;
@@ -87,17 +110,31 @@ impl TopicData {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
         let topic_name = d.string(flexible, "TopicData.TopicName")?;
-        let partitions = d.array(flexible, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TopicData.tags")? } else { UnknownTags::new() };
-        Ok(TopicData { topic_name, partitions, unknown_tagged_fields })
+        let partitions = d.array(flexible, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TopicData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TopicData {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
         e.string(flexible, &self.topic_name, "TopicData.TopicName")?;
-        e.array(flexible, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "TopicData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         } else {
@@ -130,9 +167,18 @@ impl PartitionData {
         let error_code = d.int16("PartitionData.ErrorCode")?;
         let leader_id = d.int32("PartitionData.LeaderId")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("PartitionData.tags")? } else { UnknownTags::new() };
-        Ok(PartitionData { partition_index, error_code, leader_id, leader_epoch, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("PartitionData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(PartitionData {
+            partition_index,
+            error_code,
+            leader_id,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -174,7 +220,12 @@ impl NodeEndpoint {
         let host = d.string(true, "NodeEndpoint.Host")?;
         let port = d.uint16("NodeEndpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

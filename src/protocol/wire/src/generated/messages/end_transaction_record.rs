@@ -19,7 +19,9 @@ impl Message for EndTransactionRecord {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let unknown_tagged_fields = d.unknown_tags("EndTransactionRecord.tags")?;
-        Ok(EndTransactionRecord { unknown_tagged_fields })
+        Ok(EndTransactionRecord {
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::end_txn_response::EndTxnResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `EndTxnRequest`: API 26, versions 0 to 5, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,15 +34,28 @@ impl Message for EndTxnRequest {
         let producer_id = d.int64("EndTxnRequest.ProducerId")?;
         let producer_epoch = d.int16("EndTxnRequest.ProducerEpoch")?;
         let committed = d.boolean("EndTxnRequest.Committed")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EndTxnRequest.tags")? } else { UnknownTags::new() };
-        Ok(EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EndTxnRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EndTxnRequest {
+            transactional_id,
+            producer_id,
+            producer_epoch,
+            committed,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        e.string(flexible, &self.transactional_id, "EndTxnRequest.TransactionalId")?;
+        e.string(
+            flexible,
+            &self.transactional_id,
+            "EndTxnRequest.TransactionalId",
+        )?;
         e.fixed::<11>(|w| {
             w.int64(self.producer_id);
             w.int16(self.producer_epoch);

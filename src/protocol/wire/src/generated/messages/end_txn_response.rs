@@ -42,10 +42,21 @@ impl Message for EndTxnResponse {
         let flexible = version >= 3;
         let throttle_time_ms = d.int32("EndTxnResponse.ThrottleTimeMs")?;
         let error_code = d.int16("EndTxnResponse.ErrorCode")?;
-        let producer_id = if version >= 5 { d.int64("EndTxnResponse.ProducerId")? } else { -1 };
-        let producer_epoch = if version >= 5 { d.int16("EndTxnResponse.ProducerEpoch")? } else { -1 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EndTxnResponse.tags")? } else { UnknownTags::new() };
+        let producer_id = if version >= 5 {
+            d.int64("EndTxnResponse.ProducerId")?
+        } else {
+            -1
+        };
+        let producer_epoch = if version >= 5 {
+            d.int16("EndTxnResponse.ProducerEpoch")?
+        } else {
+            -1
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EndTxnResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(EndTxnResponse {
             throttle_time_ms,
             error_code,

@@ -42,14 +42,27 @@ impl Message for EnvelopeRequest {
         let request_principal = d.nullable_bytes(true, "EnvelopeRequest.RequestPrincipal")?;
         let client_host_address = d.bytes(true, "EnvelopeRequest.ClientHostAddress")?;
         let unknown_tagged_fields = d.unknown_tags("EnvelopeRequest.tags")?;
-        Ok(EnvelopeRequest { request_data, request_principal, client_host_address, unknown_tagged_fields })
+        Ok(EnvelopeRequest {
+            request_data,
+            request_principal,
+            client_host_address,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.bytes(true, &self.request_data, "EnvelopeRequest.RequestData")?;
-        e.nullable_bytes(true, &self.request_principal, "EnvelopeRequest.RequestPrincipal")?;
-        e.bytes(true, &self.client_host_address, "EnvelopeRequest.ClientHostAddress")?;
+        e.nullable_bytes(
+            true,
+            &self.request_principal,
+            "EnvelopeRequest.RequestPrincipal",
+        )?;
+        e.bytes(
+            true,
+            &self.client_host_address,
+            "EnvelopeRequest.ClientHostAddress",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "EnvelopeRequest.tags")?;
         Ok(())
     }

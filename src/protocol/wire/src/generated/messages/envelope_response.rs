@@ -27,7 +27,11 @@ impl Message for EnvelopeResponse {
         let response_data = d.nullable_bytes(true, "EnvelopeResponse.ResponseData")?;
         let error_code = d.int16("EnvelopeResponse.ErrorCode")?;
         let unknown_tagged_fields = d.unknown_tags("EnvelopeResponse.tags")?;
-        Ok(EnvelopeResponse { response_data, error_code, unknown_tagged_fields })
+        Ok(EnvelopeResponse {
+            response_data,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -28,9 +28,16 @@ impl Message for ExpireDelegationTokenRequest {
         let flexible = version >= 2;
         let hmac = d.bytes(flexible, "ExpireDelegationTokenRequest.Hmac")?;
         let expiry_time_period_ms = d.int64("ExpireDelegationTokenRequest.ExpiryTimePeriodMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ExpireDelegationTokenRequest.tags")? } else { UnknownTags::new() };
-        Ok(ExpireDelegationTokenRequest { hmac, expiry_time_period_ms, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ExpireDelegationTokenRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ExpireDelegationTokenRequest {
+            hmac,
+            expiry_time_period_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -39,9 +46,15 @@ impl Message for ExpireDelegationTokenRequest {
         e.bytes(flexible, &self.hmac, "ExpireDelegationTokenRequest.Hmac")?;
         e.int64(self.expiry_time_period_ms);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "ExpireDelegationTokenRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "ExpireDelegationTokenRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "ExpireDelegationTokenRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "ExpireDelegationTokenRequest.tags",
+            )?;
         }
         Ok(())
     }

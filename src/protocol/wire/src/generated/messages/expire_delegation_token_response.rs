@@ -29,8 +29,11 @@ impl Message for ExpireDelegationTokenResponse {
         let error_code = d.int16("ExpireDelegationTokenResponse.ErrorCode")?;
         let expiry_timestamp_ms = d.int64("ExpireDelegationTokenResponse.ExpiryTimestampMs")?;
         let throttle_time_ms = d.int32("ExpireDelegationTokenResponse.ThrottleTimeMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ExpireDelegationTokenResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ExpireDelegationTokenResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(ExpireDelegationTokenResponse {
             error_code,
             expiry_timestamp_ms,
@@ -49,9 +52,15 @@ impl Message for ExpireDelegationTokenResponse {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "ExpireDelegationTokenResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "ExpireDelegationTokenResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "ExpireDelegationTokenResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "ExpireDelegationTokenResponse.tags",
+            )?;
         }
         Ok(())
     }

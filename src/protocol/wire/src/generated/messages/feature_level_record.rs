@@ -26,7 +26,11 @@ impl Message for FeatureLevelRecord {
         let name = d.string(true, "FeatureLevelRecord.Name")?;
         let feature_level = d.int16("FeatureLevelRecord.FeatureLevel")?;
         let unknown_tagged_fields = d.unknown_tags("FeatureLevelRecord.tags")?;
-        Ok(FeatureLevelRecord { name, feature_level, unknown_tagged_fields })
+        Ok(FeatureLevelRecord {
+            name,
+            feature_level,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

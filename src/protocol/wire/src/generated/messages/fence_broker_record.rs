@@ -25,7 +25,11 @@ impl Message for FenceBrokerRecord {
         let id = d.int32("FenceBrokerRecord.Id")?;
         let epoch = d.int64("FenceBrokerRecord.Epoch")?;
         let unknown_tagged_fields = d.unknown_tags("FenceBrokerRecord.tags")?;
-        Ok(FenceBrokerRecord { id, epoch, unknown_tagged_fields })
+        Ok(FenceBrokerRecord {
+            id,
+            epoch,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -75,27 +75,49 @@ impl Message for FetchRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 12;
         let mut cluster_id = None;
-        let replica_id = if version <= 14 { d.int32("FetchRequest.ReplicaId")? } else { -1 };
+        let replica_id = if version <= 14 {
+            d.int32("FetchRequest.ReplicaId")?
+        } else {
+            -1
+        };
         let mut replica_state = ReplicaState::default();
         let max_wait_ms = d.int32("FetchRequest.MaxWaitMs")?;
         let min_bytes = d.int32("FetchRequest.MinBytes")?;
         let max_bytes = d.int32("FetchRequest.MaxBytes")?;
         let isolation_level = d.int8("FetchRequest.IsolationLevel")?;
-        let session_id = if version >= 7 { d.int32("FetchRequest.SessionId")? } else { 0 };
-        let session_epoch = if version >= 7 { d.int32("FetchRequest.SessionEpoch")? } else { -1 };
-        let topics = d.array(flexible, "FetchRequest.Topics", |d| FetchTopic::decode(d, version))?;
+        let session_id = if version >= 7 {
+            d.int32("FetchRequest.SessionId")?
+        } else {
+            0
+        };
+        let session_epoch = if version >= 7 {
+            d.int32("FetchRequest.SessionEpoch")?
+        } else {
+            -1
+        };
+        let topics = d.array(flexible, "FetchRequest.Topics", |d| {
+            FetchTopic::decode(d, version)
+        })?;
         let forgotten_topics_data = if version >= 7 {
-            d.array(flexible, "FetchRequest.ForgottenTopicsData", |d| ForgottenTopic::decode(d, version))?
+            d.array(flexible, "FetchRequest.ForgottenTopicsData", |d| {
+                ForgottenTopic::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let rack_id = if version >= 11 { d.string(flexible, "FetchRequest.RackId")? } else { Str::new() };
+        let rack_id = if version >= 11 {
+            d.string(flexible, "FetchRequest.RackId")?
+        } else {
+            Str::new()
+        };
         let unknown_tagged_fields = if flexible {
             d.tags("FetchRequest.tags", |d, tag| {
                 match tag {
                     0 => cluster_id = d.nullable_string(true, "FetchRequest.ClusterId")?,
                     1 if version >= 15 => replica_state = ReplicaState::decode(d, version)?,
-                    1 => return Err(d.error("FetchRequest.tags", DecodeProblem::TagNotInVersion(1))),
+                    1 => {
+                        return Err(d.error("FetchRequest.tags", DecodeProblem::TagNotInVersion(1)));
+                    }
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -124,7 +146,10 @@ impl Message for FetchRequest {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 12;
         if version < 15 {
-            e.absent(self.replica_state == ReplicaState::default(), "FetchRequest.ReplicaState")?;
+            e.absent(
+                self.replica_state == ReplicaState::default(),
+                "FetchRequest.ReplicaState",
+            )?;
         }
         e.fixed::<25>(|w| {
             if version <= 14 {
@@ -145,13 +170,21 @@ impl Message for FetchRequest {
             e.absent(self.replica_id == -1, "FetchRequest.ReplicaId")?;
         }
 
-        e.array(flexible, &self.topics, "FetchRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(flexible, &self.topics, "FetchRequest.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         if version >= 7 {
-            e.array(flexible, &self.forgotten_topics_data, "FetchRequest.ForgottenTopicsData", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                flexible,
+                &self.forgotten_topics_data,
+                "FetchRequest.ForgottenTopicsData",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
-            e.absent(self.forgotten_topics_data.is_empty(), "FetchRequest.ForgottenTopicsData")?;
+            e.absent(
+                self.forgotten_topics_data.is_empty(),
+                "FetchRequest.ForgottenTopicsData",
+            )?;
         }
         if version >= 11 {
             e.string(flexible, &self.rack_id, "FetchRequest.RackId")?;
@@ -159,7 +192,9 @@ impl Message for FetchRequest {
         if flexible {
             let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "FetchRequest.tags");
             if self.cluster_id.is_some() {
-                tags.field(e, 0, |e| e.nullable_string(true, &self.cluster_id, "FetchRequest.ClusterId"))?;
+                tags.field(e, 0, |e| {
+                    e.nullable_string(true, &self.cluster_id, "FetchRequest.ClusterId")
+                })?;
             }
             if version >= 15 && self.replica_state != ReplicaState::default() {
                 tags.field(e, 1, |e| self.replica_state.encode(e, version))?;
@@ -185,7 +220,11 @@ pub struct ReplicaState {
 
 impl Default for ReplicaState {
     fn default() -> Self {
-        ReplicaState { replica_id: -1, replica_epoch: -1, unknown_tagged_fields: UnknownTags::new() }
+        ReplicaState {
+            replica_id: -1,
+            replica_epoch: -1,
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -195,7 +234,11 @@ impl ReplicaState {
         let replica_id = d.int32("ReplicaState.ReplicaId")?;
         let replica_epoch = d.int64("ReplicaState.ReplicaEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("ReplicaState.tags")?;
-        Ok(ReplicaState { replica_id, replica_epoch, unknown_tagged_fields })
+        Ok(ReplicaState {
+            replica_id,
+            replica_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -227,13 +270,30 @@ impl FetchTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 12;
-        let topic = if version <= 12 { d.string(flexible, "FetchTopic.Topic")? } else { Str::new() };
-        let topic_id = if version >= 13 { d.uuid("FetchTopic.TopicId")? } else { Uuid::ZERO };
-        let partitions =
-            d.array(flexible, "FetchTopic.Partitions", |d| FetchPartition::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("FetchTopic.tags")? } else { UnknownTags::new() };
-        Ok(FetchTopic { topic, topic_id, partitions, unknown_tagged_fields })
+        let topic = if version <= 12 {
+            d.string(flexible, "FetchTopic.Topic")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 13 {
+            d.uuid("FetchTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
+        let partitions = d.array(flexible, "FetchTopic.Partitions", |d| {
+            FetchPartition::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("FetchTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(FetchTopic {
+            topic,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -245,7 +305,12 @@ impl FetchTopic {
         if version >= 13 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partitions, "FetchTopic.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "FetchTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "FetchTopic.tags")?;
         } else {
@@ -302,11 +367,22 @@ impl FetchPartition {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 12;
         let partition = d.int32("FetchPartition.Partition")?;
-        let current_leader_epoch =
-            if version >= 9 { d.int32("FetchPartition.CurrentLeaderEpoch")? } else { -1 };
+        let current_leader_epoch = if version >= 9 {
+            d.int32("FetchPartition.CurrentLeaderEpoch")?
+        } else {
+            -1
+        };
         let fetch_offset = d.int64("FetchPartition.FetchOffset")?;
-        let last_fetched_epoch = if version >= 12 { d.int32("FetchPartition.LastFetchedEpoch")? } else { -1 };
-        let log_start_offset = if version >= 5 { d.int64("FetchPartition.LogStartOffset")? } else { -1 };
+        let last_fetched_epoch = if version >= 12 {
+            d.int32("FetchPartition.LastFetchedEpoch")?
+        } else {
+            -1
+        };
+        let log_start_offset = if version >= 5 {
+            d.int64("FetchPartition.LogStartOffset")?
+        } else {
+            -1
+        };
         let partition_max_bytes = d.int32("FetchPartition.PartitionMaxBytes")?;
         let mut replica_directory_id = Uuid::ZERO;
         let mut high_watermark = i64::MAX;
@@ -316,9 +392,19 @@ impl FetchPartition {
                     0 if version >= 17 => {
                         replica_directory_id = d.uuid("FetchPartition.ReplicaDirectoryId")?
                     }
-                    0 => return Err(d.error("FetchPartition.tags", DecodeProblem::TagNotInVersion(0))),
-                    1 if version >= 18 => high_watermark = d.int64("FetchPartition.HighWatermark")?,
-                    1 => return Err(d.error("FetchPartition.tags", DecodeProblem::TagNotInVersion(1))),
+                    0 => {
+                        return Err(
+                            d.error("FetchPartition.tags", DecodeProblem::TagNotInVersion(0))
+                        );
+                    }
+                    1 if version >= 18 => {
+                        high_watermark = d.int64("FetchPartition.HighWatermark")?
+                    }
+                    1 => {
+                        return Err(
+                            d.error("FetchPartition.tags", DecodeProblem::TagNotInVersion(1))
+                        );
+                    }
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -357,7 +443,10 @@ impl FetchPartition {
             w.int32(self.partition_max_bytes);
         });
         if version < 12 {
-            e.absent(self.last_fetched_epoch == -1, "FetchPartition.LastFetchedEpoch")?;
+            e.absent(
+                self.last_fetched_epoch == -1,
+                "FetchPartition.LastFetchedEpoch",
+            )?;
         }
 
         if flexible {
@@ -399,12 +488,28 @@ impl ForgottenTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 12;
-        let topic = if version <= 12 { d.string(flexible, "ForgottenTopic.Topic")? } else { Str::new() };
-        let topic_id = if version >= 13 { d.uuid("ForgottenTopic.TopicId")? } else { Uuid::ZERO };
+        let topic = if version <= 12 {
+            d.string(flexible, "ForgottenTopic.Topic")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 13 {
+            d.uuid("ForgottenTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partitions = d.numbers(flexible, "ForgottenTopic.Partitions", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ForgottenTopic.tags")? } else { UnknownTags::new() };
-        Ok(ForgottenTopic { topic, topic_id, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ForgottenTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ForgottenTopic {
+            topic,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -416,7 +521,12 @@ impl ForgottenTopic {
         if version >= 13 {
             e.uuid(self.topic_id);
         }
-        e.numbers(flexible, &self.partitions, "ForgottenTopic.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.partitions,
+            "ForgottenTopic.Partitions",
+            i32::to_be_bytes,
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ForgottenTopic.tags")?;
         } else {

@@ -6,7 +6,8 @@
 use milena_types::Uuid;
 
 use crate::{
-    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Records, Str, Tags, UnknownTags,
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Records, Str, Tags,
+    UnknownTags,
 };
 
 /// Kafka's `FetchResponse`: API 1, versions 4 to 18, flexible from 12.
@@ -36,10 +37,19 @@ impl Message for FetchResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 12;
         let throttle_time_ms = d.int32("FetchResponse.ThrottleTimeMs")?;
-        let error_code = if version >= 7 { d.int16("FetchResponse.ErrorCode")? } else { 0 };
-        let session_id = if version >= 7 { d.int32("FetchResponse.SessionId")? } else { 0 };
-        let responses =
-            d.array(flexible, "FetchResponse.Responses", |d| FetchableTopicResponse::decode(d, version))?;
+        let error_code = if version >= 7 {
+            d.int16("FetchResponse.ErrorCode")?
+        } else {
+            0
+        };
+        let session_id = if version >= 7 {
+            d.int32("FetchResponse.SessionId")?
+        } else {
+            0
+        };
+        let responses = d.array(flexible, "FetchResponse.Responses", |d| {
+            FetchableTopicResponse::decode(d, version)
+        })?;
         let mut node_endpoints = Vec::new();
         let unknown_tagged_fields = if flexible {
             d.tags("FetchResponse.tags", |d, tag| {
@@ -83,17 +93,28 @@ impl Message for FetchResponse {
             e.absent(self.session_id == 0, "FetchResponse.SessionId")?;
         }
 
-        e.array(flexible, &self.responses, "FetchResponse.Responses", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.responses,
+            "FetchResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
         if version < 16 {
-            e.absent(self.node_endpoints.is_empty(), "FetchResponse.NodeEndpoints")?;
+            e.absent(
+                self.node_endpoints.is_empty(),
+                "FetchResponse.NodeEndpoints",
+            )?;
         }
         if flexible {
             let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "FetchResponse.tags");
             if version >= 16 && !self.node_endpoints.is_empty() {
                 tags.field(e, 0, |e| {
-                    e.array(true, &self.node_endpoints, "FetchResponse.NodeEndpoints", |e, it| {
-                        it.encode(e, version)
-                    })
+                    e.array(
+                        true,
+                        &self.node_endpoints,
+                        "FetchResponse.NodeEndpoints",
+                        |e, it| it.encode(e, version),
+                    )
                 })?;
             }
             tags.finish(e)?;
@@ -121,14 +142,30 @@ impl FetchableTopicResponse {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 12;
-        let topic =
-            if version <= 12 { d.string(flexible, "FetchableTopicResponse.Topic")? } else { Str::new() };
-        let topic_id = if version >= 13 { d.uuid("FetchableTopicResponse.TopicId")? } else { Uuid::ZERO };
-        let partitions =
-            d.array(flexible, "FetchableTopicResponse.Partitions", |d| PartitionData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("FetchableTopicResponse.tags")? } else { UnknownTags::new() };
-        Ok(FetchableTopicResponse { topic, topic_id, partitions, unknown_tagged_fields })
+        let topic = if version <= 12 {
+            d.string(flexible, "FetchableTopicResponse.Topic")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 13 {
+            d.uuid("FetchableTopicResponse.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
+        let partitions = d.array(flexible, "FetchableTopicResponse.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("FetchableTopicResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(FetchableTopicResponse {
+            topic,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -140,9 +177,12 @@ impl FetchableTopicResponse {
         if version >= 13 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partitions, "FetchableTopicResponse.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "FetchableTopicResponse.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "FetchableTopicResponse.tags")?;
         } else {
@@ -212,15 +252,23 @@ impl PartitionData {
         let error_code = d.int16("PartitionData.ErrorCode")?;
         let high_watermark = d.int64("PartitionData.HighWatermark")?;
         let last_stable_offset = d.int64("PartitionData.LastStableOffset")?;
-        let log_start_offset = if version >= 5 { d.int64("PartitionData.LogStartOffset")? } else { -1 };
+        let log_start_offset = if version >= 5 {
+            d.int64("PartitionData.LogStartOffset")?
+        } else {
+            -1
+        };
         let mut diverging_epoch = EpochEndOffset::default();
         let mut current_leader = LeaderIdAndEpoch::default();
         let mut snapshot_id = SnapshotId::default();
-        let aborted_transactions = d.nullable_array(flexible, "PartitionData.AbortedTransactions", |d| {
-            AbortedTransaction::decode(d, version)
-        })?;
-        let preferred_read_replica =
-            if version >= 11 { d.int32("PartitionData.PreferredReadReplica")? } else { -1 };
+        let aborted_transactions =
+            d.nullable_array(flexible, "PartitionData.AbortedTransactions", |d| {
+                AbortedTransaction::decode(d, version)
+            })?;
+        let preferred_read_replica = if version >= 11 {
+            d.int32("PartitionData.PreferredReadReplica")?
+        } else {
+            -1
+        };
         let records = d.nullable_records(flexible, "PartitionData.Records")?;
         let unknown_tagged_fields = if flexible {
             d.tags("PartitionData.tags", |d, tag| {
@@ -255,13 +303,22 @@ impl PartitionData {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 12;
         if version < 12 {
-            e.absent(self.diverging_epoch == EpochEndOffset::default(), "PartitionData.DivergingEpoch")?;
+            e.absent(
+                self.diverging_epoch == EpochEndOffset::default(),
+                "PartitionData.DivergingEpoch",
+            )?;
         }
         if version < 12 {
-            e.absent(self.current_leader == LeaderIdAndEpoch::default(), "PartitionData.CurrentLeader")?;
+            e.absent(
+                self.current_leader == LeaderIdAndEpoch::default(),
+                "PartitionData.CurrentLeader",
+            )?;
         }
         if version < 12 {
-            e.absent(self.snapshot_id == SnapshotId::default(), "PartitionData.SnapshotId")?;
+            e.absent(
+                self.snapshot_id == SnapshotId::default(),
+                "PartitionData.SnapshotId",
+            )?;
         }
         e.fixed::<30>(|w| {
             w.int32(self.partition_index);
@@ -282,7 +339,10 @@ impl PartitionData {
         if version >= 11 {
             e.int32(self.preferred_read_replica);
         } else {
-            e.absent(self.preferred_read_replica == -1, "PartitionData.PreferredReadReplica")?;
+            e.absent(
+                self.preferred_read_replica == -1,
+                "PartitionData.PreferredReadReplica",
+            )?;
         }
         e.nullable_records(flexible, &self.records, "PartitionData.Records")?;
         if flexible {
@@ -319,7 +379,11 @@ pub struct EpochEndOffset {
 
 impl Default for EpochEndOffset {
     fn default() -> Self {
-        EpochEndOffset { epoch: -1, end_offset: -1, unknown_tagged_fields: UnknownTags::new() }
+        EpochEndOffset {
+            epoch: -1,
+            end_offset: -1,
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -329,7 +393,11 @@ impl EpochEndOffset {
         let epoch = d.int32("EpochEndOffset.Epoch")?;
         let end_offset = d.int64("EpochEndOffset.EndOffset")?;
         let unknown_tagged_fields = d.unknown_tags("EpochEndOffset.tags")?;
-        Ok(EpochEndOffset { epoch, end_offset, unknown_tagged_fields })
+        Ok(EpochEndOffset {
+            epoch,
+            end_offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -357,7 +425,11 @@ pub struct LeaderIdAndEpoch {
 
 impl Default for LeaderIdAndEpoch {
     fn default() -> Self {
-        LeaderIdAndEpoch { leader_id: -1, leader_epoch: -1, unknown_tagged_fields: UnknownTags::new() }
+        LeaderIdAndEpoch {
+            leader_id: -1,
+            leader_epoch: -1,
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -367,7 +439,11 @@ impl LeaderIdAndEpoch {
         let leader_id = d.int32("LeaderIdAndEpoch.LeaderId")?;
         let leader_epoch = d.int32("LeaderIdAndEpoch.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderIdAndEpoch.tags")?;
-        Ok(LeaderIdAndEpoch { leader_id, leader_epoch, unknown_tagged_fields })
+        Ok(LeaderIdAndEpoch {
+            leader_id,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -396,7 +472,11 @@ pub struct SnapshotId {
 
 impl Default for SnapshotId {
     fn default() -> Self {
-        SnapshotId { end_offset: -1, epoch: -1, unknown_tagged_fields: UnknownTags::new() }
+        SnapshotId {
+            end_offset: -1,
+            epoch: -1,
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -406,7 +486,11 @@ impl SnapshotId {
         let end_offset = d.int64("SnapshotId.EndOffset")?;
         let epoch = d.int32("SnapshotId.Epoch")?;
         let unknown_tagged_fields = d.unknown_tags("SnapshotId.tags")?;
-        Ok(SnapshotId { end_offset, epoch, unknown_tagged_fields })
+        Ok(SnapshotId {
+            end_offset,
+            epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -438,9 +522,16 @@ impl AbortedTransaction {
         let flexible = version >= 12;
         let producer_id = d.int64("AbortedTransaction.ProducerId")?;
         let first_offset = d.int64("AbortedTransaction.FirstOffset")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AbortedTransaction.tags")? } else { UnknownTags::new() };
-        Ok(AbortedTransaction { producer_id, first_offset, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AbortedTransaction.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AbortedTransaction {
+            producer_id,
+            first_offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -484,7 +575,13 @@ impl NodeEndpoint {
         let port = d.int32("NodeEndpoint.Port")?;
         let rack = d.nullable_string(true, "NodeEndpoint.Rack")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, rack, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            rack,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

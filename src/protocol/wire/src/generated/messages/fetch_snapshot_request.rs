@@ -48,7 +48,9 @@ impl Message for FetchSnapshotRequest {
         let mut cluster_id = None;
         let replica_id = d.int32("FetchSnapshotRequest.ReplicaId")?;
         let max_bytes = d.int32("FetchSnapshotRequest.MaxBytes")?;
-        let topics = d.array(true, "FetchSnapshotRequest.Topics", |d| TopicSnapshot::decode(d, version))?;
+        let topics = d.array(true, "FetchSnapshotRequest.Topics", |d| {
+            TopicSnapshot::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.tags("FetchSnapshotRequest.tags", |d, tag| {
             match tag {
                 0 => cluster_id = d.nullable_string(true, "FetchSnapshotRequest.ClusterId")?,
@@ -56,7 +58,13 @@ impl Message for FetchSnapshotRequest {
             }
             Ok(true)
         })?;
-        Ok(FetchSnapshotRequest { cluster_id, replica_id, max_bytes, topics, unknown_tagged_fields })
+        Ok(FetchSnapshotRequest {
+            cluster_id,
+            replica_id,
+            max_bytes,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -66,7 +74,12 @@ impl Message for FetchSnapshotRequest {
             w.int32(self.max_bytes);
         });
 
-        e.array(true, &self.topics, "FetchSnapshotRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "FetchSnapshotRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "FetchSnapshotRequest.tags");
         if self.cluster_id.is_some() {
             tags.field(e, 0, |e| {
@@ -93,16 +106,26 @@ impl TopicSnapshot {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "TopicSnapshot.Name")?;
-        let partitions =
-            d.array(true, "TopicSnapshot.Partitions", |d| PartitionSnapshot::decode(d, version))?;
+        let partitions = d.array(true, "TopicSnapshot.Partitions", |d| {
+            PartitionSnapshot::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicSnapshot.tags")?;
-        Ok(TopicSnapshot { name, partitions, unknown_tagged_fields })
+        Ok(TopicSnapshot {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "TopicSnapshot.Name")?;
-        e.array(true, &self.partitions, "TopicSnapshot.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "TopicSnapshot.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicSnapshot.tags")?;
         Ok(())
     }
@@ -133,14 +156,21 @@ impl PartitionSnapshot {
         let snapshot_id = SnapshotId::decode(d, version)?;
         let position = d.int64("PartitionSnapshot.Position")?;
         let mut replica_directory_id = Uuid::ZERO;
-        let unknown_tagged_fields = d.tags("PartitionSnapshot.tags", |d, tag| {
-            match tag {
-                0 if version >= 1 => replica_directory_id = d.uuid("PartitionSnapshot.ReplicaDirectoryId")?,
-                0 => return Err(d.error("PartitionSnapshot.tags", DecodeProblem::TagNotInVersion(0))),
-                _ => return Ok(false),
-            }
-            Ok(true)
-        })?;
+        let unknown_tagged_fields =
+            d.tags("PartitionSnapshot.tags", |d, tag| {
+                match tag {
+                    0 if version >= 1 => {
+                        replica_directory_id = d.uuid("PartitionSnapshot.ReplicaDirectoryId")?
+                    }
+                    0 => {
+                        return Err(
+                            d.error("PartitionSnapshot.tags", DecodeProblem::TagNotInVersion(0))
+                        );
+                    }
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         Ok(PartitionSnapshot {
             partition,
             current_leader_epoch,
@@ -189,7 +219,11 @@ impl SnapshotId {
         let end_offset = d.int64("SnapshotId.EndOffset")?;
         let epoch = d.int32("SnapshotId.Epoch")?;
         let unknown_tagged_fields = d.unknown_tags("SnapshotId.tags")?;
-        Ok(SnapshotId { end_offset, epoch, unknown_tagged_fields })
+        Ok(SnapshotId {
+            end_offset,
+            epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -4,7 +4,8 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use crate::{
-    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Records, Str, Tags, UnknownTags,
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Records, Str, Tags,
+    UnknownTags,
 };
 
 /// Kafka's `FetchSnapshotResponse`: API 59, versions 0 to 1, flexible.
@@ -31,7 +32,9 @@ impl Message for FetchSnapshotResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("FetchSnapshotResponse.ThrottleTimeMs")?;
         let error_code = d.int16("FetchSnapshotResponse.ErrorCode")?;
-        let topics = d.array(true, "FetchSnapshotResponse.Topics", |d| TopicSnapshot::decode(d, version))?;
+        let topics = d.array(true, "FetchSnapshotResponse.Topics", |d| {
+            TopicSnapshot::decode(d, version)
+        })?;
         let mut node_endpoints = Vec::new();
         let unknown_tagged_fields = d.tags("FetchSnapshotResponse.tags", |d, tag| {
             match tag {
@@ -40,7 +43,12 @@ impl Message for FetchSnapshotResponse {
                         NodeEndpoint::decode(d, version)
                     })?
                 }
-                0 => return Err(d.error("FetchSnapshotResponse.tags", DecodeProblem::TagNotInVersion(0))),
+                0 => {
+                    return Err(d.error(
+                        "FetchSnapshotResponse.tags",
+                        DecodeProblem::TagNotInVersion(0),
+                    ));
+                }
                 _ => return Ok(false),
             }
             Ok(true)
@@ -61,16 +69,27 @@ impl Message for FetchSnapshotResponse {
             w.int16(self.error_code);
         });
 
-        e.array(true, &self.topics, "FetchSnapshotResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "FetchSnapshotResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if version < 1 {
-            e.absent(self.node_endpoints.is_empty(), "FetchSnapshotResponse.NodeEndpoints")?;
+            e.absent(
+                self.node_endpoints.is_empty(),
+                "FetchSnapshotResponse.NodeEndpoints",
+            )?;
         }
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "FetchSnapshotResponse.tags");
         if version >= 1 && !self.node_endpoints.is_empty() {
             tags.field(e, 0, |e| {
-                e.array(true, &self.node_endpoints, "FetchSnapshotResponse.NodeEndpoints", |e, it| {
-                    it.encode(e, version)
-                })
+                e.array(
+                    true,
+                    &self.node_endpoints,
+                    "FetchSnapshotResponse.NodeEndpoints",
+                    |e, it| it.encode(e, version),
+                )
             })?;
         }
         tags.finish(e)?;
@@ -93,16 +112,26 @@ impl TopicSnapshot {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "TopicSnapshot.Name")?;
-        let partitions =
-            d.array(true, "TopicSnapshot.Partitions", |d| PartitionSnapshot::decode(d, version))?;
+        let partitions = d.array(true, "TopicSnapshot.Partitions", |d| {
+            PartitionSnapshot::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicSnapshot.tags")?;
-        Ok(TopicSnapshot { name, partitions, unknown_tagged_fields })
+        Ok(TopicSnapshot {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "TopicSnapshot.Name")?;
-        e.array(true, &self.partitions, "TopicSnapshot.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "TopicSnapshot.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicSnapshot.tags")?;
         Ok(())
     }
@@ -171,7 +200,11 @@ impl PartitionSnapshot {
             w.int64(self.position);
         });
 
-        e.records(true, &self.unaligned_records, "PartitionSnapshot.UnalignedRecords")?;
+        e.records(
+            true,
+            &self.unaligned_records,
+            "PartitionSnapshot.UnalignedRecords",
+        )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "PartitionSnapshot.tags");
         if self.current_leader != LeaderIdAndEpoch::default() {
             tags.field(e, 0, |e| self.current_leader.encode(e, version))?;
@@ -198,7 +231,11 @@ impl SnapshotId {
         let end_offset = d.int64("SnapshotId.EndOffset")?;
         let epoch = d.int32("SnapshotId.Epoch")?;
         let unknown_tagged_fields = d.unknown_tags("SnapshotId.tags")?;
-        Ok(SnapshotId { end_offset, epoch, unknown_tagged_fields })
+        Ok(SnapshotId {
+            end_offset,
+            epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -230,7 +267,11 @@ impl LeaderIdAndEpoch {
         let leader_id = d.int32("LeaderIdAndEpoch.LeaderId")?;
         let leader_epoch = d.int32("LeaderIdAndEpoch.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderIdAndEpoch.tags")?;
-        Ok(LeaderIdAndEpoch { leader_id, leader_epoch, unknown_tagged_fields })
+        Ok(LeaderIdAndEpoch {
+            leader_id,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -265,7 +306,12 @@ impl NodeEndpoint {
         let host = d.string(true, "NodeEndpoint.Host")?;
         let port = d.uint16("NodeEndpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

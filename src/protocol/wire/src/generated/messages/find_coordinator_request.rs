@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::find_coordinator_response::FindCoordinatorResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `FindCoordinatorRequest`: API 10, versions 0 to 6, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,8 +28,16 @@ impl Message for FindCoordinatorRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        let key = if version <= 3 { d.string(flexible, "FindCoordinatorRequest.Key")? } else { Str::new() };
-        let key_type = if version >= 1 { d.int8("FindCoordinatorRequest.KeyType")? } else { 0 };
+        let key = if version <= 3 {
+            d.string(flexible, "FindCoordinatorRequest.Key")?
+        } else {
+            Str::new()
+        };
+        let key_type = if version >= 1 {
+            d.int8("FindCoordinatorRequest.KeyType")?
+        } else {
+            0
+        };
         let coordinator_keys = if version >= 4 {
             d.array(true, "FindCoordinatorRequest.CoordinatorKeys", |d| {
                 d.string(true, "FindCoordinatorRequest.CoordinatorKeys")
@@ -35,9 +45,17 @@ impl Message for FindCoordinatorRequest {
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("FindCoordinatorRequest.tags")? } else { UnknownTags::new() };
-        Ok(FindCoordinatorRequest { key, key_type, coordinator_keys, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("FindCoordinatorRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(FindCoordinatorRequest {
+            key,
+            key_type,
+            coordinator_keys,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -54,11 +72,17 @@ impl Message for FindCoordinatorRequest {
             e.absent(self.key_type == 0, "FindCoordinatorRequest.KeyType")?;
         }
         if version >= 4 {
-            e.array(true, &self.coordinator_keys, "FindCoordinatorRequest.CoordinatorKeys", |e, it| {
-                e.string(true, it, "FindCoordinatorRequest.CoordinatorKeys")
-            })?;
+            e.array(
+                true,
+                &self.coordinator_keys,
+                "FindCoordinatorRequest.CoordinatorKeys",
+                |e, it| e.string(true, it, "FindCoordinatorRequest.CoordinatorKeys"),
+            )?;
         } else {
-            e.absent(self.coordinator_keys.is_empty(), "FindCoordinatorRequest.CoordinatorKeys")?;
+            e.absent(
+                self.coordinator_keys.is_empty(),
+                "FindCoordinatorRequest.CoordinatorKeys",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "FindCoordinatorRequest.tags")?;

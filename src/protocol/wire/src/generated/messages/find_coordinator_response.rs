@@ -49,25 +49,48 @@ impl Message for FindCoordinatorResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        let throttle_time_ms =
-            if version >= 1 { d.int32("FindCoordinatorResponse.ThrottleTimeMs")? } else { 0 };
-        let error_code = if version <= 3 { d.int16("FindCoordinatorResponse.ErrorCode")? } else { 0 };
+        let throttle_time_ms = if version >= 1 {
+            d.int32("FindCoordinatorResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
+        let error_code = if version <= 3 {
+            d.int16("FindCoordinatorResponse.ErrorCode")?
+        } else {
+            0
+        };
         let error_message = if (1..=3).contains(&version) {
             d.nullable_string(flexible, "FindCoordinatorResponse.ErrorMessage")?
         } else {
             Some(Str::new())
         };
-        let node_id = if version <= 3 { d.int32("FindCoordinatorResponse.NodeId")? } else { 0 };
-        let host =
-            if version <= 3 { d.string(flexible, "FindCoordinatorResponse.Host")? } else { Str::new() };
-        let port = if version <= 3 { d.int32("FindCoordinatorResponse.Port")? } else { 0 };
+        let node_id = if version <= 3 {
+            d.int32("FindCoordinatorResponse.NodeId")?
+        } else {
+            0
+        };
+        let host = if version <= 3 {
+            d.string(flexible, "FindCoordinatorResponse.Host")?
+        } else {
+            Str::new()
+        };
+        let port = if version <= 3 {
+            d.int32("FindCoordinatorResponse.Port")?
+        } else {
+            0
+        };
         let coordinators = if version >= 4 {
-            d.array(true, "FindCoordinatorResponse.Coordinators", |d| Coordinator::decode(d, version))?
+            d.array(true, "FindCoordinatorResponse.Coordinators", |d| {
+                Coordinator::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("FindCoordinatorResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("FindCoordinatorResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(FindCoordinatorResponse {
             throttle_time_ms,
             error_code,
@@ -96,7 +119,11 @@ impl Message for FindCoordinatorResponse {
         }
 
         if (1..=3).contains(&version) {
-            e.nullable_string(flexible, &self.error_message, "FindCoordinatorResponse.ErrorMessage")?;
+            e.nullable_string(
+                flexible,
+                &self.error_message,
+                "FindCoordinatorResponse.ErrorMessage",
+            )?;
         }
         if version <= 3 {
             e.int32(self.node_id);
@@ -114,11 +141,17 @@ impl Message for FindCoordinatorResponse {
             e.absent(self.port == 0, "FindCoordinatorResponse.Port")?;
         }
         if version >= 4 {
-            e.array(true, &self.coordinators, "FindCoordinatorResponse.Coordinators", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.coordinators,
+                "FindCoordinatorResponse.Coordinators",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
-            e.absent(self.coordinators.is_empty(), "FindCoordinatorResponse.Coordinators")?;
+            e.absent(
+                self.coordinators.is_empty(),
+                "FindCoordinatorResponse.Coordinators",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "FindCoordinatorResponse.tags")?;
@@ -172,7 +205,15 @@ impl Coordinator {
         let error_code = d.int16("Coordinator.ErrorCode")?;
         let error_message = d.nullable_string(true, "Coordinator.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("Coordinator.tags")?;
-        Ok(Coordinator { key, node_id, host, port, error_code, error_message, unknown_tagged_fields })
+        Ok(Coordinator {
+            key,
+            node_id,
+            host,
+            port,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -25,13 +25,19 @@ impl Message for GetTelemetrySubscriptionsRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let client_instance_id = d.uuid("GetTelemetrySubscriptionsRequest.ClientInstanceId")?;
         let unknown_tagged_fields = d.unknown_tags("GetTelemetrySubscriptionsRequest.tags")?;
-        Ok(GetTelemetrySubscriptionsRequest { client_instance_id, unknown_tagged_fields })
+        Ok(GetTelemetrySubscriptionsRequest {
+            client_instance_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.uuid(self.client_instance_id);
-        e.unknown_tags(&self.unknown_tagged_fields, "GetTelemetrySubscriptionsRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "GetTelemetrySubscriptionsRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -44,14 +44,19 @@ impl Message for GetTelemetrySubscriptionsResponse {
         let error_code = d.int16("GetTelemetrySubscriptionsResponse.ErrorCode")?;
         let client_instance_id = d.uuid("GetTelemetrySubscriptionsResponse.ClientInstanceId")?;
         let subscription_id = d.int32("GetTelemetrySubscriptionsResponse.SubscriptionId")?;
-        let accepted_compression_types =
-            d.numbers(true, "GetTelemetrySubscriptionsResponse.AcceptedCompressionTypes", i8::from_be_bytes)?;
+        let accepted_compression_types = d.numbers(
+            true,
+            "GetTelemetrySubscriptionsResponse.AcceptedCompressionTypes",
+            i8::from_be_bytes,
+        )?;
         let push_interval_ms = d.int32("GetTelemetrySubscriptionsResponse.PushIntervalMs")?;
         let telemetry_max_bytes = d.int32("GetTelemetrySubscriptionsResponse.TelemetryMaxBytes")?;
         let delta_temporality = d.boolean("GetTelemetrySubscriptionsResponse.DeltaTemporality")?;
-        let requested_metrics = d.array(true, "GetTelemetrySubscriptionsResponse.RequestedMetrics", |d| {
-            d.string(true, "GetTelemetrySubscriptionsResponse.RequestedMetrics")
-        })?;
+        let requested_metrics = d.array(
+            true,
+            "GetTelemetrySubscriptionsResponse.RequestedMetrics",
+            |d| d.string(true, "GetTelemetrySubscriptionsResponse.RequestedMetrics"),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("GetTelemetrySubscriptionsResponse.tags")?;
         Ok(GetTelemetrySubscriptionsResponse {
             throttle_time_ms,
@@ -92,9 +97,18 @@ impl Message for GetTelemetrySubscriptionsResponse {
             true,
             &self.requested_metrics,
             "GetTelemetrySubscriptionsResponse.RequestedMetrics",
-            |e, it| e.string(true, it, "GetTelemetrySubscriptionsResponse.RequestedMetrics"),
+            |e, it| {
+                e.string(
+                    true,
+                    it,
+                    "GetTelemetrySubscriptionsResponse.RequestedMetrics",
+                )
+            },
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "GetTelemetrySubscriptionsResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "GetTelemetrySubscriptionsResponse.tags",
+        )?;
         Ok(())
     }
 }

@@ -51,12 +51,19 @@ impl Message for GroupMetadataValue {
         let generation = d.int32("GroupMetadataValue.generation")?;
         let protocol = d.nullable_string(flexible, "GroupMetadataValue.protocol")?;
         let leader = d.nullable_string(flexible, "GroupMetadataValue.leader")?;
-        let current_state_timestamp =
-            if version >= 2 { d.int64("GroupMetadataValue.currentStateTimestamp")? } else { -1 };
-        let members =
-            d.array(flexible, "GroupMetadataValue.members", |d| MemberMetadata::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("GroupMetadataValue.tags")? } else { UnknownTags::new() };
+        let current_state_timestamp = if version >= 2 {
+            d.int64("GroupMetadataValue.currentStateTimestamp")?
+        } else {
+            -1
+        };
+        let members = d.array(flexible, "GroupMetadataValue.members", |d| {
+            MemberMetadata::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("GroupMetadataValue.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(GroupMetadataValue {
             protocol_type,
             generation,
@@ -71,14 +78,23 @@ impl Message for GroupMetadataValue {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
-        e.string(flexible, &self.protocol_type, "GroupMetadataValue.protocolType")?;
+        e.string(
+            flexible,
+            &self.protocol_type,
+            "GroupMetadataValue.protocolType",
+        )?;
         e.int32(self.generation);
         e.nullable_string(flexible, &self.protocol, "GroupMetadataValue.protocol")?;
         e.nullable_string(flexible, &self.leader, "GroupMetadataValue.leader")?;
         if version >= 2 {
             e.int64(self.current_state_timestamp);
         }
-        e.array(flexible, &self.members, "GroupMetadataValue.members", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.members,
+            "GroupMetadataValue.members",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "GroupMetadataValue.tags")?;
         } else {
@@ -132,16 +148,26 @@ impl MemberMetadata {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 4;
         let member_id = d.string(flexible, "MemberMetadata.memberId")?;
-        let group_instance_id =
-            if version >= 3 { d.nullable_string(flexible, "MemberMetadata.groupInstanceId")? } else { None };
+        let group_instance_id = if version >= 3 {
+            d.nullable_string(flexible, "MemberMetadata.groupInstanceId")?
+        } else {
+            None
+        };
         let client_id = d.string(flexible, "MemberMetadata.clientId")?;
         let client_host = d.string(flexible, "MemberMetadata.clientHost")?;
-        let rebalance_timeout = if version >= 1 { d.int32("MemberMetadata.rebalanceTimeout")? } else { -1 };
+        let rebalance_timeout = if version >= 1 {
+            d.int32("MemberMetadata.rebalanceTimeout")?
+        } else {
+            -1
+        };
         let session_timeout = d.int32("MemberMetadata.sessionTimeout")?;
         let subscription = d.bytes(flexible, "MemberMetadata.subscription")?;
         let assignment = d.bytes(flexible, "MemberMetadata.assignment")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MemberMetadata.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MemberMetadata.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(MemberMetadata {
             member_id,
             group_instance_id,
@@ -160,7 +186,11 @@ impl MemberMetadata {
         let flexible = version >= 4;
         e.string(flexible, &self.member_id, "MemberMetadata.memberId")?;
         if version >= 3 {
-            e.nullable_string(flexible, &self.group_instance_id, "MemberMetadata.groupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "MemberMetadata.groupInstanceId",
+            )?;
         }
         e.string(flexible, &self.client_id, "MemberMetadata.clientId")?;
         e.string(flexible, &self.client_host, "MemberMetadata.clientHost")?;

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::heartbeat_response::HeartbeatResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `HeartbeatRequest`: API 12, versions 0 to 4, flexible from 4.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -36,9 +38,18 @@ impl Message for HeartbeatRequest {
         } else {
             None
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("HeartbeatRequest.tags")? } else { UnknownTags::new() };
-        Ok(HeartbeatRequest { group_id, generation_id, member_id, group_instance_id, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("HeartbeatRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(HeartbeatRequest {
+            group_id,
+            generation_id,
+            member_id,
+            group_instance_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -48,9 +59,16 @@ impl Message for HeartbeatRequest {
         e.int32(self.generation_id);
         e.string(flexible, &self.member_id, "HeartbeatRequest.MemberId")?;
         if version >= 3 {
-            e.nullable_string(flexible, &self.group_instance_id, "HeartbeatRequest.GroupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "HeartbeatRequest.GroupInstanceId",
+            )?;
         } else {
-            e.absent(self.group_instance_id.is_none(), "HeartbeatRequest.GroupInstanceId")?;
+            e.absent(
+                self.group_instance_id.is_none(),
+                "HeartbeatRequest.GroupInstanceId",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "HeartbeatRequest.tags")?;

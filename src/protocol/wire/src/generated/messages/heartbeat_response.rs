@@ -24,11 +24,22 @@ impl Message for HeartbeatResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
-        let throttle_time_ms = if version >= 1 { d.int32("HeartbeatResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 1 {
+            d.int32("HeartbeatResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let error_code = d.int16("HeartbeatResponse.ErrorCode")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("HeartbeatResponse.tags")? } else { UnknownTags::new() };
-        Ok(HeartbeatResponse { throttle_time_ms, error_code, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("HeartbeatResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(HeartbeatResponse {
+            throttle_time_ms,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

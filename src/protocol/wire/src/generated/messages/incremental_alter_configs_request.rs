@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::incremental_alter_configs_response::IncrementalAlterConfigsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `IncrementalAlterConfigsRequest`: API 44, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,20 +35,33 @@ impl Message for IncrementalAlterConfigsRequest {
         } else {
             UnknownTags::new()
         };
-        Ok(IncrementalAlterConfigsRequest { resources, validate_only, unknown_tagged_fields })
+        Ok(IncrementalAlterConfigsRequest {
+            resources,
+            validate_only,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
-        e.array(flexible, &self.resources, "IncrementalAlterConfigsRequest.Resources", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.resources,
+            "IncrementalAlterConfigsRequest.Resources",
+            |e, it| it.encode(e, version),
+        )?;
         e.boolean(self.validate_only);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "IncrementalAlterConfigsRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "IncrementalAlterConfigsRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "IncrementalAlterConfigsRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "IncrementalAlterConfigsRequest.tags",
+            )?;
         }
         Ok(())
     }
@@ -71,19 +86,37 @@ impl AlterConfigsResource {
         let flexible = version >= 1;
         let resource_type = d.int8("AlterConfigsResource.ResourceType")?;
         let resource_name = d.string(flexible, "AlterConfigsResource.ResourceName")?;
-        let configs =
-            d.array(flexible, "AlterConfigsResource.Configs", |d| AlterableConfig::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterConfigsResource.tags")? } else { UnknownTags::new() };
-        Ok(AlterConfigsResource { resource_type, resource_name, configs, unknown_tagged_fields })
+        let configs = d.array(flexible, "AlterConfigsResource.Configs", |d| {
+            AlterableConfig::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterConfigsResource.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterConfigsResource {
+            resource_type,
+            resource_name,
+            configs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "AlterConfigsResource.ResourceName")?;
-        e.array(flexible, &self.configs, "AlterConfigsResource.Configs", |e, it| it.encode(e, version))?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "AlterConfigsResource.ResourceName",
+        )?;
+        e.array(
+            flexible,
+            &self.configs,
+            "AlterConfigsResource.Configs",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResource.tags")?;
         } else {
@@ -124,9 +157,17 @@ impl AlterableConfig {
         let name = d.string(flexible, "AlterableConfig.Name")?;
         let config_operation = d.int8("AlterableConfig.ConfigOperation")?;
         let value = d.nullable_string(flexible, "AlterableConfig.Value")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterableConfig.tags")? } else { UnknownTags::new() };
-        Ok(AlterableConfig { name, config_operation, value, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterableConfig.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(AlterableConfig {
+            name,
+            config_operation,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

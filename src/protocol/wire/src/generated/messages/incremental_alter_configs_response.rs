@@ -33,20 +33,33 @@ impl Message for IncrementalAlterConfigsResponse {
         } else {
             UnknownTags::new()
         };
-        Ok(IncrementalAlterConfigsResponse { throttle_time_ms, responses, unknown_tagged_fields })
+        Ok(IncrementalAlterConfigsResponse {
+            throttle_time_ms,
+            responses,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.responses, "IncrementalAlterConfigsResponse.Responses", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.responses,
+            "IncrementalAlterConfigsResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "IncrementalAlterConfigsResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "IncrementalAlterConfigsResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "IncrementalAlterConfigsResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "IncrementalAlterConfigsResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -84,11 +97,15 @@ impl AlterConfigsResourceResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
         let error_code = d.int16("AlterConfigsResourceResponse.ErrorCode")?;
-        let error_message = d.nullable_string(flexible, "AlterConfigsResourceResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(flexible, "AlterConfigsResourceResponse.ErrorMessage")?;
         let resource_type = d.int8("AlterConfigsResourceResponse.ResourceType")?;
         let resource_name = d.string(flexible, "AlterConfigsResourceResponse.ResourceName")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("AlterConfigsResourceResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("AlterConfigsResourceResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(AlterConfigsResourceResponse {
             error_code,
             error_message,
@@ -102,13 +119,27 @@ impl AlterConfigsResourceResponse {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "AlterConfigsResourceResponse.ErrorMessage")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "AlterConfigsResourceResponse.ErrorMessage",
+        )?;
         e.int8(self.resource_type);
-        e.string(flexible, &self.resource_name, "AlterConfigsResourceResponse.ResourceName")?;
+        e.string(
+            flexible,
+            &self.resource_name,
+            "AlterConfigsResourceResponse.ResourceName",
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResourceResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "AlterConfigsResourceResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "AlterConfigsResourceResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "AlterConfigsResourceResponse.tags",
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::init_producer_id_response::InitProducerIdResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `InitProducerIdRequest`: API 22, versions 0 to 6 (6 unstable), flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
@@ -51,15 +53,34 @@ impl Message for InitProducerIdRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        let transactional_id = d.nullable_string(flexible, "InitProducerIdRequest.TransactionalId")?;
+        let transactional_id =
+            d.nullable_string(flexible, "InitProducerIdRequest.TransactionalId")?;
         let transaction_timeout_ms = d.int32("InitProducerIdRequest.TransactionTimeoutMs")?;
-        let producer_id = if version >= 3 { d.int64("InitProducerIdRequest.ProducerId")? } else { -1 };
-        let producer_epoch = if version >= 3 { d.int16("InitProducerIdRequest.ProducerEpoch")? } else { -1 };
-        let enable2_pc = if version >= 6 { d.boolean("InitProducerIdRequest.Enable2Pc")? } else { false };
-        let keep_prepared_txn =
-            if version >= 6 { d.boolean("InitProducerIdRequest.KeepPreparedTxn")? } else { false };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("InitProducerIdRequest.tags")? } else { UnknownTags::new() };
+        let producer_id = if version >= 3 {
+            d.int64("InitProducerIdRequest.ProducerId")?
+        } else {
+            -1
+        };
+        let producer_epoch = if version >= 3 {
+            d.int16("InitProducerIdRequest.ProducerEpoch")?
+        } else {
+            -1
+        };
+        let enable2_pc = if version >= 6 {
+            d.boolean("InitProducerIdRequest.Enable2Pc")?
+        } else {
+            false
+        };
+        let keep_prepared_txn = if version >= 6 {
+            d.boolean("InitProducerIdRequest.KeepPreparedTxn")?
+        } else {
+            false
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("InitProducerIdRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(InitProducerIdRequest {
             transactional_id,
             transaction_timeout_ms,
@@ -74,7 +95,11 @@ impl Message for InitProducerIdRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.nullable_string(flexible, &self.transactional_id, "InitProducerIdRequest.TransactionalId")?;
+        e.nullable_string(
+            flexible,
+            &self.transactional_id,
+            "InitProducerIdRequest.TransactionalId",
+        )?;
         e.fixed::<16>(|w| {
             w.int32(self.transaction_timeout_ms);
             if version >= 3 {
@@ -94,13 +119,19 @@ impl Message for InitProducerIdRequest {
             e.absent(self.producer_id == -1, "InitProducerIdRequest.ProducerId")?;
         }
         if version < 3 {
-            e.absent(self.producer_epoch == -1, "InitProducerIdRequest.ProducerEpoch")?;
+            e.absent(
+                self.producer_epoch == -1,
+                "InitProducerIdRequest.ProducerEpoch",
+            )?;
         }
         if version < 6 {
             e.absent(!self.enable2_pc, "InitProducerIdRequest.Enable2Pc")?;
         }
         if version < 6 {
-            e.absent(!self.keep_prepared_txn, "InitProducerIdRequest.KeepPreparedTxn")?;
+            e.absent(
+                !self.keep_prepared_txn,
+                "InitProducerIdRequest.KeepPreparedTxn",
+            )?;
         }
 
         if flexible {

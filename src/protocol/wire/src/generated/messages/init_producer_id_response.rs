@@ -52,12 +52,21 @@ impl Message for InitProducerIdResponse {
         let error_code = d.int16("InitProducerIdResponse.ErrorCode")?;
         let producer_id = d.int64("InitProducerIdResponse.ProducerId")?;
         let producer_epoch = d.int16("InitProducerIdResponse.ProducerEpoch")?;
-        let ongoing_txn_producer_id =
-            if version >= 6 { d.int64("InitProducerIdResponse.OngoingTxnProducerId")? } else { -1 };
-        let ongoing_txn_producer_epoch =
-            if version >= 6 { d.int16("InitProducerIdResponse.OngoingTxnProducerEpoch")? } else { -1 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("InitProducerIdResponse.tags")? } else { UnknownTags::new() };
+        let ongoing_txn_producer_id = if version >= 6 {
+            d.int64("InitProducerIdResponse.OngoingTxnProducerId")?
+        } else {
+            -1
+        };
+        let ongoing_txn_producer_epoch = if version >= 6 {
+            d.int16("InitProducerIdResponse.OngoingTxnProducerEpoch")?
+        } else {
+            -1
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("InitProducerIdResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(InitProducerIdResponse {
             throttle_time_ms,
             error_code,
@@ -85,7 +94,10 @@ impl Message for InitProducerIdResponse {
             }
         });
         if version < 6 {
-            e.absent(self.ongoing_txn_producer_id == -1, "InitProducerIdResponse.OngoingTxnProducerId")?;
+            e.absent(
+                self.ongoing_txn_producer_id == -1,
+                "InitProducerIdResponse.OngoingTxnProducerId",
+            )?;
         }
         if version < 6 {
             e.absent(

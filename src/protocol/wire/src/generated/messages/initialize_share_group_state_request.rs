@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::initialize_share_group_state_response::InitializeShareGroupStateResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `InitializeShareGroupStateRequest`: API 83, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,16 +32,30 @@ impl Message for InitializeShareGroupStateRequest {
             InitializeStateData::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("InitializeShareGroupStateRequest.tags")?;
-        Ok(InitializeShareGroupStateRequest { group_id, topics, unknown_tagged_fields })
+        Ok(InitializeShareGroupStateRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(true, &self.group_id, "InitializeShareGroupStateRequest.GroupId")?;
-        e.array(true, &self.topics, "InitializeShareGroupStateRequest.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "InitializeShareGroupStateRequest.tags")?;
+        e.string(
+            true,
+            &self.group_id,
+            "InitializeShareGroupStateRequest.GroupId",
+        )?;
+        e.array(
+            true,
+            &self.topics,
+            "InitializeShareGroupStateRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "InitializeShareGroupStateRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -59,16 +75,26 @@ impl InitializeStateData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("InitializeStateData.TopicId")?;
-        let partitions =
-            d.array(true, "InitializeStateData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "InitializeStateData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("InitializeStateData.tags")?;
-        Ok(InitializeStateData { topic_id, partitions, unknown_tagged_fields })
+        Ok(InitializeStateData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "InitializeStateData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "InitializeStateData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "InitializeStateData.tags")?;
         Ok(())
     }
@@ -94,7 +120,12 @@ impl PartitionData {
         let state_epoch = d.int32("PartitionData.StateEpoch")?;
         let start_offset = d.int64("PartitionData.StartOffset")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
-        Ok(PartitionData { partition, state_epoch, start_offset, unknown_tagged_fields })
+        Ok(PartitionData {
+            partition,
+            state_epoch,
+            start_offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

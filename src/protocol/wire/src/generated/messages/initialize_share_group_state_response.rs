@@ -26,15 +26,24 @@ impl Message for InitializeShareGroupStateResponse {
             InitializeStateResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("InitializeShareGroupStateResponse.tags")?;
-        Ok(InitializeShareGroupStateResponse { results, unknown_tagged_fields })
+        Ok(InitializeShareGroupStateResponse {
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.results, "InitializeShareGroupStateResponse.Results", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "InitializeShareGroupStateResponse.tags")?;
+        e.array(
+            true,
+            &self.results,
+            "InitializeShareGroupStateResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "InitializeShareGroupStateResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -54,16 +63,26 @@ impl InitializeStateResult {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("InitializeStateResult.TopicId")?;
-        let partitions =
-            d.array(true, "InitializeStateResult.Partitions", |d| PartitionResult::decode(d, version))?;
+        let partitions = d.array(true, "InitializeStateResult.Partitions", |d| {
+            PartitionResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("InitializeStateResult.tags")?;
-        Ok(InitializeStateResult { topic_id, partitions, unknown_tagged_fields })
+        Ok(InitializeStateResult {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "InitializeStateResult.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "InitializeStateResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "InitializeStateResult.tags")?;
         Ok(())
     }
@@ -89,7 +108,12 @@ impl PartitionResult {
         let error_code = d.int16("PartitionResult.ErrorCode")?;
         let error_message = d.nullable_string(true, "PartitionResult.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionResult.tags")?;
-        Ok(PartitionResult { partition, error_code, error_message, unknown_tagged_fields })
+        Ok(PartitionResult {
+            partition,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -6,7 +6,9 @@
 use bytes::Bytes;
 
 use super::join_group_response::JoinGroupResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `JoinGroupRequest`: API 11, versions 0 to 9, flexible from 6.
 #[derive(Clone, Debug, PartialEq)]
@@ -58,8 +60,11 @@ impl Message for JoinGroupRequest {
         let flexible = version >= 6;
         let group_id = d.string(flexible, "JoinGroupRequest.GroupId")?;
         let session_timeout_ms = d.int32("JoinGroupRequest.SessionTimeoutMs")?;
-        let rebalance_timeout_ms =
-            if version >= 1 { d.int32("JoinGroupRequest.RebalanceTimeoutMs")? } else { -1 };
+        let rebalance_timeout_ms = if version >= 1 {
+            d.int32("JoinGroupRequest.RebalanceTimeoutMs")?
+        } else {
+            -1
+        };
         let member_id = d.string(flexible, "JoinGroupRequest.MemberId")?;
         let group_instance_id = if version >= 5 {
             d.nullable_string(flexible, "JoinGroupRequest.GroupInstanceId")?
@@ -70,9 +75,16 @@ impl Message for JoinGroupRequest {
         let protocols = d.array(flexible, "JoinGroupRequest.Protocols", |d| {
             JoinGroupRequestProtocol::decode(d, version)
         })?;
-        let reason = if version >= 8 { d.nullable_string(true, "JoinGroupRequest.Reason")? } else { None };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("JoinGroupRequest.tags")? } else { UnknownTags::new() };
+        let reason = if version >= 8 {
+            d.nullable_string(true, "JoinGroupRequest.Reason")?
+        } else {
+            None
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("JoinGroupRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(JoinGroupRequest {
             group_id,
             session_timeout_ms,
@@ -99,12 +111,28 @@ impl Message for JoinGroupRequest {
 
         e.string(flexible, &self.member_id, "JoinGroupRequest.MemberId")?;
         if version >= 5 {
-            e.nullable_string(flexible, &self.group_instance_id, "JoinGroupRequest.GroupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "JoinGroupRequest.GroupInstanceId",
+            )?;
         } else {
-            e.absent(self.group_instance_id.is_none(), "JoinGroupRequest.GroupInstanceId")?;
+            e.absent(
+                self.group_instance_id.is_none(),
+                "JoinGroupRequest.GroupInstanceId",
+            )?;
         }
-        e.string(flexible, &self.protocol_type, "JoinGroupRequest.ProtocolType")?;
-        e.array(flexible, &self.protocols, "JoinGroupRequest.Protocols", |e, it| it.encode(e, version))?;
+        e.string(
+            flexible,
+            &self.protocol_type,
+            "JoinGroupRequest.ProtocolType",
+        )?;
+        e.array(
+            flexible,
+            &self.protocols,
+            "JoinGroupRequest.Protocols",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 8 {
             e.nullable_string(true, &self.reason, "JoinGroupRequest.Reason")?;
         }
@@ -134,16 +162,27 @@ impl JoinGroupRequestProtocol {
         let flexible = version >= 6;
         let name = d.string(flexible, "JoinGroupRequestProtocol.Name")?;
         let metadata = d.bytes(flexible, "JoinGroupRequestProtocol.Metadata")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("JoinGroupRequestProtocol.tags")? } else { UnknownTags::new() };
-        Ok(JoinGroupRequestProtocol { name, metadata, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("JoinGroupRequestProtocol.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(JoinGroupRequestProtocol {
+            name,
+            metadata,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 6;
         e.string(flexible, &self.name, "JoinGroupRequestProtocol.Name")?;
-        e.bytes(flexible, &self.metadata, "JoinGroupRequestProtocol.Metadata")?;
+        e.bytes(
+            flexible,
+            &self.metadata,
+            "JoinGroupRequestProtocol.Metadata",
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "JoinGroupRequestProtocol.tags")?;
         } else {

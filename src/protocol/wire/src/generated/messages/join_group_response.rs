@@ -57,24 +57,38 @@ impl Message for JoinGroupResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 6;
-        let throttle_time_ms = if version >= 2 { d.int32("JoinGroupResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 2 {
+            d.int32("JoinGroupResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let error_code = d.int16("JoinGroupResponse.ErrorCode")?;
         let generation_id = d.int32("JoinGroupResponse.GenerationId")?;
-        let protocol_type =
-            if version >= 7 { d.nullable_string(true, "JoinGroupResponse.ProtocolType")? } else { None };
+        let protocol_type = if version >= 7 {
+            d.nullable_string(true, "JoinGroupResponse.ProtocolType")?
+        } else {
+            None
+        };
         let protocol_name = if version >= 7 {
             d.nullable_string(flexible, "JoinGroupResponse.ProtocolName")?
         } else {
             Some(d.string(flexible, "JoinGroupResponse.ProtocolName")?)
         };
         let leader = d.string(flexible, "JoinGroupResponse.Leader")?;
-        let skip_assignment =
-            if version >= 9 { d.boolean("JoinGroupResponse.SkipAssignment")? } else { false };
+        let skip_assignment = if version >= 9 {
+            d.boolean("JoinGroupResponse.SkipAssignment")?
+        } else {
+            false
+        };
         let member_id = d.string(flexible, "JoinGroupResponse.MemberId")?;
-        let members =
-            d.array(flexible, "JoinGroupResponse.Members", |d| JoinGroupResponseMember::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("JoinGroupResponse.tags")? } else { UnknownTags::new() };
+        let members = d.array(flexible, "JoinGroupResponse.Members", |d| {
+            JoinGroupResponseMember::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("JoinGroupResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(JoinGroupResponse {
             throttle_time_ms,
             error_code,
@@ -104,7 +118,11 @@ impl Message for JoinGroupResponse {
             e.nullable_string(true, &self.protocol_type, "JoinGroupResponse.ProtocolType")?;
         }
         if version >= 7 {
-            e.nullable_string(flexible, &self.protocol_name, "JoinGroupResponse.ProtocolName")?;
+            e.nullable_string(
+                flexible,
+                &self.protocol_name,
+                "JoinGroupResponse.ProtocolName",
+            )?;
         } else {
             e.string(
                 flexible,
@@ -119,7 +137,12 @@ impl Message for JoinGroupResponse {
             e.absent(!self.skip_assignment, "JoinGroupResponse.SkipAssignment")?;
         }
         e.string(flexible, &self.member_id, "JoinGroupResponse.MemberId")?;
-        e.array(flexible, &self.members, "JoinGroupResponse.Members", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.members,
+            "JoinGroupResponse.Members",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "JoinGroupResponse.tags")?;
         } else {
@@ -153,17 +176,33 @@ impl JoinGroupResponseMember {
             None
         };
         let metadata = d.bytes(flexible, "JoinGroupResponseMember.Metadata")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("JoinGroupResponseMember.tags")? } else { UnknownTags::new() };
-        Ok(JoinGroupResponseMember { member_id, group_instance_id, metadata, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("JoinGroupResponseMember.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(JoinGroupResponseMember {
+            member_id,
+            group_instance_id,
+            metadata,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 6;
-        e.string(flexible, &self.member_id, "JoinGroupResponseMember.MemberId")?;
+        e.string(
+            flexible,
+            &self.member_id,
+            "JoinGroupResponseMember.MemberId",
+        )?;
         if version >= 5 {
-            e.nullable_string(flexible, &self.group_instance_id, "JoinGroupResponseMember.GroupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "JoinGroupResponseMember.GroupInstanceId",
+            )?;
         }
         e.bytes(flexible, &self.metadata, "JoinGroupResponseMember.Metadata")?;
         if flexible {

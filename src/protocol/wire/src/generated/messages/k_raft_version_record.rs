@@ -25,7 +25,11 @@ impl Message for KRaftVersionRecord {
         let version_field = d.int16("KRaftVersionRecord.Version")?;
         let k_raft_version = d.int16("KRaftVersionRecord.KRaftVersion")?;
         let unknown_tagged_fields = d.unknown_tags("KRaftVersionRecord.tags")?;
-        Ok(KRaftVersionRecord { version: version_field, k_raft_version, unknown_tagged_fields })
+        Ok(KRaftVersionRecord {
+            version: version_field,
+            k_raft_version,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -30,9 +30,12 @@ impl Message for LeaderChangeMessage {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let version_field = d.int16("LeaderChangeMessage.Version")?;
         let leader_id = d.int32("LeaderChangeMessage.LeaderId")?;
-        let voters = d.array(true, "LeaderChangeMessage.Voters", |d| Voter::decode(d, version))?;
-        let granting_voters =
-            d.array(true, "LeaderChangeMessage.GrantingVoters", |d| Voter::decode(d, version))?;
+        let voters = d.array(true, "LeaderChangeMessage.Voters", |d| {
+            Voter::decode(d, version)
+        })?;
+        let granting_voters = d.array(true, "LeaderChangeMessage.GrantingVoters", |d| {
+            Voter::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("LeaderChangeMessage.tags")?;
         Ok(LeaderChangeMessage {
             version: version_field,
@@ -50,10 +53,15 @@ impl Message for LeaderChangeMessage {
             w.int32(self.leader_id);
         });
 
-        e.array(true, &self.voters, "LeaderChangeMessage.Voters", |e, it| it.encode(e, version))?;
-        e.array(true, &self.granting_voters, "LeaderChangeMessage.GrantingVoters", |e, it| {
+        e.array(true, &self.voters, "LeaderChangeMessage.Voters", |e, it| {
             it.encode(e, version)
         })?;
+        e.array(
+            true,
+            &self.granting_voters,
+            "LeaderChangeMessage.GrantingVoters",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "LeaderChangeMessage.tags")?;
         Ok(())
     }
@@ -74,9 +82,17 @@ impl Voter {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let voter_id = d.int32("Voter.VoterId")?;
-        let voter_directory_id = if version >= 1 { d.uuid("Voter.VoterDirectoryId")? } else { Uuid::ZERO };
+        let voter_directory_id = if version >= 1 {
+            d.uuid("Voter.VoterDirectoryId")?
+        } else {
+            Uuid::ZERO
+        };
         let unknown_tagged_fields = d.unknown_tags("Voter.tags")?;
-        Ok(Voter { voter_id, voter_directory_id, unknown_tagged_fields })
+        Ok(Voter {
+            voter_id,
+            voter_directory_id,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

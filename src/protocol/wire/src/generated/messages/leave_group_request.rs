@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::leave_group_response::LeaveGroupResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `LeaveGroupRequest`: API 13, versions 0 to 5, flexible from 4.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,16 +29,29 @@ impl Message for LeaveGroupRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         let group_id = d.string(flexible, "LeaveGroupRequest.GroupId")?;
-        let member_id =
-            if version <= 2 { d.string(false, "LeaveGroupRequest.MemberId")? } else { Str::new() };
+        let member_id = if version <= 2 {
+            d.string(false, "LeaveGroupRequest.MemberId")?
+        } else {
+            Str::new()
+        };
         let members = if version >= 3 {
-            d.array(flexible, "LeaveGroupRequest.Members", |d| MemberIdentity::decode(d, version))?
+            d.array(flexible, "LeaveGroupRequest.Members", |d| {
+                MemberIdentity::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("LeaveGroupRequest.tags")? } else { UnknownTags::new() };
-        Ok(LeaveGroupRequest { group_id, member_id, members, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("LeaveGroupRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(LeaveGroupRequest {
+            group_id,
+            member_id,
+            members,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -49,7 +64,12 @@ impl Message for LeaveGroupRequest {
             e.absent(self.member_id.is_empty(), "LeaveGroupRequest.MemberId")?;
         }
         if version >= 3 {
-            e.array(flexible, &self.members, "LeaveGroupRequest.Members", |e, it| it.encode(e, version))?;
+            e.array(
+                flexible,
+                &self.members,
+                "LeaveGroupRequest.Members",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
             e.absent(self.members.is_empty(), "LeaveGroupRequest.Members")?;
         }
@@ -81,17 +101,33 @@ impl MemberIdentity {
         let flexible = version >= 4;
         let member_id = d.string(flexible, "MemberIdentity.MemberId")?;
         let group_instance_id = d.nullable_string(flexible, "MemberIdentity.GroupInstanceId")?;
-        let reason = if version >= 5 { d.nullable_string(true, "MemberIdentity.Reason")? } else { None };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MemberIdentity.tags")? } else { UnknownTags::new() };
-        Ok(MemberIdentity { member_id, group_instance_id, reason, unknown_tagged_fields })
+        let reason = if version >= 5 {
+            d.nullable_string(true, "MemberIdentity.Reason")?
+        } else {
+            None
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MemberIdentity.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(MemberIdentity {
+            member_id,
+            group_instance_id,
+            reason,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
         e.string(flexible, &self.member_id, "MemberIdentity.MemberId")?;
-        e.nullable_string(flexible, &self.group_instance_id, "MemberIdentity.GroupInstanceId")?;
+        e.nullable_string(
+            flexible,
+            &self.group_instance_id,
+            "MemberIdentity.GroupInstanceId",
+        )?;
         if version >= 5 {
             e.nullable_string(true, &self.reason, "MemberIdentity.Reason")?;
         }

@@ -26,16 +26,30 @@ impl Message for LeaveGroupResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
-        let throttle_time_ms = if version >= 1 { d.int32("LeaveGroupResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 1 {
+            d.int32("LeaveGroupResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let error_code = d.int16("LeaveGroupResponse.ErrorCode")?;
         let members = if version >= 3 {
-            d.array(flexible, "LeaveGroupResponse.Members", |d| MemberResponse::decode(d, version))?
+            d.array(flexible, "LeaveGroupResponse.Members", |d| {
+                MemberResponse::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("LeaveGroupResponse.tags")? } else { UnknownTags::new() };
-        Ok(LeaveGroupResponse { throttle_time_ms, error_code, members, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("LeaveGroupResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(LeaveGroupResponse {
+            throttle_time_ms,
+            error_code,
+            members,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -49,7 +63,12 @@ impl Message for LeaveGroupResponse {
         });
 
         if version >= 3 {
-            e.array(flexible, &self.members, "LeaveGroupResponse.Members", |e, it| it.encode(e, version))?;
+            e.array(
+                flexible,
+                &self.members,
+                "LeaveGroupResponse.Members",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
             e.absent(self.members.is_empty(), "LeaveGroupResponse.Members")?;
         }
@@ -93,16 +112,28 @@ impl MemberResponse {
         let member_id = d.string(flexible, "MemberResponse.MemberId")?;
         let group_instance_id = d.nullable_string(flexible, "MemberResponse.GroupInstanceId")?;
         let error_code = d.int16("MemberResponse.ErrorCode")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MemberResponse.tags")? } else { UnknownTags::new() };
-        Ok(MemberResponse { member_id, group_instance_id, error_code, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MemberResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(MemberResponse {
+            member_id,
+            group_instance_id,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
         e.string(flexible, &self.member_id, "MemberResponse.MemberId")?;
-        e.nullable_string(flexible, &self.group_instance_id, "MemberResponse.GroupInstanceId")?;
+        e.nullable_string(
+            flexible,
+            &self.group_instance_id,
+            "MemberResponse.GroupInstanceId",
+        )?;
         e.int16(self.error_code);
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "MemberResponse.tags")?;

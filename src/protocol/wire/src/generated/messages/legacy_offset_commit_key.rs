@@ -25,7 +25,11 @@ impl Message for LegacyOffsetCommitKey {
         let group = d.string(false, "LegacyOffsetCommitKey.group")?;
         let topic = d.string(false, "LegacyOffsetCommitKey.topic")?;
         let partition = d.int32("LegacyOffsetCommitKey.partition")?;
-        Ok(LegacyOffsetCommitKey { group, topic, partition })
+        Ok(LegacyOffsetCommitKey {
+            group,
+            topic,
+            partition,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

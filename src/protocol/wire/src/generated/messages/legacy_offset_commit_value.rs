@@ -25,7 +25,11 @@ impl Message for LegacyOffsetCommitValue {
         let offset = d.int64("LegacyOffsetCommitValue.offset")?;
         let metadata = d.string(false, "LegacyOffsetCommitValue.metadata")?;
         let commit_timestamp = d.int64("LegacyOffsetCommitValue.commitTimestamp")?;
-        Ok(LegacyOffsetCommitValue { offset, metadata, commit_timestamp })
+        Ok(LegacyOffsetCommitValue {
+            offset,
+            metadata,
+            commit_timestamp,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

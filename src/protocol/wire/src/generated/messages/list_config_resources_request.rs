@@ -23,12 +23,19 @@ impl Message for ListConfigResourcesRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let resource_types = if version >= 1 {
-            d.numbers(true, "ListConfigResourcesRequest.ResourceTypes", i8::from_be_bytes)?
+            d.numbers(
+                true,
+                "ListConfigResourcesRequest.ResourceTypes",
+                i8::from_be_bytes,
+            )?
         } else {
             Vec::new()
         };
         let unknown_tagged_fields = d.unknown_tags("ListConfigResourcesRequest.tags")?;
-        Ok(ListConfigResourcesRequest { resource_types, unknown_tagged_fields })
+        Ok(ListConfigResourcesRequest {
+            resource_types,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -41,9 +48,15 @@ impl Message for ListConfigResourcesRequest {
                 i8::to_be_bytes,
             )?;
         } else {
-            e.absent(self.resource_types.is_empty(), "ListConfigResourcesRequest.ResourceTypes")?;
+            e.absent(
+                self.resource_types.is_empty(),
+                "ListConfigResourcesRequest.ResourceTypes",
+            )?;
         }
-        e.unknown_tags(&self.unknown_tagged_fields, "ListConfigResourcesRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ListConfigResourcesRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -27,9 +27,10 @@ impl Message for ListConfigResourcesResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ListConfigResourcesResponse.ThrottleTimeMs")?;
         let error_code = d.int16("ListConfigResourcesResponse.ErrorCode")?;
-        let config_resources = d.array(true, "ListConfigResourcesResponse.ConfigResources", |d| {
-            ConfigResource::decode(d, version)
-        })?;
+        let config_resources =
+            d.array(true, "ListConfigResourcesResponse.ConfigResources", |d| {
+                ConfigResource::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("ListConfigResourcesResponse.tags")?;
         Ok(ListConfigResourcesResponse {
             throttle_time_ms,
@@ -46,10 +47,16 @@ impl Message for ListConfigResourcesResponse {
             w.int16(self.error_code);
         });
 
-        e.array(true, &self.config_resources, "ListConfigResourcesResponse.ConfigResources", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ListConfigResourcesResponse.tags")?;
+        e.array(
+            true,
+            &self.config_resources,
+            "ListConfigResourcesResponse.ConfigResources",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ListConfigResourcesResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -79,9 +86,17 @@ impl ConfigResource {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let resource_name = d.string(true, "ConfigResource.ResourceName")?;
-        let resource_type = if version >= 1 { d.int8("ConfigResource.ResourceType")? } else { 16 };
+        let resource_type = if version >= 1 {
+            d.int8("ConfigResource.ResourceType")?
+        } else {
+            16
+        };
         let unknown_tagged_fields = d.unknown_tags("ConfigResource.tags")?;
-        Ok(ConfigResource { resource_name, resource_type, unknown_tagged_fields })
+        Ok(ConfigResource {
+            resource_name,
+            resource_type,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::list_groups_response::ListGroupsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ListGroupsRequest`: API 16, versions 0 to 5, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -40,27 +42,46 @@ impl Message for ListGroupsRequest {
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListGroupsRequest.tags")? } else { UnknownTags::new() };
-        Ok(ListGroupsRequest { states_filter, types_filter, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListGroupsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListGroupsRequest {
+            states_filter,
+            types_filter,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         if version >= 4 {
-            e.array(true, &self.states_filter, "ListGroupsRequest.StatesFilter", |e, it| {
-                e.string(true, it, "ListGroupsRequest.StatesFilter")
-            })?;
+            e.array(
+                true,
+                &self.states_filter,
+                "ListGroupsRequest.StatesFilter",
+                |e, it| e.string(true, it, "ListGroupsRequest.StatesFilter"),
+            )?;
         } else {
-            e.absent(self.states_filter.is_empty(), "ListGroupsRequest.StatesFilter")?;
+            e.absent(
+                self.states_filter.is_empty(),
+                "ListGroupsRequest.StatesFilter",
+            )?;
         }
         if version >= 5 {
-            e.array(true, &self.types_filter, "ListGroupsRequest.TypesFilter", |e, it| {
-                e.string(true, it, "ListGroupsRequest.TypesFilter")
-            })?;
+            e.array(
+                true,
+                &self.types_filter,
+                "ListGroupsRequest.TypesFilter",
+                |e, it| e.string(true, it, "ListGroupsRequest.TypesFilter"),
+            )?;
         } else {
-            e.absent(self.types_filter.is_empty(), "ListGroupsRequest.TypesFilter")?;
+            e.absent(
+                self.types_filter.is_empty(),
+                "ListGroupsRequest.TypesFilter",
+            )?;
         }
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListGroupsRequest.tags")?;

@@ -26,12 +26,26 @@ impl Message for ListGroupsResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        let throttle_time_ms = if version >= 1 { d.int32("ListGroupsResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 1 {
+            d.int32("ListGroupsResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let error_code = d.int16("ListGroupsResponse.ErrorCode")?;
-        let groups = d.array(flexible, "ListGroupsResponse.Groups", |d| ListedGroup::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListGroupsResponse.tags")? } else { UnknownTags::new() };
-        Ok(ListGroupsResponse { throttle_time_ms, error_code, groups, unknown_tagged_fields })
+        let groups = d.array(flexible, "ListGroupsResponse.Groups", |d| {
+            ListedGroup::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListGroupsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListGroupsResponse {
+            throttle_time_ms,
+            error_code,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -44,7 +58,12 @@ impl Message for ListGroupsResponse {
             w.int16(self.error_code);
         });
 
-        e.array(flexible, &self.groups, "ListGroupsResponse.Groups", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.groups,
+            "ListGroupsResponse.Groups",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListGroupsResponse.tags")?;
         } else {
@@ -75,11 +94,28 @@ impl ListedGroup {
         let flexible = version >= 3;
         let group_id = d.string(flexible, "ListedGroup.GroupId")?;
         let protocol_type = d.string(flexible, "ListedGroup.ProtocolType")?;
-        let group_state = if version >= 4 { d.string(true, "ListedGroup.GroupState")? } else { Str::new() };
-        let group_type = if version >= 5 { d.string(true, "ListedGroup.GroupType")? } else { Str::new() };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListedGroup.tags")? } else { UnknownTags::new() };
-        Ok(ListedGroup { group_id, protocol_type, group_state, group_type, unknown_tagged_fields })
+        let group_state = if version >= 4 {
+            d.string(true, "ListedGroup.GroupState")?
+        } else {
+            Str::new()
+        };
+        let group_type = if version >= 5 {
+            d.string(true, "ListedGroup.GroupType")?
+        } else {
+            Str::new()
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListedGroup.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListedGroup {
+            group_id,
+            protocol_type,
+            group_state,
+            group_type,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

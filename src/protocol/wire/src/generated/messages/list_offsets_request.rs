@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::list_offsets_response::ListOffsetsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ListOffsetsRequest`: API 2, versions 1 to 11, flexible from 6.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -35,13 +37,31 @@ impl Message for ListOffsetsRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 6;
         let replica_id = d.int32("ListOffsetsRequest.ReplicaId")?;
-        let isolation_level = if version >= 2 { d.int8("ListOffsetsRequest.IsolationLevel")? } else { 0 };
-        let topics =
-            d.array(flexible, "ListOffsetsRequest.Topics", |d| ListOffsetsTopic::decode(d, version))?;
-        let timeout_ms = if version >= 10 { d.int32("ListOffsetsRequest.TimeoutMs")? } else { 0 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListOffsetsRequest.tags")? } else { UnknownTags::new() };
-        Ok(ListOffsetsRequest { replica_id, isolation_level, topics, timeout_ms, unknown_tagged_fields })
+        let isolation_level = if version >= 2 {
+            d.int8("ListOffsetsRequest.IsolationLevel")?
+        } else {
+            0
+        };
+        let topics = d.array(flexible, "ListOffsetsRequest.Topics", |d| {
+            ListOffsetsTopic::decode(d, version)
+        })?;
+        let timeout_ms = if version >= 10 {
+            d.int32("ListOffsetsRequest.TimeoutMs")?
+        } else {
+            0
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListOffsetsRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListOffsetsRequest {
+            replica_id,
+            isolation_level,
+            topics,
+            timeout_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -54,10 +74,18 @@ impl Message for ListOffsetsRequest {
             }
         });
         if version < 2 {
-            e.absent(self.isolation_level == 0, "ListOffsetsRequest.IsolationLevel")?;
+            e.absent(
+                self.isolation_level == 0,
+                "ListOffsetsRequest.IsolationLevel",
+            )?;
         }
 
-        e.array(flexible, &self.topics, "ListOffsetsRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "ListOffsetsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 10 {
             e.int32(self.timeout_ms);
         }
@@ -86,18 +114,31 @@ impl ListOffsetsTopic {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 6;
         let name = d.string(flexible, "ListOffsetsTopic.Name")?;
-        let partitions =
-            d.array(flexible, "ListOffsetsTopic.Partitions", |d| ListOffsetsPartition::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListOffsetsTopic.tags")? } else { UnknownTags::new() };
-        Ok(ListOffsetsTopic { name, partitions, unknown_tagged_fields })
+        let partitions = d.array(flexible, "ListOffsetsTopic.Partitions", |d| {
+            ListOffsetsPartition::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListOffsetsTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListOffsetsTopic {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 6;
         e.string(flexible, &self.name, "ListOffsetsTopic.Name")?;
-        e.array(flexible, &self.partitions, "ListOffsetsTopic.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "ListOffsetsTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsTopic.tags")?;
         } else {
@@ -136,12 +177,23 @@ impl ListOffsetsPartition {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 6;
         let partition_index = d.int32("ListOffsetsPartition.PartitionIndex")?;
-        let current_leader_epoch =
-            if version >= 4 { d.int32("ListOffsetsPartition.CurrentLeaderEpoch")? } else { -1 };
+        let current_leader_epoch = if version >= 4 {
+            d.int32("ListOffsetsPartition.CurrentLeaderEpoch")?
+        } else {
+            -1
+        };
         let timestamp = d.int64("ListOffsetsPartition.Timestamp")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListOffsetsPartition.tags")? } else { UnknownTags::new() };
-        Ok(ListOffsetsPartition { partition_index, current_leader_epoch, timestamp, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListOffsetsPartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListOffsetsPartition {
+            partition_index,
+            current_leader_epoch,
+            timestamp,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -24,13 +24,24 @@ impl Message for ListOffsetsResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 6;
-        let throttle_time_ms = if version >= 2 { d.int32("ListOffsetsResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 2 {
+            d.int32("ListOffsetsResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let topics = d.array(flexible, "ListOffsetsResponse.Topics", |d| {
             ListOffsetsTopicResponse::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListOffsetsResponse.tags")? } else { UnknownTags::new() };
-        Ok(ListOffsetsResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListOffsetsResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListOffsetsResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -39,7 +50,12 @@ impl Message for ListOffsetsResponse {
         if version >= 2 {
             e.int32(self.throttle_time_ms);
         }
-        e.array(flexible, &self.topics, "ListOffsetsResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "ListOffsetsResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsResponse.tags")?;
         } else {
@@ -68,18 +84,28 @@ impl ListOffsetsTopicResponse {
         let partitions = d.array(flexible, "ListOffsetsTopicResponse.Partitions", |d| {
             ListOffsetsPartitionResponse::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListOffsetsTopicResponse.tags")? } else { UnknownTags::new() };
-        Ok(ListOffsetsTopicResponse { name, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListOffsetsTopicResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ListOffsetsTopicResponse {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 6;
         e.string(flexible, &self.name, "ListOffsetsTopicResponse.Name")?;
-        e.array(flexible, &self.partitions, "ListOffsetsTopicResponse.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "ListOffsetsTopicResponse.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsTopicResponse.tags")?;
         } else {
@@ -127,10 +153,16 @@ impl ListOffsetsPartitionResponse {
         let error_code = d.int16("ListOffsetsPartitionResponse.ErrorCode")?;
         let timestamp = d.int64("ListOffsetsPartitionResponse.Timestamp")?;
         let offset = d.int64("ListOffsetsPartitionResponse.Offset")?;
-        let leader_epoch =
-            if version >= 4 { d.int32("ListOffsetsPartitionResponse.LeaderEpoch")? } else { -1 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ListOffsetsPartitionResponse.tags")? } else { UnknownTags::new() };
+        let leader_epoch = if version >= 4 {
+            d.int32("ListOffsetsPartitionResponse.LeaderEpoch")?
+        } else {
+            -1
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ListOffsetsPartitionResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(ListOffsetsPartitionResponse {
             partition_index,
             error_code,
@@ -154,13 +186,22 @@ impl ListOffsetsPartitionResponse {
             }
         });
         if version < 4 {
-            e.absent(self.leader_epoch == -1, "ListOffsetsPartitionResponse.LeaderEpoch")?;
+            e.absent(
+                self.leader_epoch == -1,
+                "ListOffsetsPartitionResponse.LeaderEpoch",
+            )?;
         }
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsPartitionResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "ListOffsetsPartitionResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "ListOffsetsPartitionResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "ListOffsetsPartitionResponse.tags",
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::list_partition_reassignments_response::ListPartitionReassignmentsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ListPartitionReassignmentsRequest`: API 46, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -38,16 +40,26 @@ impl Message for ListPartitionReassignmentsRequest {
             ListPartitionReassignmentsTopics::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("ListPartitionReassignmentsRequest.tags")?;
-        Ok(ListPartitionReassignmentsRequest { timeout_ms, topics, unknown_tagged_fields })
+        Ok(ListPartitionReassignmentsRequest {
+            timeout_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.timeout_ms);
-        e.nullable_array(true, &self.topics, "ListPartitionReassignmentsRequest.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ListPartitionReassignmentsRequest.tags")?;
+        e.nullable_array(
+            true,
+            &self.topics,
+            "ListPartitionReassignmentsRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ListPartitionReassignmentsRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -67,10 +79,17 @@ impl ListPartitionReassignmentsTopics {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "ListPartitionReassignmentsTopics.Name")?;
-        let partition_indexes =
-            d.numbers(true, "ListPartitionReassignmentsTopics.PartitionIndexes", i32::from_be_bytes)?;
+        let partition_indexes = d.numbers(
+            true,
+            "ListPartitionReassignmentsTopics.PartitionIndexes",
+            i32::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("ListPartitionReassignmentsTopics.tags")?;
-        Ok(ListPartitionReassignmentsTopics { name, partition_indexes, unknown_tagged_fields })
+        Ok(ListPartitionReassignmentsTopics {
+            name,
+            partition_indexes,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -82,7 +101,10 @@ impl ListPartitionReassignmentsTopics {
             "ListPartitionReassignmentsTopics.PartitionIndexes",
             i32::to_be_bytes,
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ListPartitionReassignmentsTopics.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ListPartitionReassignmentsTopics.tags",
+        )?;
         Ok(())
     }
 }

@@ -41,7 +41,8 @@ impl Message for ListPartitionReassignmentsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ListPartitionReassignmentsResponse.ThrottleTimeMs")?;
         let error_code = d.int16("ListPartitionReassignmentsResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "ListPartitionReassignmentsResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "ListPartitionReassignmentsResponse.ErrorMessage")?;
         let topics = d.array(true, "ListPartitionReassignmentsResponse.Topics", |d| {
             OngoingTopicReassignment::decode(d, version)
         })?;
@@ -62,11 +63,21 @@ impl Message for ListPartitionReassignmentsResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "ListPartitionReassignmentsResponse.ErrorMessage")?;
-        e.array(true, &self.topics, "ListPartitionReassignmentsResponse.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ListPartitionReassignmentsResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "ListPartitionReassignmentsResponse.ErrorMessage",
+        )?;
+        e.array(
+            true,
+            &self.topics,
+            "ListPartitionReassignmentsResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ListPartitionReassignmentsResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -90,15 +101,22 @@ impl OngoingTopicReassignment {
             OngoingPartitionReassignment::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("OngoingTopicReassignment.tags")?;
-        Ok(OngoingTopicReassignment { name, partitions, unknown_tagged_fields })
+        Ok(OngoingTopicReassignment {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "OngoingTopicReassignment.Name")?;
-        e.array(true, &self.partitions, "OngoingTopicReassignment.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.partitions,
+            "OngoingTopicReassignment.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "OngoingTopicReassignment.tags")?;
         Ok(())
     }
@@ -123,11 +141,21 @@ impl OngoingPartitionReassignment {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("OngoingPartitionReassignment.PartitionIndex")?;
-        let replicas = d.numbers(true, "OngoingPartitionReassignment.Replicas", i32::from_be_bytes)?;
-        let adding_replicas =
-            d.numbers(true, "OngoingPartitionReassignment.AddingReplicas", i32::from_be_bytes)?;
-        let removing_replicas =
-            d.numbers(true, "OngoingPartitionReassignment.RemovingReplicas", i32::from_be_bytes)?;
+        let replicas = d.numbers(
+            true,
+            "OngoingPartitionReassignment.Replicas",
+            i32::from_be_bytes,
+        )?;
+        let adding_replicas = d.numbers(
+            true,
+            "OngoingPartitionReassignment.AddingReplicas",
+            i32::from_be_bytes,
+        )?;
+        let removing_replicas = d.numbers(
+            true,
+            "OngoingPartitionReassignment.RemovingReplicas",
+            i32::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("OngoingPartitionReassignment.tags")?;
         Ok(OngoingPartitionReassignment {
             partition_index,
@@ -141,7 +169,12 @@ impl OngoingPartitionReassignment {
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.int32(self.partition_index);
-        e.numbers(true, &self.replicas, "OngoingPartitionReassignment.Replicas", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.replicas,
+            "OngoingPartitionReassignment.Replicas",
+            i32::to_be_bytes,
+        )?;
         e.numbers(
             true,
             &self.adding_replicas,
@@ -154,7 +187,10 @@ impl OngoingPartitionReassignment {
             "OngoingPartitionReassignment.RemovingReplicas",
             i32::to_be_bytes,
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "OngoingPartitionReassignment.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "OngoingPartitionReassignment.tags",
+        )?;
         Ok(())
     }
 }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::list_transactions_response::ListTransactionsResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ListTransactionsRequest`: API 66, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,10 +49,16 @@ impl Message for ListTransactionsRequest {
         let state_filters = d.array(true, "ListTransactionsRequest.StateFilters", |d| {
             d.string(true, "ListTransactionsRequest.StateFilters")
         })?;
-        let producer_id_filters =
-            d.numbers(true, "ListTransactionsRequest.ProducerIdFilters", i64::from_be_bytes)?;
-        let duration_filter =
-            if version >= 1 { d.int64("ListTransactionsRequest.DurationFilter")? } else { -1 };
+        let producer_id_filters = d.numbers(
+            true,
+            "ListTransactionsRequest.ProducerIdFilters",
+            i64::from_be_bytes,
+        )?;
+        let duration_filter = if version >= 1 {
+            d.int64("ListTransactionsRequest.DurationFilter")?
+        } else {
+            -1
+        };
         let transactional_id_pattern = if version >= 2 {
             d.nullable_string(true, "ListTransactionsRequest.TransactionalIdPattern")?
         } else {
@@ -68,9 +76,12 @@ impl Message for ListTransactionsRequest {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.state_filters, "ListTransactionsRequest.StateFilters", |e, it| {
-            e.string(true, it, "ListTransactionsRequest.StateFilters")
-        })?;
+        e.array(
+            true,
+            &self.state_filters,
+            "ListTransactionsRequest.StateFilters",
+            |e, it| e.string(true, it, "ListTransactionsRequest.StateFilters"),
+        )?;
         e.numbers(
             true,
             &self.producer_id_filters,
@@ -80,7 +91,10 @@ impl Message for ListTransactionsRequest {
         if version >= 1 {
             e.int64(self.duration_filter);
         } else {
-            e.absent(self.duration_filter == -1, "ListTransactionsRequest.DurationFilter")?;
+            e.absent(
+                self.duration_filter == -1,
+                "ListTransactionsRequest.DurationFilter",
+            )?;
         }
         if version >= 2 {
             e.nullable_string(

@@ -29,12 +29,14 @@ impl Message for ListTransactionsResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ListTransactionsResponse.ThrottleTimeMs")?;
         let error_code = d.int16("ListTransactionsResponse.ErrorCode")?;
-        let unknown_state_filters = d.array(true, "ListTransactionsResponse.UnknownStateFilters", |d| {
-            d.string(true, "ListTransactionsResponse.UnknownStateFilters")
-        })?;
-        let transaction_states = d.array(true, "ListTransactionsResponse.TransactionStates", |d| {
-            TransactionState::decode(d, version)
-        })?;
+        let unknown_state_filters =
+            d.array(true, "ListTransactionsResponse.UnknownStateFilters", |d| {
+                d.string(true, "ListTransactionsResponse.UnknownStateFilters")
+            })?;
+        let transaction_states =
+            d.array(true, "ListTransactionsResponse.TransactionStates", |d| {
+                TransactionState::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("ListTransactionsResponse.tags")?;
         Ok(ListTransactionsResponse {
             throttle_time_ms,
@@ -58,9 +60,12 @@ impl Message for ListTransactionsResponse {
             "ListTransactionsResponse.UnknownStateFilters",
             |e, it| e.string(true, it, "ListTransactionsResponse.UnknownStateFilters"),
         )?;
-        e.array(true, &self.transaction_states, "ListTransactionsResponse.TransactionStates", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.transaction_states,
+            "ListTransactionsResponse.TransactionStates",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ListTransactionsResponse.tags")?;
         Ok(())
     }
@@ -86,14 +91,27 @@ impl TransactionState {
         let producer_id = d.int64("TransactionState.ProducerId")?;
         let transaction_state = d.string(true, "TransactionState.TransactionState")?;
         let unknown_tagged_fields = d.unknown_tags("TransactionState.tags")?;
-        Ok(TransactionState { transactional_id, producer_id, transaction_state, unknown_tagged_fields })
+        Ok(TransactionState {
+            transactional_id,
+            producer_id,
+            transaction_state,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.transactional_id, "TransactionState.TransactionalId")?;
+        e.string(
+            true,
+            &self.transactional_id,
+            "TransactionState.TransactionalId",
+        )?;
         e.int64(self.producer_id);
-        e.string(true, &self.transaction_state, "TransactionState.TransactionState")?;
+        e.string(
+            true,
+            &self.transaction_state,
+            "TransactionState.TransactionState",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TransactionState.tags")?;
         Ok(())
     }

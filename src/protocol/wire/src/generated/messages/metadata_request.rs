@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::metadata_response::MetadataResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `MetadataRequest`: API 3, versions 0 to 13, flexible from 9.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,19 +50,30 @@ impl Message for MetadataRequest {
                 MetadataRequestTopic::decode(d, version)
             })?
         } else {
-            Some(d.array(flexible, "MetadataRequest.Topics", |d| MetadataRequestTopic::decode(d, version))?)
+            Some(d.array(flexible, "MetadataRequest.Topics", |d| {
+                MetadataRequestTopic::decode(d, version)
+            })?)
         };
-        let allow_auto_topic_creation =
-            if version >= 4 { d.boolean("MetadataRequest.AllowAutoTopicCreation")? } else { true };
+        let allow_auto_topic_creation = if version >= 4 {
+            d.boolean("MetadataRequest.AllowAutoTopicCreation")?
+        } else {
+            true
+        };
         let include_cluster_authorized_operations = if (8..=10).contains(&version) {
             d.boolean("MetadataRequest.IncludeClusterAuthorizedOperations")?
         } else {
             false
         };
-        let include_topic_authorized_operations =
-            if version >= 8 { d.boolean("MetadataRequest.IncludeTopicAuthorizedOperations")? } else { false };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MetadataRequest.tags")? } else { UnknownTags::new() };
+        let include_topic_authorized_operations = if version >= 8 {
+            d.boolean("MetadataRequest.IncludeTopicAuthorizedOperations")?
+        } else {
+            false
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MetadataRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(MetadataRequest {
             topics,
             allow_auto_topic_creation,
@@ -97,7 +110,10 @@ impl Message for MetadataRequest {
             }
         });
         if version < 4 {
-            e.absent(self.allow_auto_topic_creation, "MetadataRequest.AllowAutoTopicCreation")?;
+            e.absent(
+                self.allow_auto_topic_creation,
+                "MetadataRequest.AllowAutoTopicCreation",
+            )?;
         }
         if !(8..=10).contains(&version) {
             e.absent(
@@ -146,15 +162,26 @@ impl MetadataRequestTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 9;
-        let topic_id = if version >= 10 { d.uuid("MetadataRequestTopic.TopicId")? } else { Uuid::ZERO };
+        let topic_id = if version >= 10 {
+            d.uuid("MetadataRequestTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let name = if version >= 10 {
             d.nullable_string(flexible, "MetadataRequestTopic.Name")?
         } else {
             Some(d.string(flexible, "MetadataRequestTopic.Name")?)
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MetadataRequestTopic.tags")? } else { UnknownTags::new() };
-        Ok(MetadataRequestTopic { topic_id, name, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MetadataRequestTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(MetadataRequestTopic {
+            topic_id,
+            name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

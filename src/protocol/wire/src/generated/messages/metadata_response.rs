@@ -51,22 +51,42 @@ impl Message for MetadataResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 9;
-        let throttle_time_ms = if version >= 3 { d.int32("MetadataResponse.ThrottleTimeMs")? } else { 0 };
-        let brokers =
-            d.array(flexible, "MetadataResponse.Brokers", |d| MetadataResponseBroker::decode(d, version))?;
-        let cluster_id =
-            if version >= 2 { d.nullable_string(flexible, "MetadataResponse.ClusterId")? } else { None };
-        let controller_id = if version >= 1 { d.int32("MetadataResponse.ControllerId")? } else { -1 };
-        let topics =
-            d.array(flexible, "MetadataResponse.Topics", |d| MetadataResponseTopic::decode(d, version))?;
+        let throttle_time_ms = if version >= 3 {
+            d.int32("MetadataResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
+        let brokers = d.array(flexible, "MetadataResponse.Brokers", |d| {
+            MetadataResponseBroker::decode(d, version)
+        })?;
+        let cluster_id = if version >= 2 {
+            d.nullable_string(flexible, "MetadataResponse.ClusterId")?
+        } else {
+            None
+        };
+        let controller_id = if version >= 1 {
+            d.int32("MetadataResponse.ControllerId")?
+        } else {
+            -1
+        };
+        let topics = d.array(flexible, "MetadataResponse.Topics", |d| {
+            MetadataResponseTopic::decode(d, version)
+        })?;
         let cluster_authorized_operations = if (8..=10).contains(&version) {
             d.int32("MetadataResponse.ClusterAuthorizedOperations")?
         } else {
             i32::MIN
         };
-        let error_code = if version >= 13 { d.int16("MetadataResponse.ErrorCode")? } else { 0 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MetadataResponse.tags")? } else { UnknownTags::new() };
+        let error_code = if version >= 13 {
+            d.int16("MetadataResponse.ErrorCode")?
+        } else {
+            0
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MetadataResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(MetadataResponse {
             throttle_time_ms,
             brokers,
@@ -85,14 +105,24 @@ impl Message for MetadataResponse {
         if version >= 3 {
             e.int32(self.throttle_time_ms);
         }
-        e.array(flexible, &self.brokers, "MetadataResponse.Brokers", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.brokers,
+            "MetadataResponse.Brokers",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 2 {
             e.nullable_string(flexible, &self.cluster_id, "MetadataResponse.ClusterId")?;
         }
         if version >= 1 {
             e.int32(self.controller_id);
         }
-        e.array(flexible, &self.topics, "MetadataResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "MetadataResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.fixed::<6>(|w| {
             if (8..=10).contains(&version) {
                 w.int32(self.cluster_authorized_operations);
@@ -139,11 +169,23 @@ impl MetadataResponseBroker {
         let node_id = d.int32("MetadataResponseBroker.NodeId")?;
         let host = d.string(flexible, "MetadataResponseBroker.Host")?;
         let port = d.int32("MetadataResponseBroker.Port")?;
-        let rack =
-            if version >= 1 { d.nullable_string(flexible, "MetadataResponseBroker.Rack")? } else { None };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MetadataResponseBroker.tags")? } else { UnknownTags::new() };
-        Ok(MetadataResponseBroker { node_id, host, port, rack, unknown_tagged_fields })
+        let rack = if version >= 1 {
+            d.nullable_string(flexible, "MetadataResponseBroker.Rack")?
+        } else {
+            None
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MetadataResponseBroker.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(MetadataResponseBroker {
+            node_id,
+            host,
+            port,
+            rack,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -209,15 +251,29 @@ impl MetadataResponseTopic {
         } else {
             Some(d.string(flexible, "MetadataResponseTopic.Name")?)
         };
-        let topic_id = if version >= 10 { d.uuid("MetadataResponseTopic.TopicId")? } else { Uuid::ZERO };
-        let is_internal = if version >= 1 { d.boolean("MetadataResponseTopic.IsInternal")? } else { false };
+        let topic_id = if version >= 10 {
+            d.uuid("MetadataResponseTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
+        let is_internal = if version >= 1 {
+            d.boolean("MetadataResponseTopic.IsInternal")?
+        } else {
+            false
+        };
         let partitions = d.array(flexible, "MetadataResponseTopic.Partitions", |d| {
             MetadataResponsePartition::decode(d, version)
         })?;
-        let topic_authorized_operations =
-            if version >= 8 { d.int32("MetadataResponseTopic.TopicAuthorizedOperations")? } else { i32::MIN };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MetadataResponseTopic.tags")? } else { UnknownTags::new() };
+        let topic_authorized_operations = if version >= 8 {
+            d.int32("MetadataResponseTopic.TopicAuthorizedOperations")?
+        } else {
+            i32::MIN
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MetadataResponseTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(MetadataResponseTopic {
             error_code,
             name,
@@ -251,9 +307,12 @@ impl MetadataResponseTopic {
             }
         });
 
-        e.array(flexible, &self.partitions, "MetadataResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "MetadataResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 8 {
             e.int32(self.topic_authorized_operations);
         } else {
@@ -314,17 +373,35 @@ impl MetadataResponsePartition {
         let error_code = d.int16("MetadataResponsePartition.ErrorCode")?;
         let partition_index = d.int32("MetadataResponsePartition.PartitionIndex")?;
         let leader_id = d.int32("MetadataResponsePartition.LeaderId")?;
-        let leader_epoch = if version >= 7 { d.int32("MetadataResponsePartition.LeaderEpoch")? } else { -1 };
-        let replica_nodes =
-            d.numbers(flexible, "MetadataResponsePartition.ReplicaNodes", i32::from_be_bytes)?;
-        let isr_nodes = d.numbers(flexible, "MetadataResponsePartition.IsrNodes", i32::from_be_bytes)?;
+        let leader_epoch = if version >= 7 {
+            d.int32("MetadataResponsePartition.LeaderEpoch")?
+        } else {
+            -1
+        };
+        let replica_nodes = d.numbers(
+            flexible,
+            "MetadataResponsePartition.ReplicaNodes",
+            i32::from_be_bytes,
+        )?;
+        let isr_nodes = d.numbers(
+            flexible,
+            "MetadataResponsePartition.IsrNodes",
+            i32::from_be_bytes,
+        )?;
         let offline_replicas = if version >= 5 {
-            d.numbers(flexible, "MetadataResponsePartition.OfflineReplicas", i32::from_be_bytes)?
+            d.numbers(
+                flexible,
+                "MetadataResponsePartition.OfflineReplicas",
+                i32::from_be_bytes,
+            )?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("MetadataResponsePartition.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("MetadataResponsePartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(MetadataResponsePartition {
             error_code,
             partition_index,
@@ -349,8 +426,18 @@ impl MetadataResponsePartition {
             }
         });
 
-        e.numbers(flexible, &self.replica_nodes, "MetadataResponsePartition.ReplicaNodes", i32::to_be_bytes)?;
-        e.numbers(flexible, &self.isr_nodes, "MetadataResponsePartition.IsrNodes", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.replica_nodes,
+            "MetadataResponsePartition.ReplicaNodes",
+            i32::to_be_bytes,
+        )?;
+        e.numbers(
+            flexible,
+            &self.isr_nodes,
+            "MetadataResponsePartition.IsrNodes",
+            i32::to_be_bytes,
+        )?;
         if version >= 5 {
             e.numbers(
                 flexible,
@@ -360,9 +447,15 @@ impl MetadataResponsePartition {
             )?;
         }
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "MetadataResponsePartition.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "MetadataResponsePartition.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "MetadataResponsePartition.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "MetadataResponsePartition.tags",
+            )?;
         }
         Ok(())
     }

@@ -25,7 +25,11 @@ impl Message for OffsetCommitKey {
         let group = d.string(false, "OffsetCommitKey.group")?;
         let topic = d.string(false, "OffsetCommitKey.topic")?;
         let partition = d.int32("OffsetCommitKey.partition")?;
-        Ok(OffsetCommitKey { group, topic, partition })
+        Ok(OffsetCommitKey {
+            group,
+            topic,
+            partition,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

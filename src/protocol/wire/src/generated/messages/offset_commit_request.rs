@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::offset_commit_response::OffsetCommitResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `OffsetCommitRequest`: API 8, versions 2 to 10, flexible from 8.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,20 +52,27 @@ impl Message for OffsetCommitRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 8;
         let group_id = d.string(flexible, "OffsetCommitRequest.GroupId")?;
-        let generation_id_or_member_epoch = d.int32("OffsetCommitRequest.GenerationIdOrMemberEpoch")?;
+        let generation_id_or_member_epoch =
+            d.int32("OffsetCommitRequest.GenerationIdOrMemberEpoch")?;
         let member_id = d.string(flexible, "OffsetCommitRequest.MemberId")?;
         let group_instance_id = if version >= 7 {
             d.nullable_string(flexible, "OffsetCommitRequest.GroupInstanceId")?
         } else {
             None
         };
-        let retention_time_ms =
-            if version <= 4 { d.int64("OffsetCommitRequest.RetentionTimeMs")? } else { -1 };
+        let retention_time_ms = if version <= 4 {
+            d.int64("OffsetCommitRequest.RetentionTimeMs")?
+        } else {
+            -1
+        };
         let topics = d.array(flexible, "OffsetCommitRequest.Topics", |d| {
             OffsetCommitRequestTopic::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetCommitRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetCommitRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(OffsetCommitRequest {
             group_id,
             generation_id_or_member_epoch,
@@ -82,14 +91,26 @@ impl Message for OffsetCommitRequest {
         e.int32(self.generation_id_or_member_epoch);
         e.string(flexible, &self.member_id, "OffsetCommitRequest.MemberId")?;
         if version >= 7 {
-            e.nullable_string(flexible, &self.group_instance_id, "OffsetCommitRequest.GroupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "OffsetCommitRequest.GroupInstanceId",
+            )?;
         } else {
-            e.absent(self.group_instance_id.is_none(), "OffsetCommitRequest.GroupInstanceId")?;
+            e.absent(
+                self.group_instance_id.is_none(),
+                "OffsetCommitRequest.GroupInstanceId",
+            )?;
         }
         if version <= 4 {
             e.int64(self.retention_time_ms);
         }
-        e.array(flexible, &self.topics, "OffsetCommitRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "OffsetCommitRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitRequest.tags")?;
         } else {
@@ -116,15 +137,30 @@ impl OffsetCommitRequestTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 8;
-        let name =
-            if version <= 9 { d.string(flexible, "OffsetCommitRequestTopic.Name")? } else { Str::new() };
-        let topic_id = if version >= 10 { d.uuid("OffsetCommitRequestTopic.TopicId")? } else { Uuid::ZERO };
+        let name = if version <= 9 {
+            d.string(flexible, "OffsetCommitRequestTopic.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 10 {
+            d.uuid("OffsetCommitRequestTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partitions = d.array(flexible, "OffsetCommitRequestTopic.Partitions", |d| {
             OffsetCommitRequestPartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetCommitRequestTopic.tags")? } else { UnknownTags::new() };
-        Ok(OffsetCommitRequestTopic { name, topic_id, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetCommitRequestTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetCommitRequestTopic {
+            name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -136,9 +172,12 @@ impl OffsetCommitRequestTopic {
         if version >= 10 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partitions, "OffsetCommitRequestTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "OffsetCommitRequestTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitRequestTopic.tags")?;
         } else {
@@ -181,12 +220,18 @@ impl OffsetCommitRequestPartition {
         let flexible = version >= 8;
         let partition_index = d.int32("OffsetCommitRequestPartition.PartitionIndex")?;
         let committed_offset = d.int64("OffsetCommitRequestPartition.CommittedOffset")?;
-        let committed_leader_epoch =
-            if version >= 6 { d.int32("OffsetCommitRequestPartition.CommittedLeaderEpoch")? } else { -1 };
+        let committed_leader_epoch = if version >= 6 {
+            d.int32("OffsetCommitRequestPartition.CommittedLeaderEpoch")?
+        } else {
+            -1
+        };
         let committed_metadata =
             d.nullable_string(flexible, "OffsetCommitRequestPartition.CommittedMetadata")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetCommitRequestPartition.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetCommitRequestPartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(OffsetCommitRequestPartition {
             partition_index,
             committed_offset,
@@ -213,9 +258,15 @@ impl OffsetCommitRequestPartition {
             "OffsetCommitRequestPartition.CommittedMetadata",
         )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitRequestPartition.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetCommitRequestPartition.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetCommitRequestPartition.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetCommitRequestPartition.tags",
+            )?;
         }
         Ok(())
     }

@@ -26,13 +26,24 @@ impl Message for OffsetCommitResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 8;
-        let throttle_time_ms = if version >= 3 { d.int32("OffsetCommitResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 3 {
+            d.int32("OffsetCommitResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let topics = d.array(flexible, "OffsetCommitResponse.Topics", |d| {
             OffsetCommitResponseTopic::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetCommitResponse.tags")? } else { UnknownTags::new() };
-        Ok(OffsetCommitResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetCommitResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetCommitResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -41,7 +52,12 @@ impl Message for OffsetCommitResponse {
         if version >= 3 {
             e.int32(self.throttle_time_ms);
         }
-        e.array(flexible, &self.topics, "OffsetCommitResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "OffsetCommitResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitResponse.tags")?;
         } else {
@@ -68,15 +84,30 @@ impl OffsetCommitResponseTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 8;
-        let name =
-            if version <= 9 { d.string(flexible, "OffsetCommitResponseTopic.Name")? } else { Str::new() };
-        let topic_id = if version >= 10 { d.uuid("OffsetCommitResponseTopic.TopicId")? } else { Uuid::ZERO };
+        let name = if version <= 9 {
+            d.string(flexible, "OffsetCommitResponseTopic.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 10 {
+            d.uuid("OffsetCommitResponseTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partitions = d.array(flexible, "OffsetCommitResponseTopic.Partitions", |d| {
             OffsetCommitResponsePartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetCommitResponseTopic.tags")? } else { UnknownTags::new() };
-        Ok(OffsetCommitResponseTopic { name, topic_id, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetCommitResponseTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetCommitResponseTopic {
+            name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -88,13 +119,22 @@ impl OffsetCommitResponseTopic {
         if version >= 10 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partitions, "OffsetCommitResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "OffsetCommitResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitResponseTopic.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetCommitResponseTopic.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetCommitResponseTopic.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetCommitResponseTopic.tags",
+            )?;
         }
         Ok(())
     }
@@ -117,9 +157,16 @@ impl OffsetCommitResponsePartition {
         let flexible = version >= 8;
         let partition_index = d.int32("OffsetCommitResponsePartition.PartitionIndex")?;
         let error_code = d.int16("OffsetCommitResponsePartition.ErrorCode")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetCommitResponsePartition.tags")? } else { UnknownTags::new() };
-        Ok(OffsetCommitResponsePartition { partition_index, error_code, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetCommitResponsePartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetCommitResponsePartition {
+            partition_index,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -131,9 +178,15 @@ impl OffsetCommitResponsePartition {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitResponsePartition.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetCommitResponsePartition.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetCommitResponsePartition.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetCommitResponsePartition.tags",
+            )?;
         }
         Ok(())
     }

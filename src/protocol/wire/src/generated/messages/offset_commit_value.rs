@@ -48,10 +48,18 @@ impl Message for OffsetCommitValue {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         let offset = d.int64("OffsetCommitValue.offset")?;
-        let leader_epoch = if version >= 3 { d.int32("OffsetCommitValue.leaderEpoch")? } else { -1 };
+        let leader_epoch = if version >= 3 {
+            d.int32("OffsetCommitValue.leaderEpoch")?
+        } else {
+            -1
+        };
         let metadata = d.string(flexible, "OffsetCommitValue.metadata")?;
         let commit_timestamp = d.int64("OffsetCommitValue.commitTimestamp")?;
-        let expire_timestamp = if version == 1 { d.int64("OffsetCommitValue.expireTimestamp")? } else { -1 };
+        let expire_timestamp = if version == 1 {
+            d.int64("OffsetCommitValue.expireTimestamp")?
+        } else {
+            -1
+        };
         let mut topic_id = Uuid::ZERO;
         let unknown_tagged_fields = if flexible {
             d.tags("OffsetCommitValue.tags", |d, tag| {

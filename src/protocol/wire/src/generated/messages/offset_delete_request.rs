@@ -22,15 +22,21 @@ impl Message for OffsetDeleteRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "OffsetDeleteRequest.GroupId")?;
-        let topics =
-            d.array(false, "OffsetDeleteRequest.Topics", |d| OffsetDeleteRequestTopic::decode(d, version))?;
+        let topics = d.array(false, "OffsetDeleteRequest.Topics", |d| {
+            OffsetDeleteRequestTopic::decode(d, version)
+        })?;
         Ok(OffsetDeleteRequest { group_id, topics })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(false, &self.group_id, "OffsetDeleteRequest.GroupId")?;
-        e.array(false, &self.topics, "OffsetDeleteRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            false,
+            &self.topics,
+            "OffsetDeleteRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         Ok(())
     }
 }
@@ -57,9 +63,12 @@ impl OffsetDeleteRequestTopic {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(false, &self.name, "OffsetDeleteRequestTopic.Name")?;
-        e.array(false, &self.partitions, "OffsetDeleteRequestTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            false,
+            &self.partitions,
+            "OffsetDeleteRequestTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         Ok(())
     }
 }

@@ -25,9 +25,14 @@ impl Message for OffsetDeleteResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let error_code = d.int16("OffsetDeleteResponse.ErrorCode")?;
         let throttle_time_ms = d.int32("OffsetDeleteResponse.ThrottleTimeMs")?;
-        let topics =
-            d.array(false, "OffsetDeleteResponse.Topics", |d| OffsetDeleteResponseTopic::decode(d, version))?;
-        Ok(OffsetDeleteResponse { error_code, throttle_time_ms, topics })
+        let topics = d.array(false, "OffsetDeleteResponse.Topics", |d| {
+            OffsetDeleteResponseTopic::decode(d, version)
+        })?;
+        Ok(OffsetDeleteResponse {
+            error_code,
+            throttle_time_ms,
+            topics,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -37,7 +42,12 @@ impl Message for OffsetDeleteResponse {
             w.int32(self.throttle_time_ms);
         });
 
-        e.array(false, &self.topics, "OffsetDeleteResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            false,
+            &self.topics,
+            "OffsetDeleteResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         Ok(())
     }
 }
@@ -64,9 +74,12 @@ impl OffsetDeleteResponseTopic {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(false, &self.name, "OffsetDeleteResponseTopic.Name")?;
-        e.array(false, &self.partitions, "OffsetDeleteResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            false,
+            &self.partitions,
+            "OffsetDeleteResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         Ok(())
     }
 }
@@ -85,7 +98,10 @@ impl OffsetDeleteResponsePartition {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("OffsetDeleteResponsePartition.PartitionIndex")?;
         let error_code = d.int16("OffsetDeleteResponsePartition.ErrorCode")?;
-        Ok(OffsetDeleteResponsePartition { partition_index, error_code })
+        Ok(OffsetDeleteResponsePartition {
+            partition_index,
+            error_code,
+        })
     }
 
     #[inline]

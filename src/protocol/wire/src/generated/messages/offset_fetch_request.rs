@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::offset_fetch_response::OffsetFetchResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `OffsetFetchRequest`: API 9, versions 1 to 10, flexible from 6.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,8 +46,11 @@ impl Message for OffsetFetchRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 6;
-        let group_id =
-            if version <= 7 { d.string(flexible, "OffsetFetchRequest.GroupId")? } else { Str::new() };
+        let group_id = if version <= 7 {
+            d.string(flexible, "OffsetFetchRequest.GroupId")?
+        } else {
+            Str::new()
+        };
         let topics = if version <= 7 {
             if version >= 2 {
                 d.nullable_array(flexible, "OffsetFetchRequest.Topics", |d| {
@@ -60,15 +65,29 @@ impl Message for OffsetFetchRequest {
             Some(Vec::new())
         };
         let groups = if version >= 8 {
-            d.array(true, "OffsetFetchRequest.Groups", |d| OffsetFetchRequestGroup::decode(d, version))?
+            d.array(true, "OffsetFetchRequest.Groups", |d| {
+                OffsetFetchRequestGroup::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let require_stable =
-            if version >= 7 { d.boolean("OffsetFetchRequest.RequireStable")? } else { false };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetFetchRequest.tags")? } else { UnknownTags::new() };
-        Ok(OffsetFetchRequest { group_id, topics, groups, require_stable, unknown_tagged_fields })
+        let require_stable = if version >= 7 {
+            d.boolean("OffsetFetchRequest.RequireStable")?
+        } else {
+            false
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetFetchRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetFetchRequest {
+            group_id,
+            topics,
+            groups,
+            require_stable,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -81,9 +100,12 @@ impl Message for OffsetFetchRequest {
         }
         if version <= 7 {
             if version >= 2 {
-                e.nullable_array(flexible, &self.topics, "OffsetFetchRequest.Topics", |e, it| {
-                    it.encode(e, version)
-                })?;
+                e.nullable_array(
+                    flexible,
+                    &self.topics,
+                    "OffsetFetchRequest.Topics",
+                    |e, it| it.encode(e, version),
+                )?;
             } else {
                 e.array(
                     flexible,
@@ -93,10 +115,15 @@ impl Message for OffsetFetchRequest {
                 )?;
             }
         } else {
-            e.absent(self.topics.as_ref().is_some_and(|it| it.is_empty()), "OffsetFetchRequest.Topics")?;
+            e.absent(
+                self.topics.as_ref().is_some_and(|it| it.is_empty()),
+                "OffsetFetchRequest.Topics",
+            )?;
         }
         if version >= 8 {
-            e.array(true, &self.groups, "OffsetFetchRequest.Groups", |e, it| it.encode(e, version))?;
+            e.array(true, &self.groups, "OffsetFetchRequest.Groups", |e, it| {
+                it.encode(e, version)
+            })?;
         } else {
             e.absent(self.groups.is_empty(), "OffsetFetchRequest.Groups")?;
         }
@@ -130,11 +157,21 @@ impl OffsetFetchRequestTopic {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 6;
         let name = d.string(flexible, "OffsetFetchRequestTopic.Name")?;
-        let partition_indexes =
-            d.numbers(flexible, "OffsetFetchRequestTopic.PartitionIndexes", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetFetchRequestTopic.tags")? } else { UnknownTags::new() };
-        Ok(OffsetFetchRequestTopic { name, partition_indexes, unknown_tagged_fields })
+        let partition_indexes = d.numbers(
+            flexible,
+            "OffsetFetchRequestTopic.PartitionIndexes",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetFetchRequestTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetFetchRequestTopic {
+            name,
+            partition_indexes,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -187,14 +224,27 @@ impl OffsetFetchRequestGroup {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let group_id = d.string(true, "OffsetFetchRequestGroup.GroupId")?;
-        let member_id =
-            if version >= 9 { d.nullable_string(true, "OffsetFetchRequestGroup.MemberId")? } else { None };
-        let member_epoch = if version >= 9 { d.int32("OffsetFetchRequestGroup.MemberEpoch")? } else { -1 };
+        let member_id = if version >= 9 {
+            d.nullable_string(true, "OffsetFetchRequestGroup.MemberId")?
+        } else {
+            None
+        };
+        let member_epoch = if version >= 9 {
+            d.int32("OffsetFetchRequestGroup.MemberEpoch")?
+        } else {
+            -1
+        };
         let topics = d.nullable_array(true, "OffsetFetchRequestGroup.Topics", |d| {
             OffsetFetchRequestTopics::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("OffsetFetchRequestGroup.tags")?;
-        Ok(OffsetFetchRequestGroup { group_id, member_id, member_epoch, topics, unknown_tagged_fields })
+        Ok(OffsetFetchRequestGroup {
+            group_id,
+            member_id,
+            member_epoch,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -206,9 +256,12 @@ impl OffsetFetchRequestGroup {
         if version >= 9 {
             e.int32(self.member_epoch);
         }
-        e.nullable_array(true, &self.topics, "OffsetFetchRequestGroup.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            true,
+            &self.topics,
+            "OffsetFetchRequestGroup.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchRequestGroup.tags")?;
         Ok(())
     }
@@ -231,12 +284,28 @@ pub struct OffsetFetchRequestTopics {
 impl OffsetFetchRequestTopics {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let name = if version <= 9 { d.string(true, "OffsetFetchRequestTopics.Name")? } else { Str::new() };
-        let topic_id = if version >= 10 { d.uuid("OffsetFetchRequestTopics.TopicId")? } else { Uuid::ZERO };
-        let partition_indexes =
-            d.numbers(true, "OffsetFetchRequestTopics.PartitionIndexes", i32::from_be_bytes)?;
+        let name = if version <= 9 {
+            d.string(true, "OffsetFetchRequestTopics.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 10 {
+            d.uuid("OffsetFetchRequestTopics.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
+        let partition_indexes = d.numbers(
+            true,
+            "OffsetFetchRequestTopics.PartitionIndexes",
+            i32::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("OffsetFetchRequestTopics.tags")?;
-        Ok(OffsetFetchRequestTopics { name, topic_id, partition_indexes, unknown_tagged_fields })
+        Ok(OffsetFetchRequestTopics {
+            name,
+            topic_id,
+            partition_indexes,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -30,22 +30,42 @@ impl Message for OffsetFetchResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 6;
-        let throttle_time_ms = if version >= 3 { d.int32("OffsetFetchResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 3 {
+            d.int32("OffsetFetchResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let topics = if version <= 7 {
-            d.array(flexible, "OffsetFetchResponse.Topics", |d| OffsetFetchResponseTopic::decode(d, version))?
+            d.array(flexible, "OffsetFetchResponse.Topics", |d| {
+                OffsetFetchResponseTopic::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let error_code =
-            if (2..=7).contains(&version) { d.int16("OffsetFetchResponse.ErrorCode")? } else { 0 };
+        let error_code = if (2..=7).contains(&version) {
+            d.int16("OffsetFetchResponse.ErrorCode")?
+        } else {
+            0
+        };
         let groups = if version >= 8 {
-            d.array(true, "OffsetFetchResponse.Groups", |d| OffsetFetchResponseGroup::decode(d, version))?
+            d.array(true, "OffsetFetchResponse.Groups", |d| {
+                OffsetFetchResponseGroup::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetFetchResponse.tags")? } else { UnknownTags::new() };
-        Ok(OffsetFetchResponse { throttle_time_ms, topics, error_code, groups, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetFetchResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetFetchResponse {
+            throttle_time_ms,
+            topics,
+            error_code,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -55,7 +75,12 @@ impl Message for OffsetFetchResponse {
             e.int32(self.throttle_time_ms);
         }
         if version <= 7 {
-            e.array(flexible, &self.topics, "OffsetFetchResponse.Topics", |e, it| it.encode(e, version))?;
+            e.array(
+                flexible,
+                &self.topics,
+                "OffsetFetchResponse.Topics",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
             e.absent(self.topics.is_empty(), "OffsetFetchResponse.Topics")?;
         }
@@ -63,7 +88,9 @@ impl Message for OffsetFetchResponse {
             e.int16(self.error_code);
         }
         if version >= 8 {
-            e.array(true, &self.groups, "OffsetFetchResponse.Groups", |e, it| it.encode(e, version))?;
+            e.array(true, &self.groups, "OffsetFetchResponse.Groups", |e, it| {
+                it.encode(e, version)
+            })?;
         } else {
             e.absent(self.groups.is_empty(), "OffsetFetchResponse.Groups")?;
         }
@@ -95,18 +122,28 @@ impl OffsetFetchResponseTopic {
         let partitions = d.array(flexible, "OffsetFetchResponseTopic.Partitions", |d| {
             OffsetFetchResponsePartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetFetchResponseTopic.tags")? } else { UnknownTags::new() };
-        Ok(OffsetFetchResponseTopic { name, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetFetchResponseTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetFetchResponseTopic {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 6;
         e.string(flexible, &self.name, "OffsetFetchResponseTopic.Name")?;
-        e.array(flexible, &self.partitions, "OffsetFetchResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "OffsetFetchResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponseTopic.tags")?;
         } else {
@@ -152,12 +189,18 @@ impl OffsetFetchResponsePartition {
         let flexible = version >= 6;
         let partition_index = d.int32("OffsetFetchResponsePartition.PartitionIndex")?;
         let committed_offset = d.int64("OffsetFetchResponsePartition.CommittedOffset")?;
-        let committed_leader_epoch =
-            if version >= 5 { d.int32("OffsetFetchResponsePartition.CommittedLeaderEpoch")? } else { -1 };
+        let committed_leader_epoch = if version >= 5 {
+            d.int32("OffsetFetchResponsePartition.CommittedLeaderEpoch")?
+        } else {
+            -1
+        };
         let metadata = d.nullable_string(flexible, "OffsetFetchResponsePartition.Metadata")?;
         let error_code = d.int16("OffsetFetchResponsePartition.ErrorCode")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetFetchResponsePartition.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetFetchResponsePartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(OffsetFetchResponsePartition {
             partition_index,
             committed_offset,
@@ -179,12 +222,22 @@ impl OffsetFetchResponsePartition {
             }
         });
 
-        e.nullable_string(flexible, &self.metadata, "OffsetFetchResponsePartition.Metadata")?;
+        e.nullable_string(
+            flexible,
+            &self.metadata,
+            "OffsetFetchResponsePartition.Metadata",
+        )?;
         e.int16(self.error_code);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponsePartition.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetFetchResponsePartition.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetFetchResponsePartition.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetFetchResponsePartition.tags",
+            )?;
         }
         Ok(())
     }
@@ -212,13 +265,23 @@ impl OffsetFetchResponseGroup {
         })?;
         let error_code = d.int16("OffsetFetchResponseGroup.ErrorCode")?;
         let unknown_tagged_fields = d.unknown_tags("OffsetFetchResponseGroup.tags")?;
-        Ok(OffsetFetchResponseGroup { group_id, topics, error_code, unknown_tagged_fields })
+        Ok(OffsetFetchResponseGroup {
+            group_id,
+            topics,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.group_id, "OffsetFetchResponseGroup.GroupId")?;
-        e.array(true, &self.topics, "OffsetFetchResponseGroup.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "OffsetFetchResponseGroup.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.int16(self.error_code);
         e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponseGroup.tags")?;
         Ok(())
@@ -241,13 +304,26 @@ pub struct OffsetFetchResponseTopics {
 impl OffsetFetchResponseTopics {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let name = if version <= 9 { d.string(true, "OffsetFetchResponseTopics.Name")? } else { Str::new() };
-        let topic_id = if version >= 10 { d.uuid("OffsetFetchResponseTopics.TopicId")? } else { Uuid::ZERO };
+        let name = if version <= 9 {
+            d.string(true, "OffsetFetchResponseTopics.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 10 {
+            d.uuid("OffsetFetchResponseTopics.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partitions = d.array(true, "OffsetFetchResponseTopics.Partitions", |d| {
             OffsetFetchResponsePartitions::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("OffsetFetchResponseTopics.tags")?;
-        Ok(OffsetFetchResponseTopics { name, topic_id, partitions, unknown_tagged_fields })
+        Ok(OffsetFetchResponseTopics {
+            name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -258,10 +334,16 @@ impl OffsetFetchResponseTopics {
         if version >= 10 {
             e.uuid(self.topic_id);
         }
-        e.array(true, &self.partitions, "OffsetFetchResponseTopics.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponseTopics.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "OffsetFetchResponseTopics.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "OffsetFetchResponseTopics.tags",
+        )?;
         Ok(())
     }
 }
@@ -301,7 +383,8 @@ impl OffsetFetchResponsePartitions {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("OffsetFetchResponsePartitions.PartitionIndex")?;
         let committed_offset = d.int64("OffsetFetchResponsePartitions.CommittedOffset")?;
-        let committed_leader_epoch = d.int32("OffsetFetchResponsePartitions.CommittedLeaderEpoch")?;
+        let committed_leader_epoch =
+            d.int32("OffsetFetchResponsePartitions.CommittedLeaderEpoch")?;
         let metadata = d.nullable_string(true, "OffsetFetchResponsePartitions.Metadata")?;
         let error_code = d.int16("OffsetFetchResponsePartitions.ErrorCode")?;
         let unknown_tagged_fields = d.unknown_tags("OffsetFetchResponsePartitions.tags")?;
@@ -323,9 +406,16 @@ impl OffsetFetchResponsePartitions {
             w.int32(self.committed_leader_epoch);
         });
 
-        e.nullable_string(true, &self.metadata, "OffsetFetchResponsePartitions.Metadata")?;
+        e.nullable_string(
+            true,
+            &self.metadata,
+            "OffsetFetchResponsePartitions.Metadata",
+        )?;
         e.int16(self.error_code);
-        e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponsePartitions.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "OffsetFetchResponsePartitions.tags",
+        )?;
         Ok(())
     }
 }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::offset_for_leader_epoch_response::OffsetForLeaderEpochResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `OffsetForLeaderEpochRequest`: API 23, versions 2 to 4, flexible from 4.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,13 +36,24 @@ impl Message for OffsetForLeaderEpochRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
-        let replica_id = if version >= 3 { d.int32("OffsetForLeaderEpochRequest.ReplicaId")? } else { -2 };
+        let replica_id = if version >= 3 {
+            d.int32("OffsetForLeaderEpochRequest.ReplicaId")?
+        } else {
+            -2
+        };
         let topics = d.array(flexible, "OffsetForLeaderEpochRequest.Topics", |d| {
             OffsetForLeaderTopic::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetForLeaderEpochRequest.tags")? } else { UnknownTags::new() };
-        Ok(OffsetForLeaderEpochRequest { replica_id, topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetForLeaderEpochRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetForLeaderEpochRequest {
+            replica_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -49,11 +62,22 @@ impl Message for OffsetForLeaderEpochRequest {
         if version >= 3 {
             e.int32(self.replica_id);
         }
-        e.array(flexible, &self.topics, "OffsetForLeaderEpochRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "OffsetForLeaderEpochRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetForLeaderEpochRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetForLeaderEpochRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetForLeaderEpochRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetForLeaderEpochRequest.tags",
+            )?;
         }
         Ok(())
     }
@@ -78,18 +102,28 @@ impl OffsetForLeaderTopic {
         let partitions = d.array(flexible, "OffsetForLeaderTopic.Partitions", |d| {
             OffsetForLeaderPartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetForLeaderTopic.tags")? } else { UnknownTags::new() };
-        Ok(OffsetForLeaderTopic { topic, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetForLeaderTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetForLeaderTopic {
+            topic,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
         e.string(flexible, &self.topic, "OffsetForLeaderTopic.Topic")?;
-        e.array(flexible, &self.partitions, "OffsetForLeaderTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "OffsetForLeaderTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetForLeaderTopic.tags")?;
         } else {
@@ -132,9 +166,17 @@ impl OffsetForLeaderPartition {
         let partition = d.int32("OffsetForLeaderPartition.Partition")?;
         let current_leader_epoch = d.int32("OffsetForLeaderPartition.CurrentLeaderEpoch")?;
         let leader_epoch = d.int32("OffsetForLeaderPartition.LeaderEpoch")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetForLeaderPartition.tags")? } else { UnknownTags::new() };
-        Ok(OffsetForLeaderPartition { partition, current_leader_epoch, leader_epoch, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetForLeaderPartition.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetForLeaderPartition {
+            partition,
+            current_leader_epoch,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

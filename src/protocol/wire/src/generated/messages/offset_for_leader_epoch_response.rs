@@ -28,22 +28,38 @@ impl Message for OffsetForLeaderEpochResponse {
         let topics = d.array(flexible, "OffsetForLeaderEpochResponse.Topics", |d| {
             OffsetForLeaderTopicResult::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetForLeaderEpochResponse.tags")? } else { UnknownTags::new() };
-        Ok(OffsetForLeaderEpochResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetForLeaderEpochResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetForLeaderEpochResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.topics, "OffsetForLeaderEpochResponse.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.topics,
+            "OffsetForLeaderEpochResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetForLeaderEpochResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetForLeaderEpochResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetForLeaderEpochResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetForLeaderEpochResponse.tags",
+            )?;
         }
         Ok(())
     }
@@ -68,22 +84,38 @@ impl OffsetForLeaderTopicResult {
         let partitions = d.array(flexible, "OffsetForLeaderTopicResult.Partitions", |d| {
             EpochEndOffset::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("OffsetForLeaderTopicResult.tags")? } else { UnknownTags::new() };
-        Ok(OffsetForLeaderTopicResult { topic, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("OffsetForLeaderTopicResult.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(OffsetForLeaderTopicResult {
+            topic,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
         e.string(flexible, &self.topic, "OffsetForLeaderTopicResult.Topic")?;
-        e.array(flexible, &self.partitions, "OffsetForLeaderTopicResult.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "OffsetForLeaderTopicResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "OffsetForLeaderTopicResult.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "OffsetForLeaderTopicResult.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "OffsetForLeaderTopicResult.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "OffsetForLeaderTopicResult.tags",
+            )?;
         }
         Ok(())
     }
@@ -124,9 +156,18 @@ impl EpochEndOffset {
         let partition = d.int32("EpochEndOffset.Partition")?;
         let leader_epoch = d.int32("EpochEndOffset.LeaderEpoch")?;
         let end_offset = d.int64("EpochEndOffset.EndOffset")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("EpochEndOffset.tags")? } else { UnknownTags::new() };
-        Ok(EpochEndOffset { error_code, partition, leader_epoch, end_offset, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("EpochEndOffset.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(EpochEndOffset {
+            error_code,
+            partition,
+            leader_epoch,
+            end_offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -5,7 +5,9 @@
 
 use milena_types::Uuid;
 
-use crate::{DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Tags, UnknownTags};
+use crate::{
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Tags, UnknownTags,
+};
 
 /// Kafka's `PartitionChangeRecord`: record type 5, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,11 +80,17 @@ impl Message for PartitionChangeRecord {
         let mut last_known_elr = None;
         let unknown_tagged_fields = d.tags("PartitionChangeRecord.tags", |d, tag| {
             match tag {
-                0 => isr = d.nullable_numbers(true, "PartitionChangeRecord.Isr", i32::from_be_bytes)?,
+                0 => {
+                    isr =
+                        d.nullable_numbers(true, "PartitionChangeRecord.Isr", i32::from_be_bytes)?
+                }
                 1 => leader = d.int32("PartitionChangeRecord.Leader")?,
                 2 => {
-                    replicas =
-                        d.nullable_numbers(true, "PartitionChangeRecord.Replicas", i32::from_be_bytes)?
+                    replicas = d.nullable_numbers(
+                        true,
+                        "PartitionChangeRecord.Replicas",
+                        i32::from_be_bytes,
+                    )?
                 }
                 3 => {
                     removing_replicas = d.nullable_numbers(
@@ -92,8 +100,11 @@ impl Message for PartitionChangeRecord {
                     )?
                 }
                 4 => {
-                    adding_replicas =
-                        d.nullable_numbers(true, "PartitionChangeRecord.AddingReplicas", i32::from_be_bytes)?
+                    adding_replicas = d.nullable_numbers(
+                        true,
+                        "PartitionChangeRecord.AddingReplicas",
+                        i32::from_be_bytes,
+                    )?
                 }
                 5 => leader_recovery_state = d.int8("PartitionChangeRecord.LeaderRecoveryState")?,
                 6 if version >= 2 => {
@@ -103,16 +114,35 @@ impl Message for PartitionChangeRecord {
                         i32::from_be_bytes,
                     )?
                 }
-                6 => return Err(d.error("PartitionChangeRecord.tags", DecodeProblem::TagNotInVersion(6))),
+                6 => {
+                    return Err(d.error(
+                        "PartitionChangeRecord.tags",
+                        DecodeProblem::TagNotInVersion(6),
+                    ));
+                }
                 7 if version >= 2 => {
-                    last_known_elr =
-                        d.nullable_numbers(true, "PartitionChangeRecord.LastKnownElr", i32::from_be_bytes)?
+                    last_known_elr = d.nullable_numbers(
+                        true,
+                        "PartitionChangeRecord.LastKnownElr",
+                        i32::from_be_bytes,
+                    )?
                 }
-                7 => return Err(d.error("PartitionChangeRecord.tags", DecodeProblem::TagNotInVersion(7))),
+                7 => {
+                    return Err(d.error(
+                        "PartitionChangeRecord.tags",
+                        DecodeProblem::TagNotInVersion(7),
+                    ));
+                }
                 8 if version >= 1 => {
-                    directories = d.nullable_numbers(true, "PartitionChangeRecord.Directories", Uuid)?
+                    directories =
+                        d.nullable_numbers(true, "PartitionChangeRecord.Directories", Uuid)?
                 }
-                8 => return Err(d.error("PartitionChangeRecord.tags", DecodeProblem::TagNotInVersion(8))),
+                8 => {
+                    return Err(d.error(
+                        "PartitionChangeRecord.tags",
+                        DecodeProblem::TagNotInVersion(8),
+                    ));
+                }
                 _ => return Ok(false),
             }
             Ok(true)
@@ -136,7 +166,10 @@ impl Message for PartitionChangeRecord {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         if version < 1 {
-            e.absent(self.directories.is_none(), "PartitionChangeRecord.Directories")?;
+            e.absent(
+                self.directories.is_none(),
+                "PartitionChangeRecord.Directories",
+            )?;
         }
         if version < 2 {
             e.absent(
@@ -145,7 +178,10 @@ impl Message for PartitionChangeRecord {
             )?;
         }
         if version < 2 {
-            e.absent(self.last_known_elr.is_none(), "PartitionChangeRecord.LastKnownElr")?;
+            e.absent(
+                self.last_known_elr.is_none(),
+                "PartitionChangeRecord.LastKnownElr",
+            )?;
         }
         e.fixed::<20>(|w| {
             w.int32(self.partition_id);
@@ -155,7 +191,12 @@ impl Message for PartitionChangeRecord {
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "PartitionChangeRecord.tags");
         if self.isr.is_some() {
             tags.field(e, 0, |e| {
-                e.nullable_numbers(true, &self.isr, "PartitionChangeRecord.Isr", i32::to_be_bytes)
+                e.nullable_numbers(
+                    true,
+                    &self.isr,
+                    "PartitionChangeRecord.Isr",
+                    i32::to_be_bytes,
+                )
             })?;
         }
         if self.leader != -2 {
@@ -166,7 +207,12 @@ impl Message for PartitionChangeRecord {
         }
         if self.replicas.is_some() {
             tags.field(e, 2, |e| {
-                e.nullable_numbers(true, &self.replicas, "PartitionChangeRecord.Replicas", i32::to_be_bytes)
+                e.nullable_numbers(
+                    true,
+                    &self.replicas,
+                    "PartitionChangeRecord.Replicas",
+                    i32::to_be_bytes,
+                )
             })?;
         }
         if self.removing_replicas.is_some() {
@@ -217,7 +263,12 @@ impl Message for PartitionChangeRecord {
         }
         if version >= 1 && self.directories.is_some() {
             tags.field(e, 8, |e| {
-                e.nullable_numbers(true, &self.directories, "PartitionChangeRecord.Directories", |it| it.0)
+                e.nullable_numbers(
+                    true,
+                    &self.directories,
+                    "PartitionChangeRecord.Directories",
+                    |it| it.0,
+                )
             })?;
         }
         tags.finish(e)?;

@@ -5,7 +5,9 @@
 
 use milena_types::Uuid;
 
-use crate::{DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Tags, UnknownTags};
+use crate::{
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Tags, UnknownTags,
+};
 
 /// Kafka's `PartitionRecord`: record type 3, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,14 +74,19 @@ impl Message for PartitionRecord {
         let topic_id = d.uuid("PartitionRecord.TopicId")?;
         let replicas = d.numbers(true, "PartitionRecord.Replicas", i32::from_be_bytes)?;
         let isr = d.numbers(true, "PartitionRecord.Isr", i32::from_be_bytes)?;
-        let removing_replicas = d.numbers(true, "PartitionRecord.RemovingReplicas", i32::from_be_bytes)?;
-        let adding_replicas = d.numbers(true, "PartitionRecord.AddingReplicas", i32::from_be_bytes)?;
+        let removing_replicas =
+            d.numbers(true, "PartitionRecord.RemovingReplicas", i32::from_be_bytes)?;
+        let adding_replicas =
+            d.numbers(true, "PartitionRecord.AddingReplicas", i32::from_be_bytes)?;
         let leader = d.int32("PartitionRecord.Leader")?;
         let mut leader_recovery_state = 0;
         let leader_epoch = d.int32("PartitionRecord.LeaderEpoch")?;
         let partition_epoch = d.int32("PartitionRecord.PartitionEpoch")?;
-        let directories =
-            if version >= 1 { d.numbers(true, "PartitionRecord.Directories", Uuid)? } else { Vec::new() };
+        let directories = if version >= 1 {
+            d.numbers(true, "PartitionRecord.Directories", Uuid)?
+        } else {
+            Vec::new()
+        };
         let mut eligible_leader_replicas = None;
         let mut last_known_elr = None;
         let unknown_tagged_fields = d.tags("PartitionRecord.tags", |d, tag| {
@@ -94,8 +101,11 @@ impl Message for PartitionRecord {
                 }
                 1 => return Err(d.error("PartitionRecord.tags", DecodeProblem::TagNotInVersion(1))),
                 2 if version >= 2 => {
-                    last_known_elr =
-                        d.nullable_numbers(true, "PartitionRecord.LastKnownElr", i32::from_be_bytes)?
+                    last_known_elr = d.nullable_numbers(
+                        true,
+                        "PartitionRecord.LastKnownElr",
+                        i32::from_be_bytes,
+                    )?
                 }
                 2 => return Err(d.error("PartitionRecord.tags", DecodeProblem::TagNotInVersion(2))),
                 _ => return Ok(false),
@@ -127,10 +137,25 @@ impl Message for PartitionRecord {
             w.uuid(self.topic_id);
         });
 
-        e.numbers(true, &self.replicas, "PartitionRecord.Replicas", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.replicas,
+            "PartitionRecord.Replicas",
+            i32::to_be_bytes,
+        )?;
         e.numbers(true, &self.isr, "PartitionRecord.Isr", i32::to_be_bytes)?;
-        e.numbers(true, &self.removing_replicas, "PartitionRecord.RemovingReplicas", i32::to_be_bytes)?;
-        e.numbers(true, &self.adding_replicas, "PartitionRecord.AddingReplicas", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.removing_replicas,
+            "PartitionRecord.RemovingReplicas",
+            i32::to_be_bytes,
+        )?;
+        e.numbers(
+            true,
+            &self.adding_replicas,
+            "PartitionRecord.AddingReplicas",
+            i32::to_be_bytes,
+        )?;
         e.fixed::<12>(|w| {
             w.int32(self.leader);
             w.int32(self.leader_epoch);
@@ -138,15 +163,26 @@ impl Message for PartitionRecord {
         });
 
         if version >= 1 {
-            e.numbers(true, &self.directories, "PartitionRecord.Directories", |it| it.0)?;
+            e.numbers(
+                true,
+                &self.directories,
+                "PartitionRecord.Directories",
+                |it| it.0,
+            )?;
         } else {
             e.absent(self.directories.is_empty(), "PartitionRecord.Directories")?;
         }
         if version < 2 {
-            e.absent(self.eligible_leader_replicas.is_none(), "PartitionRecord.EligibleLeaderReplicas")?;
+            e.absent(
+                self.eligible_leader_replicas.is_none(),
+                "PartitionRecord.EligibleLeaderReplicas",
+            )?;
         }
         if version < 2 {
-            e.absent(self.last_known_elr.is_none(), "PartitionRecord.LastKnownElr")?;
+            e.absent(
+                self.last_known_elr.is_none(),
+                "PartitionRecord.LastKnownElr",
+            )?;
         }
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "PartitionRecord.tags");
         if self.leader_recovery_state != 0 {

@@ -37,23 +37,42 @@ impl Message for ProduceRequest {
         let transactional_id = d.nullable_string(flexible, "ProduceRequest.TransactionalId")?;
         let acks = d.int16("ProduceRequest.Acks")?;
         let timeout_ms = d.int32("ProduceRequest.TimeoutMs")?;
-        let topic_data =
-            d.array(flexible, "ProduceRequest.TopicData", |d| TopicProduceData::decode(d, version))?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ProduceRequest.tags")? } else { UnknownTags::new() };
-        Ok(ProduceRequest { transactional_id, acks, timeout_ms, topic_data, unknown_tagged_fields })
+        let topic_data = d.array(flexible, "ProduceRequest.TopicData", |d| {
+            TopicProduceData::decode(d, version)
+        })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ProduceRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ProduceRequest {
+            transactional_id,
+            acks,
+            timeout_ms,
+            topic_data,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 9;
-        e.nullable_string(flexible, &self.transactional_id, "ProduceRequest.TransactionalId")?;
+        e.nullable_string(
+            flexible,
+            &self.transactional_id,
+            "ProduceRequest.TransactionalId",
+        )?;
         e.fixed::<6>(|w| {
             w.int16(self.acks);
             w.int32(self.timeout_ms);
         });
 
-        e.array(flexible, &self.topic_data, "ProduceRequest.TopicData", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topic_data,
+            "ProduceRequest.TopicData",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ProduceRequest.tags")?;
         } else {
@@ -80,14 +99,30 @@ impl TopicProduceData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 9;
-        let name = if version <= 12 { d.string(flexible, "TopicProduceData.Name")? } else { Str::new() };
-        let topic_id = if version >= 13 { d.uuid("TopicProduceData.TopicId")? } else { Uuid::ZERO };
+        let name = if version <= 12 {
+            d.string(flexible, "TopicProduceData.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 13 {
+            d.uuid("TopicProduceData.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partition_data = d.array(flexible, "TopicProduceData.PartitionData", |d| {
             PartitionProduceData::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TopicProduceData.tags")? } else { UnknownTags::new() };
-        Ok(TopicProduceData { name, topic_id, partition_data, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TopicProduceData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TopicProduceData {
+            name,
+            topic_id,
+            partition_data,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -99,9 +134,12 @@ impl TopicProduceData {
         if version >= 13 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partition_data, "TopicProduceData.PartitionData", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partition_data,
+            "TopicProduceData.PartitionData",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicProduceData.tags")?;
         } else {
@@ -128,9 +166,16 @@ impl PartitionProduceData {
         let flexible = version >= 9;
         let index = d.int32("PartitionProduceData.Index")?;
         let records = d.nullable_records(flexible, "PartitionProduceData.Records")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("PartitionProduceData.tags")? } else { UnknownTags::new() };
-        Ok(PartitionProduceData { index, records, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("PartitionProduceData.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(PartitionProduceData {
+            index,
+            records,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -5,7 +5,9 @@
 
 use milena_types::Uuid;
 
-use crate::{DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Str, Tags, UnknownTags};
+use crate::{
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Str, Tags, UnknownTags,
+};
 
 /// Kafka's `ProduceResponse`: API 0, versions 3 to 13, flexible from 9.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,8 +31,9 @@ impl Message for ProduceResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 9;
-        let responses =
-            d.array(flexible, "ProduceResponse.Responses", |d| TopicProduceResponse::decode(d, version))?;
+        let responses = d.array(flexible, "ProduceResponse.Responses", |d| {
+            TopicProduceResponse::decode(d, version)
+        })?;
         let throttle_time_ms = d.int32("ProduceResponse.ThrottleTimeMs")?;
         let mut node_endpoints = Vec::new();
         let unknown_tagged_fields = if flexible {
@@ -41,7 +44,11 @@ impl Message for ProduceResponse {
                             NodeEndpoint::decode(d, version)
                         })?
                     }
-                    0 => return Err(d.error("ProduceResponse.tags", DecodeProblem::TagNotInVersion(0))),
+                    0 => {
+                        return Err(
+                            d.error("ProduceResponse.tags", DecodeProblem::TagNotInVersion(0))
+                        );
+                    }
                     _ => return Ok(false),
                 }
                 Ok(true)
@@ -49,24 +56,40 @@ impl Message for ProduceResponse {
         } else {
             UnknownTags::new()
         };
-        Ok(ProduceResponse { responses, throttle_time_ms, node_endpoints, unknown_tagged_fields })
+        Ok(ProduceResponse {
+            responses,
+            throttle_time_ms,
+            node_endpoints,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 9;
-        e.array(flexible, &self.responses, "ProduceResponse.Responses", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.responses,
+            "ProduceResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
         if version < 10 {
-            e.absent(self.node_endpoints.is_empty(), "ProduceResponse.NodeEndpoints")?;
+            e.absent(
+                self.node_endpoints.is_empty(),
+                "ProduceResponse.NodeEndpoints",
+            )?;
         }
         e.int32(self.throttle_time_ms);
         if flexible {
             let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ProduceResponse.tags");
             if version >= 10 && !self.node_endpoints.is_empty() {
                 tags.field(e, 0, |e| {
-                    e.array(true, &self.node_endpoints, "ProduceResponse.NodeEndpoints", |e, it| {
-                        it.encode(e, version)
-                    })
+                    e.array(
+                        true,
+                        &self.node_endpoints,
+                        "ProduceResponse.NodeEndpoints",
+                        |e, it| it.encode(e, version),
+                    )
                 })?;
             }
             tags.finish(e)?;
@@ -94,14 +117,31 @@ impl TopicProduceResponse {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 9;
-        let name = if version <= 12 { d.string(flexible, "TopicProduceResponse.Name")? } else { Str::new() };
-        let topic_id = if version >= 13 { d.uuid("TopicProduceResponse.TopicId")? } else { Uuid::ZERO };
-        let partition_responses = d.array(flexible, "TopicProduceResponse.PartitionResponses", |d| {
-            PartitionProduceResponse::decode(d, version)
-        })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TopicProduceResponse.tags")? } else { UnknownTags::new() };
-        Ok(TopicProduceResponse { name, topic_id, partition_responses, unknown_tagged_fields })
+        let name = if version <= 12 {
+            d.string(flexible, "TopicProduceResponse.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 13 {
+            d.uuid("TopicProduceResponse.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
+        let partition_responses =
+            d.array(flexible, "TopicProduceResponse.PartitionResponses", |d| {
+                PartitionProduceResponse::decode(d, version)
+            })?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TopicProduceResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TopicProduceResponse {
+            name,
+            topic_id,
+            partition_responses,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -113,9 +153,12 @@ impl TopicProduceResponse {
         if version >= 13 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partition_responses, "TopicProduceResponse.PartitionResponses", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partition_responses,
+            "TopicProduceResponse.PartitionResponses",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicProduceResponse.tags")?;
         } else {
@@ -175,8 +218,11 @@ impl PartitionProduceResponse {
         let error_code = d.int16("PartitionProduceResponse.ErrorCode")?;
         let base_offset = d.int64("PartitionProduceResponse.BaseOffset")?;
         let log_append_time_ms = d.int64("PartitionProduceResponse.LogAppendTimeMs")?;
-        let log_start_offset =
-            if version >= 5 { d.int64("PartitionProduceResponse.LogStartOffset")? } else { -1 };
+        let log_start_offset = if version >= 5 {
+            d.int64("PartitionProduceResponse.LogStartOffset")?
+        } else {
+            -1
+        };
         let record_errors = if version >= 8 {
             d.array(flexible, "PartitionProduceResponse.RecordErrors", |d| {
                 BatchIndexAndErrorMessage::decode(d, version)
@@ -195,9 +241,10 @@ impl PartitionProduceResponse {
                 match tag {
                     0 if version >= 10 => current_leader = LeaderIdAndEpoch::decode(d, version)?,
                     0 => {
-                        return Err(
-                            d.error("PartitionProduceResponse.tags", DecodeProblem::TagNotInVersion(0))
-                        );
+                        return Err(d.error(
+                            "PartitionProduceResponse.tags",
+                            DecodeProblem::TagNotInVersion(0),
+                        ));
                     }
                     _ => return Ok(false),
                 }
@@ -233,12 +280,19 @@ impl PartitionProduceResponse {
         });
 
         if version >= 8 {
-            e.array(flexible, &self.record_errors, "PartitionProduceResponse.RecordErrors", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                flexible,
+                &self.record_errors,
+                "PartitionProduceResponse.RecordErrors",
+                |e, it| it.encode(e, version),
+            )?;
         }
         if version >= 8 {
-            e.nullable_string(flexible, &self.error_message, "PartitionProduceResponse.ErrorMessage")?;
+            e.nullable_string(
+                flexible,
+                &self.error_message,
+                "PartitionProduceResponse.ErrorMessage",
+            )?;
         }
         if version < 10 {
             e.absent(
@@ -247,7 +301,11 @@ impl PartitionProduceResponse {
             )?;
         }
         if flexible {
-            let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "PartitionProduceResponse.tags");
+            let mut tags = Tags::begin(
+                e,
+                &self.unknown_tagged_fields,
+                "PartitionProduceResponse.tags",
+            );
             if version >= 10 && self.current_leader != LeaderIdAndEpoch::default() {
                 tags.field(e, 0, |e| self.current_leader.encode(e, version))?;
             }
@@ -277,9 +335,16 @@ impl BatchIndexAndErrorMessage {
         let batch_index = d.int32("BatchIndexAndErrorMessage.BatchIndex")?;
         let batch_index_error_message =
             d.nullable_string(flexible, "BatchIndexAndErrorMessage.BatchIndexErrorMessage")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("BatchIndexAndErrorMessage.tags")? } else { UnknownTags::new() };
-        Ok(BatchIndexAndErrorMessage { batch_index, batch_index_error_message, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("BatchIndexAndErrorMessage.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(BatchIndexAndErrorMessage {
+            batch_index,
+            batch_index_error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -292,9 +357,15 @@ impl BatchIndexAndErrorMessage {
             "BatchIndexAndErrorMessage.BatchIndexErrorMessage",
         )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "BatchIndexAndErrorMessage.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "BatchIndexAndErrorMessage.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "BatchIndexAndErrorMessage.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "BatchIndexAndErrorMessage.tags",
+            )?;
         }
         Ok(())
     }
@@ -313,7 +384,11 @@ pub struct LeaderIdAndEpoch {
 
 impl Default for LeaderIdAndEpoch {
     fn default() -> Self {
-        LeaderIdAndEpoch { leader_id: -1, leader_epoch: -1, unknown_tagged_fields: UnknownTags::new() }
+        LeaderIdAndEpoch {
+            leader_id: -1,
+            leader_epoch: -1,
+            unknown_tagged_fields: UnknownTags::new(),
+        }
     }
 }
 
@@ -323,7 +398,11 @@ impl LeaderIdAndEpoch {
         let leader_id = d.int32("LeaderIdAndEpoch.LeaderId")?;
         let leader_epoch = d.int32("LeaderIdAndEpoch.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderIdAndEpoch.tags")?;
-        Ok(LeaderIdAndEpoch { leader_id, leader_epoch, unknown_tagged_fields })
+        Ok(LeaderIdAndEpoch {
+            leader_id,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -362,7 +441,13 @@ impl NodeEndpoint {
         let port = d.int32("NodeEndpoint.Port")?;
         let rack = d.nullable_string(true, "NodeEndpoint.Rack")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, rack, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            rack,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

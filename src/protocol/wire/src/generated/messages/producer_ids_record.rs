@@ -39,7 +39,12 @@ impl Message for ProducerIdsRecord {
         let broker_epoch = d.int64("ProducerIdsRecord.BrokerEpoch")?;
         let next_producer_id = d.int64("ProducerIdsRecord.NextProducerId")?;
         let unknown_tagged_fields = d.unknown_tags("ProducerIdsRecord.tags")?;
-        Ok(ProducerIdsRecord { broker_id, broker_epoch, next_producer_id, unknown_tagged_fields })
+        Ok(ProducerIdsRecord {
+            broker_id,
+            broker_epoch,
+            next_producer_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

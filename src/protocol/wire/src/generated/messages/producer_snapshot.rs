@@ -21,17 +21,24 @@ impl Message for ProducerSnapshot {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let crc = d.uint32("ProducerSnapshot.Crc")?;
-        let producer_entries =
-            d.array(false, "ProducerSnapshot.ProducerEntries", |d| ProducerEntry::decode(d, version))?;
-        Ok(ProducerSnapshot { crc, producer_entries })
+        let producer_entries = d.array(false, "ProducerSnapshot.ProducerEntries", |d| {
+            ProducerEntry::decode(d, version)
+        })?;
+        Ok(ProducerSnapshot {
+            crc,
+            producer_entries,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.uint32(self.crc);
-        e.array(false, &self.producer_entries, "ProducerSnapshot.ProducerEntries", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            false,
+            &self.producer_entries,
+            "ProducerSnapshot.ProducerEntries",
+            |e, it| it.encode(e, version),
+        )?;
         Ok(())
     }
 }

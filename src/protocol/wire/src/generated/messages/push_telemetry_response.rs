@@ -26,7 +26,11 @@ impl Message for PushTelemetryResponse {
         let throttle_time_ms = d.int32("PushTelemetryResponse.ThrottleTimeMs")?;
         let error_code = d.int16("PushTelemetryResponse.ErrorCode")?;
         let unknown_tagged_fields = d.unknown_tags("PushTelemetryResponse.tags")?;
-        Ok(PushTelemetryResponse { throttle_time_ms, error_code, unknown_tagged_fields })
+        Ok(PushTelemetryResponse {
+            throttle_time_ms,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -49,15 +49,28 @@ impl Message for QuorumStateData {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let cluster_id = if version <= 0 { d.string(true, "QuorumStateData.ClusterId")? } else { Str::new() };
+        let cluster_id = if version <= 0 {
+            d.string(true, "QuorumStateData.ClusterId")?
+        } else {
+            Str::new()
+        };
         let leader_id = d.int32("QuorumStateData.LeaderId")?;
         let leader_epoch = d.int32("QuorumStateData.LeaderEpoch")?;
         let voted_id = d.int32("QuorumStateData.VotedId")?;
-        let voted_directory_id =
-            if version >= 1 { d.uuid("QuorumStateData.VotedDirectoryId")? } else { Uuid::ZERO };
-        let applied_offset = if version <= 0 { d.int64("QuorumStateData.AppliedOffset")? } else { 0 };
+        let voted_directory_id = if version >= 1 {
+            d.uuid("QuorumStateData.VotedDirectoryId")?
+        } else {
+            Uuid::ZERO
+        };
+        let applied_offset = if version <= 0 {
+            d.int64("QuorumStateData.AppliedOffset")?
+        } else {
+            0
+        };
         let current_voters = if version <= 0 {
-            d.nullable_array(true, "QuorumStateData.CurrentVoters", |d| Voter::decode(d, version))?
+            d.nullable_array(true, "QuorumStateData.CurrentVoters", |d| {
+                Voter::decode(d, version)
+            })?
         } else {
             Some(Vec::new())
         };
@@ -93,16 +106,22 @@ impl Message for QuorumStateData {
             }
         });
         if version < 1 {
-            e.absent(self.voted_directory_id.is_zero(), "QuorumStateData.VotedDirectoryId")?;
+            e.absent(
+                self.voted_directory_id.is_zero(),
+                "QuorumStateData.VotedDirectoryId",
+            )?;
         }
         if version > 0 {
             e.absent(self.applied_offset == 0, "QuorumStateData.AppliedOffset")?;
         }
 
         if version <= 0 {
-            e.nullable_array(true, &self.current_voters, "QuorumStateData.CurrentVoters", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.nullable_array(
+                true,
+                &self.current_voters,
+                "QuorumStateData.CurrentVoters",
+                |e, it| it.encode(e, version),
+            )?;
         } else {
             e.absent(
                 self.current_voters.as_ref().is_some_and(|it| it.is_empty()),
@@ -128,7 +147,10 @@ impl Voter {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let voter_id = d.int32("Voter.VoterId")?;
         let unknown_tagged_fields = d.unknown_tags("Voter.tags")?;
-        Ok(Voter { voter_id, unknown_tagged_fields })
+        Ok(Voter {
+            voter_id,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

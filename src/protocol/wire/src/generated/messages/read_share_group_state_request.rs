@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::read_share_group_state_response::ReadShareGroupStateResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ReadShareGroupStateRequest`: API 84, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,17 +28,30 @@ impl Message for ReadShareGroupStateRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(true, "ReadShareGroupStateRequest.GroupId")?;
-        let topics =
-            d.array(true, "ReadShareGroupStateRequest.Topics", |d| ReadStateData::decode(d, version))?;
+        let topics = d.array(true, "ReadShareGroupStateRequest.Topics", |d| {
+            ReadStateData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReadShareGroupStateRequest.tags")?;
-        Ok(ReadShareGroupStateRequest { group_id, topics, unknown_tagged_fields })
+        Ok(ReadShareGroupStateRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.group_id, "ReadShareGroupStateRequest.GroupId")?;
-        e.array(true, &self.topics, "ReadShareGroupStateRequest.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ReadShareGroupStateRequest.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "ReadShareGroupStateRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ReadShareGroupStateRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -56,15 +71,26 @@ impl ReadStateData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("ReadStateData.TopicId")?;
-        let partitions = d.array(true, "ReadStateData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "ReadStateData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReadStateData.tags")?;
-        Ok(ReadStateData { topic_id, partitions, unknown_tagged_fields })
+        Ok(ReadStateData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "ReadStateData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "ReadStateData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateData.tags")?;
         Ok(())
     }
@@ -87,7 +113,11 @@ impl PartitionData {
         let partition = d.int32("PartitionData.Partition")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
-        Ok(PartitionData { partition, leader_epoch, unknown_tagged_fields })
+        Ok(PartitionData {
+            partition,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

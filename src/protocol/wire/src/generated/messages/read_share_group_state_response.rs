@@ -22,16 +22,28 @@ impl Message for ReadShareGroupStateResponse {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let results =
-            d.array(true, "ReadShareGroupStateResponse.Results", |d| ReadStateResult::decode(d, version))?;
+        let results = d.array(true, "ReadShareGroupStateResponse.Results", |d| {
+            ReadStateResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReadShareGroupStateResponse.tags")?;
-        Ok(ReadShareGroupStateResponse { results, unknown_tagged_fields })
+        Ok(ReadShareGroupStateResponse {
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.results, "ReadShareGroupStateResponse.Results", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ReadShareGroupStateResponse.tags")?;
+        e.array(
+            true,
+            &self.results,
+            "ReadShareGroupStateResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ReadShareGroupStateResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -51,16 +63,26 @@ impl ReadStateResult {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("ReadStateResult.TopicId")?;
-        let partitions =
-            d.array(true, "ReadStateResult.Partitions", |d| PartitionResult::decode(d, version))?;
+        let partitions = d.array(true, "ReadStateResult.Partitions", |d| {
+            PartitionResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReadStateResult.tags")?;
-        Ok(ReadStateResult { topic_id, partitions, unknown_tagged_fields })
+        Ok(ReadStateResult {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "ReadStateResult.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "ReadStateResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateResult.tags")?;
         Ok(())
     }
@@ -93,8 +115,9 @@ impl PartitionResult {
         let error_message = d.nullable_string(true, "PartitionResult.ErrorMessage")?;
         let state_epoch = d.int32("PartitionResult.StateEpoch")?;
         let start_offset = d.int64("PartitionResult.StartOffset")?;
-        let state_batches =
-            d.array(true, "PartitionResult.StateBatches", |d| StateBatch::decode(d, version))?;
+        let state_batches = d.array(true, "PartitionResult.StateBatches", |d| {
+            StateBatch::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("PartitionResult.tags")?;
         Ok(PartitionResult {
             partition,
@@ -120,7 +143,12 @@ impl PartitionResult {
             w.int64(self.start_offset);
         });
 
-        e.array(true, &self.state_batches, "PartitionResult.StateBatches", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.state_batches,
+            "PartitionResult.StateBatches",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionResult.tags")?;
         Ok(())
     }
@@ -149,7 +177,13 @@ impl StateBatch {
         let delivery_state = d.int8("StateBatch.DeliveryState")?;
         let delivery_count = d.int16("StateBatch.DeliveryCount")?;
         let unknown_tagged_fields = d.unknown_tags("StateBatch.tags")?;
-        Ok(StateBatch { first_offset, last_offset, delivery_state, delivery_count, unknown_tagged_fields })
+        Ok(StateBatch {
+            first_offset,
+            last_offset,
+            delivery_state,
+            delivery_count,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::read_share_group_state_summary_response::ReadShareGroupStateSummaryResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ReadShareGroupStateSummaryRequest`: API 87, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,16 +32,30 @@ impl Message for ReadShareGroupStateSummaryRequest {
             ReadStateSummaryData::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("ReadShareGroupStateSummaryRequest.tags")?;
-        Ok(ReadShareGroupStateSummaryRequest { group_id, topics, unknown_tagged_fields })
+        Ok(ReadShareGroupStateSummaryRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(true, &self.group_id, "ReadShareGroupStateSummaryRequest.GroupId")?;
-        e.array(true, &self.topics, "ReadShareGroupStateSummaryRequest.Topics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ReadShareGroupStateSummaryRequest.tags")?;
+        e.string(
+            true,
+            &self.group_id,
+            "ReadShareGroupStateSummaryRequest.GroupId",
+        )?;
+        e.array(
+            true,
+            &self.topics,
+            "ReadShareGroupStateSummaryRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ReadShareGroupStateSummaryRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -59,16 +75,26 @@ impl ReadStateSummaryData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("ReadStateSummaryData.TopicId")?;
-        let partitions =
-            d.array(true, "ReadStateSummaryData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "ReadStateSummaryData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReadStateSummaryData.tags")?;
-        Ok(ReadStateSummaryData { topic_id, partitions, unknown_tagged_fields })
+        Ok(ReadStateSummaryData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "ReadStateSummaryData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "ReadStateSummaryData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateSummaryData.tags")?;
         Ok(())
     }
@@ -91,7 +117,11 @@ impl PartitionData {
         let partition = d.int32("PartitionData.Partition")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
-        Ok(PartitionData { partition, leader_epoch, unknown_tagged_fields })
+        Ok(PartitionData {
+            partition,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -26,15 +26,24 @@ impl Message for ReadShareGroupStateSummaryResponse {
             ReadStateSummaryResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("ReadShareGroupStateSummaryResponse.tags")?;
-        Ok(ReadShareGroupStateSummaryResponse { results, unknown_tagged_fields })
+        Ok(ReadShareGroupStateSummaryResponse {
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.results, "ReadShareGroupStateSummaryResponse.Results", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ReadShareGroupStateSummaryResponse.tags")?;
+        e.array(
+            true,
+            &self.results,
+            "ReadShareGroupStateSummaryResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ReadShareGroupStateSummaryResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -54,16 +63,26 @@ impl ReadStateSummaryResult {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("ReadStateSummaryResult.TopicId")?;
-        let partitions =
-            d.array(true, "ReadStateSummaryResult.Partitions", |d| PartitionResult::decode(d, version))?;
+        let partitions = d.array(true, "ReadStateSummaryResult.Partitions", |d| {
+            PartitionResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ReadStateSummaryResult.tags")?;
-        Ok(ReadStateSummaryResult { topic_id, partitions, unknown_tagged_fields })
+        Ok(ReadStateSummaryResult {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "ReadStateSummaryResult.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "ReadStateSummaryResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateSummaryResult.tags")?;
         Ok(())
     }
@@ -115,8 +134,11 @@ impl PartitionResult {
         let state_epoch = d.int32("PartitionResult.StateEpoch")?;
         let leader_epoch = d.int32("PartitionResult.LeaderEpoch")?;
         let start_offset = d.int64("PartitionResult.StartOffset")?;
-        let delivery_complete_count =
-            if version >= 1 { d.int32("PartitionResult.DeliveryCompleteCount")? } else { -1 };
+        let delivery_complete_count = if version >= 1 {
+            d.int32("PartitionResult.DeliveryCompleteCount")?
+        } else {
+            -1
+        };
         let unknown_tagged_fields = d.unknown_tags("PartitionResult.tags")?;
         Ok(PartitionResult {
             partition,

@@ -6,7 +6,8 @@
 use milena_types::Uuid;
 
 use crate::{
-    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Str, Tags, UnknownTags,
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Record, Str, Tags,
+    UnknownTags,
 };
 
 /// Kafka's `RegisterBrokerRecord`: record type 0, versions 0 to 4, flexible.
@@ -65,29 +66,49 @@ impl Message for RegisterBrokerRecord {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let broker_id = d.int32("RegisterBrokerRecord.BrokerId")?;
-        let is_migrating_zk_broker =
-            if version >= 2 { d.boolean("RegisterBrokerRecord.IsMigratingZkBroker")? } else { false };
+        let is_migrating_zk_broker = if version >= 2 {
+            d.boolean("RegisterBrokerRecord.IsMigratingZkBroker")?
+        } else {
+            false
+        };
         let incarnation_id = d.uuid("RegisterBrokerRecord.IncarnationId")?;
         let broker_epoch = d.int64("RegisterBrokerRecord.BrokerEpoch")?;
-        let end_points =
-            d.array(true, "RegisterBrokerRecord.EndPoints", |d| BrokerEndpoint::decode(d, version))?;
-        let features =
-            d.array(true, "RegisterBrokerRecord.Features", |d| BrokerFeature::decode(d, version))?;
+        let end_points = d.array(true, "RegisterBrokerRecord.EndPoints", |d| {
+            BrokerEndpoint::decode(d, version)
+        })?;
+        let features = d.array(true, "RegisterBrokerRecord.Features", |d| {
+            BrokerFeature::decode(d, version)
+        })?;
         let rack = d.nullable_string(true, "RegisterBrokerRecord.Rack")?;
         let fenced = d.boolean("RegisterBrokerRecord.Fenced")?;
-        let in_controlled_shutdown =
-            if version >= 1 { d.boolean("RegisterBrokerRecord.InControlledShutdown")? } else { false };
+        let in_controlled_shutdown = if version >= 1 {
+            d.boolean("RegisterBrokerRecord.InControlledShutdown")?
+        } else {
+            false
+        };
         let mut log_dirs = Vec::new();
         let mut cordoned_log_dirs = None;
         let unknown_tagged_fields = d.tags("RegisterBrokerRecord.tags", |d, tag| {
             match tag {
-                0 if version >= 3 => log_dirs = d.numbers(true, "RegisterBrokerRecord.LogDirs", Uuid)?,
-                0 => return Err(d.error("RegisterBrokerRecord.tags", DecodeProblem::TagNotInVersion(0))),
+                0 if version >= 3 => {
+                    log_dirs = d.numbers(true, "RegisterBrokerRecord.LogDirs", Uuid)?
+                }
+                0 => {
+                    return Err(d.error(
+                        "RegisterBrokerRecord.tags",
+                        DecodeProblem::TagNotInVersion(0),
+                    ));
+                }
                 1 if version >= 4 => {
                     cordoned_log_dirs =
                         d.nullable_numbers(true, "RegisterBrokerRecord.CordonedLogDirs", Uuid)?
                 }
-                1 => return Err(d.error("RegisterBrokerRecord.tags", DecodeProblem::TagNotInVersion(1))),
+                1 => {
+                    return Err(d.error(
+                        "RegisterBrokerRecord.tags",
+                        DecodeProblem::TagNotInVersion(1),
+                    ));
+                }
                 _ => return Ok(false),
             }
             Ok(true)
@@ -119,17 +140,33 @@ impl Message for RegisterBrokerRecord {
             w.int64(self.broker_epoch);
         });
         if version < 2 {
-            e.absent(!self.is_migrating_zk_broker, "RegisterBrokerRecord.IsMigratingZkBroker")?;
+            e.absent(
+                !self.is_migrating_zk_broker,
+                "RegisterBrokerRecord.IsMigratingZkBroker",
+            )?;
         }
 
-        e.array(true, &self.end_points, "RegisterBrokerRecord.EndPoints", |e, it| it.encode(e, version))?;
-        e.array(true, &self.features, "RegisterBrokerRecord.Features", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.end_points,
+            "RegisterBrokerRecord.EndPoints",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.features,
+            "RegisterBrokerRecord.Features",
+            |e, it| it.encode(e, version),
+        )?;
         e.nullable_string(true, &self.rack, "RegisterBrokerRecord.Rack")?;
         if version < 3 {
             e.absent(self.log_dirs.is_empty(), "RegisterBrokerRecord.LogDirs")?;
         }
         if version < 4 {
-            e.absent(self.cordoned_log_dirs.is_none(), "RegisterBrokerRecord.CordonedLogDirs")?;
+            e.absent(
+                self.cordoned_log_dirs.is_none(),
+                "RegisterBrokerRecord.CordonedLogDirs",
+            )?;
         }
         e.fixed::<2>(|w| {
             w.boolean(self.fenced);
@@ -138,12 +175,19 @@ impl Message for RegisterBrokerRecord {
             }
         });
         if version < 1 {
-            e.absent(!self.in_controlled_shutdown, "RegisterBrokerRecord.InControlledShutdown")?;
+            e.absent(
+                !self.in_controlled_shutdown,
+                "RegisterBrokerRecord.InControlledShutdown",
+            )?;
         }
 
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "RegisterBrokerRecord.tags");
         if version >= 3 && !self.log_dirs.is_empty() {
-            tags.field(e, 0, |e| e.numbers(true, &self.log_dirs, "RegisterBrokerRecord.LogDirs", |it| it.0))?;
+            tags.field(e, 0, |e| {
+                e.numbers(true, &self.log_dirs, "RegisterBrokerRecord.LogDirs", |it| {
+                    it.0
+                })
+            })?;
         }
         if version >= 4 && self.cordoned_log_dirs.is_some() {
             tags.field(e, 1, |e| {
@@ -183,7 +227,13 @@ impl BrokerEndpoint {
         let port = d.uint16("BrokerEndpoint.Port")?;
         let security_protocol = d.int16("BrokerEndpoint.SecurityProtocol")?;
         let unknown_tagged_fields = d.unknown_tags("BrokerEndpoint.tags")?;
-        Ok(BrokerEndpoint { name, host, port, security_protocol, unknown_tagged_fields })
+        Ok(BrokerEndpoint {
+            name,
+            host,
+            port,
+            security_protocol,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -220,7 +270,12 @@ impl BrokerFeature {
         let min_supported_version = d.int16("BrokerFeature.MinSupportedVersion")?;
         let max_supported_version = d.int16("BrokerFeature.MaxSupportedVersion")?;
         let unknown_tagged_fields = d.unknown_tags("BrokerFeature.tags")?;
-        Ok(BrokerFeature { name, min_supported_version, max_supported_version, unknown_tagged_fields })
+        Ok(BrokerFeature {
+            name,
+            min_supported_version,
+            max_supported_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

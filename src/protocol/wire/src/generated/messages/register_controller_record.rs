@@ -33,10 +33,12 @@ impl Message for RegisterControllerRecord {
         let controller_id = d.int32("RegisterControllerRecord.ControllerId")?;
         let incarnation_id = d.uuid("RegisterControllerRecord.IncarnationId")?;
         let zk_migration_ready = d.boolean("RegisterControllerRecord.ZkMigrationReady")?;
-        let end_points =
-            d.array(true, "RegisterControllerRecord.EndPoints", |d| ControllerEndpoint::decode(d, version))?;
-        let features =
-            d.array(true, "RegisterControllerRecord.Features", |d| ControllerFeature::decode(d, version))?;
+        let end_points = d.array(true, "RegisterControllerRecord.EndPoints", |d| {
+            ControllerEndpoint::decode(d, version)
+        })?;
+        let features = d.array(true, "RegisterControllerRecord.Features", |d| {
+            ControllerFeature::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("RegisterControllerRecord.tags")?;
         Ok(RegisterControllerRecord {
             controller_id,
@@ -56,8 +58,18 @@ impl Message for RegisterControllerRecord {
             w.boolean(self.zk_migration_ready);
         });
 
-        e.array(true, &self.end_points, "RegisterControllerRecord.EndPoints", |e, it| it.encode(e, version))?;
-        e.array(true, &self.features, "RegisterControllerRecord.Features", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.end_points,
+            "RegisterControllerRecord.EndPoints",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.features,
+            "RegisterControllerRecord.Features",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "RegisterControllerRecord.tags")?;
         Ok(())
     }
@@ -86,7 +98,13 @@ impl ControllerEndpoint {
         let port = d.uint16("ControllerEndpoint.Port")?;
         let security_protocol = d.int16("ControllerEndpoint.SecurityProtocol")?;
         let unknown_tagged_fields = d.unknown_tags("ControllerEndpoint.tags")?;
-        Ok(ControllerEndpoint { name, host, port, security_protocol, unknown_tagged_fields })
+        Ok(ControllerEndpoint {
+            name,
+            host,
+            port,
+            security_protocol,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -123,7 +141,12 @@ impl ControllerFeature {
         let min_supported_version = d.int16("ControllerFeature.MinSupportedVersion")?;
         let max_supported_version = d.int16("ControllerFeature.MaxSupportedVersion")?;
         let unknown_tagged_fields = d.unknown_tags("ControllerFeature.tags")?;
-        Ok(ControllerFeature { name, min_supported_version, max_supported_version, unknown_tagged_fields })
+        Ok(ControllerFeature {
+            name,
+            min_supported_version,
+            max_supported_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -49,13 +49,16 @@ impl Message for RemoteLogSegmentMetadataRecord {
         let broker_id = d.int32("RemoteLogSegmentMetadataRecord.BrokerId")?;
         let max_timestamp_ms = d.int64("RemoteLogSegmentMetadataRecord.MaxTimestampMs")?;
         let event_timestamp_ms = d.int64("RemoteLogSegmentMetadataRecord.EventTimestampMs")?;
-        let segment_leader_epochs =
-            d.array(true, "RemoteLogSegmentMetadataRecord.SegmentLeaderEpochs", |d| {
-                SegmentLeaderEpochEntry::decode(d, version)
-            })?;
+        let segment_leader_epochs = d.array(
+            true,
+            "RemoteLogSegmentMetadataRecord.SegmentLeaderEpochs",
+            |d| SegmentLeaderEpochEntry::decode(d, version),
+        )?;
         let segment_size_in_bytes = d.int32("RemoteLogSegmentMetadataRecord.SegmentSizeInBytes")?;
-        let custom_metadata = d.nullable_bytes(true, "RemoteLogSegmentMetadataRecord.CustomMetadata")?;
-        let remote_log_segment_state = d.int8("RemoteLogSegmentMetadataRecord.RemoteLogSegmentState")?;
+        let custom_metadata =
+            d.nullable_bytes(true, "RemoteLogSegmentMetadataRecord.CustomMetadata")?;
+        let remote_log_segment_state =
+            d.int8("RemoteLogSegmentMetadataRecord.RemoteLogSegmentState")?;
         let mut txn_index_empty = false;
         let unknown_tagged_fields = d.tags("RemoteLogSegmentMetadataRecord.tags", |d, tag| {
             match tag {
@@ -98,9 +101,17 @@ impl Message for RemoteLogSegmentMetadataRecord {
             |e, it| it.encode(e, version),
         )?;
         e.int32(self.segment_size_in_bytes);
-        e.nullable_bytes(true, &self.custom_metadata, "RemoteLogSegmentMetadataRecord.CustomMetadata")?;
+        e.nullable_bytes(
+            true,
+            &self.custom_metadata,
+            "RemoteLogSegmentMetadataRecord.CustomMetadata",
+        )?;
         e.int8(self.remote_log_segment_state);
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "RemoteLogSegmentMetadataRecord.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "RemoteLogSegmentMetadataRecord.tags",
+        );
         if self.txn_index_empty {
             tags.field(e, 0, |e| {
                 e.boolean(self.txn_index_empty);
@@ -129,7 +140,11 @@ impl RemoteLogSegmentIdEntry {
         let topic_id_partition = TopicIdPartitionEntry::decode(d, version)?;
         let id = d.uuid("RemoteLogSegmentIdEntry.Id")?;
         let unknown_tagged_fields = d.unknown_tags("RemoteLogSegmentIdEntry.tags")?;
-        Ok(RemoteLogSegmentIdEntry { topic_id_partition, id, unknown_tagged_fields })
+        Ok(RemoteLogSegmentIdEntry {
+            topic_id_partition,
+            id,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -161,7 +176,12 @@ impl TopicIdPartitionEntry {
         let id = d.uuid("TopicIdPartitionEntry.Id")?;
         let partition = d.int32("TopicIdPartitionEntry.Partition")?;
         let unknown_tagged_fields = d.unknown_tags("TopicIdPartitionEntry.tags")?;
-        Ok(TopicIdPartitionEntry { name, id, partition, unknown_tagged_fields })
+        Ok(TopicIdPartitionEntry {
+            name,
+            id,
+            partition,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -194,7 +214,11 @@ impl SegmentLeaderEpochEntry {
         let leader_epoch = d.int32("SegmentLeaderEpochEntry.LeaderEpoch")?;
         let offset = d.int64("SegmentLeaderEpochEntry.Offset")?;
         let unknown_tagged_fields = d.unknown_tags("SegmentLeaderEpochEntry.tags")?;
-        Ok(SegmentLeaderEpochEntry { leader_epoch, offset, unknown_tagged_fields })
+        Ok(SegmentLeaderEpochEntry {
+            leader_epoch,
+            offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

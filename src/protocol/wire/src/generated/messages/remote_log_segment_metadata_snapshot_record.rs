@@ -48,24 +48,33 @@ impl Message for RemoteLogSegmentMetadataSnapshotRecord {
         let end_offset = d.int64("RemoteLogSegmentMetadataSnapshotRecord.EndOffset")?;
         let broker_id = d.int32("RemoteLogSegmentMetadataSnapshotRecord.BrokerId")?;
         let max_timestamp_ms = d.int64("RemoteLogSegmentMetadataSnapshotRecord.MaxTimestampMs")?;
-        let event_timestamp_ms = d.int64("RemoteLogSegmentMetadataSnapshotRecord.EventTimestampMs")?;
-        let segment_leader_epochs =
-            d.array(true, "RemoteLogSegmentMetadataSnapshotRecord.SegmentLeaderEpochs", |d| {
-                SegmentLeaderEpochEntry::decode(d, version)
-            })?;
-        let segment_size_in_bytes = d.int32("RemoteLogSegmentMetadataSnapshotRecord.SegmentSizeInBytes")?;
-        let custom_metadata =
-            d.nullable_bytes(true, "RemoteLogSegmentMetadataSnapshotRecord.CustomMetadata")?;
+        let event_timestamp_ms =
+            d.int64("RemoteLogSegmentMetadataSnapshotRecord.EventTimestampMs")?;
+        let segment_leader_epochs = d.array(
+            true,
+            "RemoteLogSegmentMetadataSnapshotRecord.SegmentLeaderEpochs",
+            |d| SegmentLeaderEpochEntry::decode(d, version),
+        )?;
+        let segment_size_in_bytes =
+            d.int32("RemoteLogSegmentMetadataSnapshotRecord.SegmentSizeInBytes")?;
+        let custom_metadata = d.nullable_bytes(
+            true,
+            "RemoteLogSegmentMetadataSnapshotRecord.CustomMetadata",
+        )?;
         let remote_log_segment_state =
             d.int8("RemoteLogSegmentMetadataSnapshotRecord.RemoteLogSegmentState")?;
         let mut txn_index_empty = false;
-        let unknown_tagged_fields = d.tags("RemoteLogSegmentMetadataSnapshotRecord.tags", |d, tag| {
-            match tag {
-                0 => txn_index_empty = d.boolean("RemoteLogSegmentMetadataSnapshotRecord.TxnIndexEmpty")?,
-                _ => return Ok(false),
-            }
-            Ok(true)
-        })?;
+        let unknown_tagged_fields =
+            d.tags("RemoteLogSegmentMetadataSnapshotRecord.tags", |d, tag| {
+                match tag {
+                    0 => {
+                        txn_index_empty =
+                            d.boolean("RemoteLogSegmentMetadataSnapshotRecord.TxnIndexEmpty")?
+                    }
+                    _ => return Ok(false),
+                }
+                Ok(true)
+            })?;
         Ok(RemoteLogSegmentMetadataSnapshotRecord {
             segment_id,
             start_offset,
@@ -106,8 +115,11 @@ impl Message for RemoteLogSegmentMetadataSnapshotRecord {
             "RemoteLogSegmentMetadataSnapshotRecord.CustomMetadata",
         )?;
         e.int8(self.remote_log_segment_state);
-        let mut tags =
-            Tags::begin(e, &self.unknown_tagged_fields, "RemoteLogSegmentMetadataSnapshotRecord.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "RemoteLogSegmentMetadataSnapshotRecord.tags",
+        );
         if self.txn_index_empty {
             tags.field(e, 0, |e| {
                 e.boolean(self.txn_index_empty);
@@ -136,7 +148,11 @@ impl SegmentLeaderEpochEntry {
         let leader_epoch = d.int32("SegmentLeaderEpochEntry.LeaderEpoch")?;
         let offset = d.int64("SegmentLeaderEpochEntry.Offset")?;
         let unknown_tagged_fields = d.unknown_tags("SegmentLeaderEpochEntry.tags")?;
-        Ok(SegmentLeaderEpochEntry { leader_epoch, offset, unknown_tagged_fields })
+        Ok(SegmentLeaderEpochEntry {
+            leader_epoch,
+            offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

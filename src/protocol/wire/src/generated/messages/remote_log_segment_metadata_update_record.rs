@@ -33,7 +33,8 @@ impl Message for RemoteLogSegmentMetadataUpdateRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let remote_log_segment_id = RemoteLogSegmentIdEntry::decode(d, version)?;
         let broker_id = d.int32("RemoteLogSegmentMetadataUpdateRecord.BrokerId")?;
-        let event_timestamp_ms = d.int64("RemoteLogSegmentMetadataUpdateRecord.EventTimestampMs")?;
+        let event_timestamp_ms =
+            d.int64("RemoteLogSegmentMetadataUpdateRecord.EventTimestampMs")?;
         let custom_metadata =
             d.nullable_bytes(true, "RemoteLogSegmentMetadataUpdateRecord.CustomMetadata")?;
         let remote_log_segment_state =
@@ -57,9 +58,16 @@ impl Message for RemoteLogSegmentMetadataUpdateRecord {
             w.int64(self.event_timestamp_ms);
         });
 
-        e.nullable_bytes(true, &self.custom_metadata, "RemoteLogSegmentMetadataUpdateRecord.CustomMetadata")?;
+        e.nullable_bytes(
+            true,
+            &self.custom_metadata,
+            "RemoteLogSegmentMetadataUpdateRecord.CustomMetadata",
+        )?;
         e.int8(self.remote_log_segment_state);
-        e.unknown_tags(&self.unknown_tagged_fields, "RemoteLogSegmentMetadataUpdateRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "RemoteLogSegmentMetadataUpdateRecord.tags",
+        )?;
         Ok(())
     }
 }
@@ -81,7 +89,11 @@ impl RemoteLogSegmentIdEntry {
         let topic_id_partition = TopicIdPartitionEntry::decode(d, version)?;
         let id = d.uuid("RemoteLogSegmentIdEntry.Id")?;
         let unknown_tagged_fields = d.unknown_tags("RemoteLogSegmentIdEntry.tags")?;
-        Ok(RemoteLogSegmentIdEntry { topic_id_partition, id, unknown_tagged_fields })
+        Ok(RemoteLogSegmentIdEntry {
+            topic_id_partition,
+            id,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -113,7 +125,12 @@ impl TopicIdPartitionEntry {
         let id = d.uuid("TopicIdPartitionEntry.Id")?;
         let partition = d.int32("TopicIdPartitionEntry.Partition")?;
         let unknown_tagged_fields = d.unknown_tags("TopicIdPartitionEntry.tags")?;
-        Ok(TopicIdPartitionEntry { name, id, partition, unknown_tagged_fields })
+        Ok(TopicIdPartitionEntry {
+            name,
+            id,
+            partition,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -54,7 +54,10 @@ impl Message for RemotePartitionDeleteMetadataRecord {
             w.int8(self.remote_partition_delete_state);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "RemotePartitionDeleteMetadataRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "RemotePartitionDeleteMetadataRecord.tags",
+        )?;
         Ok(())
     }
 }
@@ -79,7 +82,12 @@ impl TopicIdPartitionEntry {
         let id = d.uuid("TopicIdPartitionEntry.Id")?;
         let partition = d.int32("TopicIdPartitionEntry.Partition")?;
         let unknown_tagged_fields = d.unknown_tags("TopicIdPartitionEntry.tags")?;
-        Ok(TopicIdPartitionEntry { name, id, partition, unknown_tagged_fields })
+        Ok(TopicIdPartitionEntry {
+            name,
+            id,
+            partition,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -24,13 +24,19 @@ impl Message for RemoveAccessControlEntryRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let id = d.uuid("RemoveAccessControlEntryRecord.Id")?;
         let unknown_tagged_fields = d.unknown_tags("RemoveAccessControlEntryRecord.tags")?;
-        Ok(RemoveAccessControlEntryRecord { id, unknown_tagged_fields })
+        Ok(RemoveAccessControlEntryRecord {
+            id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.uuid(self.id);
-        e.unknown_tags(&self.unknown_tagged_fields, "RemoveAccessControlEntryRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "RemoveAccessControlEntryRecord.tags",
+        )?;
         Ok(())
     }
 }

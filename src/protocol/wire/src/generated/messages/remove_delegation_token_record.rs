@@ -22,13 +22,19 @@ impl Message for RemoveDelegationTokenRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let token_id = d.string(true, "RemoveDelegationTokenRecord.TokenId")?;
         let unknown_tagged_fields = d.unknown_tags("RemoveDelegationTokenRecord.tags")?;
-        Ok(RemoveDelegationTokenRecord { token_id, unknown_tagged_fields })
+        Ok(RemoveDelegationTokenRecord {
+            token_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.token_id, "RemoveDelegationTokenRecord.TokenId")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "RemoveDelegationTokenRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "RemoveDelegationTokenRecord.tags",
+        )?;
         Ok(())
     }
 }

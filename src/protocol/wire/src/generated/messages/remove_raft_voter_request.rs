@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::remove_raft_voter_response::RemoveRaftVoterResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `RemoveRaftVoterRequest`: API 81, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,7 +44,12 @@ impl Message for RemoveRaftVoterRequest {
         let voter_id = d.int32("RemoveRaftVoterRequest.VoterId")?;
         let voter_directory_id = d.uuid("RemoveRaftVoterRequest.VoterDirectoryId")?;
         let unknown_tagged_fields = d.unknown_tags("RemoveRaftVoterRequest.tags")?;
-        Ok(RemoveRaftVoterRequest { cluster_id, voter_id, voter_directory_id, unknown_tagged_fields })
+        Ok(RemoveRaftVoterRequest {
+            cluster_id,
+            voter_id,
+            voter_directory_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

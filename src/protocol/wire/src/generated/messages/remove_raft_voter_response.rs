@@ -40,7 +40,12 @@ impl Message for RemoveRaftVoterResponse {
         let error_code = d.int16("RemoveRaftVoterResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "RemoveRaftVoterResponse.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("RemoveRaftVoterResponse.tags")?;
-        Ok(RemoveRaftVoterResponse { throttle_time_ms, error_code, error_message, unknown_tagged_fields })
+        Ok(RemoveRaftVoterResponse {
+            throttle_time_ms,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -50,7 +55,11 @@ impl Message for RemoveRaftVoterResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "RemoveRaftVoterResponse.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "RemoveRaftVoterResponse.ErrorMessage",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "RemoveRaftVoterResponse.tags")?;
         Ok(())
     }

@@ -24,7 +24,10 @@ impl Message for RemoveTopicRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let topic_id = d.uuid("RemoveTopicRecord.TopicId")?;
         let unknown_tagged_fields = d.unknown_tags("RemoveTopicRecord.tags")?;
-        Ok(RemoveTopicRecord { topic_id, unknown_tagged_fields })
+        Ok(RemoveTopicRecord {
+            topic_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -25,14 +25,21 @@ impl Message for RemoveUserScramCredentialRecord {
         let name = d.string(true, "RemoveUserScramCredentialRecord.Name")?;
         let mechanism = d.int8("RemoveUserScramCredentialRecord.Mechanism")?;
         let unknown_tagged_fields = d.unknown_tags("RemoveUserScramCredentialRecord.tags")?;
-        Ok(RemoveUserScramCredentialRecord { name, mechanism, unknown_tagged_fields })
+        Ok(RemoveUserScramCredentialRecord {
+            name,
+            mechanism,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.name, "RemoveUserScramCredentialRecord.Name")?;
         e.int8(self.mechanism);
-        e.unknown_tags(&self.unknown_tagged_fields, "RemoveUserScramCredentialRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "RemoveUserScramCredentialRecord.tags",
+        )?;
         Ok(())
     }
 }

@@ -28,9 +28,16 @@ impl Message for RenewDelegationTokenRequest {
         let flexible = version >= 2;
         let hmac = d.bytes(flexible, "RenewDelegationTokenRequest.Hmac")?;
         let renew_period_ms = d.int64("RenewDelegationTokenRequest.RenewPeriodMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("RenewDelegationTokenRequest.tags")? } else { UnknownTags::new() };
-        Ok(RenewDelegationTokenRequest { hmac, renew_period_ms, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("RenewDelegationTokenRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(RenewDelegationTokenRequest {
+            hmac,
+            renew_period_ms,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -39,9 +46,15 @@ impl Message for RenewDelegationTokenRequest {
         e.bytes(flexible, &self.hmac, "RenewDelegationTokenRequest.Hmac")?;
         e.int64(self.renew_period_ms);
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "RenewDelegationTokenRequest.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "RenewDelegationTokenRequest.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "RenewDelegationTokenRequest.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "RenewDelegationTokenRequest.tags",
+            )?;
         }
         Ok(())
     }

@@ -29,8 +29,11 @@ impl Message for RenewDelegationTokenResponse {
         let error_code = d.int16("RenewDelegationTokenResponse.ErrorCode")?;
         let expiry_timestamp_ms = d.int64("RenewDelegationTokenResponse.ExpiryTimestampMs")?;
         let throttle_time_ms = d.int32("RenewDelegationTokenResponse.ThrottleTimeMs")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("RenewDelegationTokenResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("RenewDelegationTokenResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(RenewDelegationTokenResponse {
             error_code,
             expiry_timestamp_ms,
@@ -49,9 +52,15 @@ impl Message for RenewDelegationTokenResponse {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "RenewDelegationTokenResponse.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "RenewDelegationTokenResponse.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "RenewDelegationTokenResponse.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "RenewDelegationTokenResponse.tags",
+            )?;
         }
         Ok(())
     }

@@ -43,8 +43,11 @@ impl Message for RequestHeader {
         let request_api_version = d.int16("RequestHeader.RequestApiVersion")?;
         let correlation_id = d.int32("RequestHeader.CorrelationId")?;
         let client_id = d.nullable_string(false, "RequestHeader.ClientId")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("RequestHeader.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("RequestHeader.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(RequestHeader {
             request_api_key,
             request_api_version,

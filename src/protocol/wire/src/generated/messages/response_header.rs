@@ -22,9 +22,15 @@ impl Message for ResponseHeader {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         let correlation_id = d.int32("ResponseHeader.CorrelationId")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("ResponseHeader.tags")? } else { UnknownTags::new() };
-        Ok(ResponseHeader { correlation_id, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("ResponseHeader.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(ResponseHeader {
+            correlation_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

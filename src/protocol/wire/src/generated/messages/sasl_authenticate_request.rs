@@ -25,15 +25,25 @@ impl Message for SaslAuthenticateRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         let auth_bytes = d.bytes(flexible, "SaslAuthenticateRequest.AuthBytes")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("SaslAuthenticateRequest.tags")? } else { UnknownTags::new() };
-        Ok(SaslAuthenticateRequest { auth_bytes, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("SaslAuthenticateRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(SaslAuthenticateRequest {
+            auth_bytes,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
-        e.bytes(flexible, &self.auth_bytes, "SaslAuthenticateRequest.AuthBytes")?;
+        e.bytes(
+            flexible,
+            &self.auth_bytes,
+            "SaslAuthenticateRequest.AuthBytes",
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "SaslAuthenticateRequest.tags")?;
         } else {

@@ -45,10 +45,16 @@ impl Message for SaslAuthenticateResponse {
         let error_code = d.int16("SaslAuthenticateResponse.ErrorCode")?;
         let error_message = d.nullable_string(flexible, "SaslAuthenticateResponse.ErrorMessage")?;
         let auth_bytes = d.bytes(flexible, "SaslAuthenticateResponse.AuthBytes")?;
-        let session_lifetime_ms =
-            if version >= 1 { d.int64("SaslAuthenticateResponse.SessionLifetimeMs")? } else { 0 };
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("SaslAuthenticateResponse.tags")? } else { UnknownTags::new() };
+        let session_lifetime_ms = if version >= 1 {
+            d.int64("SaslAuthenticateResponse.SessionLifetimeMs")?
+        } else {
+            0
+        };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("SaslAuthenticateResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(SaslAuthenticateResponse {
             error_code,
             error_message,
@@ -62,8 +68,16 @@ impl Message for SaslAuthenticateResponse {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 2;
         e.int16(self.error_code);
-        e.nullable_string(flexible, &self.error_message, "SaslAuthenticateResponse.ErrorMessage")?;
-        e.bytes(flexible, &self.auth_bytes, "SaslAuthenticateResponse.AuthBytes")?;
+        e.nullable_string(
+            flexible,
+            &self.error_message,
+            "SaslAuthenticateResponse.ErrorMessage",
+        )?;
+        e.bytes(
+            flexible,
+            &self.auth_bytes,
+            "SaslAuthenticateResponse.AuthBytes",
+        )?;
         if version >= 1 {
             e.int64(self.session_lifetime_ms);
         }

@@ -24,15 +24,21 @@ impl Message for SaslHandshakeResponse {
         let mechanisms = d.array(false, "SaslHandshakeResponse.Mechanisms", |d| {
             d.string(false, "SaslHandshakeResponse.Mechanisms")
         })?;
-        Ok(SaslHandshakeResponse { error_code, mechanisms })
+        Ok(SaslHandshakeResponse {
+            error_code,
+            mechanisms,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int16(self.error_code);
-        e.array(false, &self.mechanisms, "SaslHandshakeResponse.Mechanisms", |e, it| {
-            e.string(false, it, "SaslHandshakeResponse.Mechanisms")
-        })?;
+        e.array(
+            false,
+            &self.mechanisms,
+            "SaslHandshakeResponse.Mechanisms",
+            |e, it| e.string(false, it, "SaslHandshakeResponse.Mechanisms"),
+        )?;
         Ok(())
     }
 }

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::share_acknowledge_response::ShareAcknowledgeResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ShareAcknowledgeRequest`: API 79, versions 1 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,10 +50,14 @@ impl Message for ShareAcknowledgeRequest {
         let group_id = d.nullable_string(true, "ShareAcknowledgeRequest.GroupId")?;
         let member_id = d.nullable_string(true, "ShareAcknowledgeRequest.MemberId")?;
         let share_session_epoch = d.int32("ShareAcknowledgeRequest.ShareSessionEpoch")?;
-        let is_renew_ack =
-            if version >= 2 { d.boolean("ShareAcknowledgeRequest.IsRenewAck")? } else { false };
-        let topics =
-            d.array(true, "ShareAcknowledgeRequest.Topics", |d| AcknowledgeTopic::decode(d, version))?;
+        let is_renew_ack = if version >= 2 {
+            d.boolean("ShareAcknowledgeRequest.IsRenewAck")?
+        } else {
+            false
+        };
+        let topics = d.array(true, "ShareAcknowledgeRequest.Topics", |d| {
+            AcknowledgeTopic::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareAcknowledgeRequest.tags")?;
         Ok(ShareAcknowledgeRequest {
             group_id,
@@ -77,7 +83,12 @@ impl Message for ShareAcknowledgeRequest {
             e.absent(!self.is_renew_ack, "ShareAcknowledgeRequest.IsRenewAck")?;
         }
 
-        e.array(true, &self.topics, "ShareAcknowledgeRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "ShareAcknowledgeRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareAcknowledgeRequest.tags")?;
         Ok(())
     }
@@ -98,16 +109,26 @@ impl AcknowledgeTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("AcknowledgeTopic.TopicId")?;
-        let partitions =
-            d.array(true, "AcknowledgeTopic.Partitions", |d| AcknowledgePartition::decode(d, version))?;
+        let partitions = d.array(true, "AcknowledgeTopic.Partitions", |d| {
+            AcknowledgePartition::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("AcknowledgeTopic.tags")?;
-        Ok(AcknowledgeTopic { topic_id, partitions, unknown_tagged_fields })
+        Ok(AcknowledgeTopic {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "AcknowledgeTopic.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "AcknowledgeTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AcknowledgeTopic.tags")?;
         Ok(())
     }
@@ -128,11 +149,16 @@ impl AcknowledgePartition {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("AcknowledgePartition.PartitionIndex")?;
-        let acknowledgement_batches = d.array(true, "AcknowledgePartition.AcknowledgementBatches", |d| {
-            AcknowledgementBatch::decode(d, version)
-        })?;
+        let acknowledgement_batches =
+            d.array(true, "AcknowledgePartition.AcknowledgementBatches", |d| {
+                AcknowledgementBatch::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("AcknowledgePartition.tags")?;
-        Ok(AcknowledgePartition { partition_index, acknowledgement_batches, unknown_tagged_fields })
+        Ok(AcknowledgePartition {
+            partition_index,
+            acknowledgement_batches,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -167,10 +193,18 @@ impl AcknowledgementBatch {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let first_offset = d.int64("AcknowledgementBatch.FirstOffset")?;
         let last_offset = d.int64("AcknowledgementBatch.LastOffset")?;
-        let acknowledge_types =
-            d.numbers(true, "AcknowledgementBatch.AcknowledgeTypes", i8::from_be_bytes)?;
+        let acknowledge_types = d.numbers(
+            true,
+            "AcknowledgementBatch.AcknowledgeTypes",
+            i8::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("AcknowledgementBatch.tags")?;
-        Ok(AcknowledgementBatch { first_offset, last_offset, acknowledge_types, unknown_tagged_fields })
+        Ok(AcknowledgementBatch {
+            first_offset,
+            last_offset,
+            acknowledge_types,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -180,7 +214,12 @@ impl AcknowledgementBatch {
             w.int64(self.last_offset);
         });
 
-        e.numbers(true, &self.acknowledge_types, "AcknowledgementBatch.AcknowledgeTypes", i8::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.acknowledge_types,
+            "AcknowledgementBatch.AcknowledgeTypes",
+            i8::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AcknowledgementBatch.tags")?;
         Ok(())
     }

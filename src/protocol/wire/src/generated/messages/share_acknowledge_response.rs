@@ -36,13 +36,17 @@ impl Message for ShareAcknowledgeResponse {
         let throttle_time_ms = d.int32("ShareAcknowledgeResponse.ThrottleTimeMs")?;
         let error_code = d.int16("ShareAcknowledgeResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "ShareAcknowledgeResponse.ErrorMessage")?;
-        let acquisition_lock_timeout_ms =
-            if version >= 2 { d.int32("ShareAcknowledgeResponse.AcquisitionLockTimeoutMs")? } else { 0 };
+        let acquisition_lock_timeout_ms = if version >= 2 {
+            d.int32("ShareAcknowledgeResponse.AcquisitionLockTimeoutMs")?
+        } else {
+            0
+        };
         let responses = d.array(true, "ShareAcknowledgeResponse.Responses", |d| {
             ShareAcknowledgeTopicResponse::decode(d, version)
         })?;
-        let node_endpoints =
-            d.array(true, "ShareAcknowledgeResponse.NodeEndpoints", |d| NodeEndpoint::decode(d, version))?;
+        let node_endpoints = d.array(true, "ShareAcknowledgeResponse.NodeEndpoints", |d| {
+            NodeEndpoint::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareAcknowledgeResponse.tags")?;
         Ok(ShareAcknowledgeResponse {
             throttle_time_ms,
@@ -62,14 +66,26 @@ impl Message for ShareAcknowledgeResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "ShareAcknowledgeResponse.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "ShareAcknowledgeResponse.ErrorMessage",
+        )?;
         if version >= 2 {
             e.int32(self.acquisition_lock_timeout_ms);
         }
-        e.array(true, &self.responses, "ShareAcknowledgeResponse.Responses", |e, it| it.encode(e, version))?;
-        e.array(true, &self.node_endpoints, "ShareAcknowledgeResponse.NodeEndpoints", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.responses,
+            "ShareAcknowledgeResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.node_endpoints,
+            "ShareAcknowledgeResponse.NodeEndpoints",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareAcknowledgeResponse.tags")?;
         Ok(())
     }
@@ -90,19 +106,30 @@ impl ShareAcknowledgeTopicResponse {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("ShareAcknowledgeTopicResponse.TopicId")?;
-        let partitions =
-            d.array(true, "ShareAcknowledgeTopicResponse.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "ShareAcknowledgeTopicResponse.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareAcknowledgeTopicResponse.tags")?;
-        Ok(ShareAcknowledgeTopicResponse { topic_id, partitions, unknown_tagged_fields })
+        Ok(ShareAcknowledgeTopicResponse {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "ShareAcknowledgeTopicResponse.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareAcknowledgeTopicResponse.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "ShareAcknowledgeTopicResponse.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareAcknowledgeTopicResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -170,7 +197,11 @@ impl LeaderIdAndEpoch {
         let leader_id = d.int32("LeaderIdAndEpoch.LeaderId")?;
         let leader_epoch = d.int32("LeaderIdAndEpoch.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderIdAndEpoch.tags")?;
-        Ok(LeaderIdAndEpoch { leader_id, leader_epoch, unknown_tagged_fields })
+        Ok(LeaderIdAndEpoch {
+            leader_id,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -208,7 +239,13 @@ impl NodeEndpoint {
         let port = d.int32("NodeEndpoint.Port")?;
         let rack = d.nullable_string(true, "NodeEndpoint.Rack")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, rack, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            rack,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

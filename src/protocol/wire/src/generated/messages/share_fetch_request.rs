@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::share_fetch_response::ShareFetchResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ShareFetchRequest`: API 78, versions 1 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -75,11 +77,23 @@ impl Message for ShareFetchRequest {
         let max_bytes = d.int32("ShareFetchRequest.MaxBytes")?;
         let max_records = d.int32("ShareFetchRequest.MaxRecords")?;
         let batch_size = d.int32("ShareFetchRequest.BatchSize")?;
-        let share_acquire_mode = if version >= 2 { d.int8("ShareFetchRequest.ShareAcquireMode")? } else { 0 };
-        let is_renew_ack = if version >= 2 { d.boolean("ShareFetchRequest.IsRenewAck")? } else { false };
-        let topics = d.array(true, "ShareFetchRequest.Topics", |d| FetchTopic::decode(d, version))?;
+        let share_acquire_mode = if version >= 2 {
+            d.int8("ShareFetchRequest.ShareAcquireMode")?
+        } else {
+            0
+        };
+        let is_renew_ack = if version >= 2 {
+            d.boolean("ShareFetchRequest.IsRenewAck")?
+        } else {
+            false
+        };
+        let topics = d.array(true, "ShareFetchRequest.Topics", |d| {
+            FetchTopic::decode(d, version)
+        })?;
         let forgotten_topics_data =
-            d.array(true, "ShareFetchRequest.ForgottenTopicsData", |d| ForgottenTopic::decode(d, version))?;
+            d.array(true, "ShareFetchRequest.ForgottenTopicsData", |d| {
+                ForgottenTopic::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("ShareFetchRequest.tags")?;
         Ok(ShareFetchRequest {
             group_id,
@@ -120,10 +134,15 @@ impl Message for ShareFetchRequest {
             e.absent(!self.is_renew_ack, "ShareFetchRequest.IsRenewAck")?;
         }
 
-        e.array(true, &self.topics, "ShareFetchRequest.Topics", |e, it| it.encode(e, version))?;
-        e.array(true, &self.forgotten_topics_data, "ShareFetchRequest.ForgottenTopicsData", |e, it| {
+        e.array(true, &self.topics, "ShareFetchRequest.Topics", |e, it| {
             it.encode(e, version)
         })?;
+        e.array(
+            true,
+            &self.forgotten_topics_data,
+            "ShareFetchRequest.ForgottenTopicsData",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareFetchRequest.tags")?;
         Ok(())
     }
@@ -144,15 +163,23 @@ impl FetchTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("FetchTopic.TopicId")?;
-        let partitions = d.array(true, "FetchTopic.Partitions", |d| FetchPartition::decode(d, version))?;
+        let partitions = d.array(true, "FetchTopic.Partitions", |d| {
+            FetchPartition::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("FetchTopic.tags")?;
-        Ok(FetchTopic { topic_id, partitions, unknown_tagged_fields })
+        Ok(FetchTopic {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "FetchTopic.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "FetchTopic.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "FetchTopic.tags")?;
         Ok(())
     }
@@ -173,19 +200,27 @@ impl FetchPartition {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let partition_index = d.int32("FetchPartition.PartitionIndex")?;
-        let acknowledgement_batches = d.array(true, "FetchPartition.AcknowledgementBatches", |d| {
-            AcknowledgementBatch::decode(d, version)
-        })?;
+        let acknowledgement_batches =
+            d.array(true, "FetchPartition.AcknowledgementBatches", |d| {
+                AcknowledgementBatch::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("FetchPartition.tags")?;
-        Ok(FetchPartition { partition_index, acknowledgement_batches, unknown_tagged_fields })
+        Ok(FetchPartition {
+            partition_index,
+            acknowledgement_batches,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int32(self.partition_index);
-        e.array(true, &self.acknowledgement_batches, "FetchPartition.AcknowledgementBatches", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.acknowledgement_batches,
+            "FetchPartition.AcknowledgementBatches",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "FetchPartition.tags")?;
         Ok(())
     }
@@ -209,10 +244,18 @@ impl AcknowledgementBatch {
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let first_offset = d.int64("AcknowledgementBatch.FirstOffset")?;
         let last_offset = d.int64("AcknowledgementBatch.LastOffset")?;
-        let acknowledge_types =
-            d.numbers(true, "AcknowledgementBatch.AcknowledgeTypes", i8::from_be_bytes)?;
+        let acknowledge_types = d.numbers(
+            true,
+            "AcknowledgementBatch.AcknowledgeTypes",
+            i8::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("AcknowledgementBatch.tags")?;
-        Ok(AcknowledgementBatch { first_offset, last_offset, acknowledge_types, unknown_tagged_fields })
+        Ok(AcknowledgementBatch {
+            first_offset,
+            last_offset,
+            acknowledge_types,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -222,7 +265,12 @@ impl AcknowledgementBatch {
             w.int64(self.last_offset);
         });
 
-        e.numbers(true, &self.acknowledge_types, "AcknowledgementBatch.AcknowledgeTypes", i8::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.acknowledge_types,
+            "AcknowledgementBatch.AcknowledgeTypes",
+            i8::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AcknowledgementBatch.tags")?;
         Ok(())
     }
@@ -245,13 +293,22 @@ impl ForgottenTopic {
         let topic_id = d.uuid("ForgottenTopic.TopicId")?;
         let partitions = d.numbers(true, "ForgottenTopic.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("ForgottenTopic.tags")?;
-        Ok(ForgottenTopic { topic_id, partitions, unknown_tagged_fields })
+        Ok(ForgottenTopic {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "ForgottenTopic.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "ForgottenTopic.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ForgottenTopic.tags")?;
         Ok(())
     }

@@ -40,8 +40,9 @@ impl Message for ShareFetchResponse {
         let responses = d.array(true, "ShareFetchResponse.Responses", |d| {
             ShareFetchableTopicResponse::decode(d, version)
         })?;
-        let node_endpoints =
-            d.array(true, "ShareFetchResponse.NodeEndpoints", |d| NodeEndpoint::decode(d, version))?;
+        let node_endpoints = d.array(true, "ShareFetchResponse.NodeEndpoints", |d| {
+            NodeEndpoint::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareFetchResponse.tags")?;
         Ok(ShareFetchResponse {
             throttle_time_ms,
@@ -63,10 +64,18 @@ impl Message for ShareFetchResponse {
 
         e.nullable_string(true, &self.error_message, "ShareFetchResponse.ErrorMessage")?;
         e.int32(self.acquisition_lock_timeout_ms);
-        e.array(true, &self.responses, "ShareFetchResponse.Responses", |e, it| it.encode(e, version))?;
-        e.array(true, &self.node_endpoints, "ShareFetchResponse.NodeEndpoints", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.responses,
+            "ShareFetchResponse.Responses",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.node_endpoints,
+            "ShareFetchResponse.NodeEndpoints",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareFetchResponse.tags")?;
         Ok(())
     }
@@ -87,19 +96,30 @@ impl ShareFetchableTopicResponse {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("ShareFetchableTopicResponse.TopicId")?;
-        let partitions =
-            d.array(true, "ShareFetchableTopicResponse.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "ShareFetchableTopicResponse.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareFetchableTopicResponse.tags")?;
-        Ok(ShareFetchableTopicResponse { topic_id, partitions, unknown_tagged_fields })
+        Ok(ShareFetchableTopicResponse {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "ShareFetchableTopicResponse.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareFetchableTopicResponse.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "ShareFetchableTopicResponse.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareFetchableTopicResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -134,11 +154,13 @@ impl PartitionData {
         let error_code = d.int16("PartitionData.ErrorCode")?;
         let error_message = d.nullable_string(true, "PartitionData.ErrorMessage")?;
         let acknowledge_error_code = d.int16("PartitionData.AcknowledgeErrorCode")?;
-        let acknowledge_error_message = d.nullable_string(true, "PartitionData.AcknowledgeErrorMessage")?;
+        let acknowledge_error_message =
+            d.nullable_string(true, "PartitionData.AcknowledgeErrorMessage")?;
         let current_leader = LeaderIdAndEpoch::decode(d, version)?;
         let records = d.records(true, "PartitionData.Records")?;
-        let acquired_records =
-            d.array(true, "PartitionData.AcquiredRecords", |d| AcquiredRecords::decode(d, version))?;
+        let acquired_records = d.array(true, "PartitionData.AcquiredRecords", |d| {
+            AcquiredRecords::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
         Ok(PartitionData {
             partition_index,
@@ -162,12 +184,19 @@ impl PartitionData {
 
         e.nullable_string(true, &self.error_message, "PartitionData.ErrorMessage")?;
         e.int16(self.acknowledge_error_code);
-        e.nullable_string(true, &self.acknowledge_error_message, "PartitionData.AcknowledgeErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.acknowledge_error_message,
+            "PartitionData.AcknowledgeErrorMessage",
+        )?;
         self.current_leader.encode(e, version)?;
         e.records(true, &self.records, "PartitionData.Records")?;
-        e.array(true, &self.acquired_records, "PartitionData.AcquiredRecords", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.acquired_records,
+            "PartitionData.AcquiredRecords",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
         Ok(())
     }
@@ -190,7 +219,11 @@ impl LeaderIdAndEpoch {
         let leader_id = d.int32("LeaderIdAndEpoch.LeaderId")?;
         let leader_epoch = d.int32("LeaderIdAndEpoch.LeaderEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("LeaderIdAndEpoch.tags")?;
-        Ok(LeaderIdAndEpoch { leader_id, leader_epoch, unknown_tagged_fields })
+        Ok(LeaderIdAndEpoch {
+            leader_id,
+            leader_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -225,7 +258,12 @@ impl AcquiredRecords {
         let last_offset = d.int64("AcquiredRecords.LastOffset")?;
         let delivery_count = d.int16("AcquiredRecords.DeliveryCount")?;
         let unknown_tagged_fields = d.unknown_tags("AcquiredRecords.tags")?;
-        Ok(AcquiredRecords { first_offset, last_offset, delivery_count, unknown_tagged_fields })
+        Ok(AcquiredRecords {
+            first_offset,
+            last_offset,
+            delivery_count,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -264,7 +302,13 @@ impl NodeEndpoint {
         let port = d.int32("NodeEndpoint.Port")?;
         let rack = d.nullable_string(true, "NodeEndpoint.Rack")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, rack, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            rack,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -22,13 +22,24 @@ impl Message for ShareGroupCurrentMemberAssignmentKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ShareGroupCurrentMemberAssignmentKey.GroupId")?;
         let member_id = d.string(false, "ShareGroupCurrentMemberAssignmentKey.MemberId")?;
-        Ok(ShareGroupCurrentMemberAssignmentKey { group_id, member_id })
+        Ok(ShareGroupCurrentMemberAssignmentKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ShareGroupCurrentMemberAssignmentKey.GroupId")?;
-        e.string(false, &self.member_id, "ShareGroupCurrentMemberAssignmentKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ShareGroupCurrentMemberAssignmentKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "ShareGroupCurrentMemberAssignmentKey.MemberId",
+        )?;
         Ok(())
     }
 }

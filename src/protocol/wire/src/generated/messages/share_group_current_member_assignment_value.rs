@@ -30,13 +30,16 @@ impl Message for ShareGroupCurrentMemberAssignmentValue {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let member_epoch = d.int32("ShareGroupCurrentMemberAssignmentValue.MemberEpoch")?;
-        let previous_member_epoch = d.int32("ShareGroupCurrentMemberAssignmentValue.PreviousMemberEpoch")?;
+        let previous_member_epoch =
+            d.int32("ShareGroupCurrentMemberAssignmentValue.PreviousMemberEpoch")?;
         let state = d.int8("ShareGroupCurrentMemberAssignmentValue.State")?;
-        let assigned_partitions =
-            d.array(true, "ShareGroupCurrentMemberAssignmentValue.AssignedPartitions", |d| {
-                TopicPartitions::decode(d, version)
-            })?;
-        let unknown_tagged_fields = d.unknown_tags("ShareGroupCurrentMemberAssignmentValue.tags")?;
+        let assigned_partitions = d.array(
+            true,
+            "ShareGroupCurrentMemberAssignmentValue.AssignedPartitions",
+            |d| TopicPartitions::decode(d, version),
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("ShareGroupCurrentMemberAssignmentValue.tags")?;
         Ok(ShareGroupCurrentMemberAssignmentValue {
             member_epoch,
             previous_member_epoch,
@@ -60,7 +63,10 @@ impl Message for ShareGroupCurrentMemberAssignmentValue {
             "ShareGroupCurrentMemberAssignmentValue.AssignedPartitions",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupCurrentMemberAssignmentValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupCurrentMemberAssignmentValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -82,13 +88,22 @@ impl TopicPartitions {
         let topic_id = d.uuid("TopicPartitions.TopicId")?;
         let partitions = d.numbers(true, "TopicPartitions.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitions.tags")?;
-        Ok(TopicPartitions { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         Ok(())
     }

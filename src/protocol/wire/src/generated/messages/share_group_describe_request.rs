@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::share_group_describe_response::ShareGroupDescribeResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ShareGroupDescribeRequest`: API 77, version 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -29,16 +31,26 @@ impl Message for ShareGroupDescribeRequest {
         let include_authorized_operations =
             d.boolean("ShareGroupDescribeRequest.IncludeAuthorizedOperations")?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupDescribeRequest.tags")?;
-        Ok(ShareGroupDescribeRequest { group_ids, include_authorized_operations, unknown_tagged_fields })
+        Ok(ShareGroupDescribeRequest {
+            group_ids,
+            include_authorized_operations,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.group_ids, "ShareGroupDescribeRequest.GroupIds", |e, it| {
-            e.string(true, it, "ShareGroupDescribeRequest.GroupIds")
-        })?;
+        e.array(
+            true,
+            &self.group_ids,
+            "ShareGroupDescribeRequest.GroupIds",
+            |e, it| e.string(true, it, "ShareGroupDescribeRequest.GroupIds"),
+        )?;
         e.boolean(self.include_authorized_operations);
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupDescribeRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupDescribeRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -26,17 +26,30 @@ impl Message for ShareGroupDescribeResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("ShareGroupDescribeResponse.ThrottleTimeMs")?;
-        let groups =
-            d.array(true, "ShareGroupDescribeResponse.Groups", |d| DescribedGroup::decode(d, version))?;
+        let groups = d.array(true, "ShareGroupDescribeResponse.Groups", |d| {
+            DescribedGroup::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupDescribeResponse.tags")?;
-        Ok(ShareGroupDescribeResponse { throttle_time_ms, groups, unknown_tagged_fields })
+        Ok(ShareGroupDescribeResponse {
+            throttle_time_ms,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.groups, "ShareGroupDescribeResponse.Groups", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupDescribeResponse.tags")?;
+        e.array(
+            true,
+            &self.groups,
+            "ShareGroupDescribeResponse.Groups",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupDescribeResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -93,7 +106,9 @@ impl DescribedGroup {
         let group_epoch = d.int32("DescribedGroup.GroupEpoch")?;
         let assignment_epoch = d.int32("DescribedGroup.AssignmentEpoch")?;
         let assignor_name = d.string(true, "DescribedGroup.AssignorName")?;
-        let members = d.array(true, "DescribedGroup.Members", |d| Member::decode(d, version))?;
+        let members = d.array(true, "DescribedGroup.Members", |d| {
+            Member::decode(d, version)
+        })?;
         let authorized_operations = d.int32("DescribedGroup.AuthorizedOperations")?;
         let unknown_tagged_fields = d.unknown_tags("DescribedGroup.tags")?;
         Ok(DescribedGroup {
@@ -122,7 +137,9 @@ impl DescribedGroup {
         });
 
         e.string(true, &self.assignor_name, "DescribedGroup.AssignorName")?;
-        e.array(true, &self.members, "DescribedGroup.Members", |e, it| it.encode(e, version))?;
+        e.array(true, &self.members, "DescribedGroup.Members", |e, it| {
+            it.encode(e, version)
+        })?;
         e.int32(self.authorized_operations);
         e.unknown_tags(&self.unknown_tagged_fields, "DescribedGroup.tags")?;
         Ok(())
@@ -158,8 +175,9 @@ impl Member {
         let member_epoch = d.int32("Member.MemberEpoch")?;
         let client_id = d.string(true, "Member.ClientId")?;
         let client_host = d.string(true, "Member.ClientHost")?;
-        let subscribed_topic_names =
-            d.array(true, "Member.SubscribedTopicNames", |d| d.string(true, "Member.SubscribedTopicNames"))?;
+        let subscribed_topic_names = d.array(true, "Member.SubscribedTopicNames", |d| {
+            d.string(true, "Member.SubscribedTopicNames")
+        })?;
         let assignment = Assignment::decode(d, version)?;
         let unknown_tagged_fields = d.unknown_tags("Member.tags")?;
         Ok(Member {
@@ -181,9 +199,12 @@ impl Member {
         e.int32(self.member_epoch);
         e.string(true, &self.client_id, "Member.ClientId")?;
         e.string(true, &self.client_host, "Member.ClientHost")?;
-        e.array(true, &self.subscribed_topic_names, "Member.SubscribedTopicNames", |e, it| {
-            e.string(true, it, "Member.SubscribedTopicNames")
-        })?;
+        e.array(
+            true,
+            &self.subscribed_topic_names,
+            "Member.SubscribedTopicNames",
+            |e, it| e.string(true, it, "Member.SubscribedTopicNames"),
+        )?;
         self.assignment.encode(e, version)?;
         e.unknown_tags(&self.unknown_tagged_fields, "Member.tags")?;
         Ok(())
@@ -210,14 +231,24 @@ impl TopicPartitions {
         let topic_name = d.string(true, "TopicPartitions.TopicName")?;
         let partitions = d.numbers(true, "TopicPartitions.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitions.tags")?;
-        Ok(TopicPartitions { topic_id, topic_name, partitions, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
         e.string(true, &self.topic_name, "TopicPartitions.TopicName")?;
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         Ok(())
     }
@@ -235,15 +266,24 @@ pub struct Assignment {
 impl Assignment {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let topic_partitions =
-            d.array(true, "Assignment.TopicPartitions", |d| TopicPartitions::decode(d, version))?;
+        let topic_partitions = d.array(true, "Assignment.TopicPartitions", |d| {
+            TopicPartitions::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Assignment.tags")?;
-        Ok(Assignment { topic_partitions, unknown_tagged_fields })
+        Ok(Assignment {
+            topic_partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.topic_partitions, "Assignment.TopicPartitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_partitions,
+            "Assignment.TopicPartitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())
     }

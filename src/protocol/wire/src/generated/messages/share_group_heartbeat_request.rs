@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::share_group_heartbeat_response::ShareGroupHeartbeatResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `ShareGroupHeartbeatRequest`: API 76, version 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -35,10 +37,11 @@ impl Message for ShareGroupHeartbeatRequest {
         let member_id = d.string(true, "ShareGroupHeartbeatRequest.MemberId")?;
         let member_epoch = d.int32("ShareGroupHeartbeatRequest.MemberEpoch")?;
         let rack_id = d.nullable_string(true, "ShareGroupHeartbeatRequest.RackId")?;
-        let subscribed_topic_names =
-            d.nullable_array(true, "ShareGroupHeartbeatRequest.SubscribedTopicNames", |d| {
-                d.string(true, "ShareGroupHeartbeatRequest.SubscribedTopicNames")
-            })?;
+        let subscribed_topic_names = d.nullable_array(
+            true,
+            "ShareGroupHeartbeatRequest.SubscribedTopicNames",
+            |d| d.string(true, "ShareGroupHeartbeatRequest.SubscribedTopicNames"),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupHeartbeatRequest.tags")?;
         Ok(ShareGroupHeartbeatRequest {
             group_id,
@@ -62,7 +65,10 @@ impl Message for ShareGroupHeartbeatRequest {
             "ShareGroupHeartbeatRequest.SubscribedTopicNames",
             |e, it| e.string(true, it, "ShareGroupHeartbeatRequest.SubscribedTopicNames"),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupHeartbeatRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupHeartbeatRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -41,8 +41,9 @@ impl Message for ShareGroupHeartbeatResponse {
         let member_id = d.nullable_string(true, "ShareGroupHeartbeatResponse.MemberId")?;
         let member_epoch = d.int32("ShareGroupHeartbeatResponse.MemberEpoch")?;
         let heartbeat_interval_ms = d.int32("ShareGroupHeartbeatResponse.HeartbeatIntervalMs")?;
-        let assignment =
-            d.nullable_struct("ShareGroupHeartbeatResponse.Assignment", |d| Assignment::decode(d, version))?;
+        let assignment = d.nullable_struct("ShareGroupHeartbeatResponse.Assignment", |d| {
+            Assignment::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupHeartbeatResponse.tags")?;
         Ok(ShareGroupHeartbeatResponse {
             throttle_time_ms,
@@ -63,15 +64,26 @@ impl Message for ShareGroupHeartbeatResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "ShareGroupHeartbeatResponse.ErrorMessage")?;
-        e.nullable_string(true, &self.member_id, "ShareGroupHeartbeatResponse.MemberId")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "ShareGroupHeartbeatResponse.ErrorMessage",
+        )?;
+        e.nullable_string(
+            true,
+            &self.member_id,
+            "ShareGroupHeartbeatResponse.MemberId",
+        )?;
         e.fixed::<8>(|w| {
             w.int32(self.member_epoch);
             w.int32(self.heartbeat_interval_ms);
         });
 
         e.nullable_struct(&self.assignment, |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupHeartbeatResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupHeartbeatResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -88,15 +100,24 @@ pub struct Assignment {
 impl Assignment {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let topic_partitions =
-            d.array(true, "Assignment.TopicPartitions", |d| TopicPartitions::decode(d, version))?;
+        let topic_partitions = d.array(true, "Assignment.TopicPartitions", |d| {
+            TopicPartitions::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Assignment.tags")?;
-        Ok(Assignment { topic_partitions, unknown_tagged_fields })
+        Ok(Assignment {
+            topic_partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.topic_partitions, "Assignment.TopicPartitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_partitions,
+            "Assignment.TopicPartitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())
     }
@@ -119,13 +140,22 @@ impl TopicPartitions {
         let topic_id = d.uuid("TopicPartitions.TopicId")?;
         let partitions = d.numbers(true, "TopicPartitions.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitions.tags")?;
-        Ok(TopicPartitions { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicPartitions {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "TopicPartitions.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitions.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitions.tags")?;
         Ok(())
     }

@@ -22,13 +22,20 @@ impl Message for ShareGroupMemberMetadataKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ShareGroupMemberMetadataKey.GroupId")?;
         let member_id = d.string(false, "ShareGroupMemberMetadataKey.MemberId")?;
-        Ok(ShareGroupMemberMetadataKey { group_id, member_id })
+        Ok(ShareGroupMemberMetadataKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(false, &self.group_id, "ShareGroupMemberMetadataKey.GroupId")?;
-        e.string(false, &self.member_id, "ShareGroupMemberMetadataKey.MemberId")?;
+        e.string(
+            false,
+            &self.member_id,
+            "ShareGroupMemberMetadataKey.MemberId",
+        )?;
         Ok(())
     }
 }

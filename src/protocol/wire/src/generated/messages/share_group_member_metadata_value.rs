@@ -41,10 +41,11 @@ impl Message for ShareGroupMemberMetadataValue {
         let rack_id = d.nullable_string(true, "ShareGroupMemberMetadataValue.RackId")?;
         let client_id = d.string(true, "ShareGroupMemberMetadataValue.ClientId")?;
         let client_host = d.string(true, "ShareGroupMemberMetadataValue.ClientHost")?;
-        let subscribed_topic_names =
-            d.array(true, "ShareGroupMemberMetadataValue.SubscribedTopicNames", |d| {
-                d.string(true, "ShareGroupMemberMetadataValue.SubscribedTopicNames")
-            })?;
+        let subscribed_topic_names = d.array(
+            true,
+            "ShareGroupMemberMetadataValue.SubscribedTopicNames",
+            |d| d.string(true, "ShareGroupMemberMetadataValue.SubscribedTopicNames"),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupMemberMetadataValue.tags")?;
         Ok(ShareGroupMemberMetadataValue {
             rack_id,
@@ -58,15 +59,32 @@ impl Message for ShareGroupMemberMetadataValue {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.nullable_string(true, &self.rack_id, "ShareGroupMemberMetadataValue.RackId")?;
-        e.string(true, &self.client_id, "ShareGroupMemberMetadataValue.ClientId")?;
-        e.string(true, &self.client_host, "ShareGroupMemberMetadataValue.ClientHost")?;
+        e.string(
+            true,
+            &self.client_id,
+            "ShareGroupMemberMetadataValue.ClientId",
+        )?;
+        e.string(
+            true,
+            &self.client_host,
+            "ShareGroupMemberMetadataValue.ClientHost",
+        )?;
         e.array(
             true,
             &self.subscribed_topic_names,
             "ShareGroupMemberMetadataValue.SubscribedTopicNames",
-            |e, it| e.string(true, it, "ShareGroupMemberMetadataValue.SubscribedTopicNames"),
+            |e, it| {
+                e.string(
+                    true,
+                    it,
+                    "ShareGroupMemberMetadataValue.SubscribedTopicNames",
+                )
+            },
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupMemberMetadataValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupMemberMetadataValue.tags",
+        )?;
         Ok(())
     }
 }

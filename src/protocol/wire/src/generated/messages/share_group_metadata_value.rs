@@ -25,7 +25,11 @@ impl Message for ShareGroupMetadataValue {
         let epoch = d.int32("ShareGroupMetadataValue.Epoch")?;
         let metadata_hash = d.int64("ShareGroupMetadataValue.MetadataHash")?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupMetadataValue.tags")?;
-        Ok(ShareGroupMetadataValue { epoch, metadata_hash, unknown_tagged_fields })
+        Ok(ShareGroupMetadataValue {
+            epoch,
+            metadata_hash,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

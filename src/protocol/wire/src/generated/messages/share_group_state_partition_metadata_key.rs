@@ -24,7 +24,11 @@ impl Message for ShareGroupStatePartitionMetadataKey {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ShareGroupStatePartitionMetadataKey.GroupId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ShareGroupStatePartitionMetadataKey.GroupId",
+        )?;
         Ok(())
     }
 }

@@ -26,17 +26,21 @@ impl Message for ShareGroupStatePartitionMetadataValue {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let initializing_topics =
-            d.array(true, "ShareGroupStatePartitionMetadataValue.InitializingTopics", |d| {
-                TopicPartitionsInfo::decode(d, version)
-            })?;
-        let initialized_topics =
-            d.array(true, "ShareGroupStatePartitionMetadataValue.InitializedTopics", |d| {
-                TopicPartitionsInfo::decode(d, version)
-            })?;
-        let deleting_topics = d.array(true, "ShareGroupStatePartitionMetadataValue.DeletingTopics", |d| {
-            TopicInfo::decode(d, version)
-        })?;
+        let initializing_topics = d.array(
+            true,
+            "ShareGroupStatePartitionMetadataValue.InitializingTopics",
+            |d| TopicPartitionsInfo::decode(d, version),
+        )?;
+        let initialized_topics = d.array(
+            true,
+            "ShareGroupStatePartitionMetadataValue.InitializedTopics",
+            |d| TopicPartitionsInfo::decode(d, version),
+        )?;
+        let deleting_topics = d.array(
+            true,
+            "ShareGroupStatePartitionMetadataValue.DeletingTopics",
+            |d| TopicInfo::decode(d, version),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupStatePartitionMetadataValue.tags")?;
         Ok(ShareGroupStatePartitionMetadataValue {
             initializing_topics,
@@ -66,7 +70,10 @@ impl Message for ShareGroupStatePartitionMetadataValue {
             "ShareGroupStatePartitionMetadataValue.DeletingTopics",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupStatePartitionMetadataValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupStatePartitionMetadataValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -91,14 +98,24 @@ impl TopicPartitionsInfo {
         let topic_name = d.string(true, "TopicPartitionsInfo.TopicName")?;
         let partitions = d.numbers(true, "TopicPartitionsInfo.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartitionsInfo.tags")?;
-        Ok(TopicPartitionsInfo { topic_id, topic_name, partitions, unknown_tagged_fields })
+        Ok(TopicPartitionsInfo {
+            topic_id,
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
         e.string(true, &self.topic_name, "TopicPartitionsInfo.TopicName")?;
-        e.numbers(true, &self.partitions, "TopicPartitionsInfo.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartitionsInfo.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartitionsInfo.tags")?;
         Ok(())
     }
@@ -121,7 +138,11 @@ impl TopicInfo {
         let topic_id = d.uuid("TopicInfo.TopicId")?;
         let topic_name = d.string(true, "TopicInfo.TopicName")?;
         let unknown_tagged_fields = d.unknown_tags("TopicInfo.tags")?;
-        Ok(TopicInfo { topic_id, topic_name, unknown_tagged_fields })
+        Ok(TopicInfo {
+            topic_id,
+            topic_name,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

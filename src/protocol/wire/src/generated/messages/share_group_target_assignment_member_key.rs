@@ -22,13 +22,24 @@ impl Message for ShareGroupTargetAssignmentMemberKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "ShareGroupTargetAssignmentMemberKey.GroupId")?;
         let member_id = d.string(false, "ShareGroupTargetAssignmentMemberKey.MemberId")?;
-        Ok(ShareGroupTargetAssignmentMemberKey { group_id, member_id })
+        Ok(ShareGroupTargetAssignmentMemberKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ShareGroupTargetAssignmentMemberKey.GroupId")?;
-        e.string(false, &self.member_id, "ShareGroupTargetAssignmentMemberKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ShareGroupTargetAssignmentMemberKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "ShareGroupTargetAssignmentMemberKey.MemberId",
+        )?;
         Ok(())
     }
 }

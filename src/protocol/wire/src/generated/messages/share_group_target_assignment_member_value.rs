@@ -22,12 +22,16 @@ impl Message for ShareGroupTargetAssignmentMemberValue {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let topic_partitions =
-            d.array(true, "ShareGroupTargetAssignmentMemberValue.TopicPartitions", |d| {
-                TopicPartition::decode(d, version)
-            })?;
+        let topic_partitions = d.array(
+            true,
+            "ShareGroupTargetAssignmentMemberValue.TopicPartitions",
+            |d| TopicPartition::decode(d, version),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("ShareGroupTargetAssignmentMemberValue.tags")?;
-        Ok(ShareGroupTargetAssignmentMemberValue { topic_partitions, unknown_tagged_fields })
+        Ok(ShareGroupTargetAssignmentMemberValue {
+            topic_partitions,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -38,7 +42,10 @@ impl Message for ShareGroupTargetAssignmentMemberValue {
             "ShareGroupTargetAssignmentMemberValue.TopicPartitions",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "ShareGroupTargetAssignmentMemberValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "ShareGroupTargetAssignmentMemberValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -60,13 +67,22 @@ impl TopicPartition {
         let topic_id = d.uuid("TopicPartition.TopicId")?;
         let partitions = d.numbers(true, "TopicPartition.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartition.tags")?;
-        Ok(TopicPartition { topic_id, partitions, unknown_tagged_fields })
+        Ok(TopicPartition {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.numbers(true, &self.partitions, "TopicPartition.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartition.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartition.tags")?;
         Ok(())
     }

@@ -24,7 +24,11 @@ impl Message for ShareGroupTargetAssignmentMetadataKey {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "ShareGroupTargetAssignmentMetadataKey.GroupId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "ShareGroupTargetAssignmentMetadataKey.GroupId",
+        )?;
         Ok(())
     }
 }

@@ -22,18 +22,20 @@ impl Message for ShareGroupTargetAssignmentMetadataValue {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let assignment_epoch = d.int32("ShareGroupTargetAssignmentMetadataValue.AssignmentEpoch")?;
+        let assignment_epoch =
+            d.int32("ShareGroupTargetAssignmentMetadataValue.AssignmentEpoch")?;
         let mut assignment_timestamp = 0;
-        let unknown_tagged_fields = d.tags("ShareGroupTargetAssignmentMetadataValue.tags", |d, tag| {
-            match tag {
-                0 => {
-                    assignment_timestamp =
-                        d.int64("ShareGroupTargetAssignmentMetadataValue.AssignmentTimestamp")?
+        let unknown_tagged_fields =
+            d.tags("ShareGroupTargetAssignmentMetadataValue.tags", |d, tag| {
+                match tag {
+                    0 => {
+                        assignment_timestamp =
+                            d.int64("ShareGroupTargetAssignmentMetadataValue.AssignmentTimestamp")?
+                    }
+                    _ => return Ok(false),
                 }
-                _ => return Ok(false),
-            }
-            Ok(true)
-        })?;
+                Ok(true)
+            })?;
         Ok(ShareGroupTargetAssignmentMetadataValue {
             assignment_epoch,
             assignment_timestamp,
@@ -44,8 +46,11 @@ impl Message for ShareGroupTargetAssignmentMetadataValue {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.assignment_epoch);
-        let mut tags =
-            Tags::begin(e, &self.unknown_tagged_fields, "ShareGroupTargetAssignmentMetadataValue.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "ShareGroupTargetAssignmentMetadataValue.tags",
+        );
         if self.assignment_timestamp != 0 {
             tags.field(e, 0, |e| {
                 e.int64(self.assignment_timestamp);

@@ -27,7 +27,11 @@ impl Message for ShareSnapshotKey {
         let group_id = d.string(false, "ShareSnapshotKey.GroupId")?;
         let topic_id = d.uuid("ShareSnapshotKey.TopicId")?;
         let partition = d.int32("ShareSnapshotKey.Partition")?;
-        Ok(ShareSnapshotKey { group_id, topic_id, partition })
+        Ok(ShareSnapshotKey {
+            group_id,
+            topic_id,
+            partition,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

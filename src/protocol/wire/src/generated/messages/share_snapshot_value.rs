@@ -58,11 +58,14 @@ impl Message for ShareSnapshotValue {
         let mut delivery_complete_count = -1;
         let create_timestamp = d.int64("ShareSnapshotValue.CreateTimestamp")?;
         let write_timestamp = d.int64("ShareSnapshotValue.WriteTimestamp")?;
-        let state_batches =
-            d.array(true, "ShareSnapshotValue.StateBatches", |d| StateBatch::decode(d, version))?;
+        let state_batches = d.array(true, "ShareSnapshotValue.StateBatches", |d| {
+            StateBatch::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.tags("ShareSnapshotValue.tags", |d, tag| {
             match tag {
-                0 => delivery_complete_count = d.int32("ShareSnapshotValue.DeliveryCompleteCount")?,
+                0 => {
+                    delivery_complete_count = d.int32("ShareSnapshotValue.DeliveryCompleteCount")?
+                }
                 _ => return Ok(false),
             }
             Ok(true)
@@ -91,7 +94,12 @@ impl Message for ShareSnapshotValue {
             w.int64(self.write_timestamp);
         });
 
-        e.array(true, &self.state_batches, "ShareSnapshotValue.StateBatches", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.state_batches,
+            "ShareSnapshotValue.StateBatches",
+            |e, it| it.encode(e, version),
+        )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ShareSnapshotValue.tags");
         if self.delivery_complete_count != -1 {
             tags.field(e, 0, |e| {
@@ -127,7 +135,13 @@ impl StateBatch {
         let delivery_state = d.int8("StateBatch.DeliveryState")?;
         let delivery_count = d.int16("StateBatch.DeliveryCount")?;
         let unknown_tagged_fields = d.unknown_tags("StateBatch.tags")?;
-        Ok(StateBatch { first_offset, last_offset, delivery_state, delivery_count, unknown_tagged_fields })
+        Ok(StateBatch {
+            first_offset,
+            last_offset,
+            delivery_state,
+            delivery_count,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

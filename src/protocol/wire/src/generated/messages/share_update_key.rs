@@ -27,7 +27,11 @@ impl Message for ShareUpdateKey {
         let group_id = d.string(false, "ShareUpdateKey.GroupId")?;
         let topic_id = d.uuid("ShareUpdateKey.TopicId")?;
         let partition = d.int32("ShareUpdateKey.Partition")?;
-        Ok(ShareUpdateKey { group_id, topic_id, partition })
+        Ok(ShareUpdateKey {
+            group_id,
+            topic_id,
+            partition,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

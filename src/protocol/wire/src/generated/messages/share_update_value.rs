@@ -46,8 +46,9 @@ impl Message for ShareUpdateValue {
         let leader_epoch = d.int32("ShareUpdateValue.LeaderEpoch")?;
         let start_offset = d.int64("ShareUpdateValue.StartOffset")?;
         let mut delivery_complete_count = -1;
-        let state_batches =
-            d.array(true, "ShareUpdateValue.StateBatches", |d| StateBatch::decode(d, version))?;
+        let state_batches = d.array(true, "ShareUpdateValue.StateBatches", |d| {
+            StateBatch::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.tags("ShareUpdateValue.tags", |d, tag| {
             match tag {
                 0 => delivery_complete_count = d.int32("ShareUpdateValue.DeliveryCompleteCount")?,
@@ -73,7 +74,12 @@ impl Message for ShareUpdateValue {
             w.int64(self.start_offset);
         });
 
-        e.array(true, &self.state_batches, "ShareUpdateValue.StateBatches", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.state_batches,
+            "ShareUpdateValue.StateBatches",
+            |e, it| it.encode(e, version),
+        )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ShareUpdateValue.tags");
         if self.delivery_complete_count != -1 {
             tags.field(e, 0, |e| {
@@ -109,7 +115,13 @@ impl StateBatch {
         let delivery_state = d.int8("StateBatch.DeliveryState")?;
         let delivery_count = d.int16("StateBatch.DeliveryCount")?;
         let unknown_tagged_fields = d.unknown_tags("StateBatch.tags")?;
-        Ok(StateBatch { first_offset, last_offset, delivery_state, delivery_count, unknown_tagged_fields })
+        Ok(StateBatch {
+            first_offset,
+            last_offset,
+            delivery_state,
+            delivery_count,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

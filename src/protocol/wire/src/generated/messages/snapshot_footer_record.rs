@@ -22,7 +22,10 @@ impl Message for SnapshotFooterRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let version_field = d.int16("SnapshotFooterRecord.Version")?;
         let unknown_tagged_fields = d.unknown_tags("SnapshotFooterRecord.tags")?;
-        Ok(SnapshotFooterRecord { version: version_field, unknown_tagged_fields })
+        Ok(SnapshotFooterRecord {
+            version: version_field,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

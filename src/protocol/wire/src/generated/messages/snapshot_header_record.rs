@@ -23,7 +23,8 @@ impl Message for SnapshotHeaderRecord {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let version_field = d.int16("SnapshotHeaderRecord.Version")?;
-        let last_contained_log_timestamp = d.int64("SnapshotHeaderRecord.LastContainedLogTimestamp")?;
+        let last_contained_log_timestamp =
+            d.int64("SnapshotHeaderRecord.LastContainedLogTimestamp")?;
         let unknown_tagged_fields = d.unknown_tags("SnapshotHeaderRecord.tags")?;
         Ok(SnapshotHeaderRecord {
             version: version_field,

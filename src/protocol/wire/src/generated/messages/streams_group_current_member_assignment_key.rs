@@ -22,13 +22,24 @@ impl Message for StreamsGroupCurrentMemberAssignmentKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "StreamsGroupCurrentMemberAssignmentKey.GroupId")?;
         let member_id = d.string(false, "StreamsGroupCurrentMemberAssignmentKey.MemberId")?;
-        Ok(StreamsGroupCurrentMemberAssignmentKey { group_id, member_id })
+        Ok(StreamsGroupCurrentMemberAssignmentKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "StreamsGroupCurrentMemberAssignmentKey.GroupId")?;
-        e.string(false, &self.member_id, "StreamsGroupCurrentMemberAssignmentKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "StreamsGroupCurrentMemberAssignmentKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "StreamsGroupCurrentMemberAssignmentKey.MemberId",
+        )?;
         Ok(())
     }
 }

@@ -41,28 +41,38 @@ impl Message for StreamsGroupCurrentMemberAssignmentValue {
         let previous_member_epoch =
             d.int32("StreamsGroupCurrentMemberAssignmentValue.PreviousMemberEpoch")?;
         let state = d.int8("StreamsGroupCurrentMemberAssignmentValue.State")?;
-        let active_tasks = d.array(true, "StreamsGroupCurrentMemberAssignmentValue.ActiveTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let standby_tasks = d.array(true, "StreamsGroupCurrentMemberAssignmentValue.StandbyTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let warmup_tasks = d.array(true, "StreamsGroupCurrentMemberAssignmentValue.WarmupTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let active_tasks_pending_revocation =
-            d.array(true, "StreamsGroupCurrentMemberAssignmentValue.ActiveTasksPendingRevocation", |d| {
-                TaskIds::decode(d, version)
-            })?;
-        let standby_tasks_pending_revocation =
-            d.array(true, "StreamsGroupCurrentMemberAssignmentValue.StandbyTasksPendingRevocation", |d| {
-                TaskIds::decode(d, version)
-            })?;
-        let warmup_tasks_pending_revocation =
-            d.array(true, "StreamsGroupCurrentMemberAssignmentValue.WarmupTasksPendingRevocation", |d| {
-                TaskIds::decode(d, version)
-            })?;
-        let unknown_tagged_fields = d.unknown_tags("StreamsGroupCurrentMemberAssignmentValue.tags")?;
+        let active_tasks = d.array(
+            true,
+            "StreamsGroupCurrentMemberAssignmentValue.ActiveTasks",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let standby_tasks = d.array(
+            true,
+            "StreamsGroupCurrentMemberAssignmentValue.StandbyTasks",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let warmup_tasks = d.array(
+            true,
+            "StreamsGroupCurrentMemberAssignmentValue.WarmupTasks",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let active_tasks_pending_revocation = d.array(
+            true,
+            "StreamsGroupCurrentMemberAssignmentValue.ActiveTasksPendingRevocation",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let standby_tasks_pending_revocation = d.array(
+            true,
+            "StreamsGroupCurrentMemberAssignmentValue.StandbyTasksPendingRevocation",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let warmup_tasks_pending_revocation = d.array(
+            true,
+            "StreamsGroupCurrentMemberAssignmentValue.WarmupTasksPendingRevocation",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("StreamsGroupCurrentMemberAssignmentValue.tags")?;
         Ok(StreamsGroupCurrentMemberAssignmentValue {
             member_epoch,
             previous_member_epoch,
@@ -121,7 +131,10 @@ impl Message for StreamsGroupCurrentMemberAssignmentValue {
             "StreamsGroupCurrentMemberAssignmentValue.WarmupTasksPendingRevocation",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupCurrentMemberAssignmentValue.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupCurrentMemberAssignmentValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -167,15 +180,29 @@ impl TaskIds {
             }
             Ok(true)
         })?;
-        Ok(TaskIds { subtopology_id, partitions, assignment_epochs, unknown_tagged_fields })
+        Ok(TaskIds {
+            subtopology_id,
+            partitions,
+            assignment_epochs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "TaskIds.SubtopologyId")?;
-        e.numbers(true, &self.partitions, "TaskIds.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TaskIds.Partitions",
+            i32::to_be_bytes,
+        )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "TaskIds.tags");
-        if !self.assignment_epochs.as_ref().is_some_and(|it| it.is_empty()) {
+        if !self
+            .assignment_epochs
+            .as_ref()
+            .is_some_and(|it| it.is_empty())
+        {
             tags.field(e, 0, |e| {
                 e.nullable_numbers(
                     true,

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::streams_group_describe_response::StreamsGroupDescribeResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `StreamsGroupDescribeRequest`: API 89, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,9 +49,12 @@ impl Message for StreamsGroupDescribeRequest {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.group_ids, "StreamsGroupDescribeRequest.GroupIds", |e, it| {
-            e.string(true, it, "StreamsGroupDescribeRequest.GroupIds")
-        })?;
+        e.array(
+            true,
+            &self.group_ids,
+            "StreamsGroupDescribeRequest.GroupIds",
+            |e, it| e.string(true, it, "StreamsGroupDescribeRequest.GroupIds"),
+        )?;
         e.fixed::<2>(|w| {
             w.boolean(self.include_authorized_operations);
             if version >= 1 {
@@ -63,7 +68,10 @@ impl Message for StreamsGroupDescribeRequest {
             )?;
         }
 
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupDescribeRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupDescribeRequest.tags",
+        )?;
         Ok(())
     }
 }

@@ -24,17 +24,30 @@ impl Message for StreamsGroupDescribeResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("StreamsGroupDescribeResponse.ThrottleTimeMs")?;
-        let groups =
-            d.array(true, "StreamsGroupDescribeResponse.Groups", |d| DescribedGroup::decode(d, version))?;
+        let groups = d.array(true, "StreamsGroupDescribeResponse.Groups", |d| {
+            DescribedGroup::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("StreamsGroupDescribeResponse.tags")?;
-        Ok(StreamsGroupDescribeResponse { throttle_time_ms, groups, unknown_tagged_fields })
+        Ok(StreamsGroupDescribeResponse {
+            throttle_time_ms,
+            groups,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.throttle_time_ms);
-        e.array(true, &self.groups, "StreamsGroupDescribeResponse.Groups", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupDescribeResponse.tags")?;
+        e.array(
+            true,
+            &self.groups,
+            "StreamsGroupDescribeResponse.Groups",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupDescribeResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -107,8 +120,11 @@ impl DescribedGroup {
         let group_state = d.string(true, "DescribedGroup.GroupState")?;
         let group_epoch = d.int32("DescribedGroup.GroupEpoch")?;
         let assignment_epoch = d.int32("DescribedGroup.AssignmentEpoch")?;
-        let topology = d.nullable_struct("DescribedGroup.Topology", |d| Topology::decode(d, version))?;
-        let members = d.array(true, "DescribedGroup.Members", |d| Member::decode(d, version))?;
+        let topology =
+            d.nullable_struct("DescribedGroup.Topology", |d| Topology::decode(d, version))?;
+        let members = d.array(true, "DescribedGroup.Members", |d| {
+            Member::decode(d, version)
+        })?;
         let authorized_operations = d.int32("DescribedGroup.AuthorizedOperations")?;
         let topology_description = if version >= 1 {
             d.nullable_struct("DescribedGroup.TopologyDescription", |d| {
@@ -117,10 +133,16 @@ impl DescribedGroup {
         } else {
             None
         };
-        let topology_description_status =
-            if version >= 1 { d.int8("DescribedGroup.TopologyDescriptionStatus")? } else { 0 };
-        let assignor_name =
-            if version >= 1 { d.nullable_string(true, "DescribedGroup.AssignorName")? } else { None };
+        let topology_description_status = if version >= 1 {
+            d.int8("DescribedGroup.TopologyDescriptionStatus")?
+        } else {
+            0
+        };
+        let assignor_name = if version >= 1 {
+            d.nullable_string(true, "DescribedGroup.AssignorName")?
+        } else {
+            None
+        };
         let unknown_tagged_fields = d.unknown_tags("DescribedGroup.tags")?;
         Ok(DescribedGroup {
             error_code,
@@ -151,17 +173,25 @@ impl DescribedGroup {
         });
 
         e.nullable_struct(&self.topology, |e, it| it.encode(e, version))?;
-        e.array(true, &self.members, "DescribedGroup.Members", |e, it| it.encode(e, version))?;
+        e.array(true, &self.members, "DescribedGroup.Members", |e, it| {
+            it.encode(e, version)
+        })?;
         e.int32(self.authorized_operations);
         if version >= 1 {
             e.nullable_struct(&self.topology_description, |e, it| it.encode(e, version))?;
         } else {
-            e.absent(self.topology_description.is_none(), "DescribedGroup.TopologyDescription")?;
+            e.absent(
+                self.topology_description.is_none(),
+                "DescribedGroup.TopologyDescription",
+            )?;
         }
         if version >= 1 {
             e.int8(self.topology_description_status);
         } else {
-            e.absent(self.topology_description_status == 0, "DescribedGroup.TopologyDescriptionStatus")?;
+            e.absent(
+                self.topology_description_status == 0,
+                "DescribedGroup.TopologyDescriptionStatus",
+            )?;
         }
         if version >= 1 {
             e.nullable_string(true, &self.assignor_name, "DescribedGroup.AssignorName")?;
@@ -189,16 +219,26 @@ impl Topology {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let epoch = d.int32("Topology.Epoch")?;
-        let subtopologies =
-            d.nullable_array(true, "Topology.Subtopologies", |d| Subtopology::decode(d, version))?;
+        let subtopologies = d.nullable_array(true, "Topology.Subtopologies", |d| {
+            Subtopology::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Topology.tags")?;
-        Ok(Topology { epoch, subtopologies, unknown_tagged_fields })
+        Ok(Topology {
+            epoch,
+            subtopologies,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int32(self.epoch);
-        e.nullable_array(true, &self.subtopologies, "Topology.Subtopologies", |e, it| it.encode(e, version))?;
+        e.nullable_array(
+            true,
+            &self.subtopologies,
+            "Topology.Subtopologies",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Topology.tags")?;
         Ok(())
     }
@@ -227,15 +267,19 @@ impl Subtopology {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let subtopology_id = d.string(true, "Subtopology.SubtopologyId")?;
-        let source_topics =
-            d.array(true, "Subtopology.SourceTopics", |d| d.string(true, "Subtopology.SourceTopics"))?;
+        let source_topics = d.array(true, "Subtopology.SourceTopics", |d| {
+            d.string(true, "Subtopology.SourceTopics")
+        })?;
         let repartition_sink_topics = d.array(true, "Subtopology.RepartitionSinkTopics", |d| {
             d.string(true, "Subtopology.RepartitionSinkTopics")
         })?;
-        let state_changelog_topics =
-            d.array(true, "Subtopology.StateChangelogTopics", |d| TopicInfo::decode(d, version))?;
+        let state_changelog_topics = d.array(true, "Subtopology.StateChangelogTopics", |d| {
+            TopicInfo::decode(d, version)
+        })?;
         let repartition_source_topics =
-            d.array(true, "Subtopology.RepartitionSourceTopics", |d| TopicInfo::decode(d, version))?;
+            d.array(true, "Subtopology.RepartitionSourceTopics", |d| {
+                TopicInfo::decode(d, version)
+            })?;
         let unknown_tagged_fields = d.unknown_tags("Subtopology.tags")?;
         Ok(Subtopology {
             subtopology_id,
@@ -250,18 +294,30 @@ impl Subtopology {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "Subtopology.SubtopologyId")?;
-        e.array(true, &self.source_topics, "Subtopology.SourceTopics", |e, it| {
-            e.string(true, it, "Subtopology.SourceTopics")
-        })?;
-        e.array(true, &self.repartition_sink_topics, "Subtopology.RepartitionSinkTopics", |e, it| {
-            e.string(true, it, "Subtopology.RepartitionSinkTopics")
-        })?;
-        e.array(true, &self.state_changelog_topics, "Subtopology.StateChangelogTopics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.repartition_source_topics, "Subtopology.RepartitionSourceTopics", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.source_topics,
+            "Subtopology.SourceTopics",
+            |e, it| e.string(true, it, "Subtopology.SourceTopics"),
+        )?;
+        e.array(
+            true,
+            &self.repartition_sink_topics,
+            "Subtopology.RepartitionSinkTopics",
+            |e, it| e.string(true, it, "Subtopology.RepartitionSinkTopics"),
+        )?;
+        e.array(
+            true,
+            &self.state_changelog_topics,
+            "Subtopology.StateChangelogTopics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.repartition_source_topics,
+            "Subtopology.RepartitionSourceTopics",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Subtopology.tags")?;
         Ok(())
     }
@@ -315,10 +371,15 @@ impl Member {
         let client_host = d.string(true, "Member.ClientHost")?;
         let topology_epoch = d.int32("Member.TopologyEpoch")?;
         let process_id = d.string(true, "Member.ProcessId")?;
-        let user_endpoint = d.nullable_struct("Member.UserEndpoint", |d| Endpoint::decode(d, version))?;
+        let user_endpoint =
+            d.nullable_struct("Member.UserEndpoint", |d| Endpoint::decode(d, version))?;
         let client_tags = d.array(true, "Member.ClientTags", |d| KeyValue::decode(d, version))?;
-        let task_offsets = d.array(true, "Member.TaskOffsets", |d| TaskOffset::decode(d, version))?;
-        let task_end_offsets = d.array(true, "Member.TaskEndOffsets", |d| TaskOffset::decode(d, version))?;
+        let task_offsets = d.array(true, "Member.TaskOffsets", |d| {
+            TaskOffset::decode(d, version)
+        })?;
+        let task_end_offsets = d.array(true, "Member.TaskEndOffsets", |d| {
+            TaskOffset::decode(d, version)
+        })?;
         let assignment = Assignment::decode(d, version)?;
         let target_assignment = Assignment::decode(d, version)?;
         let is_classic = d.boolean("Member.IsClassic")?;
@@ -354,9 +415,18 @@ impl Member {
         e.int32(self.topology_epoch);
         e.string(true, &self.process_id, "Member.ProcessId")?;
         e.nullable_struct(&self.user_endpoint, |e, it| it.encode(e, version))?;
-        e.array(true, &self.client_tags, "Member.ClientTags", |e, it| it.encode(e, version))?;
-        e.array(true, &self.task_offsets, "Member.TaskOffsets", |e, it| it.encode(e, version))?;
-        e.array(true, &self.task_end_offsets, "Member.TaskEndOffsets", |e, it| it.encode(e, version))?;
+        e.array(true, &self.client_tags, "Member.ClientTags", |e, it| {
+            it.encode(e, version)
+        })?;
+        e.array(true, &self.task_offsets, "Member.TaskOffsets", |e, it| {
+            it.encode(e, version)
+        })?;
+        e.array(
+            true,
+            &self.task_end_offsets,
+            "Member.TaskEndOffsets",
+            |e, it| it.encode(e, version),
+        )?;
         self.assignment.encode(e, version)?;
         self.target_assignment.encode(e, version)?;
         e.boolean(self.is_classic);
@@ -382,7 +452,11 @@ impl Endpoint {
         let host = d.string(true, "Endpoint.Host")?;
         let port = d.uint16("Endpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Endpoint.tags")?;
-        Ok(Endpoint { host, port, unknown_tagged_fields })
+        Ok(Endpoint {
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -414,7 +488,12 @@ impl TaskOffset {
         let partition = d.int32("TaskOffset.Partition")?;
         let offset = d.int64("TaskOffset.Offset")?;
         let unknown_tagged_fields = d.unknown_tags("TaskOffset.tags")?;
-        Ok(TaskOffset { subtopology_id, partition, offset, unknown_tagged_fields })
+        Ok(TaskOffset {
+            subtopology_id,
+            partition,
+            offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -446,18 +525,44 @@ pub struct Assignment {
 impl Assignment {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
-        let active_tasks = d.array(true, "Assignment.ActiveTasks", |d| TaskIds::decode(d, version))?;
-        let standby_tasks = d.array(true, "Assignment.StandbyTasks", |d| TaskIds::decode(d, version))?;
-        let warmup_tasks = d.array(true, "Assignment.WarmupTasks", |d| TaskIds::decode(d, version))?;
+        let active_tasks = d.array(true, "Assignment.ActiveTasks", |d| {
+            TaskIds::decode(d, version)
+        })?;
+        let standby_tasks = d.array(true, "Assignment.StandbyTasks", |d| {
+            TaskIds::decode(d, version)
+        })?;
+        let warmup_tasks = d.array(true, "Assignment.WarmupTasks", |d| {
+            TaskIds::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Assignment.tags")?;
-        Ok(Assignment { active_tasks, standby_tasks, warmup_tasks, unknown_tagged_fields })
+        Ok(Assignment {
+            active_tasks,
+            standby_tasks,
+            warmup_tasks,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.active_tasks, "Assignment.ActiveTasks", |e, it| it.encode(e, version))?;
-        e.array(true, &self.standby_tasks, "Assignment.StandbyTasks", |e, it| it.encode(e, version))?;
-        e.array(true, &self.warmup_tasks, "Assignment.WarmupTasks", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.active_tasks,
+            "Assignment.ActiveTasks",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.standby_tasks,
+            "Assignment.StandbyTasks",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.warmup_tasks,
+            "Assignment.WarmupTasks",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())
     }
@@ -480,13 +585,22 @@ impl TaskIds {
         let subtopology_id = d.string(true, "TaskIds.SubtopologyId")?;
         let partitions = d.numbers(true, "TaskIds.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TaskIds.tags")?;
-        Ok(TaskIds { subtopology_id, partitions, unknown_tagged_fields })
+        Ok(TaskIds {
+            subtopology_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "TaskIds.SubtopologyId")?;
-        e.numbers(true, &self.partitions, "TaskIds.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TaskIds.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TaskIds.tags")?;
         Ok(())
     }
@@ -509,7 +623,11 @@ impl KeyValue {
         let key = d.string(true, "KeyValue.Key")?;
         let value = d.string(true, "KeyValue.Value")?;
         let unknown_tagged_fields = d.unknown_tags("KeyValue.tags")?;
-        Ok(KeyValue { key, value, unknown_tagged_fields })
+        Ok(KeyValue {
+            key,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -543,9 +661,17 @@ impl TopicInfo {
         let name = d.string(true, "TopicInfo.Name")?;
         let partitions = d.int32("TopicInfo.Partitions")?;
         let replication_factor = d.int16("TopicInfo.ReplicationFactor")?;
-        let topic_configs = d.array(true, "TopicInfo.TopicConfigs", |d| KeyValue::decode(d, version))?;
+        let topic_configs = d.array(true, "TopicInfo.TopicConfigs", |d| {
+            KeyValue::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicInfo.tags")?;
-        Ok(TopicInfo { name, partitions, replication_factor, topic_configs, unknown_tagged_fields })
+        Ok(TopicInfo {
+            name,
+            partitions,
+            replication_factor,
+            topic_configs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -556,7 +682,12 @@ impl TopicInfo {
             w.int16(self.replication_factor);
         });
 
-        e.array(true, &self.topic_configs, "TopicInfo.TopicConfigs", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_configs,
+            "TopicInfo.TopicConfigs",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicInfo.tags")?;
         Ok(())
     }
@@ -583,17 +714,27 @@ impl TopologyDescription {
             TopologyDescriptionGlobalStore::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("TopologyDescription.tags")?;
-        Ok(TopologyDescription { subtopologies, global_stores, unknown_tagged_fields })
+        Ok(TopologyDescription {
+            subtopologies,
+            global_stores,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.subtopologies, "TopologyDescription.Subtopologies", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.global_stores, "TopologyDescription.GlobalStores", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.subtopologies,
+            "TopologyDescription.Subtopologies",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.global_stores,
+            "TopologyDescription.GlobalStores",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescription.tags")?;
         Ok(())
     }
@@ -618,14 +759,30 @@ impl TopologyDescriptionSubtopology {
             TopologyDescriptionNode::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("TopologyDescriptionSubtopology.tags")?;
-        Ok(TopologyDescriptionSubtopology { subtopology_id, nodes, unknown_tagged_fields })
+        Ok(TopologyDescriptionSubtopology {
+            subtopology_id,
+            nodes,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.subtopology_id, "TopologyDescriptionSubtopology.SubtopologyId")?;
-        e.array(true, &self.nodes, "TopologyDescriptionSubtopology.Nodes", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionSubtopology.tags")?;
+        e.string(
+            true,
+            &self.subtopology_id,
+            "TopologyDescriptionSubtopology.SubtopologyId",
+        )?;
+        e.array(
+            true,
+            &self.nodes,
+            "TopologyDescriptionSubtopology.Nodes",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "TopologyDescriptionSubtopology.tags",
+        )?;
         Ok(())
     }
 }
@@ -683,16 +840,25 @@ impl TopologyDescriptionNode {
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "TopologyDescriptionNode.Name")?;
         e.int8(self.node_type);
-        e.array(true, &self.source_topics, "TopologyDescriptionNode.SourceTopics", |e, it| {
-            e.string(true, it, "TopologyDescriptionNode.SourceTopics")
-        })?;
+        e.array(
+            true,
+            &self.source_topics,
+            "TopologyDescriptionNode.SourceTopics",
+            |e, it| e.string(true, it, "TopologyDescriptionNode.SourceTopics"),
+        )?;
         e.nullable_string(true, &self.sink_topic, "TopologyDescriptionNode.SinkTopic")?;
-        e.array(true, &self.stores, "TopologyDescriptionNode.Stores", |e, it| {
-            e.string(true, it, "TopologyDescriptionNode.Stores")
-        })?;
-        e.array(true, &self.successors, "TopologyDescriptionNode.Successors", |e, it| {
-            e.string(true, it, "TopologyDescriptionNode.Successors")
-        })?;
+        e.array(
+            true,
+            &self.stores,
+            "TopologyDescriptionNode.Stores",
+            |e, it| e.string(true, it, "TopologyDescriptionNode.Stores"),
+        )?;
+        e.array(
+            true,
+            &self.successors,
+            "TopologyDescriptionNode.Successors",
+            |e, it| e.string(true, it, "TopologyDescriptionNode.Successors"),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionNode.tags")?;
         Ok(())
     }
@@ -715,14 +881,21 @@ impl TopologyDescriptionGlobalStore {
         let source = TopologyDescriptionNode::decode(d, version)?;
         let processor = TopologyDescriptionNode::decode(d, version)?;
         let unknown_tagged_fields = d.unknown_tags("TopologyDescriptionGlobalStore.tags")?;
-        Ok(TopologyDescriptionGlobalStore { source, processor, unknown_tagged_fields })
+        Ok(TopologyDescriptionGlobalStore {
+            source,
+            processor,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         self.source.encode(e, version)?;
         self.processor.encode(e, version)?;
-        e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionGlobalStore.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "TopologyDescriptionGlobalStore.tags",
+        )?;
         Ok(())
     }
 }

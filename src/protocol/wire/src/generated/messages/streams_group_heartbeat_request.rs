@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `StreamsGroupHeartbeatRequest`: API 88, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -92,30 +94,39 @@ impl Message for StreamsGroupHeartbeatRequest {
         let group_id = d.string(true, "StreamsGroupHeartbeatRequest.GroupId")?;
         let member_id = d.string(true, "StreamsGroupHeartbeatRequest.MemberId")?;
         let member_epoch = d.int32("StreamsGroupHeartbeatRequest.MemberEpoch")?;
-        let endpoint_information_epoch = d.int32("StreamsGroupHeartbeatRequest.EndpointInformationEpoch")?;
+        let endpoint_information_epoch =
+            d.int32("StreamsGroupHeartbeatRequest.EndpointInformationEpoch")?;
         let instance_id = d.nullable_string(true, "StreamsGroupHeartbeatRequest.InstanceId")?;
         let rack_id = d.nullable_string(true, "StreamsGroupHeartbeatRequest.RackId")?;
         let rebalance_timeout_ms = d.int32("StreamsGroupHeartbeatRequest.RebalanceTimeoutMs")?;
-        let topology =
-            d.nullable_struct("StreamsGroupHeartbeatRequest.Topology", |d| Topology::decode(d, version))?;
-        let active_tasks = d.nullable_array(true, "StreamsGroupHeartbeatRequest.ActiveTasks", |d| {
-            TaskIds::decode(d, version)
+        let topology = d.nullable_struct("StreamsGroupHeartbeatRequest.Topology", |d| {
+            Topology::decode(d, version)
         })?;
-        let standby_tasks = d.nullable_array(true, "StreamsGroupHeartbeatRequest.StandbyTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let warmup_tasks = d.nullable_array(true, "StreamsGroupHeartbeatRequest.WarmupTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
+        let active_tasks =
+            d.nullable_array(true, "StreamsGroupHeartbeatRequest.ActiveTasks", |d| {
+                TaskIds::decode(d, version)
+            })?;
+        let standby_tasks =
+            d.nullable_array(true, "StreamsGroupHeartbeatRequest.StandbyTasks", |d| {
+                TaskIds::decode(d, version)
+            })?;
+        let warmup_tasks =
+            d.nullable_array(true, "StreamsGroupHeartbeatRequest.WarmupTasks", |d| {
+                TaskIds::decode(d, version)
+            })?;
         let process_id = d.nullable_string(true, "StreamsGroupHeartbeatRequest.ProcessId")?;
-        let user_endpoint =
-            d.nullable_struct("StreamsGroupHeartbeatRequest.UserEndpoint", |d| Endpoint::decode(d, version))?;
-        let client_tags = d.nullable_array(true, "StreamsGroupHeartbeatRequest.ClientTags", |d| {
-            KeyValue::decode(d, version)
-        })?;
-        let task_offsets = d.nullable_array(true, "StreamsGroupHeartbeatRequest.TaskOffsets", |d| {
-            TaskOffset::decode(d, version)
-        })?;
+        let user_endpoint = d
+            .nullable_struct("StreamsGroupHeartbeatRequest.UserEndpoint", |d| {
+                Endpoint::decode(d, version)
+            })?;
+        let client_tags =
+            d.nullable_array(true, "StreamsGroupHeartbeatRequest.ClientTags", |d| {
+                KeyValue::decode(d, version)
+            })?;
+        let task_offsets =
+            d.nullable_array(true, "StreamsGroupHeartbeatRequest.TaskOffsets", |d| {
+                TaskOffset::decode(d, version)
+            })?;
         let task_end_offsets =
             d.nullable_array(true, "StreamsGroupHeartbeatRequest.TaskEndOffsets", |d| {
                 TaskOffset::decode(d, version)
@@ -147,33 +158,60 @@ impl Message for StreamsGroupHeartbeatRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.group_id, "StreamsGroupHeartbeatRequest.GroupId")?;
-        e.string(true, &self.member_id, "StreamsGroupHeartbeatRequest.MemberId")?;
+        e.string(
+            true,
+            &self.member_id,
+            "StreamsGroupHeartbeatRequest.MemberId",
+        )?;
         e.fixed::<8>(|w| {
             w.int32(self.member_epoch);
             w.int32(self.endpoint_information_epoch);
         });
 
-        e.nullable_string(true, &self.instance_id, "StreamsGroupHeartbeatRequest.InstanceId")?;
+        e.nullable_string(
+            true,
+            &self.instance_id,
+            "StreamsGroupHeartbeatRequest.InstanceId",
+        )?;
         e.nullable_string(true, &self.rack_id, "StreamsGroupHeartbeatRequest.RackId")?;
         e.int32(self.rebalance_timeout_ms);
         e.nullable_struct(&self.topology, |e, it| it.encode(e, version))?;
-        e.nullable_array(true, &self.active_tasks, "StreamsGroupHeartbeatRequest.ActiveTasks", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.nullable_array(true, &self.standby_tasks, "StreamsGroupHeartbeatRequest.StandbyTasks", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.nullable_array(true, &self.warmup_tasks, "StreamsGroupHeartbeatRequest.WarmupTasks", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.nullable_string(true, &self.process_id, "StreamsGroupHeartbeatRequest.ProcessId")?;
+        e.nullable_array(
+            true,
+            &self.active_tasks,
+            "StreamsGroupHeartbeatRequest.ActiveTasks",
+            |e, it| it.encode(e, version),
+        )?;
+        e.nullable_array(
+            true,
+            &self.standby_tasks,
+            "StreamsGroupHeartbeatRequest.StandbyTasks",
+            |e, it| it.encode(e, version),
+        )?;
+        e.nullable_array(
+            true,
+            &self.warmup_tasks,
+            "StreamsGroupHeartbeatRequest.WarmupTasks",
+            |e, it| it.encode(e, version),
+        )?;
+        e.nullable_string(
+            true,
+            &self.process_id,
+            "StreamsGroupHeartbeatRequest.ProcessId",
+        )?;
         e.nullable_struct(&self.user_endpoint, |e, it| it.encode(e, version))?;
-        e.nullable_array(true, &self.client_tags, "StreamsGroupHeartbeatRequest.ClientTags", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.nullable_array(true, &self.task_offsets, "StreamsGroupHeartbeatRequest.TaskOffsets", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            true,
+            &self.client_tags,
+            "StreamsGroupHeartbeatRequest.ClientTags",
+            |e, it| it.encode(e, version),
+        )?;
+        e.nullable_array(
+            true,
+            &self.task_offsets,
+            "StreamsGroupHeartbeatRequest.TaskOffsets",
+            |e, it| it.encode(e, version),
+        )?;
         e.nullable_array(
             true,
             &self.task_end_offsets,
@@ -181,7 +219,10 @@ impl Message for StreamsGroupHeartbeatRequest {
             |e, it| it.encode(e, version),
         )?;
         e.boolean(self.shutdown_application);
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupHeartbeatRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupHeartbeatRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -204,15 +245,26 @@ impl Topology {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let epoch = d.int32("Topology.Epoch")?;
-        let subtopologies = d.array(true, "Topology.Subtopologies", |d| Subtopology::decode(d, version))?;
+        let subtopologies = d.array(true, "Topology.Subtopologies", |d| {
+            Subtopology::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Topology.tags")?;
-        Ok(Topology { epoch, subtopologies, unknown_tagged_fields })
+        Ok(Topology {
+            epoch,
+            subtopologies,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int32(self.epoch);
-        e.array(true, &self.subtopologies, "Topology.Subtopologies", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.subtopologies,
+            "Topology.Subtopologies",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Topology.tags")?;
         Ok(())
     }
@@ -243,20 +295,25 @@ impl Subtopology {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let subtopology_id = d.string(true, "Subtopology.SubtopologyId")?;
-        let source_topics =
-            d.array(true, "Subtopology.SourceTopics", |d| d.string(true, "Subtopology.SourceTopics"))?;
+        let source_topics = d.array(true, "Subtopology.SourceTopics", |d| {
+            d.string(true, "Subtopology.SourceTopics")
+        })?;
         let source_topic_regex = d.array(true, "Subtopology.SourceTopicRegex", |d| {
             d.string(true, "Subtopology.SourceTopicRegex")
         })?;
-        let state_changelog_topics =
-            d.array(true, "Subtopology.StateChangelogTopics", |d| TopicInfo::decode(d, version))?;
+        let state_changelog_topics = d.array(true, "Subtopology.StateChangelogTopics", |d| {
+            TopicInfo::decode(d, version)
+        })?;
         let repartition_sink_topics = d.array(true, "Subtopology.RepartitionSinkTopics", |d| {
             d.string(true, "Subtopology.RepartitionSinkTopics")
         })?;
         let repartition_source_topics =
-            d.array(true, "Subtopology.RepartitionSourceTopics", |d| TopicInfo::decode(d, version))?;
-        let copartition_groups =
-            d.array(true, "Subtopology.CopartitionGroups", |d| CopartitionGroup::decode(d, version))?;
+            d.array(true, "Subtopology.RepartitionSourceTopics", |d| {
+                TopicInfo::decode(d, version)
+            })?;
+        let copartition_groups = d.array(true, "Subtopology.CopartitionGroups", |d| {
+            CopartitionGroup::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Subtopology.tags")?;
         Ok(Subtopology {
             subtopology_id,
@@ -273,24 +330,42 @@ impl Subtopology {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "Subtopology.SubtopologyId")?;
-        e.array(true, &self.source_topics, "Subtopology.SourceTopics", |e, it| {
-            e.string(true, it, "Subtopology.SourceTopics")
-        })?;
-        e.array(true, &self.source_topic_regex, "Subtopology.SourceTopicRegex", |e, it| {
-            e.string(true, it, "Subtopology.SourceTopicRegex")
-        })?;
-        e.array(true, &self.state_changelog_topics, "Subtopology.StateChangelogTopics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.repartition_sink_topics, "Subtopology.RepartitionSinkTopics", |e, it| {
-            e.string(true, it, "Subtopology.RepartitionSinkTopics")
-        })?;
-        e.array(true, &self.repartition_source_topics, "Subtopology.RepartitionSourceTopics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.copartition_groups, "Subtopology.CopartitionGroups", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.source_topics,
+            "Subtopology.SourceTopics",
+            |e, it| e.string(true, it, "Subtopology.SourceTopics"),
+        )?;
+        e.array(
+            true,
+            &self.source_topic_regex,
+            "Subtopology.SourceTopicRegex",
+            |e, it| e.string(true, it, "Subtopology.SourceTopicRegex"),
+        )?;
+        e.array(
+            true,
+            &self.state_changelog_topics,
+            "Subtopology.StateChangelogTopics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.repartition_sink_topics,
+            "Subtopology.RepartitionSinkTopics",
+            |e, it| e.string(true, it, "Subtopology.RepartitionSinkTopics"),
+        )?;
+        e.array(
+            true,
+            &self.repartition_source_topics,
+            "Subtopology.RepartitionSourceTopics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.copartition_groups,
+            "Subtopology.CopartitionGroups",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Subtopology.tags")?;
         Ok(())
     }
@@ -315,9 +390,16 @@ impl CopartitionGroup {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let source_topics = d.numbers(true, "CopartitionGroup.SourceTopics", i16::from_be_bytes)?;
-        let source_topic_regex = d.numbers(true, "CopartitionGroup.SourceTopicRegex", i16::from_be_bytes)?;
-        let repartition_source_topics =
-            d.numbers(true, "CopartitionGroup.RepartitionSourceTopics", i16::from_be_bytes)?;
+        let source_topic_regex = d.numbers(
+            true,
+            "CopartitionGroup.SourceTopicRegex",
+            i16::from_be_bytes,
+        )?;
+        let repartition_source_topics = d.numbers(
+            true,
+            "CopartitionGroup.RepartitionSourceTopics",
+            i16::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("CopartitionGroup.tags")?;
         Ok(CopartitionGroup {
             source_topics,
@@ -329,8 +411,18 @@ impl CopartitionGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
-        e.numbers(true, &self.source_topics, "CopartitionGroup.SourceTopics", i16::to_be_bytes)?;
-        e.numbers(true, &self.source_topic_regex, "CopartitionGroup.SourceTopicRegex", i16::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.source_topics,
+            "CopartitionGroup.SourceTopics",
+            i16::to_be_bytes,
+        )?;
+        e.numbers(
+            true,
+            &self.source_topic_regex,
+            "CopartitionGroup.SourceTopicRegex",
+            i16::to_be_bytes,
+        )?;
         e.numbers(
             true,
             &self.repartition_source_topics,
@@ -359,7 +451,11 @@ impl KeyValue {
         let key = d.string(true, "KeyValue.Key")?;
         let value = d.string(true, "KeyValue.Value")?;
         let unknown_tagged_fields = d.unknown_tags("KeyValue.tags")?;
-        Ok(KeyValue { key, value, unknown_tagged_fields })
+        Ok(KeyValue {
+            key,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -393,9 +489,17 @@ impl TopicInfo {
         let name = d.string(true, "TopicInfo.Name")?;
         let partitions = d.int32("TopicInfo.Partitions")?;
         let replication_factor = d.int16("TopicInfo.ReplicationFactor")?;
-        let topic_configs = d.array(true, "TopicInfo.TopicConfigs", |d| KeyValue::decode(d, version))?;
+        let topic_configs = d.array(true, "TopicInfo.TopicConfigs", |d| {
+            KeyValue::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicInfo.tags")?;
-        Ok(TopicInfo { name, partitions, replication_factor, topic_configs, unknown_tagged_fields })
+        Ok(TopicInfo {
+            name,
+            partitions,
+            replication_factor,
+            topic_configs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -406,7 +510,12 @@ impl TopicInfo {
             w.int16(self.replication_factor);
         });
 
-        e.array(true, &self.topic_configs, "TopicInfo.TopicConfigs", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_configs,
+            "TopicInfo.TopicConfigs",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicInfo.tags")?;
         Ok(())
     }
@@ -429,7 +538,11 @@ impl Endpoint {
         let host = d.string(true, "Endpoint.Host")?;
         let port = d.uint16("Endpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Endpoint.tags")?;
-        Ok(Endpoint { host, port, unknown_tagged_fields })
+        Ok(Endpoint {
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -461,7 +574,12 @@ impl TaskOffset {
         let partition = d.int32("TaskOffset.Partition")?;
         let offset = d.int64("TaskOffset.Offset")?;
         let unknown_tagged_fields = d.unknown_tags("TaskOffset.tags")?;
-        Ok(TaskOffset { subtopology_id, partition, offset, unknown_tagged_fields })
+        Ok(TaskOffset {
+            subtopology_id,
+            partition,
+            offset,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -494,13 +612,22 @@ impl TaskIds {
         let subtopology_id = d.string(true, "TaskIds.SubtopologyId")?;
         let partitions = d.numbers(true, "TaskIds.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TaskIds.tags")?;
-        Ok(TaskIds { subtopology_id, partitions, unknown_tagged_fields })
+        Ok(TaskIds {
+            subtopology_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "TaskIds.SubtopologyId")?;
-        e.numbers(true, &self.partitions, "TaskIds.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TaskIds.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TaskIds.tags")?;
         Ok(())
     }

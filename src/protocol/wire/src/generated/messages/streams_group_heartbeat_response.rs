@@ -84,7 +84,8 @@ impl Message for StreamsGroupHeartbeatResponse {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let throttle_time_ms = d.int32("StreamsGroupHeartbeatResponse.ThrottleTimeMs")?;
         let error_code = d.int16("StreamsGroupHeartbeatResponse.ErrorCode")?;
-        let error_message = d.nullable_string(true, "StreamsGroupHeartbeatResponse.ErrorMessage")?;
+        let error_message =
+            d.nullable_string(true, "StreamsGroupHeartbeatResponse.ErrorMessage")?;
         let member_id = d.string(true, "StreamsGroupHeartbeatResponse.MemberId")?;
         let member_epoch = d.int32("StreamsGroupHeartbeatResponse.MemberEpoch")?;
         let heartbeat_interval_ms = d.int32("StreamsGroupHeartbeatResponse.HeartbeatIntervalMs")?;
@@ -93,30 +94,40 @@ impl Message for StreamsGroupHeartbeatResponse {
         } else {
             0
         };
-        let task_offset_interval_ms = d.int32("StreamsGroupHeartbeatResponse.TaskOffsetIntervalMs")?;
-        let acceptable_recovery_lag =
-            if version >= 1 { d.int64("StreamsGroupHeartbeatResponse.AcceptableRecoveryLag")? } else { -1 };
-        let status =
-            d.nullable_array(true, "StreamsGroupHeartbeatResponse.Status", |d| Status::decode(d, version))?;
-        let active_tasks = d.nullable_array(true, "StreamsGroupHeartbeatResponse.ActiveTasks", |d| {
-            TaskIds::decode(d, version)
+        let task_offset_interval_ms =
+            d.int32("StreamsGroupHeartbeatResponse.TaskOffsetIntervalMs")?;
+        let acceptable_recovery_lag = if version >= 1 {
+            d.int64("StreamsGroupHeartbeatResponse.AcceptableRecoveryLag")?
+        } else {
+            -1
+        };
+        let status = d.nullable_array(true, "StreamsGroupHeartbeatResponse.Status", |d| {
+            Status::decode(d, version)
         })?;
-        let standby_tasks = d.nullable_array(true, "StreamsGroupHeartbeatResponse.StandbyTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let warmup_tasks = d.nullable_array(true, "StreamsGroupHeartbeatResponse.WarmupTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
+        let active_tasks =
+            d.nullable_array(true, "StreamsGroupHeartbeatResponse.ActiveTasks", |d| {
+                TaskIds::decode(d, version)
+            })?;
+        let standby_tasks =
+            d.nullable_array(true, "StreamsGroupHeartbeatResponse.StandbyTasks", |d| {
+                TaskIds::decode(d, version)
+            })?;
+        let warmup_tasks =
+            d.nullable_array(true, "StreamsGroupHeartbeatResponse.WarmupTasks", |d| {
+                TaskIds::decode(d, version)
+            })?;
         let topology_description_required = if version >= 1 {
             d.boolean("StreamsGroupHeartbeatResponse.TopologyDescriptionRequired")?
         } else {
             false
         };
-        let endpoint_information_epoch = d.int32("StreamsGroupHeartbeatResponse.EndpointInformationEpoch")?;
-        let partitions_by_user_endpoint =
-            d.nullable_array(true, "StreamsGroupHeartbeatResponse.PartitionsByUserEndpoint", |d| {
-                EndpointToPartitions::decode(d, version)
-            })?;
+        let endpoint_information_epoch =
+            d.int32("StreamsGroupHeartbeatResponse.EndpointInformationEpoch")?;
+        let partitions_by_user_endpoint = d.nullable_array(
+            true,
+            "StreamsGroupHeartbeatResponse.PartitionsByUserEndpoint",
+            |d| EndpointToPartitions::decode(d, version),
+        )?;
         let unknown_tagged_fields = d.unknown_tags("StreamsGroupHeartbeatResponse.tags")?;
         Ok(StreamsGroupHeartbeatResponse {
             throttle_time_ms,
@@ -146,8 +157,16 @@ impl Message for StreamsGroupHeartbeatResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "StreamsGroupHeartbeatResponse.ErrorMessage")?;
-        e.string(true, &self.member_id, "StreamsGroupHeartbeatResponse.MemberId")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "StreamsGroupHeartbeatResponse.ErrorMessage",
+        )?;
+        e.string(
+            true,
+            &self.member_id,
+            "StreamsGroupHeartbeatResponse.MemberId",
+        )?;
         e.fixed::<24>(|w| {
             w.int32(self.member_epoch);
             w.int32(self.heartbeat_interval_ms);
@@ -166,21 +185,30 @@ impl Message for StreamsGroupHeartbeatResponse {
             )?;
         }
 
-        e.nullable_array(true, &self.status, "StreamsGroupHeartbeatResponse.Status", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.nullable_array(true, &self.active_tasks, "StreamsGroupHeartbeatResponse.ActiveTasks", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            true,
+            &self.status,
+            "StreamsGroupHeartbeatResponse.Status",
+            |e, it| it.encode(e, version),
+        )?;
+        e.nullable_array(
+            true,
+            &self.active_tasks,
+            "StreamsGroupHeartbeatResponse.ActiveTasks",
+            |e, it| it.encode(e, version),
+        )?;
         e.nullable_array(
             true,
             &self.standby_tasks,
             "StreamsGroupHeartbeatResponse.StandbyTasks",
             |e, it| it.encode(e, version),
         )?;
-        e.nullable_array(true, &self.warmup_tasks, "StreamsGroupHeartbeatResponse.WarmupTasks", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.nullable_array(
+            true,
+            &self.warmup_tasks,
+            "StreamsGroupHeartbeatResponse.WarmupTasks",
+            |e, it| it.encode(e, version),
+        )?;
         e.fixed::<5>(|w| {
             if version >= 1 {
                 w.boolean(self.topology_description_required);
@@ -200,7 +228,10 @@ impl Message for StreamsGroupHeartbeatResponse {
             "StreamsGroupHeartbeatResponse.PartitionsByUserEndpoint",
             |e, it| it.encode(e, version),
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupHeartbeatResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupHeartbeatResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -226,10 +257,12 @@ impl EndpointToPartitions {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let user_endpoint = Endpoint::decode(d, version)?;
-        let active_partitions =
-            d.array(true, "EndpointToPartitions.ActivePartitions", |d| TopicPartition::decode(d, version))?;
-        let standby_partitions =
-            d.array(true, "EndpointToPartitions.StandbyPartitions", |d| TopicPartition::decode(d, version))?;
+        let active_partitions = d.array(true, "EndpointToPartitions.ActivePartitions", |d| {
+            TopicPartition::decode(d, version)
+        })?;
+        let standby_partitions = d.array(true, "EndpointToPartitions.StandbyPartitions", |d| {
+            TopicPartition::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("EndpointToPartitions.tags")?;
         Ok(EndpointToPartitions {
             user_endpoint,
@@ -242,12 +275,18 @@ impl EndpointToPartitions {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         self.user_endpoint.encode(e, version)?;
-        e.array(true, &self.active_partitions, "EndpointToPartitions.ActivePartitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.standby_partitions, "EndpointToPartitions.StandbyPartitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.active_partitions,
+            "EndpointToPartitions.ActivePartitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.standby_partitions,
+            "EndpointToPartitions.StandbyPartitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "EndpointToPartitions.tags")?;
         Ok(())
     }
@@ -270,7 +309,11 @@ impl Status {
         let status_code = d.int8("Status.StatusCode")?;
         let status_detail = d.string(true, "Status.StatusDetail")?;
         let unknown_tagged_fields = d.unknown_tags("Status.tags")?;
-        Ok(Status { status_code, status_detail, unknown_tagged_fields })
+        Ok(Status {
+            status_code,
+            status_detail,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -299,13 +342,22 @@ impl TopicPartition {
         let topic = d.string(true, "TopicPartition.Topic")?;
         let partitions = d.numbers(true, "TopicPartition.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TopicPartition.tags")?;
-        Ok(TopicPartition { topic, partitions, unknown_tagged_fields })
+        Ok(TopicPartition {
+            topic,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic, "TopicPartition.Topic")?;
-        e.numbers(true, &self.partitions, "TopicPartition.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TopicPartition.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicPartition.tags")?;
         Ok(())
     }
@@ -328,13 +380,22 @@ impl TaskIds {
         let subtopology_id = d.string(true, "TaskIds.SubtopologyId")?;
         let partitions = d.numbers(true, "TaskIds.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TaskIds.tags")?;
-        Ok(TaskIds { subtopology_id, partitions, unknown_tagged_fields })
+        Ok(TaskIds {
+            subtopology_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "TaskIds.SubtopologyId")?;
-        e.numbers(true, &self.partitions, "TaskIds.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TaskIds.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TaskIds.tags")?;
         Ok(())
     }
@@ -357,7 +418,11 @@ impl Endpoint {
         let host = d.string(true, "Endpoint.Host")?;
         let port = d.uint16("Endpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Endpoint.tags")?;
-        Ok(Endpoint { host, port, unknown_tagged_fields })
+        Ok(Endpoint {
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

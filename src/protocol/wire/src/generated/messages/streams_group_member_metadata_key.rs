@@ -22,13 +22,24 @@ impl Message for StreamsGroupMemberMetadataKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "StreamsGroupMemberMetadataKey.GroupId")?;
         let member_id = d.string(false, "StreamsGroupMemberMetadataKey.MemberId")?;
-        Ok(StreamsGroupMemberMetadataKey { group_id, member_id })
+        Ok(StreamsGroupMemberMetadataKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "StreamsGroupMemberMetadataKey.GroupId")?;
-        e.string(false, &self.member_id, "StreamsGroupMemberMetadataKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "StreamsGroupMemberMetadataKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "StreamsGroupMemberMetadataKey.MemberId",
+        )?;
         Ok(())
     }
 }

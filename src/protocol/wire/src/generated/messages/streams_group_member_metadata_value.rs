@@ -60,11 +60,13 @@ impl Message for StreamsGroupMemberMetadataValue {
         let rebalance_timeout_ms = d.int32("StreamsGroupMemberMetadataValue.RebalanceTimeoutMs")?;
         let topology_epoch = d.int32("StreamsGroupMemberMetadataValue.TopologyEpoch")?;
         let process_id = d.string(true, "StreamsGroupMemberMetadataValue.ProcessId")?;
-        let user_endpoint = d.nullable_struct("StreamsGroupMemberMetadataValue.UserEndpoint", |d| {
-            Endpoint::decode(d, version)
+        let user_endpoint = d
+            .nullable_struct("StreamsGroupMemberMetadataValue.UserEndpoint", |d| {
+                Endpoint::decode(d, version)
+            })?;
+        let client_tags = d.array(true, "StreamsGroupMemberMetadataValue.ClientTags", |d| {
+            KeyValue::decode(d, version)
         })?;
-        let client_tags =
-            d.array(true, "StreamsGroupMemberMetadataValue.ClientTags", |d| KeyValue::decode(d, version))?;
         let unknown_tagged_fields = d.unknown_tags("StreamsGroupMemberMetadataValue.tags")?;
         Ok(StreamsGroupMemberMetadataValue {
             instance_id,
@@ -82,21 +84,47 @@ impl Message for StreamsGroupMemberMetadataValue {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.nullable_string(true, &self.instance_id, "StreamsGroupMemberMetadataValue.InstanceId")?;
-        e.nullable_string(true, &self.rack_id, "StreamsGroupMemberMetadataValue.RackId")?;
-        e.string(true, &self.client_id, "StreamsGroupMemberMetadataValue.ClientId")?;
-        e.string(true, &self.client_host, "StreamsGroupMemberMetadataValue.ClientHost")?;
+        e.nullable_string(
+            true,
+            &self.instance_id,
+            "StreamsGroupMemberMetadataValue.InstanceId",
+        )?;
+        e.nullable_string(
+            true,
+            &self.rack_id,
+            "StreamsGroupMemberMetadataValue.RackId",
+        )?;
+        e.string(
+            true,
+            &self.client_id,
+            "StreamsGroupMemberMetadataValue.ClientId",
+        )?;
+        e.string(
+            true,
+            &self.client_host,
+            "StreamsGroupMemberMetadataValue.ClientHost",
+        )?;
         e.fixed::<8>(|w| {
             w.int32(self.rebalance_timeout_ms);
             w.int32(self.topology_epoch);
         });
 
-        e.string(true, &self.process_id, "StreamsGroupMemberMetadataValue.ProcessId")?;
+        e.string(
+            true,
+            &self.process_id,
+            "StreamsGroupMemberMetadataValue.ProcessId",
+        )?;
         e.nullable_struct(&self.user_endpoint, |e, it| it.encode(e, version))?;
-        e.array(true, &self.client_tags, "StreamsGroupMemberMetadataValue.ClientTags", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupMemberMetadataValue.tags")?;
+        e.array(
+            true,
+            &self.client_tags,
+            "StreamsGroupMemberMetadataValue.ClientTags",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupMemberMetadataValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -118,7 +146,11 @@ impl Endpoint {
         let host = d.string(true, "Endpoint.Host")?;
         let port = d.uint16("Endpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Endpoint.tags")?;
-        Ok(Endpoint { host, port, unknown_tagged_fields })
+        Ok(Endpoint {
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -147,7 +179,11 @@ impl KeyValue {
         let key = d.string(true, "KeyValue.Key")?;
         let value = d.string(true, "KeyValue.Value")?;
         let unknown_tagged_fields = d.unknown_tags("KeyValue.tags")?;
-        Ok(KeyValue { key, value, unknown_tagged_fields })
+        Ok(KeyValue {
+            key,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

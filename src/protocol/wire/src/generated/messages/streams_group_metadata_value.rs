@@ -57,13 +57,15 @@ impl Message for StreamsGroupMetadataValue {
         let unknown_tagged_fields = d.tags("StreamsGroupMetadataValue.tags", |d, tag| {
             match tag {
                 0 => {
-                    validated_topology_epoch = d.int32("StreamsGroupMetadataValue.ValidatedTopologyEpoch")?
+                    validated_topology_epoch =
+                        d.int32("StreamsGroupMetadataValue.ValidatedTopologyEpoch")?
                 }
                 1 => {
-                    last_assignment_configs =
-                        d.nullable_array(true, "StreamsGroupMetadataValue.LastAssignmentConfigs", |d| {
-                            LastAssignmentConfig::decode(d, version)
-                        })?
+                    last_assignment_configs = d.nullable_array(
+                        true,
+                        "StreamsGroupMetadataValue.LastAssignmentConfigs",
+                        |d| LastAssignmentConfig::decode(d, version),
+                    )?
                 }
                 2 => {
                     stored_description_topology_epoch =
@@ -95,14 +97,22 @@ impl Message for StreamsGroupMetadataValue {
             w.int64(self.metadata_hash);
         });
 
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "StreamsGroupMetadataValue.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "StreamsGroupMetadataValue.tags",
+        );
         if self.validated_topology_epoch != -1 {
             tags.field(e, 0, |e| {
                 e.int32(self.validated_topology_epoch);
                 Ok(())
             })?;
         }
-        if !self.last_assignment_configs.as_ref().is_some_and(|it| it.is_empty()) {
+        if !self
+            .last_assignment_configs
+            .as_ref()
+            .is_some_and(|it| it.is_empty())
+        {
             tags.field(e, 1, |e| {
                 e.nullable_array(
                     true,
@@ -146,7 +156,11 @@ impl LastAssignmentConfig {
         let key = d.string(true, "LastAssignmentConfig.Key")?;
         let value = d.string(true, "LastAssignmentConfig.Value")?;
         let unknown_tagged_fields = d.unknown_tags("LastAssignmentConfig.tags")?;
-        Ok(LastAssignmentConfig { key, value, unknown_tagged_fields })
+        Ok(LastAssignmentConfig {
+            key,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -22,13 +22,24 @@ impl Message for StreamsGroupTargetAssignmentMemberKey {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(false, "StreamsGroupTargetAssignmentMemberKey.GroupId")?;
         let member_id = d.string(false, "StreamsGroupTargetAssignmentMemberKey.MemberId")?;
-        Ok(StreamsGroupTargetAssignmentMemberKey { group_id, member_id })
+        Ok(StreamsGroupTargetAssignmentMemberKey {
+            group_id,
+            member_id,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.group_id, "StreamsGroupTargetAssignmentMemberKey.GroupId")?;
-        e.string(false, &self.member_id, "StreamsGroupTargetAssignmentMemberKey.MemberId")?;
+        e.string(
+            false,
+            &self.group_id,
+            "StreamsGroupTargetAssignmentMemberKey.GroupId",
+        )?;
+        e.string(
+            false,
+            &self.member_id,
+            "StreamsGroupTargetAssignmentMemberKey.MemberId",
+        )?;
         Ok(())
     }
 }

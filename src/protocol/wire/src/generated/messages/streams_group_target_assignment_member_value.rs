@@ -24,16 +24,23 @@ impl Message for StreamsGroupTargetAssignmentMemberValue {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let active_tasks = d.array(true, "StreamsGroupTargetAssignmentMemberValue.ActiveTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let standby_tasks = d.array(true, "StreamsGroupTargetAssignmentMemberValue.StandbyTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let warmup_tasks = d.array(true, "StreamsGroupTargetAssignmentMemberValue.WarmupTasks", |d| {
-            TaskIds::decode(d, version)
-        })?;
-        let unknown_tagged_fields = d.unknown_tags("StreamsGroupTargetAssignmentMemberValue.tags")?;
+        let active_tasks = d.array(
+            true,
+            "StreamsGroupTargetAssignmentMemberValue.ActiveTasks",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let standby_tasks = d.array(
+            true,
+            "StreamsGroupTargetAssignmentMemberValue.StandbyTasks",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let warmup_tasks = d.array(
+            true,
+            "StreamsGroupTargetAssignmentMemberValue.WarmupTasks",
+            |d| TaskIds::decode(d, version),
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("StreamsGroupTargetAssignmentMemberValue.tags")?;
         Ok(StreamsGroupTargetAssignmentMemberValue {
             active_tasks,
             standby_tasks,
@@ -44,19 +51,28 @@ impl Message for StreamsGroupTargetAssignmentMemberValue {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.active_tasks, "StreamsGroupTargetAssignmentMemberValue.ActiveTasks", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.active_tasks,
+            "StreamsGroupTargetAssignmentMemberValue.ActiveTasks",
+            |e, it| it.encode(e, version),
+        )?;
         e.array(
             true,
             &self.standby_tasks,
             "StreamsGroupTargetAssignmentMemberValue.StandbyTasks",
             |e, it| it.encode(e, version),
         )?;
-        e.array(true, &self.warmup_tasks, "StreamsGroupTargetAssignmentMemberValue.WarmupTasks", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupTargetAssignmentMemberValue.tags")?;
+        e.array(
+            true,
+            &self.warmup_tasks,
+            "StreamsGroupTargetAssignmentMemberValue.WarmupTasks",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupTargetAssignmentMemberValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -78,13 +94,22 @@ impl TaskIds {
         let subtopology_id = d.string(true, "TaskIds.SubtopologyId")?;
         let partitions = d.numbers(true, "TaskIds.Partitions", i32::from_be_bytes)?;
         let unknown_tagged_fields = d.unknown_tags("TaskIds.tags")?;
-        Ok(TaskIds { subtopology_id, partitions, unknown_tagged_fields })
+        Ok(TaskIds {
+            subtopology_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "TaskIds.SubtopologyId")?;
-        e.numbers(true, &self.partitions, "TaskIds.Partitions", i32::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.partitions,
+            "TaskIds.Partitions",
+            i32::to_be_bytes,
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TaskIds.tags")?;
         Ok(())
     }

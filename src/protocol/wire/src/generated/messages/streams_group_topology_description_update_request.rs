@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::streams_group_topology_description_update_response::StreamsGroupTopologyDescriptionUpdateResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `StreamsGroupTopologyDescriptionUpdateRequest`: API 93, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,10 +32,15 @@ impl Message for StreamsGroupTopologyDescriptionUpdateRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(true, "StreamsGroupTopologyDescriptionUpdateRequest.GroupId")?;
-        let member_id = d.string(true, "StreamsGroupTopologyDescriptionUpdateRequest.MemberId")?;
-        let topology_epoch = d.int32("StreamsGroupTopologyDescriptionUpdateRequest.TopologyEpoch")?;
+        let member_id = d.string(
+            true,
+            "StreamsGroupTopologyDescriptionUpdateRequest.MemberId",
+        )?;
+        let topology_epoch =
+            d.int32("StreamsGroupTopologyDescriptionUpdateRequest.TopologyEpoch")?;
         let topology_description = TopologyDescription::decode(d, version)?;
-        let unknown_tagged_fields = d.unknown_tags("StreamsGroupTopologyDescriptionUpdateRequest.tags")?;
+        let unknown_tagged_fields =
+            d.unknown_tags("StreamsGroupTopologyDescriptionUpdateRequest.tags")?;
         Ok(StreamsGroupTopologyDescriptionUpdateRequest {
             group_id,
             member_id,
@@ -45,11 +52,22 @@ impl Message for StreamsGroupTopologyDescriptionUpdateRequest {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(true, &self.group_id, "StreamsGroupTopologyDescriptionUpdateRequest.GroupId")?;
-        e.string(true, &self.member_id, "StreamsGroupTopologyDescriptionUpdateRequest.MemberId")?;
+        e.string(
+            true,
+            &self.group_id,
+            "StreamsGroupTopologyDescriptionUpdateRequest.GroupId",
+        )?;
+        e.string(
+            true,
+            &self.member_id,
+            "StreamsGroupTopologyDescriptionUpdateRequest.MemberId",
+        )?;
         e.int32(self.topology_epoch);
         self.topology_description.encode(e, version)?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupTopologyDescriptionUpdateRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupTopologyDescriptionUpdateRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -75,17 +93,27 @@ impl TopologyDescription {
             TopologyDescriptionGlobalStore::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("TopologyDescription.tags")?;
-        Ok(TopologyDescription { subtopologies, global_stores, unknown_tagged_fields })
+        Ok(TopologyDescription {
+            subtopologies,
+            global_stores,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.array(true, &self.subtopologies, "TopologyDescription.Subtopologies", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.global_stores, "TopologyDescription.GlobalStores", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.subtopologies,
+            "TopologyDescription.Subtopologies",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.global_stores,
+            "TopologyDescription.GlobalStores",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescription.tags")?;
         Ok(())
     }
@@ -110,14 +138,30 @@ impl TopologyDescriptionSubtopology {
             TopologyDescriptionNode::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("TopologyDescriptionSubtopology.tags")?;
-        Ok(TopologyDescriptionSubtopology { subtopology_id, nodes, unknown_tagged_fields })
+        Ok(TopologyDescriptionSubtopology {
+            subtopology_id,
+            nodes,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
-        e.string(true, &self.subtopology_id, "TopologyDescriptionSubtopology.SubtopologyId")?;
-        e.array(true, &self.nodes, "TopologyDescriptionSubtopology.Nodes", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionSubtopology.tags")?;
+        e.string(
+            true,
+            &self.subtopology_id,
+            "TopologyDescriptionSubtopology.SubtopologyId",
+        )?;
+        e.array(
+            true,
+            &self.nodes,
+            "TopologyDescriptionSubtopology.Nodes",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "TopologyDescriptionSubtopology.tags",
+        )?;
         Ok(())
     }
 }
@@ -175,16 +219,25 @@ impl TopologyDescriptionNode {
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "TopologyDescriptionNode.Name")?;
         e.int8(self.node_type);
-        e.array(true, &self.source_topics, "TopologyDescriptionNode.SourceTopics", |e, it| {
-            e.string(true, it, "TopologyDescriptionNode.SourceTopics")
-        })?;
+        e.array(
+            true,
+            &self.source_topics,
+            "TopologyDescriptionNode.SourceTopics",
+            |e, it| e.string(true, it, "TopologyDescriptionNode.SourceTopics"),
+        )?;
         e.nullable_string(true, &self.sink_topic, "TopologyDescriptionNode.SinkTopic")?;
-        e.array(true, &self.stores, "TopologyDescriptionNode.Stores", |e, it| {
-            e.string(true, it, "TopologyDescriptionNode.Stores")
-        })?;
-        e.array(true, &self.successors, "TopologyDescriptionNode.Successors", |e, it| {
-            e.string(true, it, "TopologyDescriptionNode.Successors")
-        })?;
+        e.array(
+            true,
+            &self.stores,
+            "TopologyDescriptionNode.Stores",
+            |e, it| e.string(true, it, "TopologyDescriptionNode.Stores"),
+        )?;
+        e.array(
+            true,
+            &self.successors,
+            "TopologyDescriptionNode.Successors",
+            |e, it| e.string(true, it, "TopologyDescriptionNode.Successors"),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionNode.tags")?;
         Ok(())
     }
@@ -207,14 +260,21 @@ impl TopologyDescriptionGlobalStore {
         let source = TopologyDescriptionNode::decode(d, version)?;
         let processor = TopologyDescriptionNode::decode(d, version)?;
         let unknown_tagged_fields = d.unknown_tags("TopologyDescriptionGlobalStore.tags")?;
-        Ok(TopologyDescriptionGlobalStore { source, processor, unknown_tagged_fields })
+        Ok(TopologyDescriptionGlobalStore {
+            source,
+            processor,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         self.source.encode(e, version)?;
         self.processor.encode(e, version)?;
-        e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionGlobalStore.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "TopologyDescriptionGlobalStore.tags",
+        )?;
         Ok(())
     }
 }

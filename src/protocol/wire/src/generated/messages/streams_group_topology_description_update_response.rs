@@ -25,11 +25,15 @@ impl Message for StreamsGroupTopologyDescriptionUpdateResponse {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let throttle_time_ms = d.int32("StreamsGroupTopologyDescriptionUpdateResponse.ThrottleTimeMs")?;
+        let throttle_time_ms =
+            d.int32("StreamsGroupTopologyDescriptionUpdateResponse.ThrottleTimeMs")?;
         let error_code = d.int16("StreamsGroupTopologyDescriptionUpdateResponse.ErrorCode")?;
-        let error_message =
-            d.nullable_string(true, "StreamsGroupTopologyDescriptionUpdateResponse.ErrorMessage")?;
-        let unknown_tagged_fields = d.unknown_tags("StreamsGroupTopologyDescriptionUpdateResponse.tags")?;
+        let error_message = d.nullable_string(
+            true,
+            "StreamsGroupTopologyDescriptionUpdateResponse.ErrorMessage",
+        )?;
+        let unknown_tagged_fields =
+            d.unknown_tags("StreamsGroupTopologyDescriptionUpdateResponse.tags")?;
         Ok(StreamsGroupTopologyDescriptionUpdateResponse {
             throttle_time_ms,
             error_code,
@@ -50,7 +54,10 @@ impl Message for StreamsGroupTopologyDescriptionUpdateResponse {
             &self.error_message,
             "StreamsGroupTopologyDescriptionUpdateResponse.ErrorMessage",
         )?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupTopologyDescriptionUpdateResponse.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupTopologyDescriptionUpdateResponse.tags",
+        )?;
         Ok(())
     }
 }

@@ -23,19 +23,30 @@ impl Message for StreamsGroupTopologyValue {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let epoch = d.int32("StreamsGroupTopologyValue.Epoch")?;
-        let subtopologies =
-            d.array(true, "StreamsGroupTopologyValue.Subtopologies", |d| Subtopology::decode(d, version))?;
+        let subtopologies = d.array(true, "StreamsGroupTopologyValue.Subtopologies", |d| {
+            Subtopology::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("StreamsGroupTopologyValue.tags")?;
-        Ok(StreamsGroupTopologyValue { epoch, subtopologies, unknown_tagged_fields })
+        Ok(StreamsGroupTopologyValue {
+            epoch,
+            subtopologies,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.epoch);
-        e.array(true, &self.subtopologies, "StreamsGroupTopologyValue.Subtopologies", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "StreamsGroupTopologyValue.tags")?;
+        e.array(
+            true,
+            &self.subtopologies,
+            "StreamsGroupTopologyValue.Subtopologies",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "StreamsGroupTopologyValue.tags",
+        )?;
         Ok(())
     }
 }
@@ -65,20 +76,25 @@ impl Subtopology {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let subtopology_id = d.string(true, "Subtopology.SubtopologyId")?;
-        let source_topics =
-            d.array(true, "Subtopology.SourceTopics", |d| d.string(true, "Subtopology.SourceTopics"))?;
+        let source_topics = d.array(true, "Subtopology.SourceTopics", |d| {
+            d.string(true, "Subtopology.SourceTopics")
+        })?;
         let source_topic_regex = d.array(true, "Subtopology.SourceTopicRegex", |d| {
             d.string(true, "Subtopology.SourceTopicRegex")
         })?;
-        let state_changelog_topics =
-            d.array(true, "Subtopology.StateChangelogTopics", |d| TopicInfo::decode(d, version))?;
+        let state_changelog_topics = d.array(true, "Subtopology.StateChangelogTopics", |d| {
+            TopicInfo::decode(d, version)
+        })?;
         let repartition_sink_topics = d.array(true, "Subtopology.RepartitionSinkTopics", |d| {
             d.string(true, "Subtopology.RepartitionSinkTopics")
         })?;
         let repartition_source_topics =
-            d.array(true, "Subtopology.RepartitionSourceTopics", |d| TopicInfo::decode(d, version))?;
-        let copartition_groups =
-            d.array(true, "Subtopology.CopartitionGroups", |d| CopartitionGroup::decode(d, version))?;
+            d.array(true, "Subtopology.RepartitionSourceTopics", |d| {
+                TopicInfo::decode(d, version)
+            })?;
+        let copartition_groups = d.array(true, "Subtopology.CopartitionGroups", |d| {
+            CopartitionGroup::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("Subtopology.tags")?;
         Ok(Subtopology {
             subtopology_id,
@@ -95,24 +111,42 @@ impl Subtopology {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.subtopology_id, "Subtopology.SubtopologyId")?;
-        e.array(true, &self.source_topics, "Subtopology.SourceTopics", |e, it| {
-            e.string(true, it, "Subtopology.SourceTopics")
-        })?;
-        e.array(true, &self.source_topic_regex, "Subtopology.SourceTopicRegex", |e, it| {
-            e.string(true, it, "Subtopology.SourceTopicRegex")
-        })?;
-        e.array(true, &self.state_changelog_topics, "Subtopology.StateChangelogTopics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.repartition_sink_topics, "Subtopology.RepartitionSinkTopics", |e, it| {
-            e.string(true, it, "Subtopology.RepartitionSinkTopics")
-        })?;
-        e.array(true, &self.repartition_source_topics, "Subtopology.RepartitionSourceTopics", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.array(true, &self.copartition_groups, "Subtopology.CopartitionGroups", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.source_topics,
+            "Subtopology.SourceTopics",
+            |e, it| e.string(true, it, "Subtopology.SourceTopics"),
+        )?;
+        e.array(
+            true,
+            &self.source_topic_regex,
+            "Subtopology.SourceTopicRegex",
+            |e, it| e.string(true, it, "Subtopology.SourceTopicRegex"),
+        )?;
+        e.array(
+            true,
+            &self.state_changelog_topics,
+            "Subtopology.StateChangelogTopics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.repartition_sink_topics,
+            "Subtopology.RepartitionSinkTopics",
+            |e, it| e.string(true, it, "Subtopology.RepartitionSinkTopics"),
+        )?;
+        e.array(
+            true,
+            &self.repartition_source_topics,
+            "Subtopology.RepartitionSourceTopics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.array(
+            true,
+            &self.copartition_groups,
+            "Subtopology.CopartitionGroups",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Subtopology.tags")?;
         Ok(())
     }
@@ -137,9 +171,16 @@ impl CopartitionGroup {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let source_topics = d.numbers(true, "CopartitionGroup.SourceTopics", i16::from_be_bytes)?;
-        let source_topic_regex = d.numbers(true, "CopartitionGroup.SourceTopicRegex", i16::from_be_bytes)?;
-        let repartition_source_topics =
-            d.numbers(true, "CopartitionGroup.RepartitionSourceTopics", i16::from_be_bytes)?;
+        let source_topic_regex = d.numbers(
+            true,
+            "CopartitionGroup.SourceTopicRegex",
+            i16::from_be_bytes,
+        )?;
+        let repartition_source_topics = d.numbers(
+            true,
+            "CopartitionGroup.RepartitionSourceTopics",
+            i16::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("CopartitionGroup.tags")?;
         Ok(CopartitionGroup {
             source_topics,
@@ -151,8 +192,18 @@ impl CopartitionGroup {
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
-        e.numbers(true, &self.source_topics, "CopartitionGroup.SourceTopics", i16::to_be_bytes)?;
-        e.numbers(true, &self.source_topic_regex, "CopartitionGroup.SourceTopicRegex", i16::to_be_bytes)?;
+        e.numbers(
+            true,
+            &self.source_topics,
+            "CopartitionGroup.SourceTopics",
+            i16::to_be_bytes,
+        )?;
+        e.numbers(
+            true,
+            &self.source_topic_regex,
+            "CopartitionGroup.SourceTopicRegex",
+            i16::to_be_bytes,
+        )?;
         e.numbers(
             true,
             &self.repartition_source_topics,
@@ -181,7 +232,11 @@ impl TopicConfig {
         let key = d.string(true, "TopicConfig.key")?;
         let value = d.string(true, "TopicConfig.value")?;
         let unknown_tagged_fields = d.unknown_tags("TopicConfig.tags")?;
-        Ok(TopicConfig { key, value, unknown_tagged_fields })
+        Ok(TopicConfig {
+            key,
+            value,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -215,9 +270,17 @@ impl TopicInfo {
         let name = d.string(true, "TopicInfo.Name")?;
         let partitions = d.int32("TopicInfo.Partitions")?;
         let replication_factor = d.int16("TopicInfo.ReplicationFactor")?;
-        let topic_configs = d.array(true, "TopicInfo.TopicConfigs", |d| TopicConfig::decode(d, version))?;
+        let topic_configs = d.array(true, "TopicInfo.TopicConfigs", |d| {
+            TopicConfig::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicInfo.tags")?;
-        Ok(TopicInfo { name, partitions, replication_factor, topic_configs, unknown_tagged_fields })
+        Ok(TopicInfo {
+            name,
+            partitions,
+            replication_factor,
+            topic_configs,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -228,7 +291,12 @@ impl TopicInfo {
             w.int16(self.replication_factor);
         });
 
-        e.array(true, &self.topic_configs, "TopicInfo.TopicConfigs", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topic_configs,
+            "TopicInfo.TopicConfigs",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicInfo.tags")?;
         Ok(())
     }

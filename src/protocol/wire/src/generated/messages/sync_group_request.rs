@@ -6,7 +6,9 @@
 use bytes::Bytes;
 
 use super::sync_group_response::SyncGroupResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `SyncGroupRequest`: API 14, versions 0 to 5, flexible from 4.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -44,15 +46,24 @@ impl Message for SyncGroupRequest {
         } else {
             None
         };
-        let protocol_type =
-            if version >= 5 { d.nullable_string(true, "SyncGroupRequest.ProtocolType")? } else { None };
-        let protocol_name =
-            if version >= 5 { d.nullable_string(true, "SyncGroupRequest.ProtocolName")? } else { None };
+        let protocol_type = if version >= 5 {
+            d.nullable_string(true, "SyncGroupRequest.ProtocolType")?
+        } else {
+            None
+        };
+        let protocol_name = if version >= 5 {
+            d.nullable_string(true, "SyncGroupRequest.ProtocolName")?
+        } else {
+            None
+        };
         let assignments = d.array(flexible, "SyncGroupRequest.Assignments", |d| {
             SyncGroupRequestAssignment::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("SyncGroupRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("SyncGroupRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(SyncGroupRequest {
             group_id,
             generation_id,
@@ -72,9 +83,16 @@ impl Message for SyncGroupRequest {
         e.int32(self.generation_id);
         e.string(flexible, &self.member_id, "SyncGroupRequest.MemberId")?;
         if version >= 3 {
-            e.nullable_string(flexible, &self.group_instance_id, "SyncGroupRequest.GroupInstanceId")?;
+            e.nullable_string(
+                flexible,
+                &self.group_instance_id,
+                "SyncGroupRequest.GroupInstanceId",
+            )?;
         } else {
-            e.absent(self.group_instance_id.is_none(), "SyncGroupRequest.GroupInstanceId")?;
+            e.absent(
+                self.group_instance_id.is_none(),
+                "SyncGroupRequest.GroupInstanceId",
+            )?;
         }
         if version >= 5 {
             e.nullable_string(true, &self.protocol_type, "SyncGroupRequest.ProtocolType")?;
@@ -82,7 +100,12 @@ impl Message for SyncGroupRequest {
         if version >= 5 {
             e.nullable_string(true, &self.protocol_name, "SyncGroupRequest.ProtocolName")?;
         }
-        e.array(flexible, &self.assignments, "SyncGroupRequest.Assignments", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.assignments,
+            "SyncGroupRequest.Assignments",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "SyncGroupRequest.tags")?;
         } else {
@@ -109,20 +132,41 @@ impl SyncGroupRequestAssignment {
         let flexible = version >= 4;
         let member_id = d.string(flexible, "SyncGroupRequestAssignment.MemberId")?;
         let assignment = d.bytes(flexible, "SyncGroupRequestAssignment.Assignment")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("SyncGroupRequestAssignment.tags")? } else { UnknownTags::new() };
-        Ok(SyncGroupRequestAssignment { member_id, assignment, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("SyncGroupRequestAssignment.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(SyncGroupRequestAssignment {
+            member_id,
+            assignment,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 4;
-        e.string(flexible, &self.member_id, "SyncGroupRequestAssignment.MemberId")?;
-        e.bytes(flexible, &self.assignment, "SyncGroupRequestAssignment.Assignment")?;
+        e.string(
+            flexible,
+            &self.member_id,
+            "SyncGroupRequestAssignment.MemberId",
+        )?;
+        e.bytes(
+            flexible,
+            &self.assignment,
+            "SyncGroupRequestAssignment.Assignment",
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "SyncGroupRequestAssignment.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "SyncGroupRequestAssignment.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "SyncGroupRequestAssignment.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "SyncGroupRequestAssignment.tags",
+            )?;
         }
         Ok(())
     }

@@ -32,15 +32,28 @@ impl Message for SyncGroupResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
-        let throttle_time_ms = if version >= 1 { d.int32("SyncGroupResponse.ThrottleTimeMs")? } else { 0 };
+        let throttle_time_ms = if version >= 1 {
+            d.int32("SyncGroupResponse.ThrottleTimeMs")?
+        } else {
+            0
+        };
         let error_code = d.int16("SyncGroupResponse.ErrorCode")?;
-        let protocol_type =
-            if version >= 5 { d.nullable_string(true, "SyncGroupResponse.ProtocolType")? } else { None };
-        let protocol_name =
-            if version >= 5 { d.nullable_string(true, "SyncGroupResponse.ProtocolName")? } else { None };
+        let protocol_type = if version >= 5 {
+            d.nullable_string(true, "SyncGroupResponse.ProtocolType")?
+        } else {
+            None
+        };
+        let protocol_name = if version >= 5 {
+            d.nullable_string(true, "SyncGroupResponse.ProtocolName")?
+        } else {
+            None
+        };
         let assignment = d.bytes(flexible, "SyncGroupResponse.Assignment")?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("SyncGroupResponse.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("SyncGroupResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(SyncGroupResponse {
             throttle_time_ms,
             error_code,

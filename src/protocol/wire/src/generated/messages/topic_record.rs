@@ -27,7 +27,11 @@ impl Message for TopicRecord {
         let name = d.string(true, "TopicRecord.Name")?;
         let topic_id = d.uuid("TopicRecord.TopicId")?;
         let unknown_tagged_fields = d.unknown_tags("TopicRecord.tags")?;
-        Ok(TopicRecord { name, topic_id, unknown_tagged_fields })
+        Ok(TopicRecord {
+            name,
+            topic_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -24,7 +24,11 @@ impl Message for TransactionLogKey {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.string(false, &self.transactional_id, "TransactionLogKey.TransactionalId")?;
+        e.string(
+            false,
+            &self.transactional_id,
+            "TransactionLogKey.TransactionalId",
+        )?;
         Ok(())
     }
 }

@@ -73,12 +73,15 @@ impl Message for TransactionLogValue {
             })?;
         let transaction_last_update_timestamp_ms =
             d.int64("TransactionLogValue.TransactionLastUpdateTimestampMs")?;
-        let transaction_start_timestamp_ms = d.int64("TransactionLogValue.TransactionStartTimestampMs")?;
+        let transaction_start_timestamp_ms =
+            d.int64("TransactionLogValue.TransactionStartTimestampMs")?;
         let mut client_transaction_version = 0;
         let unknown_tagged_fields = if flexible {
             d.tags("TransactionLogValue.tags", |d, tag| {
                 match tag {
-                    0 => previous_producer_id = d.int64("TransactionLogValue.PreviousProducerId")?,
+                    0 => {
+                        previous_producer_id = d.int64("TransactionLogValue.PreviousProducerId")?
+                    }
                     1 => next_producer_id = d.int64("TransactionLogValue.NextProducerId")?,
                     2 => {
                         client_transaction_version =
@@ -112,13 +115,22 @@ impl Message for TransactionLogValue {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 1;
         if version < 1 {
-            e.absent(self.previous_producer_id == -1, "TransactionLogValue.PreviousProducerId")?;
+            e.absent(
+                self.previous_producer_id == -1,
+                "TransactionLogValue.PreviousProducerId",
+            )?;
         }
         if version < 1 {
-            e.absent(self.next_producer_id == -1, "TransactionLogValue.NextProducerId")?;
+            e.absent(
+                self.next_producer_id == -1,
+                "TransactionLogValue.NextProducerId",
+            )?;
         }
         if version < 1 {
-            e.absent(self.next_producer_epoch == -1, "TransactionLogValue.NextProducerEpoch")?;
+            e.absent(
+                self.next_producer_epoch == -1,
+                "TransactionLogValue.NextProducerEpoch",
+            )?;
         }
         e.fixed::<15>(|w| {
             w.int64(self.producer_id);
@@ -134,7 +146,10 @@ impl Message for TransactionLogValue {
             |e, it| it.encode(e, version),
         )?;
         if version < 1 {
-            e.absent(self.client_transaction_version == 0, "TransactionLogValue.ClientTransactionVersion")?;
+            e.absent(
+                self.client_transaction_version == 0,
+                "TransactionLogValue.ClientTransactionVersion",
+            )?;
         }
         e.fixed::<16>(|w| {
             w.int64(self.transaction_last_update_timestamp_ms);
@@ -191,17 +206,33 @@ impl PartitionsSchema {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 1;
         let topic = d.string(flexible, "PartitionsSchema.Topic")?;
-        let partition_ids = d.numbers(flexible, "PartitionsSchema.PartitionIds", i32::from_be_bytes)?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("PartitionsSchema.tags")? } else { UnknownTags::new() };
-        Ok(PartitionsSchema { topic, partition_ids, unknown_tagged_fields })
+        let partition_ids = d.numbers(
+            flexible,
+            "PartitionsSchema.PartitionIds",
+            i32::from_be_bytes,
+        )?;
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("PartitionsSchema.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(PartitionsSchema {
+            topic,
+            partition_ids,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
         e.string(flexible, &self.topic, "PartitionsSchema.Topic")?;
-        e.numbers(flexible, &self.partition_ids, "PartitionsSchema.PartitionIds", i32::to_be_bytes)?;
+        e.numbers(
+            flexible,
+            &self.partition_ids,
+            "PartitionsSchema.PartitionIds",
+            i32::to_be_bytes,
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "PartitionsSchema.tags")?;
         } else {

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::txn_offset_commit_response::TxnOffsetCommitResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `TxnOffsetCommitRequest`: API 28, versions 0 to 6, flexible from 3.
 #[derive(Clone, Debug, PartialEq)]
@@ -59,10 +61,16 @@ impl Message for TxnOffsetCommitRequest {
         let group_id = d.string(flexible, "TxnOffsetCommitRequest.GroupId")?;
         let producer_id = d.int64("TxnOffsetCommitRequest.ProducerId")?;
         let producer_epoch = d.int16("TxnOffsetCommitRequest.ProducerEpoch")?;
-        let generation_id_or_member_epoch =
-            if version >= 3 { d.int32("TxnOffsetCommitRequest.GenerationIdOrMemberEpoch")? } else { -1 };
-        let member_id =
-            if version >= 3 { d.string(true, "TxnOffsetCommitRequest.MemberId")? } else { Str::new() };
+        let generation_id_or_member_epoch = if version >= 3 {
+            d.int32("TxnOffsetCommitRequest.GenerationIdOrMemberEpoch")?
+        } else {
+            -1
+        };
+        let member_id = if version >= 3 {
+            d.string(true, "TxnOffsetCommitRequest.MemberId")?
+        } else {
+            Str::new()
+        };
         let group_instance_id = if version >= 3 {
             d.nullable_string(true, "TxnOffsetCommitRequest.GroupInstanceId")?
         } else {
@@ -71,8 +79,11 @@ impl Message for TxnOffsetCommitRequest {
         let topics = d.array(flexible, "TxnOffsetCommitRequest.Topics", |d| {
             TxnOffsetCommitRequestTopic::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TxnOffsetCommitRequest.tags")? } else { UnknownTags::new() };
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TxnOffsetCommitRequest.tags")?
+        } else {
+            UnknownTags::new()
+        };
         Ok(TxnOffsetCommitRequest {
             transactional_id,
             group_id,
@@ -89,7 +100,11 @@ impl Message for TxnOffsetCommitRequest {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
-        e.string(flexible, &self.transactional_id, "TxnOffsetCommitRequest.TransactionalId")?;
+        e.string(
+            flexible,
+            &self.transactional_id,
+            "TxnOffsetCommitRequest.TransactionalId",
+        )?;
         e.string(flexible, &self.group_id, "TxnOffsetCommitRequest.GroupId")?;
         e.fixed::<14>(|w| {
             w.int64(self.producer_id);
@@ -111,11 +126,23 @@ impl Message for TxnOffsetCommitRequest {
             e.absent(self.member_id.is_empty(), "TxnOffsetCommitRequest.MemberId")?;
         }
         if version >= 3 {
-            e.nullable_string(true, &self.group_instance_id, "TxnOffsetCommitRequest.GroupInstanceId")?;
+            e.nullable_string(
+                true,
+                &self.group_instance_id,
+                "TxnOffsetCommitRequest.GroupInstanceId",
+            )?;
         } else {
-            e.absent(self.group_instance_id.is_none(), "TxnOffsetCommitRequest.GroupInstanceId")?;
+            e.absent(
+                self.group_instance_id.is_none(),
+                "TxnOffsetCommitRequest.GroupInstanceId",
+            )?;
         }
-        e.array(flexible, &self.topics, "TxnOffsetCommitRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "TxnOffsetCommitRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitRequest.tags")?;
         } else {
@@ -142,15 +169,30 @@ impl TxnOffsetCommitRequestTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
-        let name =
-            if version <= 5 { d.string(flexible, "TxnOffsetCommitRequestTopic.Name")? } else { Str::new() };
-        let topic_id = if version >= 6 { d.uuid("TxnOffsetCommitRequestTopic.TopicId")? } else { Uuid::ZERO };
+        let name = if version <= 5 {
+            d.string(flexible, "TxnOffsetCommitRequestTopic.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 6 {
+            d.uuid("TxnOffsetCommitRequestTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partitions = d.array(flexible, "TxnOffsetCommitRequestTopic.Partitions", |d| {
             TxnOffsetCommitRequestPartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TxnOffsetCommitRequestTopic.tags")? } else { UnknownTags::new() };
-        Ok(TxnOffsetCommitRequestTopic { name, topic_id, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TxnOffsetCommitRequestTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TxnOffsetCommitRequestTopic {
+            name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -162,13 +204,22 @@ impl TxnOffsetCommitRequestTopic {
         if version >= 6 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partitions, "TxnOffsetCommitRequestTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "TxnOffsetCommitRequestTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitRequestTopic.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitRequestTopic.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "TxnOffsetCommitRequestTopic.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitRequestTopic.tags",
+            )?;
         }
         Ok(())
     }
@@ -207,10 +258,15 @@ impl TxnOffsetCommitRequestPartition {
         let flexible = version >= 3;
         let partition_index = d.int32("TxnOffsetCommitRequestPartition.PartitionIndex")?;
         let committed_offset = d.int64("TxnOffsetCommitRequestPartition.CommittedOffset")?;
-        let committed_leader_epoch =
-            if version >= 2 { d.int32("TxnOffsetCommitRequestPartition.CommittedLeaderEpoch")? } else { -1 };
-        let committed_metadata =
-            d.nullable_string(flexible, "TxnOffsetCommitRequestPartition.CommittedMetadata")?;
+        let committed_leader_epoch = if version >= 2 {
+            d.int32("TxnOffsetCommitRequestPartition.CommittedLeaderEpoch")?
+        } else {
+            -1
+        };
+        let committed_metadata = d.nullable_string(
+            flexible,
+            "TxnOffsetCommitRequestPartition.CommittedMetadata",
+        )?;
         let unknown_tagged_fields = if flexible {
             d.unknown_tags("TxnOffsetCommitRequestPartition.tags")?
         } else {
@@ -242,9 +298,15 @@ impl TxnOffsetCommitRequestPartition {
             "TxnOffsetCommitRequestPartition.CommittedMetadata",
         )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitRequestPartition.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitRequestPartition.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "TxnOffsetCommitRequestPartition.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitRequestPartition.tags",
+            )?;
         }
         Ok(())
     }

@@ -30,16 +30,28 @@ impl Message for TxnOffsetCommitResponse {
         let topics = d.array(flexible, "TxnOffsetCommitResponse.Topics", |d| {
             TxnOffsetCommitResponseTopic::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TxnOffsetCommitResponse.tags")? } else { UnknownTags::new() };
-        Ok(TxnOffsetCommitResponse { throttle_time_ms, topics, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TxnOffsetCommitResponse.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TxnOffsetCommitResponse {
+            throttle_time_ms,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 3;
         e.int32(self.throttle_time_ms);
-        e.array(flexible, &self.topics, "TxnOffsetCommitResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            flexible,
+            &self.topics,
+            "TxnOffsetCommitResponse.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitResponse.tags")?;
         } else {
@@ -66,16 +78,30 @@ impl TxnOffsetCommitResponseTopic {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let flexible = version >= 3;
-        let name =
-            if version <= 5 { d.string(flexible, "TxnOffsetCommitResponseTopic.Name")? } else { Str::new() };
-        let topic_id =
-            if version >= 6 { d.uuid("TxnOffsetCommitResponseTopic.TopicId")? } else { Uuid::ZERO };
+        let name = if version <= 5 {
+            d.string(flexible, "TxnOffsetCommitResponseTopic.Name")?
+        } else {
+            Str::new()
+        };
+        let topic_id = if version >= 6 {
+            d.uuid("TxnOffsetCommitResponseTopic.TopicId")?
+        } else {
+            Uuid::ZERO
+        };
         let partitions = d.array(flexible, "TxnOffsetCommitResponseTopic.Partitions", |d| {
             TxnOffsetCommitResponsePartition::decode(d, version)
         })?;
-        let unknown_tagged_fields =
-            if flexible { d.unknown_tags("TxnOffsetCommitResponseTopic.tags")? } else { UnknownTags::new() };
-        Ok(TxnOffsetCommitResponseTopic { name, topic_id, partitions, unknown_tagged_fields })
+        let unknown_tagged_fields = if flexible {
+            d.unknown_tags("TxnOffsetCommitResponseTopic.tags")?
+        } else {
+            UnknownTags::new()
+        };
+        Ok(TxnOffsetCommitResponseTopic {
+            name,
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -87,13 +113,22 @@ impl TxnOffsetCommitResponseTopic {
         if version >= 6 {
             e.uuid(self.topic_id);
         }
-        e.array(flexible, &self.partitions, "TxnOffsetCommitResponseTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            flexible,
+            &self.partitions,
+            "TxnOffsetCommitResponseTopic.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitResponseTopic.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitResponseTopic.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "TxnOffsetCommitResponseTopic.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitResponseTopic.tags",
+            )?;
         }
         Ok(())
     }
@@ -121,7 +156,11 @@ impl TxnOffsetCommitResponsePartition {
         } else {
             UnknownTags::new()
         };
-        Ok(TxnOffsetCommitResponsePartition { partition_index, error_code, unknown_tagged_fields })
+        Ok(TxnOffsetCommitResponsePartition {
+            partition_index,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -133,9 +172,15 @@ impl TxnOffsetCommitResponsePartition {
         });
 
         if flexible {
-            e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitResponsePartition.tags")?;
+            e.unknown_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitResponsePartition.tags",
+            )?;
         } else {
-            e.no_tags(&self.unknown_tagged_fields, "TxnOffsetCommitResponsePartition.tags")?;
+            e.no_tags(
+                &self.unknown_tagged_fields,
+                "TxnOffsetCommitResponsePartition.tags",
+            )?;
         }
         Ok(())
     }

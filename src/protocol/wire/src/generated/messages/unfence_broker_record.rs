@@ -25,7 +25,11 @@ impl Message for UnfenceBrokerRecord {
         let id = d.int32("UnfenceBrokerRecord.Id")?;
         let epoch = d.int64("UnfenceBrokerRecord.Epoch")?;
         let unknown_tagged_fields = d.unknown_tags("UnfenceBrokerRecord.tags")?;
-        Ok(UnfenceBrokerRecord { id, epoch, unknown_tagged_fields })
+        Ok(UnfenceBrokerRecord {
+            id,
+            epoch,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -25,7 +25,11 @@ impl Message for UnregisterBrokerRecord {
         let broker_id = d.int32("UnregisterBrokerRecord.BrokerId")?;
         let broker_epoch = d.int64("UnregisterBrokerRecord.BrokerEpoch")?;
         let unknown_tagged_fields = d.unknown_tags("UnregisterBrokerRecord.tags")?;
-        Ok(UnregisterBrokerRecord { broker_id, broker_epoch, unknown_tagged_fields })
+        Ok(UnregisterBrokerRecord {
+            broker_id,
+            broker_epoch,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

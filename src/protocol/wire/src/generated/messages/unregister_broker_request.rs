@@ -23,7 +23,10 @@ impl Message for UnregisterBrokerRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let broker_id = d.int32("UnregisterBrokerRequest.BrokerId")?;
         let unknown_tagged_fields = d.unknown_tags("UnregisterBrokerRequest.tags")?;
-        Ok(UnregisterBrokerRequest { broker_id, unknown_tagged_fields })
+        Ok(UnregisterBrokerRequest {
+            broker_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

@@ -40,7 +40,12 @@ impl Message for UnregisterBrokerResponse {
         let error_code = d.int16("UnregisterBrokerResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "UnregisterBrokerResponse.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("UnregisterBrokerResponse.tags")?;
-        Ok(UnregisterBrokerResponse { throttle_time_ms, error_code, error_message, unknown_tagged_fields })
+        Ok(UnregisterBrokerResponse {
+            throttle_time_ms,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -50,7 +55,11 @@ impl Message for UnregisterBrokerResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "UnregisterBrokerResponse.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "UnregisterBrokerResponse.ErrorMessage",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "UnregisterBrokerResponse.tags")?;
         Ok(())
     }

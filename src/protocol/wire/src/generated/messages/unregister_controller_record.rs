@@ -22,13 +22,19 @@ impl Message for UnregisterControllerRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let controller_id = d.int32("UnregisterControllerRecord.ControllerId")?;
         let unknown_tagged_fields = d.unknown_tags("UnregisterControllerRecord.tags")?;
-        Ok(UnregisterControllerRecord { controller_id, unknown_tagged_fields })
+        Ok(UnregisterControllerRecord {
+            controller_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.controller_id);
-        e.unknown_tags(&self.unknown_tagged_fields, "UnregisterControllerRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "UnregisterControllerRecord.tags",
+        )?;
         Ok(())
     }
 }

@@ -23,13 +23,19 @@ impl Message for UnregisterControllerRequest {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let controller_id = d.int32("UnregisterControllerRequest.ControllerId")?;
         let unknown_tagged_fields = d.unknown_tags("UnregisterControllerRequest.tags")?;
-        Ok(UnregisterControllerRequest { controller_id, unknown_tagged_fields })
+        Ok(UnregisterControllerRequest {
+            controller_id,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.controller_id);
-        e.unknown_tags(&self.unknown_tagged_fields, "UnregisterControllerRequest.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "UnregisterControllerRequest.tags",
+        )?;
         Ok(())
     }
 }

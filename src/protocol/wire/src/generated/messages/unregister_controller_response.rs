@@ -55,8 +55,15 @@ impl Message for UnregisterControllerResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "UnregisterControllerResponse.ErrorMessage")?;
-        e.unknown_tags(&self.unknown_tagged_fields, "UnregisterControllerResponse.tags")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "UnregisterControllerResponse.ErrorMessage",
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "UnregisterControllerResponse.tags",
+        )?;
         Ok(())
     }
 }

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::update_features_response::UpdateFeaturesResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `UpdateFeaturesRequest`: API 57, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,20 +39,32 @@ impl Message for UpdateFeaturesRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let timeout_ms = d.int32("UpdateFeaturesRequest.timeoutMs")?;
-        let feature_updates =
-            d.array(true, "UpdateFeaturesRequest.FeatureUpdates", |d| FeatureUpdateKey::decode(d, version))?;
-        let validate_only =
-            if version >= 1 { d.boolean("UpdateFeaturesRequest.ValidateOnly")? } else { false };
+        let feature_updates = d.array(true, "UpdateFeaturesRequest.FeatureUpdates", |d| {
+            FeatureUpdateKey::decode(d, version)
+        })?;
+        let validate_only = if version >= 1 {
+            d.boolean("UpdateFeaturesRequest.ValidateOnly")?
+        } else {
+            false
+        };
         let unknown_tagged_fields = d.unknown_tags("UpdateFeaturesRequest.tags")?;
-        Ok(UpdateFeaturesRequest { timeout_ms, feature_updates, validate_only, unknown_tagged_fields })
+        Ok(UpdateFeaturesRequest {
+            timeout_ms,
+            feature_updates,
+            validate_only,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int32(self.timeout_ms);
-        e.array(true, &self.feature_updates, "UpdateFeaturesRequest.FeatureUpdates", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.feature_updates,
+            "UpdateFeaturesRequest.FeatureUpdates",
+            |e, it| it.encode(e, version),
+        )?;
         if version >= 1 {
             e.boolean(self.validate_only);
         } else {
@@ -97,9 +111,16 @@ impl FeatureUpdateKey {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let feature = d.string(true, "FeatureUpdateKey.Feature")?;
         let max_version_level = d.int16("FeatureUpdateKey.MaxVersionLevel")?;
-        let allow_downgrade =
-            if version <= 0 { d.boolean("FeatureUpdateKey.AllowDowngrade")? } else { false };
-        let upgrade_type = if version >= 1 { d.int8("FeatureUpdateKey.UpgradeType")? } else { 1 };
+        let allow_downgrade = if version <= 0 {
+            d.boolean("FeatureUpdateKey.AllowDowngrade")?
+        } else {
+            false
+        };
+        let upgrade_type = if version >= 1 {
+            d.int8("FeatureUpdateKey.UpgradeType")?
+        } else {
+            1
+        };
         let unknown_tagged_fields = d.unknown_tags("FeatureUpdateKey.tags")?;
         Ok(FeatureUpdateKey {
             feature,

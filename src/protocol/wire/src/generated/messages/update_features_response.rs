@@ -43,7 +43,9 @@ impl Message for UpdateFeaturesResponse {
         let error_code = d.int16("UpdateFeaturesResponse.ErrorCode")?;
         let error_message = d.nullable_string(true, "UpdateFeaturesResponse.ErrorMessage")?;
         let results = if version <= 1 {
-            d.array(true, "UpdateFeaturesResponse.Results", |d| UpdatableFeatureResult::decode(d, version))?
+            d.array(true, "UpdateFeaturesResponse.Results", |d| {
+                UpdatableFeatureResult::decode(d, version)
+            })?
         } else {
             Vec::new()
         };
@@ -64,9 +66,18 @@ impl Message for UpdateFeaturesResponse {
             w.int16(self.error_code);
         });
 
-        e.nullable_string(true, &self.error_message, "UpdateFeaturesResponse.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "UpdateFeaturesResponse.ErrorMessage",
+        )?;
         if version <= 1 {
-            e.array(true, &self.results, "UpdateFeaturesResponse.Results", |e, it| it.encode(e, version))?;
+            e.array(
+                true,
+                &self.results,
+                "UpdateFeaturesResponse.Results",
+                |e, it| it.encode(e, version),
+            )?;
         }
         e.unknown_tags(&self.unknown_tagged_fields, "UpdateFeaturesResponse.tags")?;
         Ok(())
@@ -104,14 +115,23 @@ impl UpdatableFeatureResult {
         let error_code = d.int16("UpdatableFeatureResult.ErrorCode")?;
         let error_message = d.nullable_string(true, "UpdatableFeatureResult.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("UpdatableFeatureResult.tags")?;
-        Ok(UpdatableFeatureResult { feature, error_code, error_message, unknown_tagged_fields })
+        Ok(UpdatableFeatureResult {
+            feature,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.feature, "UpdatableFeatureResult.Feature")?;
         e.int16(self.error_code);
-        e.nullable_string(true, &self.error_message, "UpdatableFeatureResult.ErrorMessage")?;
+        e.nullable_string(
+            true,
+            &self.error_message,
+            "UpdatableFeatureResult.ErrorMessage",
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "UpdatableFeatureResult.tags")?;
         Ok(())
     }

@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::update_raft_voter_response::UpdateRaftVoterResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `UpdateRaftVoterRequest`: API 82, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -51,8 +53,9 @@ impl Message for UpdateRaftVoterRequest {
         let current_leader_epoch = d.int32("UpdateRaftVoterRequest.CurrentLeaderEpoch")?;
         let voter_id = d.int32("UpdateRaftVoterRequest.VoterId")?;
         let voter_directory_id = d.uuid("UpdateRaftVoterRequest.VoterDirectoryId")?;
-        let listeners =
-            d.array(true, "UpdateRaftVoterRequest.Listeners", |d| Listener::decode(d, version))?;
+        let listeners = d.array(true, "UpdateRaftVoterRequest.Listeners", |d| {
+            Listener::decode(d, version)
+        })?;
         let k_raft_version_feature = KRaftVersionFeature::decode(d, version)?;
         let unknown_tagged_fields = d.unknown_tags("UpdateRaftVoterRequest.tags")?;
         Ok(UpdateRaftVoterRequest {
@@ -75,7 +78,12 @@ impl Message for UpdateRaftVoterRequest {
             w.uuid(self.voter_directory_id);
         });
 
-        e.array(true, &self.listeners, "UpdateRaftVoterRequest.Listeners", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.listeners,
+            "UpdateRaftVoterRequest.Listeners",
+            |e, it| it.encode(e, version),
+        )?;
         self.k_raft_version_feature.encode(e, version)?;
         e.unknown_tags(&self.unknown_tagged_fields, "UpdateRaftVoterRequest.tags")?;
         Ok(())
@@ -102,7 +110,12 @@ impl Listener {
         let host = d.string(true, "Listener.Host")?;
         let port = d.uint16("Listener.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Listener.tags")?;
-        Ok(Listener { name, host, port, unknown_tagged_fields })
+        Ok(Listener {
+            name,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -132,7 +145,11 @@ impl KRaftVersionFeature {
         let min_supported_version = d.int16("KRaftVersionFeature.MinSupportedVersion")?;
         let max_supported_version = d.int16("KRaftVersionFeature.MaxSupportedVersion")?;
         let unknown_tagged_fields = d.unknown_tags("KRaftVersionFeature.tags")?;
-        Ok(KRaftVersionFeature { min_supported_version, max_supported_version, unknown_tagged_fields })
+        Ok(KRaftVersionFeature {
+            min_supported_version,
+            max_supported_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

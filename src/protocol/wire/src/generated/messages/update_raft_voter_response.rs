@@ -35,7 +35,12 @@ impl Message for UpdateRaftVoterResponse {
             }
             Ok(true)
         })?;
-        Ok(UpdateRaftVoterResponse { throttle_time_ms, error_code, current_leader, unknown_tagged_fields })
+        Ok(UpdateRaftVoterResponse {
+            throttle_time_ms,
+            error_code,
+            current_leader,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -45,7 +50,11 @@ impl Message for UpdateRaftVoterResponse {
             w.int16(self.error_code);
         });
 
-        let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "UpdateRaftVoterResponse.tags");
+        let mut tags = Tags::begin(
+            e,
+            &self.unknown_tagged_fields,
+            "UpdateRaftVoterResponse.tags",
+        );
         if self.current_leader != CurrentLeader::default() {
             tags.field(e, 0, |e| self.current_leader.encode(e, version))?;
         }
@@ -89,7 +98,13 @@ impl CurrentLeader {
         let host = d.string(true, "CurrentLeader.Host")?;
         let port = d.int32("CurrentLeader.Port")?;
         let unknown_tagged_fields = d.unknown_tags("CurrentLeader.tags")?;
-        Ok(CurrentLeader { leader_id, leader_epoch, host, port, unknown_tagged_fields })
+        Ok(CurrentLeader {
+            leader_id,
+            leader_epoch,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

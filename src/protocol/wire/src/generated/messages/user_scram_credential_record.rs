@@ -55,10 +55,21 @@ impl Message for UserScramCredentialRecord {
         e.string(true, &self.name, "UserScramCredentialRecord.Name")?;
         e.int8(self.mechanism);
         e.bytes(true, &self.salt, "UserScramCredentialRecord.Salt")?;
-        e.bytes(true, &self.stored_key, "UserScramCredentialRecord.StoredKey")?;
-        e.bytes(true, &self.server_key, "UserScramCredentialRecord.ServerKey")?;
+        e.bytes(
+            true,
+            &self.stored_key,
+            "UserScramCredentialRecord.StoredKey",
+        )?;
+        e.bytes(
+            true,
+            &self.server_key,
+            "UserScramCredentialRecord.ServerKey",
+        )?;
         e.int32(self.iterations);
-        e.unknown_tags(&self.unknown_tagged_fields, "UserScramCredentialRecord.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "UserScramCredentialRecord.tags",
+        )?;
         Ok(())
     }
 }

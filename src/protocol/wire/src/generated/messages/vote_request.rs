@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::vote_response::VoteResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `VoteRequest`: API 52, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,10 +41,21 @@ impl Message for VoteRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let cluster_id = d.nullable_string(true, "VoteRequest.ClusterId")?;
-        let voter_id = if version >= 1 { d.int32("VoteRequest.VoterId")? } else { -1 };
-        let topics = d.array(true, "VoteRequest.Topics", |d| TopicData::decode(d, version))?;
+        let voter_id = if version >= 1 {
+            d.int32("VoteRequest.VoterId")?
+        } else {
+            -1
+        };
+        let topics = d.array(true, "VoteRequest.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("VoteRequest.tags")?;
-        Ok(VoteRequest { cluster_id, voter_id, topics, unknown_tagged_fields })
+        Ok(VoteRequest {
+            cluster_id,
+            voter_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
@@ -51,7 +64,9 @@ impl Message for VoteRequest {
         if version >= 1 {
             e.int32(self.voter_id);
         }
-        e.array(true, &self.topics, "VoteRequest.Topics", |e, it| it.encode(e, version))?;
+        e.array(true, &self.topics, "VoteRequest.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "VoteRequest.tags")?;
         Ok(())
     }
@@ -72,15 +87,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "TopicData.TopicName")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_name, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }
@@ -115,13 +138,23 @@ impl PartitionData {
         let partition_index = d.int32("PartitionData.PartitionIndex")?;
         let replica_epoch = d.int32("PartitionData.ReplicaEpoch")?;
         let replica_id = d.int32("PartitionData.ReplicaId")?;
-        let replica_directory_id =
-            if version >= 1 { d.uuid("PartitionData.ReplicaDirectoryId")? } else { Uuid::ZERO };
-        let voter_directory_id =
-            if version >= 1 { d.uuid("PartitionData.VoterDirectoryId")? } else { Uuid::ZERO };
+        let replica_directory_id = if version >= 1 {
+            d.uuid("PartitionData.ReplicaDirectoryId")?
+        } else {
+            Uuid::ZERO
+        };
+        let voter_directory_id = if version >= 1 {
+            d.uuid("PartitionData.VoterDirectoryId")?
+        } else {
+            Uuid::ZERO
+        };
         let last_offset_epoch = d.int32("PartitionData.LastOffsetEpoch")?;
         let last_offset = d.int64("PartitionData.LastOffset")?;
-        let pre_vote = if version >= 2 { d.boolean("PartitionData.PreVote")? } else { false };
+        let pre_vote = if version >= 2 {
+            d.boolean("PartitionData.PreVote")?
+        } else {
+            false
+        };
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
         Ok(PartitionData {
             partition_index,

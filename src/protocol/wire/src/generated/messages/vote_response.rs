@@ -3,7 +3,9 @@
 //! Made by `cargo xtask codegen` from `schema/clients/VoteResponse.json`, which
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
-use crate::{DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Str, Tags, UnknownTags};
+use crate::{
+    DecodeError, DecodeProblem, Decoder, EncodeError, Encoder, Message, Str, Tags, UnknownTags,
+};
 
 /// Kafka's `VoteResponse`: API 52, versions 0 to 2, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -25,35 +27,48 @@ impl Message for VoteResponse {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let error_code = d.int16("VoteResponse.ErrorCode")?;
-        let topics = d.array(true, "VoteResponse.Topics", |d| TopicData::decode(d, version))?;
+        let topics = d.array(true, "VoteResponse.Topics", |d| {
+            TopicData::decode(d, version)
+        })?;
         let mut node_endpoints = Vec::new();
         let unknown_tagged_fields = d.tags("VoteResponse.tags", |d, tag| {
             match tag {
                 0 if version >= 1 => {
-                    node_endpoints =
-                        d.array(true, "VoteResponse.NodeEndpoints", |d| NodeEndpoint::decode(d, version))?
+                    node_endpoints = d.array(true, "VoteResponse.NodeEndpoints", |d| {
+                        NodeEndpoint::decode(d, version)
+                    })?
                 }
                 0 => return Err(d.error("VoteResponse.tags", DecodeProblem::TagNotInVersion(0))),
                 _ => return Ok(false),
             }
             Ok(true)
         })?;
-        Ok(VoteResponse { error_code, topics, node_endpoints, unknown_tagged_fields })
+        Ok(VoteResponse {
+            error_code,
+            topics,
+            node_endpoints,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int16(self.error_code);
-        e.array(true, &self.topics, "VoteResponse.Topics", |e, it| it.encode(e, version))?;
+        e.array(true, &self.topics, "VoteResponse.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         if version < 1 {
             e.absent(self.node_endpoints.is_empty(), "VoteResponse.NodeEndpoints")?;
         }
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "VoteResponse.tags");
         if version >= 1 && !self.node_endpoints.is_empty() {
             tags.field(e, 0, |e| {
-                e.array(true, &self.node_endpoints, "VoteResponse.NodeEndpoints", |e, it| {
-                    it.encode(e, version)
-                })
+                e.array(
+                    true,
+                    &self.node_endpoints,
+                    "VoteResponse.NodeEndpoints",
+                    |e, it| it.encode(e, version),
+                )
             })?;
         }
         tags.finish(e)?;
@@ -76,15 +91,23 @@ impl TopicData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_name = d.string(true, "TopicData.TopicName")?;
-        let partitions = d.array(true, "TopicData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "TopicData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("TopicData.tags")?;
-        Ok(TopicData { topic_name, partitions, unknown_tagged_fields })
+        Ok(TopicData {
+            topic_name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
     }
@@ -161,7 +184,12 @@ impl NodeEndpoint {
         let host = d.string(true, "NodeEndpoint.Host")?;
         let port = d.uint16("NodeEndpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("NodeEndpoint.tags")?;
-        Ok(NodeEndpoint { node_id, host, port, unknown_tagged_fields })
+        Ok(NodeEndpoint {
+            node_id,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -27,13 +27,19 @@ impl Message for VotersRecord {
         let version_field = d.int16("VotersRecord.Version")?;
         let voters = d.array(true, "VotersRecord.Voters", |d| Voter::decode(d, version))?;
         let unknown_tagged_fields = d.unknown_tags("VotersRecord.tags")?;
-        Ok(VotersRecord { version: version_field, voters, unknown_tagged_fields })
+        Ok(VotersRecord {
+            version: version_field,
+            voters,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int16(self.version);
-        e.array(true, &self.voters, "VotersRecord.Voters", |e, it| it.encode(e, version))?;
+        e.array(true, &self.voters, "VotersRecord.Voters", |e, it| {
+            it.encode(e, version)
+        })?;
         e.unknown_tags(&self.unknown_tagged_fields, "VotersRecord.tags")?;
         Ok(())
     }
@@ -62,7 +68,13 @@ impl Voter {
         let endpoints = d.array(true, "Voter.Endpoints", |d| Endpoint::decode(d, version))?;
         let k_raft_version_feature = KRaftVersionFeature::decode(d, version)?;
         let unknown_tagged_fields = d.unknown_tags("Voter.tags")?;
-        Ok(Voter { voter_id, voter_directory_id, endpoints, k_raft_version_feature, unknown_tagged_fields })
+        Ok(Voter {
+            voter_id,
+            voter_directory_id,
+            endpoints,
+            k_raft_version_feature,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -72,7 +84,9 @@ impl Voter {
             w.uuid(self.voter_directory_id);
         });
 
-        e.array(true, &self.endpoints, "Voter.Endpoints", |e, it| it.encode(e, version))?;
+        e.array(true, &self.endpoints, "Voter.Endpoints", |e, it| {
+            it.encode(e, version)
+        })?;
         self.k_raft_version_feature.encode(e, version)?;
         e.unknown_tags(&self.unknown_tagged_fields, "Voter.tags")?;
         Ok(())
@@ -99,7 +113,12 @@ impl Endpoint {
         let host = d.string(true, "Endpoint.Host")?;
         let port = d.uint16("Endpoint.Port")?;
         let unknown_tagged_fields = d.unknown_tags("Endpoint.tags")?;
-        Ok(Endpoint { name, host, port, unknown_tagged_fields })
+        Ok(Endpoint {
+            name,
+            host,
+            port,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -129,7 +148,11 @@ impl KRaftVersionFeature {
         let min_supported_version = d.int16("KRaftVersionFeature.MinSupportedVersion")?;
         let max_supported_version = d.int16("KRaftVersionFeature.MaxSupportedVersion")?;
         let unknown_tagged_fields = d.unknown_tags("KRaftVersionFeature.tags")?;
-        Ok(KRaftVersionFeature { min_supported_version, max_supported_version, unknown_tagged_fields })
+        Ok(KRaftVersionFeature {
+            min_supported_version,
+            max_supported_version,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

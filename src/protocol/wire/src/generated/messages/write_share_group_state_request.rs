@@ -6,7 +6,9 @@
 use milena_types::Uuid;
 
 use super::write_share_group_state_response::WriteShareGroupStateResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `WriteShareGroupStateRequest`: API 85, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,17 +28,30 @@ impl Message for WriteShareGroupStateRequest {
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let group_id = d.string(true, "WriteShareGroupStateRequest.GroupId")?;
-        let topics =
-            d.array(true, "WriteShareGroupStateRequest.Topics", |d| WriteStateData::decode(d, version))?;
+        let topics = d.array(true, "WriteShareGroupStateRequest.Topics", |d| {
+            WriteStateData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("WriteShareGroupStateRequest.tags")?;
-        Ok(WriteShareGroupStateRequest { group_id, topics, unknown_tagged_fields })
+        Ok(WriteShareGroupStateRequest {
+            group_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.string(true, &self.group_id, "WriteShareGroupStateRequest.GroupId")?;
-        e.array(true, &self.topics, "WriteShareGroupStateRequest.Topics", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "WriteShareGroupStateRequest.tags")?;
+        e.array(
+            true,
+            &self.topics,
+            "WriteShareGroupStateRequest.Topics",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "WriteShareGroupStateRequest.tags",
+        )?;
         Ok(())
     }
 }
@@ -56,15 +71,26 @@ impl WriteStateData {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("WriteStateData.TopicId")?;
-        let partitions = d.array(true, "WriteStateData.Partitions", |d| PartitionData::decode(d, version))?;
+        let partitions = d.array(true, "WriteStateData.Partitions", |d| {
+            PartitionData::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("WriteStateData.tags")?;
-        Ok(WriteStateData { topic_id, partitions, unknown_tagged_fields })
+        Ok(WriteStateData {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "WriteStateData.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "WriteStateData.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteStateData.tags")?;
         Ok(())
     }
@@ -111,10 +137,14 @@ impl PartitionData {
         let state_epoch = d.int32("PartitionData.StateEpoch")?;
         let leader_epoch = d.int32("PartitionData.LeaderEpoch")?;
         let start_offset = d.int64("PartitionData.StartOffset")?;
-        let delivery_complete_count =
-            if version >= 1 { d.int32("PartitionData.DeliveryCompleteCount")? } else { -1 };
-        let state_batches =
-            d.array(true, "PartitionData.StateBatches", |d| StateBatch::decode(d, version))?;
+        let delivery_complete_count = if version >= 1 {
+            d.int32("PartitionData.DeliveryCompleteCount")?
+        } else {
+            -1
+        };
+        let state_batches = d.array(true, "PartitionData.StateBatches", |d| {
+            StateBatch::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("PartitionData.tags")?;
         Ok(PartitionData {
             partition,
@@ -139,7 +169,12 @@ impl PartitionData {
             }
         });
 
-        e.array(true, &self.state_batches, "PartitionData.StateBatches", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.state_batches,
+            "PartitionData.StateBatches",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
         Ok(())
     }
@@ -168,7 +203,13 @@ impl StateBatch {
         let delivery_state = d.int8("StateBatch.DeliveryState")?;
         let delivery_count = d.int16("StateBatch.DeliveryCount")?;
         let unknown_tagged_fields = d.unknown_tags("StateBatch.tags")?;
-        Ok(StateBatch { first_offset, last_offset, delivery_state, delivery_count, unknown_tagged_fields })
+        Ok(StateBatch {
+            first_offset,
+            last_offset,
+            delivery_state,
+            delivery_count,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -22,16 +22,28 @@ impl Message for WriteShareGroupStateResponse {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let results =
-            d.array(true, "WriteShareGroupStateResponse.Results", |d| WriteStateResult::decode(d, version))?;
+        let results = d.array(true, "WriteShareGroupStateResponse.Results", |d| {
+            WriteStateResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("WriteShareGroupStateResponse.tags")?;
-        Ok(WriteShareGroupStateResponse { results, unknown_tagged_fields })
+        Ok(WriteShareGroupStateResponse {
+            results,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.results, "WriteShareGroupStateResponse.Results", |e, it| it.encode(e, version))?;
-        e.unknown_tags(&self.unknown_tagged_fields, "WriteShareGroupStateResponse.tags")?;
+        e.array(
+            true,
+            &self.results,
+            "WriteShareGroupStateResponse.Results",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "WriteShareGroupStateResponse.tags",
+        )?;
         Ok(())
     }
 }
@@ -51,16 +63,26 @@ impl WriteStateResult {
     #[inline]
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         let topic_id = d.uuid("WriteStateResult.TopicId")?;
-        let partitions =
-            d.array(true, "WriteStateResult.Partitions", |d| PartitionResult::decode(d, version))?;
+        let partitions = d.array(true, "WriteStateResult.Partitions", |d| {
+            PartitionResult::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("WriteStateResult.tags")?;
-        Ok(WriteStateResult { topic_id, partitions, unknown_tagged_fields })
+        Ok(WriteStateResult {
+            topic_id,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "WriteStateResult.Partitions", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.partitions,
+            "WriteStateResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteStateResult.tags")?;
         Ok(())
     }
@@ -86,7 +108,12 @@ impl PartitionResult {
         let error_code = d.int16("PartitionResult.ErrorCode")?;
         let error_message = d.nullable_string(true, "PartitionResult.ErrorMessage")?;
         let unknown_tagged_fields = d.unknown_tags("PartitionResult.tags")?;
-        Ok(PartitionResult { partition, error_code, error_message, unknown_tagged_fields })
+        Ok(PartitionResult {
+            partition,
+            error_code,
+            error_message,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

@@ -4,7 +4,9 @@
 //! Apache Kafka 4.4.0 publishes under the Apache licence 2.0. Never edited by hand.
 
 use super::write_txn_markers_response::WriteTxnMarkersResponse;
-use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags};
+use crate::{
+    ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request, Str, UnknownTags,
+};
 
 /// Kafka's `WriteTxnMarkersRequest`: API 27, versions 1 to 2, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,15 +23,24 @@ impl Message for WriteTxnMarkersRequest {
 
     fn decode(d: &mut Decoder, version: i16) -> Result<Self, DecodeError> {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
-        let markers =
-            d.array(true, "WriteTxnMarkersRequest.Markers", |d| WritableTxnMarker::decode(d, version))?;
+        let markers = d.array(true, "WriteTxnMarkersRequest.Markers", |d| {
+            WritableTxnMarker::decode(d, version)
+        })?;
         let unknown_tagged_fields = d.unknown_tags("WriteTxnMarkersRequest.tags")?;
-        Ok(WriteTxnMarkersRequest { markers, unknown_tagged_fields })
+        Ok(WriteTxnMarkersRequest {
+            markers,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.markers, "WriteTxnMarkersRequest.Markers", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.markers,
+            "WriteTxnMarkersRequest.Markers",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteTxnMarkersRequest.tags")?;
         Ok(())
     }
@@ -60,11 +71,15 @@ impl WritableTxnMarker {
         let producer_id = d.int64("WritableTxnMarker.ProducerId")?;
         let producer_epoch = d.int16("WritableTxnMarker.ProducerEpoch")?;
         let transaction_result = d.boolean("WritableTxnMarker.TransactionResult")?;
-        let topics =
-            d.array(true, "WritableTxnMarker.Topics", |d| WritableTxnMarkerTopic::decode(d, version))?;
+        let topics = d.array(true, "WritableTxnMarker.Topics", |d| {
+            WritableTxnMarkerTopic::decode(d, version)
+        })?;
         let coordinator_epoch = d.int32("WritableTxnMarker.CoordinatorEpoch")?;
-        let transaction_version =
-            if version >= 2 { d.int8("WritableTxnMarker.TransactionVersion")? } else { 0 };
+        let transaction_version = if version >= 2 {
+            d.int8("WritableTxnMarker.TransactionVersion")?
+        } else {
+            0
+        };
         let unknown_tagged_fields = d.unknown_tags("WritableTxnMarker.tags")?;
         Ok(WritableTxnMarker {
             producer_id,
@@ -85,7 +100,9 @@ impl WritableTxnMarker {
             w.boolean(self.transaction_result);
         });
 
-        e.array(true, &self.topics, "WritableTxnMarker.Topics", |e, it| it.encode(e, version))?;
+        e.array(true, &self.topics, "WritableTxnMarker.Topics", |e, it| {
+            it.encode(e, version)
+        })?;
         e.fixed::<5>(|w| {
             w.int32(self.coordinator_epoch);
             if version >= 2 {
@@ -113,10 +130,17 @@ impl WritableTxnMarkerTopic {
     #[inline]
     fn decode(d: &mut Decoder, _version: i16) -> Result<Self, DecodeError> {
         let name = d.string(true, "WritableTxnMarkerTopic.Name")?;
-        let partition_indexes =
-            d.numbers(true, "WritableTxnMarkerTopic.PartitionIndexes", i32::from_be_bytes)?;
+        let partition_indexes = d.numbers(
+            true,
+            "WritableTxnMarkerTopic.PartitionIndexes",
+            i32::from_be_bytes,
+        )?;
         let unknown_tagged_fields = d.unknown_tags("WritableTxnMarkerTopic.tags")?;
-        Ok(WritableTxnMarkerTopic { name, partition_indexes, unknown_tagged_fields })
+        Ok(WritableTxnMarkerTopic {
+            name,
+            partition_indexes,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]

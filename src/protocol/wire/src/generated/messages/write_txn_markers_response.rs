@@ -24,12 +24,20 @@ impl Message for WriteTxnMarkersResponse {
             WritableTxnMarkerResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("WriteTxnMarkersResponse.tags")?;
-        Ok(WriteTxnMarkersResponse { markers, unknown_tagged_fields })
+        Ok(WriteTxnMarkersResponse {
+            markers,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.markers, "WriteTxnMarkersResponse.Markers", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.markers,
+            "WriteTxnMarkersResponse.Markers",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteTxnMarkersResponse.tags")?;
         Ok(())
     }
@@ -54,13 +62,22 @@ impl WritableTxnMarkerResult {
             WritableTxnMarkerTopicResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("WritableTxnMarkerResult.tags")?;
-        Ok(WritableTxnMarkerResult { producer_id, topics, unknown_tagged_fields })
+        Ok(WritableTxnMarkerResult {
+            producer_id,
+            topics,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int64(self.producer_id);
-        e.array(true, &self.topics, "WritableTxnMarkerResult.Topics", |e, it| it.encode(e, version))?;
+        e.array(
+            true,
+            &self.topics,
+            "WritableTxnMarkerResult.Topics",
+            |e, it| it.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WritableTxnMarkerResult.tags")?;
         Ok(())
     }
@@ -85,16 +102,26 @@ impl WritableTxnMarkerTopicResult {
             WritableTxnMarkerPartitionResult::decode(d, version)
         })?;
         let unknown_tagged_fields = d.unknown_tags("WritableTxnMarkerTopicResult.tags")?;
-        Ok(WritableTxnMarkerTopicResult { name, partitions, unknown_tagged_fields })
+        Ok(WritableTxnMarkerTopicResult {
+            name,
+            partitions,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.name, "WritableTxnMarkerTopicResult.Name")?;
-        e.array(true, &self.partitions, "WritableTxnMarkerTopicResult.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
-        e.unknown_tags(&self.unknown_tagged_fields, "WritableTxnMarkerTopicResult.tags")?;
+        e.array(
+            true,
+            &self.partitions,
+            "WritableTxnMarkerTopicResult.Partitions",
+            |e, it| it.encode(e, version),
+        )?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "WritableTxnMarkerTopicResult.tags",
+        )?;
         Ok(())
     }
 }
@@ -116,7 +143,11 @@ impl WritableTxnMarkerPartitionResult {
         let partition_index = d.int32("WritableTxnMarkerPartitionResult.PartitionIndex")?;
         let error_code = d.int16("WritableTxnMarkerPartitionResult.ErrorCode")?;
         let unknown_tagged_fields = d.unknown_tags("WritableTxnMarkerPartitionResult.tags")?;
-        Ok(WritableTxnMarkerPartitionResult { partition_index, error_code, unknown_tagged_fields })
+        Ok(WritableTxnMarkerPartitionResult {
+            partition_index,
+            error_code,
+            unknown_tagged_fields,
+        })
     }
 
     #[inline]
@@ -126,7 +157,10 @@ impl WritableTxnMarkerPartitionResult {
             w.int16(self.error_code);
         });
 
-        e.unknown_tags(&self.unknown_tagged_fields, "WritableTxnMarkerPartitionResult.tags")?;
+        e.unknown_tags(
+            &self.unknown_tagged_fields,
+            "WritableTxnMarkerPartitionResult.tags",
+        )?;
         Ok(())
     }
 }

@@ -22,7 +22,10 @@ impl Message for ZkMigrationStateRecord {
         d.begin(Self::NAME, Self::VERSIONS, version)?;
         let zk_migration_state = d.int8("ZkMigrationStateRecord.ZkMigrationState")?;
         let unknown_tagged_fields = d.unknown_tags("ZkMigrationStateRecord.tags")?;
-        Ok(ZkMigrationStateRecord { zk_migration_state, unknown_tagged_fields })
+        Ok(ZkMigrationStateRecord {
+            zk_migration_state,
+            unknown_tagged_fields,
+        })
     }
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {

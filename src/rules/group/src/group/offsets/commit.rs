@@ -3,7 +3,9 @@
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
-use milena_wire::messages::offset_commit_request::{OffsetCommitRequest, OffsetCommitRequestPartition};
+use milena_wire::messages::offset_commit_request::{
+    OffsetCommitRequest, OffsetCommitRequestPartition,
+};
 use milena_wire::messages::offset_commit_response::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
@@ -18,7 +20,10 @@ use crate::membership::CommitKind;
 const GROUP_ID_NOT_FOUND_SINCE: i16 = 9;
 
 /// The error for a commit to a group that does not exist. Clients outside of groups create it.
-pub(crate) fn check_new_group(request: &OffsetCommitRequest, version: i16) -> Result<(), ErrorCode> {
+pub(crate) fn check_new_group(
+    request: &OffsetCommitRequest,
+    version: i16,
+) -> Result<(), ErrorCode> {
     match request.generation_id_or_member_epoch {
         ..0 => Ok(()),
         _ if version >= GROUP_ID_NOT_FOUND_SINCE => Err(ErrorCode::GroupIdNotFound),
@@ -41,11 +46,14 @@ impl Group {
             Some(typed) => return typed.check_commit(request, CommitKind::Plain { version }),
             None => {}
         }
+
         let group = &mut self.classic;
+
         // consumers outside of groups, and administrators
         if generation < 0 && group.is_empty() {
             return Ok(());
         }
+
         group.check_member(&request.member_id, request.group_instance_id.as_ref())?;
         if generation != group.generation {
             return Err(ErrorCode::IllegalGeneration);
@@ -53,24 +61,30 @@ impl Group {
         if let Phase::Completing { .. } = group.phase {
             return Err(ErrorCode::RebalanceInProgress);
         }
+
         group.renew_session(&request.member_id, decision.time());
         Ok(())
     }
 }
 
 /// The records and the answer of a commit that was checked.
-pub(crate) fn commit(decision: &mut Decision<'_>, request: &OffsetCommitRequest) -> OffsetCommitResponse {
+pub(crate) fn commit(
+    decision: &mut Decision<'_>,
+    request: &OffsetCommitRequest,
+) -> OffsetCommitResponse {
     let now = decision.now.wall.get();
     let expires_at = match request.retention_time_ms {
         -1 => -1,
         retention => now.saturating_add(retention),
     };
+
     let metadata_max = decision.settings.offset_metadata_max_bytes;
     answer(request, |topic, topic_id, partition| {
         let metadata = partition.committed_metadata.clone().unwrap_or_default();
         if is_too_long(&metadata, metadata_max) {
             return Some(ErrorCode::OffsetMetadataTooLarge);
         }
+
         let value = OffsetCommitValue {
             offset: partition.committed_offset,
             leader_epoch: partition.committed_leader_epoch,
@@ -80,6 +94,7 @@ pub(crate) fn commit(decision: &mut Decision<'_>, request: &OffsetCommitRequest)
             topic_id,
             ..OffsetCommitValue::default()
         };
+
         let key = super::key(&request.group_id, topic, partition.partition_index);
         decision.write(GroupRecord::OffsetCommit(key, Some(value)));
         None
@@ -87,21 +102,33 @@ pub(crate) fn commit(decision: &mut Decision<'_>, request: &OffsetCommitRequest)
 }
 
 /// The answer to a commit that is refused as a whole.
-pub(crate) fn refused_commit(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+pub(crate) fn refused_commit(
+    request: &OffsetCommitRequest,
+    code: ErrorCode,
+) -> OffsetCommitResponse {
     answer(request, |_, _, _| Some(code))
 }
 
 /// Answers for each partition with the error that `commit` returns.
 fn answer(
     request: &OffsetCommitRequest,
-    mut commit: impl FnMut(&Str, milena_types::TopicId, &OffsetCommitRequestPartition) -> Option<ErrorCode>,
+    mut commit: impl FnMut(
+        &Str,
+        milena_types::TopicId,
+        &OffsetCommitRequestPartition,
+    ) -> Option<ErrorCode>,
 ) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|partition| OffsetCommitResponsePartition {
-            partition_index: partition.partition_index,
-            error_code: commit(&topic.name, topic.topic_id, partition).map_or(0, |code| code as i16),
-            ..OffsetCommitResponsePartition::default()
-        });
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|partition| OffsetCommitResponsePartition {
+                partition_index: partition.partition_index,
+                error_code: commit(&topic.name, topic.topic_id, partition)
+                    .map_or(0, |code| code as i16),
+                ..OffsetCommitResponsePartition::default()
+            });
+
         OffsetCommitResponseTopic {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
@@ -109,7 +136,11 @@ fn answer(
             ..OffsetCommitResponseTopic::default()
         }
     });
-    OffsetCommitResponse { topics: topics.collect(), ..OffsetCommitResponse::default() }
+
+    OffsetCommitResponse {
+        topics: topics.collect(),
+        ..OffsetCommitResponse::default()
+    }
 }
 
 /// Kafka counts the length in UTF-16 units, although its setting speaks of bytes.

@@ -30,13 +30,29 @@ impl Group {
                 if !is_subscribed && self.offsets.contains(&topic.name, index) {
                     decision.write(tombstone(decision.group_id, &topic.name, index));
                 }
-                let error_code = if is_subscribed { ErrorCode::GroupSubscribedToTopic as i16 } else { 0 };
+
+                let error_code = if is_subscribed {
+                    ErrorCode::GroupSubscribedToTopic as i16
+                } else {
+                    0
+                };
                 let partition_index = index;
-                OffsetDeleteResponsePartition { partition_index, error_code }
+                OffsetDeleteResponsePartition {
+                    partition_index,
+                    error_code,
+                }
             });
-            OffsetDeleteResponseTopic { name: topic.name.clone(), partitions: partitions.collect() }
+
+            OffsetDeleteResponseTopic {
+                name: topic.name.clone(),
+                partitions: partitions.collect(),
+            }
         });
-        Ok(OffsetDeleteResponse { topics: topics.collect(), ..OffsetDeleteResponse::default() })
+
+        Ok(OffsetDeleteResponse {
+            topics: topics.collect(),
+            ..OffsetDeleteResponse::default()
+        })
     }
 
     /// The topics whose offsets must stay.
@@ -45,7 +61,9 @@ impl Group {
             Some(_) if self.is_share() => Err(ErrorCode::GroupIdNotFound),
             Some(typed) => Ok(typed.subscriptions()),
             // the coordinator does not know what members other than consumers do
-            None if !self.classic.is_empty() && !self.classic.is_consumer() => Err(ErrorCode::NonEmptyGroup),
+            None if !self.classic.is_empty() && !self.classic.is_consumer() => {
+                Err(ErrorCode::NonEmptyGroup)
+            }
             None => Ok(self.classic.subscriptions()),
         }
     }
@@ -68,27 +86,41 @@ impl Offsets {
 
     /// Deletes the offsets of topics that do not exist any more. A topic that was created again has another
     /// id.
-    pub(crate) fn delete_topics(&self, decision: &mut Decision<'_>, topics: &BTreeMap<Str, TopicId>) {
+    pub(crate) fn delete_topics(
+        &self,
+        decision: &mut Decision<'_>,
+        topics: &BTreeMap<Str, TopicId>,
+    ) {
         let is_deleted = |topic: &Str, committed: &Committed| {
             let deleted = topics.get(topic);
-            deleted.is_some_and(|deleted| [*deleted, TopicId::default()].contains(&committed.topic_id))
+            deleted
+                .is_some_and(|deleted| [*deleted, TopicId::default()].contains(&committed.topic_id))
         };
+
         for topic in topics.keys() {
-            for (partition, committed) in self.by_topic.get(topic).into_iter().flat_map(FlatMap::iter) {
+            for (partition, committed) in
+                self.by_topic.get(topic).into_iter().flat_map(FlatMap::iter)
+            {
                 if is_deleted(topic, committed) {
                     decision.write(tombstone(decision.group_id, topic, *partition));
                 }
             }
         }
+
         self.delete_pending(decision, is_deleted);
     }
 
     /// Deletes offsets that exist only in open transactions.
-    fn delete_pending(&self, decision: &mut Decision<'_>, is_deleted: impl Fn(&Str, &Committed) -> bool) {
+    fn delete_pending(
+        &self,
+        decision: &mut Decision<'_>,
+        is_deleted: impl Fn(&Str, &Committed) -> bool,
+    ) {
         let mut last = None;
         for ((topic, partition, _), committed) in &self.pending {
             let is_repeated = last.replace((topic, partition)) == Some((topic, partition));
-            if !is_repeated && self.get(topic, *partition).is_none() && is_deleted(topic, committed) {
+            if !is_repeated && self.get(topic, *partition).is_none() && is_deleted(topic, committed)
+            {
                 decision.write(tombstone(decision.group_id, topic, *partition));
             }
         }

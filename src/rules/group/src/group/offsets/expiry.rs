@@ -16,9 +16,13 @@ pub(crate) const EXPIRED_RECORDS_MAX: usize = 10_000;
 impl Group {
     /// Deletes expired offsets, and the group if nothing of it is left.
     pub(crate) fn delete_expired(&self, decision: &mut Decision<'_>) {
-        if self.is_share() || self.delete_expired_offsets(decision) || self.classic.has_pending_members() {
+        if self.is_share()
+            || self.delete_expired_offsets(decision)
+            || self.classic.has_pending_members()
+        {
             return;
         }
+
         match &self.typed {
             Some(typed) if !typed.has_members() => typed.delete(decision),
             None if self.classic.is_empty() => decision.write(group_tombstone(decision)),
@@ -38,14 +42,25 @@ impl Group {
         if !may_expire {
             return true;
         }
+
         // the time counts from the end of the group, or from the commit if no group has used the offset
         let is_former_group =
             group.is_empty() && group.protocol_type.is_some() && group.since != Timestamp::NONE;
-        let unused_since = |committed: &Committed| if is_former_group { group.since } else { committed.at };
+        let unused_since = |committed: &Committed| {
+            if is_former_group {
+                group.since
+            } else {
+                committed.at
+            }
+        };
+
         let retention = decision.settings.offsets_retention;
         let now = decision.now.wall;
-        let subscriptions =
-            self.typed.as_ref().map_or_else(|| group.subscriptions(), |typed| typed.subscriptions());
+        let subscriptions = self
+            .typed
+            .as_ref()
+            .map_or_else(|| group.subscriptions(), |typed| typed.subscriptions());
+
         let mut has_offsets = !self.offsets.pending.is_empty();
         for (topic, partitions) in self.offsets.by_topic.iter() {
             let is_subscribed = subscriptions.contains(topic);
@@ -54,14 +69,20 @@ impl Group {
                     Some(expires_at) => expires_at <= now,
                     None => is_over(unused_since(committed), retention, now),
                 };
+
                 let is_full = decision.outcome.records.len() >= EXPIRED_RECORDS_MAX;
-                if is_expired && !is_subscribed && !is_full && !self.offsets.is_unstable(topic, *partition) {
+                if is_expired
+                    && !is_subscribed
+                    && !is_full
+                    && !self.offsets.is_unstable(topic, *partition)
+                {
                     decision.write(tombstone(decision.group_id, topic, *partition));
                 } else {
                     has_offsets = true;
                 }
             }
         }
+
         has_offsets
     }
 }

@@ -35,6 +35,7 @@ impl Offsets {
                 .collect(),
             None => self.fetch_all(require_stable),
         };
+
         OffsetFetchResponseGroup {
             group_id: request.group_id.clone(),
             topics,
@@ -66,7 +67,11 @@ impl Offsets {
             committed_offset: committed.map_or(NO_OFFSET, |committed| committed.offset),
             committed_leader_epoch: committed.map_or(-1, |committed| committed.leader_epoch),
             metadata: Some(committed.map(Committed::metadata).unwrap_or_default()),
-            error_code: if is_unstable { ErrorCode::UnstableOffsetCommit as i16 } else { 0 },
+            error_code: if is_unstable {
+                ErrorCode::UnstableOffsetCommit as i16
+            } else {
+                0
+            },
             ..OffsetFetchResponsePartitions::default()
         }
     }

@@ -8,7 +8,9 @@ mod transactional;
 
 pub(crate) use commit::{check_new_group, commit, refused_commit};
 pub(crate) use expiry::EXPIRED_RECORDS_MAX;
-pub(crate) use transactional::{check_new_group as check_new_transactional_group, commit_in_transaction};
+pub(crate) use transactional::{
+    check_new_group as check_new_transactional_group, commit_in_transaction,
+};
 
 use std::collections::BTreeMap;
 
@@ -52,17 +54,27 @@ impl Committed {
             at: Timestamp(value.commit_timestamp),
             topic_id: value.topic_id,
             position,
-            details: has_details
-                .then(|| Box::new(Details { metadata: value.metadata.detached(), expires_at })),
+            details: has_details.then(|| {
+                Box::new(Details {
+                    metadata: value.metadata.detached(),
+                    expires_at,
+                })
+            }),
         }
     }
 
     fn metadata(&self) -> Str {
-        self.details.as_ref().map(|details| details.metadata.clone()).unwrap_or_default()
+        self.details
+            .as_ref()
+            .map(|details| details.metadata.clone())
+            .unwrap_or_default()
     }
 
     fn expires_at(&self) -> Option<Timestamp> {
-        self.details.as_ref().map(|details| details.expires_at).filter(|at| *at != Timestamp::NONE)
+        self.details
+            .as_ref()
+            .map(|details| details.expires_at)
+            .filter(|at| *at != Timestamp::NONE)
     }
 }
 
@@ -100,7 +112,9 @@ impl Offsets {
 
     /// Commits an offset.
     pub(crate) fn commit(&mut self, topic: &Str, partition: i32, committed: Committed) {
-        self.by_topic.get_or_default(topic, Str::detached).insert(partition, committed);
+        self.by_topic
+            .get_or_default(topic, Str::detached)
+            .insert(partition, committed);
     }
 
     /// Keeps an offset until the producer's transaction ends.
@@ -111,7 +125,8 @@ impl Offsets {
         producer: ProducerId,
         committed: Committed,
     ) {
-        self.pending.insert((topic.detached(), partition, producer), committed);
+        self.pending
+            .insert((topic.detached(), partition, producer), committed);
     }
 
     /// Ends a transaction for one partition. Of a commit in the transaction and one outside, the later one
@@ -123,8 +138,13 @@ impl Offsets {
         producer: ProducerId,
         is_committed: bool,
     ) {
-        let Some(pending) = self.pending.remove(&(topic.clone(), partition, producer)) else { return };
-        let is_later = self.get(topic, partition).is_none_or(|existing| existing.position < pending.position);
+        let Some(pending) = self.pending.remove(&(topic.clone(), partition, producer)) else {
+            return;
+        };
+
+        let is_later = self
+            .get(topic, partition)
+            .is_none_or(|existing| existing.position < pending.position);
         if is_committed && is_later {
             self.commit(topic, partition, pending);
         }
@@ -136,6 +156,7 @@ impl Offsets {
         for producer in &producers {
             self.pending.remove(&(topic.clone(), partition, *producer));
         }
+
         if let Some(partitions) = self.by_topic.get_mut(topic) {
             partitions.remove(&partition);
             if partitions.is_empty() {
@@ -147,8 +168,11 @@ impl Offsets {
 
     /// The producers whose transactions may change an offset.
     fn pending_of(&self, topic: &Str, partition: i32) -> impl Iterator<Item = ProducerId> {
-        let [first, last] = [i64::MIN, i64::MAX].map(|id| (topic.clone(), partition, ProducerId(id)));
-        self.pending.range(first..=last).map(|((_, _, producer), _)| *producer)
+        let [first, last] =
+            [i64::MIN, i64::MAX].map(|id| (topic.clone(), partition, ProducerId(id)));
+        self.pending
+            .range(first..=last)
+            .map(|((_, _, producer), _)| *producer)
     }
 
     /// Whether a transaction may change the offset.
@@ -163,5 +187,9 @@ fn tombstone(group_id: &Str, topic: &Str, partition: i32) -> GroupRecord {
 }
 
 fn key(group_id: &Str, topic: &Str, partition: i32) -> OffsetCommitKey {
-    OffsetCommitKey { group: group_id.clone(), topic: topic.clone(), partition }
+    OffsetCommitKey {
+        group: group_id.clone(),
+        topic: topic.clone(),
+        partition,
+    }
 }

@@ -21,16 +21,25 @@ pub(crate) fn check_new_group(request: &OffsetCommitRequest) -> Result<(), Error
 impl Group {
     /// Checks whether the producer may commit offsets. It sends the member and the generation that read the records, so
     /// that a member that was replaced is fenced. Older producers send neither.
-    pub(crate) fn check_transactional_commit(&self, request: &OffsetCommitRequest) -> Result<(), ErrorCode> {
+    pub(crate) fn check_transactional_commit(
+        &self,
+        request: &OffsetCommitRequest,
+    ) -> Result<(), ErrorCode> {
         let generation = request.generation_id_or_member_epoch;
         if self.is_share() {
             return Err(ErrorCode::GroupIdNotFound);
         }
-        let names_member = !request.member_id.as_bytes().is_empty() || request.group_instance_id.is_some();
-        let is_empty = self.typed.as_ref().map_or(self.classic.is_empty(), |typed| !typed.has_members());
+
+        let names_member =
+            !request.member_id.as_bytes().is_empty() || request.group_instance_id.is_some();
+        let is_empty = self
+            .typed
+            .as_ref()
+            .map_or(self.classic.is_empty(), |typed| !typed.has_members());
         if generation < 0 && (is_empty || !names_member) {
             return Ok(());
         }
+
         if let Some(typed) = &self.typed {
             // producers know only the error of classic groups
             return match typed.check_commit(request, CommitKind::Transactional) {
@@ -38,10 +47,14 @@ impl Group {
                 other => other,
             };
         }
-        self.classic.check_member(&request.member_id, request.group_instance_id.as_ref())?;
-        match generation == self.classic.generation {
-            true => Ok(()),
-            false => Err(ErrorCode::IllegalGeneration),
+
+        self.classic
+            .check_member(&request.member_id, request.group_instance_id.as_ref())?;
+
+        if generation == self.classic.generation {
+            Ok(())
+        } else {
+            Err(ErrorCode::IllegalGeneration)
         }
     }
 }
@@ -54,6 +67,7 @@ pub(crate) fn commit_in_transaction(
 ) -> OffsetCommitResponse {
     let earlier = decision.outcome.records.len();
     let response = commit(decision, request);
+
     for record in &mut decision.outcome.records[earlier..] {
         if let Record::Plain(offset) = record {
             *record = Record::Transactional(transaction, offset.clone());

@@ -53,7 +53,10 @@ impl History {
     fn restart(&mut self, at: usize) {
         self.starts += 1;
         let thread = Thread::new(&format!("{}{}", PROCESSES[at], self.starts));
-        self.threads[at] = Thread { instance: (at == 0).then(|| "static".into()), ..thread };
+        self.threads[at] = Thread {
+            instance: (at == 0).then(|| "static".into()),
+            ..thread
+        };
     }
 
     fn beat(&mut self, at: usize) {
@@ -78,7 +81,15 @@ impl History {
             Step::LostBeat(at) => drop(send(&mut self.world, self.threads[at].request())),
             Step::Leave(at) => {
                 let epoch = if at == 0 { -2 } else { -1 };
-                send(&mut self.world, Thread { epoch, ..self.threads[at].clone() }.request());
+                send(
+                    &mut self.world,
+                    Thread {
+                        epoch,
+                        ..self.threads[at].clone()
+                    }
+                    .request(),
+                );
+
                 self.restart(at);
             }
             Step::Crash(at) => self.restart(at),
@@ -93,14 +104,26 @@ impl History {
             }
             Step::Resize(topics, partitions) => create(&mut self.world, topics, partitions),
             Step::Standbys(count) => {
-                self.world.change_cluster(|cluster| cluster.config.streams.num_standby_replicas = count);
+                self.world
+                    .change_cluster(|cluster| cluster.config.streams.num_standby_replicas = count);
             }
         }
-        let (mut active, mut local) = (BTreeSet::new(), BTreeSet::new());
+
+        let mut active = BTreeSet::new();
+        let mut local = BTreeSet::new();
         for (thread, process) in self.threads.iter().zip(PROCESSES) {
-            assert!(thread.active.iter().all(|task| active.insert(task)), "active twice: {:?}", self.threads);
+            assert!(
+                thread.active.iter().all(|task| active.insert(task)),
+                "active twice: {:?}",
+                self.threads
+            );
+
             let mut all = thread.active.iter().chain(&thread.standby);
-            assert!(all.all(|task| local.insert((process, task))), "twice in a process: {:?}", self.threads);
+            assert!(
+                all.all(|task| local.insert((process, task))),
+                "twice in a process: {:?}",
+                self.threads
+            );
         }
     }
 
@@ -121,11 +144,15 @@ impl History {
 fn compact(log: &mut Vec<Record>) {
     let mut seen = BTreeSet::new();
     log.reverse();
+
     log.retain(|entry| {
-        let Record::Plain(record) = entry else { return true };
+        let Record::Plain(record) = entry else {
+            return true;
+        };
         let encoded = record.encode(entry.value_version()).unwrap();
         seen.insert(encoded.key) && encoded.value.is_some()
     });
+
     log.reverse();
 }
 

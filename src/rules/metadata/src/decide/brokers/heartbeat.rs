@@ -37,19 +37,24 @@ pub(crate) fn heartbeat(
     request: BrokerHeartbeatRequest,
     now: Now,
 ) -> (Decision, BrokerHeartbeatResponse) {
-    let first = match check_broker_epoch(image, NodeId(request.broker_id), BrokerEpoch(request.broker_epoch))
-    {
+    let first = match check_broker_epoch(
+        image,
+        NodeId(request.broker_id),
+        BrokerEpoch(request.broker_epoch),
+    ) {
         Ok(broker) => fail_directories(image, settings, broker, &request.offline_log_dirs),
         Err(_) => Decision::nothing(),
     };
     if first.records.is_empty() {
         return update_state(image, settings, sessions, request, now);
     }
+
     // the rest of the heartbeat must see the image without the failed directories (KAFKA-13173)
     let mut after = image.clone();
     for (offset, record) in (image.next_offset().0..).zip(&first.records) {
         after.apply(record, Offset(offset));
     }
+
     let (mut rest, response) = update_state(&after, settings, sessions, request, now);
     let mut decision = first;
     decision.records.append(&mut rest.records);
@@ -67,14 +72,22 @@ fn fail_directories(
     offline: &[DirectoryId],
 ) -> Decision {
     let mut decision = Decision::nothing();
-    let (failed, left): (Vec<DirectoryId>, Vec<DirectoryId>) =
-        broker.log_dirs.iter().copied().partition(|directory| offline.contains(directory));
+    let (failed, left): (Vec<DirectoryId>, Vec<DirectoryId>) = broker
+        .log_dirs
+        .iter()
+        .copied()
+        .partition(|directory| offline.contains(directory));
     if failed.is_empty() {
         return decision;
     }
+
     sometimes!("a broker reported a failed directory");
     for directory in &failed {
-        let changes = partition_changes(image, settings, Event::DirectoryFailed(broker.id, *directory));
+        let changes = partition_changes(
+            image,
+            settings,
+            Event::DirectoryFailed(broker.id, *directory),
+        );
         let partitions = changes.len();
         decision.records.extend(changes);
         decision.note(format!(
@@ -82,12 +95,18 @@ fn fail_directories(
             broker.id
         ));
     }
+
     if !left.is_empty() {
-        decision.records.push(MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
-            log_dirs: left,
-            ..change_of(broker)
-        }));
+        decision
+            .records
+            .push(MetadataRecord::BrokerRegistrationChange(
+                BrokerRegistrationChangeRecord {
+                    log_dirs: left,
+                    ..change_of(broker)
+                },
+            ));
     }
+
     decision
 }
 
@@ -103,12 +122,23 @@ fn update_state(
         Ok(broker) => broker,
         Err(error) => {
             let error_code = error.code.code();
-            return (Decision::nothing(), BrokerHeartbeatResponse { error_code, ..Default::default() });
+            return (
+                Decision::nothing(),
+                BrokerHeartbeatResponse {
+                    error_code,
+                    ..Default::default()
+                },
+            );
         }
     };
+
     // a broker without any online directory cannot serve
     request.want_fence |= !broker.log_dirs.is_empty()
-        && broker.log_dirs.iter().all(|directory| request.offline_log_dirs.contains(directory));
+        && broker
+            .log_dirs
+            .iter()
+            .all(|directory| request.offline_log_dirs.contains(directory));
+
     let lowest_active = sessions.lowest_active_offset(image);
     let session = sessions.get_mut(broker.id, epoch);
     let present = match broker.fenced {
@@ -116,30 +146,49 @@ fn update_state(
         false if session.shutdown_offset.is_some() => ControlState::ControlledShutdown,
         false => ControlState::Unfenced,
     };
-    let next = next_state(image, broker, present, session.shutdown_offset, lowest_active, &request);
+
+    let next = next_state(
+        image,
+        broker,
+        present,
+        session.shutdown_offset,
+        lowest_active,
+        &request,
+    );
+
     let mut decision = Decision::nothing();
     if next != present {
         change_state(image, settings, broker, next, &mut decision);
     }
+
     if let Some(cordoned) = &request.cordoned_log_dirs
         && image.supports_cordoned_dirs()
         && broker.cordoned_log_dirs.as_ref() != Some(cordoned)
         && cordoned.iter().all(|dir| broker.log_dirs.contains(dir))
     {
-        decision.records.push(MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
-            cordoned_log_dirs: Some(cordoned.clone()),
-            ..change_of(broker)
-        }));
+        decision
+            .records
+            .push(MetadataRecord::BrokerRegistrationChange(
+                BrokerRegistrationChangeRecord {
+                    cordoned_log_dirs: Some(cordoned.clone()),
+                    ..change_of(broker)
+                },
+            ));
     }
+
     // the heartbeat proves that the process is alive
-    (session.last_contact, session.has_heartbeat, session.has_ended) = (Some(now.monotonic), true, false);
+    session.last_contact = Some(now.monotonic);
+    session.has_heartbeat = true;
+    session.has_ended = false;
     session.metadata_offset = Offset(request.current_metadata_offset);
+
     let fenced = matches!(next, ControlState::Fenced | ControlState::ShutdownNow);
     if fenced {
         session.shutdown_offset = None;
     } else if next == ControlState::ControlledShutdown && session.shutdown_offset.is_none() {
         session.shutdown_offset = Some(image.next_offset().plus(decision.records.len() as i64 - 1));
     }
+
     let response = BrokerHeartbeatResponse {
         is_caught_up: has_caught_up(broker, &request),
         is_fenced: fenced,
@@ -153,22 +202,38 @@ fn update_state(
 /// partitions (KAFKA-13173).
 pub(crate) fn fence_expired(image: &Image, settings: &Settings, expired: &[NodeId]) -> Decision {
     sometimes!("a broker's session expired");
-    sometimes!("sessions of several brokers expired at once", expired.len() > 1);
+    sometimes!(
+        "sessions of several brokers expired at once",
+        expired.len() > 1
+    );
+
     let mut decision = Decision::nothing();
     decision.records = partition_changes(image, settings, Event::Inactive(expired));
     let partitions = decision.records.len();
+
     for id in expired {
-        let broker = image.broker(*id).expect("only registered brokers have sessions");
-        always!(!broker.fenced, "a fenced broker has no session that can expire");
+        let broker = image
+            .broker(*id)
+            .expect("only registered brokers have sessions");
+        always!(
+            !broker.fenced,
+            "a fenced broker has no session that can expire"
+        );
         decision.records.push(fence(broker));
         decision.note(format!("broker {id} is fenced because its session expired"));
     }
-    decision.note(format!("{partitions} partitions change because of expired sessions"));
+
+    decision.note(format!(
+        "{partitions} partitions change because of expired sessions"
+    ));
     decision
 }
 
 fn fence(broker: &Broker) -> MetadataRecord {
-    let change = BrokerRegistrationChangeRecord { fenced: 1, ..change_of(broker) };
+    let change = BrokerRegistrationChangeRecord {
+        fenced: 1,
+        ..change_of(broker)
+    };
     MetadataRecord::BrokerRegistrationChange(change)
 }
 
@@ -185,9 +250,13 @@ fn next_state(
     request: &BrokerHeartbeatRequest,
 ) -> ControlState {
     let leads = || {
-        let mut partitions = image.topics.values().flat_map(|topic| topic.partitions.values());
+        let mut partitions = image
+            .topics
+            .values()
+            .flat_map(|topic| topic.partitions.values());
         partitions.any(|partition| partition.leader == Some(broker.id))
     };
+
     match present {
         ControlState::Fenced if request.want_shut_down => ControlState::ShutdownNow,
         // a heartbeat from before the shutdown may arrive late, and must not make a stopping broker a leader
@@ -196,9 +265,13 @@ fn next_state(
             ControlState::Unfenced
         }
         ControlState::Fenced => ControlState::Fenced,
-        ControlState::Unfenced if request.want_fence && request.want_shut_down => ControlState::ShutdownNow,
+        ControlState::Unfenced if request.want_fence && request.want_shut_down => {
+            ControlState::ShutdownNow
+        }
         ControlState::Unfenced if request.want_fence => ControlState::Fenced,
-        ControlState::Unfenced if request.want_shut_down && leads() => ControlState::ControlledShutdown,
+        ControlState::Unfenced if request.want_shut_down && leads() => {
+            ControlState::ControlledShutdown
+        }
         ControlState::Unfenced if request.want_shut_down => ControlState::ShutdownNow,
         ControlState::Unfenced => ControlState::Unfenced,
         // until all active brokers have read the new leaders
@@ -222,29 +295,53 @@ fn change_state(
 ) {
     let change = change_of(broker);
     let records = &mut decision.records;
+
     match next {
         ControlState::Fenced | ControlState::ShutdownNow => {
             // if it was already fenced, nothing changes
             if !broker.fenced {
-                records.extend(partition_changes(image, settings, Event::Inactive(&[broker.id])));
+                records.extend(partition_changes(
+                    image,
+                    settings,
+                    Event::Inactive(&[broker.id]),
+                ));
                 records.push(fence(broker));
             }
         }
         ControlState::Unfenced => {
             sometimes!("a broker was unfenced");
-            let change = BrokerRegistrationChangeRecord { fenced: -1, ..change };
+            let change = BrokerRegistrationChangeRecord {
+                fenced: -1,
+                ..change
+            };
             records.push(MetadataRecord::BrokerRegistrationChange(change));
-            records.extend(partition_changes(image, settings, Event::Unfenced(broker.id)));
+            records.extend(partition_changes(
+                image,
+                settings,
+                Event::Unfenced(broker.id),
+            ));
+
             let partitions = records.len() - 1;
-            decision.note(format!("broker {} is unfenced; {partitions} partitions change", broker.id));
+            decision.note(format!(
+                "broker {} is unfenced; {partitions} partitions change",
+                broker.id
+            ));
         }
         ControlState::ControlledShutdown => {
             sometimes!("a broker began its controlled shutdown");
             if !broker.in_controlled_shutdown {
-                let change = BrokerRegistrationChangeRecord { in_controlled_shutdown: 1, ..change };
+                let change = BrokerRegistrationChangeRecord {
+                    in_controlled_shutdown: 1,
+                    ..change
+                };
                 records.push(MetadataRecord::BrokerRegistrationChange(change));
             }
-            records.extend(partition_changes(image, settings, Event::Inactive(&[broker.id])));
+
+            records.extend(partition_changes(
+                image,
+                settings,
+                Event::Inactive(&[broker.id]),
+            ));
             decision.note(format!("broker {} starts a controlled shutdown", broker.id));
         }
     }

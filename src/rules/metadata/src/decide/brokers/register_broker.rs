@@ -8,7 +8,9 @@ use milena_probe::{always, sometimes};
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, NodeId};
 use milena_wire::messages::broker_registration_request::BrokerRegistrationRequest;
 use milena_wire::messages::broker_registration_response::BrokerRegistrationResponse;
-use milena_wire::messages::register_broker_record::{BrokerEndpoint, BrokerFeature, RegisterBrokerRecord};
+use milena_wire::messages::register_broker_record::{
+    BrokerEndpoint, BrokerFeature, RegisterBrokerRecord,
+};
 use milena_wire::metadata_record::MetadataRecord;
 
 use super::simultaneous_crash::{Admission, admission_after_crash};
@@ -39,19 +41,33 @@ pub(crate) fn register_broker(
         Ok(existing) => existing,
         Err(error) => {
             let mut decision = Decision::nothing();
-            let line = format!("broker {} cannot register: {}", request.broker_id, error.message);
-            match sessions.reject(NodeId(request.broker_id), request.incarnation_id) {
-                true => decision.warn(line),
-                false => decision.note(line),
+            let line = format!(
+                "broker {} cannot register: {}",
+                request.broker_id, error.message
+            );
+
+            if sessions.reject(NodeId(request.broker_id), request.incarnation_id) {
+                decision.warn(line)
+            } else {
+                decision.note(line)
             }
+
             let error_code = error.code.code();
-            return (decision, BrokerRegistrationResponse { error_code, ..Default::default() });
+            return (
+                decision,
+                BrokerRegistrationResponse {
+                    error_code,
+                    ..Default::default()
+                },
+            );
         }
     };
+
     let mut decision = Decision::nothing();
     let earlier = existing.filter(|broker| broker.incarnation != request.incarnation_id);
-    let admission = earlier
-        .map_or(Admission::Accept, |earlier| admission_after_crash(image, sessions, earlier, now.monotonic));
+    let admission = earlier.map_or(Admission::Accept, |earlier| {
+        admission_after_crash(image, sessions, earlier, now.monotonic)
+    });
     if let Admission::Retry { is_first } = admission {
         if is_first {
             decision.note(format!(
@@ -59,10 +75,18 @@ pub(crate) fn register_broker(
                 request.broker_id
             ));
         }
+
         // a retriable error
         let error_code = ErrorCode::RequestTimedOut.code();
-        return (decision, BrokerRegistrationResponse { error_code, ..Default::default() });
+        return (
+            decision,
+            BrokerRegistrationResponse {
+                error_code,
+                ..Default::default()
+            },
+        );
     }
+
     let mut record = record_of(&request);
     match existing.filter(|broker| broker.incarnation == request.incarnation_id) {
         Some(same) => {
@@ -74,6 +98,7 @@ pub(crate) fn register_broker(
         None => {
             record.broker_epoch = image.next_offset().0;
             decision.records = end_previous_incarnation(image, settings, existing, &request);
+
             decision.note(format!(
                 "broker {} registers with incarnation {} and epoch {}; {} partitions change",
                 record.broker_id,
@@ -83,11 +108,24 @@ pub(crate) fn register_broker(
             ));
         }
     }
+
     let epoch = BrokerEpoch(record.broker_epoch);
-    always!(existing.is_none_or(|broker| broker.epoch <= epoch), "the epoch of a broker fell to {epoch:?}");
+    always!(
+        existing.is_none_or(|broker| broker.epoch <= epoch),
+        "the epoch of a broker fell to {epoch:?}"
+    );
     sessions.register(NodeId(record.broker_id), epoch);
-    decision.records.push(MetadataRecord::RegisterBroker(record));
-    (decision, BrokerRegistrationResponse { broker_epoch: epoch.get(), ..Default::default() })
+    decision
+        .records
+        .push(MetadataRecord::RegisterBroker(record));
+
+    (
+        decision,
+        BrokerRegistrationResponse {
+            broker_epoch: epoch.get(),
+            ..Default::default()
+        },
+    )
 }
 
 /// Ends the leaderships of the previous incarnation. The broker stays eligible only with the records that it
@@ -103,6 +141,7 @@ fn end_previous_incarnation(
     let Some(existing) = existing.filter(|_| image.feature(ELIGIBLE_LEADER_REPLICAS) > 0) else {
         return partition_changes(image, settings, Event::Inactive(&[broker]));
     };
+
     let records = if existing.epoch.get() == request.previous_broker_epoch {
         Records::All
     } else if existing.features.contains_key(SYNCS_BEFORE_ACK) {
@@ -111,7 +150,11 @@ fn end_previous_incarnation(
         Records::Unknown
     };
     sometimes!("a broker registered after a crash", records != Records::All);
-    let retained = Retained { directories: &retained_directories(existing, request), records };
+
+    let retained = Retained {
+        directories: &retained_directories(existing, request),
+        records,
+    };
     partition_changes(image, settings, Event::Restarted(broker, retained))
 }
 
@@ -119,9 +162,13 @@ fn end_previous_incarnation(
 /// replica until the broker reports another one, so a directory that failed in between and is back counts as
 /// well. Replicas without a known directory, and those whose logs could not be opened at the last start, are
 /// in one of the broker's directories if those are unchanged.
-fn retained_directories(existing: &Broker, request: &BrokerRegistrationRequest) -> Vec<DirectoryId> {
+fn retained_directories(
+    existing: &Broker,
+    request: &BrokerRegistrationRequest,
+) -> Vec<DirectoryId> {
     let distinct = |dirs: &[DirectoryId]| dirs.iter().copied().collect::<BTreeSet<DirectoryId>>();
-    let (before, now) = (distinct(&existing.log_dirs), distinct(&request.log_dirs));
+    let before = distinct(&existing.log_dirs);
+    let now = distinct(&request.log_dirs);
     let unknown = [directory::UNASSIGNED, directory::MIGRATING, directory::LOST];
     let unknown = unknown.into_iter().filter(|_| before == now);
     let withheld = now.iter().map(|dir| directory::withheld(*dir));
@@ -138,14 +185,17 @@ fn check<'a>(
     now: Now,
 ) -> Result<Option<&'a Broker>, ApiError> {
     if *request.cluster_id != *settings.cluster_id {
-        let (expected, got) = (&settings.cluster_id, &request.cluster_id);
+        let expected = &settings.cluster_id;
+        let got = &request.cluster_id;
         let message = format!("Expected cluster ID {expected}, but got cluster ID {got}");
         return Err(ApiError::new(ErrorCode::InconsistentClusterId, message));
     }
+
     if request.broker_id < 0 {
         let message = format!("Broker id {} is negative", request.broker_id);
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
+
     let existing = image.broker(NodeId(request.broker_id));
     if let Some(broker) = existing {
         // after a controlled shutdown, a broker may restart before its session ends (KAFKA-19047)
@@ -155,13 +205,18 @@ fn check<'a>(
             sometimes!("a second broker wanted the id of one that is alive");
             let message = "Another broker is registered with that broker id. If the broker was recently restarted \
                            this should self-resolve once the heartbeat manager expires the broker's session.";
-            return Err(ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
+            return Err(ApiError::new(
+                ErrorCode::DuplicateBrokerRegistration,
+                message,
+            ));
         }
     }
+
     if request.is_migrating_zk_broker {
         let message = "Controller does not support registering ZK brokers.";
         return Err(ApiError::new(ErrorCode::BrokerIdNotRegistered, message));
     }
+
     check_directories(image, request)?;
     check_listeners(request)?;
     check_features(image, request)?;
@@ -180,30 +235,47 @@ fn check_directories(image: &Image, request: &BrokerRegistrationRequest) -> Resu
     if dirs.iter().any(|dir| dir.is_reserved()) {
         return Err(invalid("Reserved directory ID in request"));
     }
+
     let distinct: BTreeSet<_> = dirs.iter().collect();
     if distinct.len() != dirs.len() || dirs.len() > ITEMS_MAX {
         return Err(invalid("Duplicate directory ID in request"));
     }
-    for other in image.brokers().filter(|other| other.id.get() != request.broker_id) {
+
+    for other in image
+        .brokers()
+        .filter(|other| other.id.get() != request.broker_id)
+    {
         if let Some(dir) = dirs.iter().find(|dir| other.log_dirs.contains(dir)) {
-            let message = format!("Broker {} is already registered with directory {dir}", other.id);
+            let message = format!(
+                "Broker {} is already registered with directory {dir}",
+                other.id
+            );
             return Err(invalid(message));
         }
     }
+
     Ok(())
 }
 
 fn check_listeners(request: &BrokerRegistrationRequest) -> Result<(), ApiError> {
-    let names: BTreeSet<_> = request.listeners.iter().map(|listener| &listener.name).collect();
+    let names: BTreeSet<_> = request
+        .listeners
+        .iter()
+        .map(|listener| &listener.name)
+        .collect();
     if names.len() != request.listeners.len() || names.len() > ITEMS_MAX {
         return Err(invalid("Duplicate listener name in request"));
     }
+
     match request
         .listeners
         .iter()
         .find(|listener| !(0..=SECURITY_PROTOCOL_MAX).contains(&listener.security_protocol))
     {
-        Some(bad) => Err(invalid(format!("Unknown security protocol {} in request", bad.security_protocol))),
+        Some(bad) => Err(invalid(format!(
+            "Unknown security protocol {} in request",
+            bad.security_protocol
+        ))),
         None => Ok(()),
     }
 }
@@ -218,23 +290,41 @@ fn check_features(image: &Image, request: &BrokerRegistrationRequest) -> Result<
         );
         ApiError::new(ErrorCode::UnsupportedVersion, message)
     };
+
     for feature in &request.features {
-        let (min, max) = (feature.min_supported_version, feature.max_supported_version);
+        let min = feature.min_supported_version;
+        let max = feature.max_supported_version;
+
         // the lowest metadata version is 1
         let default = i16::from(feature.name == METADATA_VERSION);
-        let finalized = image.features.get(feature.name.as_str()).copied().unwrap_or(default);
+        let finalized = image
+            .features
+            .get(feature.name.as_str())
+            .copied()
+            .unwrap_or(default);
+
         // `kraft.version` is not in the image, so any range with level 0 is accepted
         if !(min..=max).contains(&finalized) {
             return Err(unsupported(&feature.name, finalized, min, max));
         }
     }
-    if request.features.iter().all(|feature| feature.name != METADATA_VERSION)
+
+    if request
+        .features
+        .iter()
+        .all(|feature| feature.name != METADATA_VERSION)
         || request.features.len() > ITEMS_MAX
     {
-        return Err(invalid("Request features do not contain 'metadata.version'"));
+        return Err(invalid(
+            "Request features do not contain 'metadata.version'",
+        ));
     }
+
     let named = |name: &str| request.features.iter().any(|feature| feature.name == *name);
-    match image.finalized_features().find(|(name, level)| *level != 0 && !named(name)) {
+    match image
+        .finalized_features()
+        .find(|(name, level)| *level != 0 && !named(name))
+    {
         Some((name, level)) => Err(unsupported(name, level, 0, 0)),
         None => Ok(()),
     }
@@ -248,12 +338,14 @@ fn record_of(request: &BrokerRegistrationRequest) -> RegisterBrokerRecord {
         security_protocol: listener.security_protocol,
         ..Default::default()
     });
+
     let features = request.features.iter().map(|feature| BrokerFeature {
         name: feature.name.detached(),
         min_supported_version: feature.min_supported_version,
         max_supported_version: feature.max_supported_version,
         ..Default::default()
     });
+
     RegisterBrokerRecord {
         broker_id: request.broker_id,
         is_migrating_zk_broker: false,

@@ -33,8 +33,8 @@ pub(super) fn admission_after_crash(
     broker: &Broker,
     now: Instant,
 ) -> Admission {
-    let may_stay_eligible =
-        broker.features.contains_key(SYNCS_BEFORE_ACK) && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0;
+    let may_stay_eligible = broker.features.contains_key(SYNCS_BEFORE_ACK)
+        && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0;
     if broker.fenced || !may_stay_eligible {
         return Admission::Accept;
     }
@@ -42,31 +42,52 @@ pub(super) fn admission_after_crash(
         // it will be fenced together with the brokers whose sessions end at the same time
         return Admission::Retry { is_first: false };
     }
-    let others = image.brokers().filter(|other| !other.fenced && other.id != broker.id);
-    let unheard: Vec<&Broker> =
-        others.filter(|other| !sessions.has_heartbeat(other.id, other.epoch)).collect();
-    if !leaves_isr_to(image, broker, &unheard.iter().map(|other| other.id).collect()) {
+
+    let others = image
+        .brokers()
+        .filter(|other| !other.fenced && other.id != broker.id);
+    let unheard: Vec<&Broker> = others
+        .filter(|other| !sessions.has_heartbeat(other.id, other.epoch))
+        .collect();
+    if !leaves_isr_to(
+        image,
+        broker,
+        &unheard.iter().map(|other| other.id).collect(),
+    ) {
         return Admission::Accept;
     }
+
     let is_first = sessions.add_successor(broker.id, broker.epoch);
     sometimes!("a crashed broker's registration waited for others");
-    if !unheard.iter().any(|other| sessions.may_be_alive(other.id, other.epoch, now)) {
+
+    if !unheard
+        .iter()
+        .any(|other| sessions.may_be_alive(other.id, other.epoch, now))
+    {
         sometimes!("brokers that crashed together were fenced together");
-        unheard.iter().for_each(|other| sessions.end(other.id, other.epoch));
+        unheard
+            .iter()
+            .for_each(|other| sessions.end(other.id, other.epoch));
         sessions.end(broker.id, broker.epoch);
     }
+
     Admission::Retry { is_first }
 }
 
 /// Whether some partition would keep only brokers of `unheard` in its ISR, and enough of them that `broker`
 /// would not become eligible.
 fn leaves_isr_to(image: &Image, broker: &Broker, unheard: &BTreeSet<NodeId>) -> bool {
-    let mut topics = image.topics.values().filter(|topic| image.syncs_before_ack(topic.name.as_str()));
+    let mut topics = image
+        .topics
+        .values()
+        .filter(|topic| image.syncs_before_ack(topic.name.as_str()));
+
     !unheard.is_empty()
         && topics.any(|topic| {
             let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
             topic.partitions.values().any(|partition| {
-                let is_enough = partition.isr.len() > min_insync_replicas.min(partition.replicas.len());
+                let is_enough =
+                    partition.isr.len() > min_insync_replicas.min(partition.replicas.len());
                 let mut isr = partition.isr.iter();
                 is_enough
                     && partition.isr.contains(&broker.id)

@@ -30,14 +30,22 @@ pub(crate) fn unregister_broker(
         };
         return (Decision::nothing(), response);
     };
+
     sometimes!("a broker was unregistered");
     let mut decision = Decision::nothing();
     decision.records = partition_changes(image, settings, Event::Unregistered(id));
-    decision.note(format!("broker {id} is unregistered; {} partitions change", decision.records.len()));
-    decision.records.push(MetadataRecord::UnregisterBroker(UnregisterBrokerRecord {
-        broker_id: id.get(),
-        broker_epoch: broker.epoch.get(),
-        ..Default::default()
-    }));
+    decision.note(format!(
+        "broker {id} is unregistered; {} partitions change",
+        decision.records.len()
+    ));
+
+    decision
+        .records
+        .push(MetadataRecord::UnregisterBroker(UnregisterBrokerRecord {
+            broker_id: id.get(),
+            broker_epoch: broker.epoch.get(),
+            ..Default::default()
+        }));
+
     (decision, UnregisterBrokerResponse::default())
 }

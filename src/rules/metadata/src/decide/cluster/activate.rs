@@ -18,24 +18,47 @@ pub(crate) fn activate(image: &Image, settings: &Settings) -> Vec<MetadataRecord
     let mut records = Vec::new();
     if image.in_transaction() {
         let reason = Some(Str::from("Controller failover"));
-        records
-            .push(MetadataRecord::AbortTransaction(AbortTransactionRecord { reason, ..Default::default() }));
+        records.push(MetadataRecord::AbortTransaction(AbortTransactionRecord {
+            reason,
+            ..Default::default()
+        }));
     }
+
     // the records of an unfinished transaction do not count
-    let empty = image.before_transaction.as_deref().unwrap_or(image).is_empty();
+    let empty = image
+        .before_transaction
+        .as_deref()
+        .unwrap_or(image)
+        .is_empty();
     if !empty {
         return records;
     }
+
     let name = Some(Str::from("Bootstrap records"));
-    records.push(MetadataRecord::BeginTransaction(BeginTransactionRecord { name, ..Default::default() }));
+    records.push(MetadataRecord::BeginTransaction(BeginTransactionRecord {
+        name,
+        ..Default::default()
+    }));
+
     for (name, level) in &settings.initial_levels {
-        let (name, feature_level) = (Str::copy_from(name), *level);
-        let record = FeatureLevelRecord { name, feature_level, ..Default::default() };
+        let name = Str::copy_from(name);
+        let feature_level = *level;
+        let record = FeatureLevelRecord {
+            name,
+            feature_level,
+            ..Default::default()
+        };
         records.push(MetadataRecord::FeatureLevel(record));
     }
+
     let credentials = settings.security.initial_credentials.iter().cloned();
     records.extend(credentials.map(MetadataRecord::UserScramCredential));
-    records.push(cluster_config(MIN_INSYNC_REPLICAS, settings.min_insync_replicas.to_string()));
-    records.push(MetadataRecord::EndTransaction(EndTransactionRecord::default()));
+    records.push(cluster_config(
+        MIN_INSYNC_REPLICAS,
+        settings.min_insync_replicas.to_string(),
+    ));
+    records.push(MetadataRecord::EndTransaction(
+        EndTransactionRecord::default(),
+    ));
     records
 }

@@ -34,23 +34,41 @@ pub(crate) fn allocate_producer_ids(
                 producer_id_len: BLOCK,
                 ..Default::default()
             };
-            (Decision { records: vec![MetadataRecord::ProducerIds(record)], notes: Vec::new() }, response)
+
+            (
+                Decision {
+                    records: vec![MetadataRecord::ProducerIds(record)],
+                    notes: Vec::new(),
+                },
+                response,
+            )
         }
         Err(error) => {
             let error_code = error.code.code();
-            (Decision::nothing(), AllocateProducerIdsResponse { error_code, ..Default::default() })
+            (
+                Decision::nothing(),
+                AllocateProducerIdsResponse {
+                    error_code,
+                    ..Default::default()
+                },
+            )
         }
     }
 }
 
 fn next_block(image: &Image, request: &AllocateProducerIdsRequest) -> Result<i64, ApiError> {
-    check_broker_epoch(image, NodeId(request.broker_id), BrokerEpoch(request.broker_epoch))?;
+    check_broker_epoch(
+        image,
+        NodeId(request.broker_id),
+        BrokerEpoch(request.broker_epoch),
+    )?;
+
     let start = image.next_producer_id;
     always!(start >= 0, "the next producer id is negative");
     if start > i64::MAX - i64::from(BLOCK) {
-        let message =
-            "Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit";
+        let message = "Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit";
         return Err(ApiError::new(ErrorCode::UnknownServerError, message));
     }
+
     Ok(start)
 }

@@ -26,25 +26,47 @@ pub(crate) fn register_controller(
 ) -> (Decision, ControllerRegistrationResponse) {
     if let Err(error) = check(image, request) {
         let mut decision = Decision::nothing();
-        decision.note(format!("controller {} cannot register: {}", request.controller_id, error.message));
+        decision.note(format!(
+            "controller {} cannot register: {}",
+            request.controller_id, error.message
+        ));
+
         let error_code = error.code.code();
         let error_message = error.text();
         return (
             decision,
-            ControllerRegistrationResponse { error_code, error_message, ..Default::default() },
+            ControllerRegistrationResponse {
+                error_code,
+                error_message,
+                ..Default::default()
+            },
         );
     }
+
     let record = record_of(request);
     let new = Controller::from(&record);
     if image.controllers().any(|known| *known == new) {
-        return (Decision::nothing(), ControllerRegistrationResponse::default());
+        return (
+            Decision::nothing(),
+            ControllerRegistrationResponse::default(),
+        );
     }
+
     sometimes!(
         "a controller registered again",
-        image.controllers().any(|known| known.id == NodeId(request.controller_id))
+        image
+            .controllers()
+            .any(|known| known.id == NodeId(request.controller_id))
     );
+
     let record = MetadataRecord::RegisterController(record);
-    (Decision { records: vec![record], notes: Vec::new() }, ControllerRegistrationResponse::default())
+    (
+        Decision {
+            records: vec![record],
+            notes: Vec::new(),
+        },
+        ControllerRegistrationResponse::default(),
+    )
 }
 
 fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), ApiError> {
@@ -52,7 +74,12 @@ fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), A
         let message = format!("Controller id {} is negative", request.controller_id);
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
-    let names: BTreeSet<_> = request.listeners.iter().map(|listener| &listener.name).collect();
+
+    let names: BTreeSet<_> = request
+        .listeners
+        .iter()
+        .map(|listener| &listener.name)
+        .collect();
     let is_possible = names.len() == request.listeners.len()
         && names.len() <= ITEMS_MAX
         && request.features.len() <= ITEMS_MAX;
@@ -60,10 +87,16 @@ fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), A
         let message = "Duplicate listener name in request, or too many listeners or features";
         return Err(ApiError::new(ErrorCode::InvalidRegistration, message));
     }
+
     for (name, level) in image.finalized_features().filter(|(_, level)| *level != 0) {
-        let range = request.features.iter().find(|feature| feature.name == *name);
-        let (min, max) =
-            range.map_or((0, 0), |range| (range.min_supported_version, range.max_supported_version));
+        let range = request
+            .features
+            .iter()
+            .find(|feature| feature.name == *name);
+
+        let (min, max) = range.map_or((0, 0), |range| {
+            (range.min_supported_version, range.max_supported_version)
+        });
         if !(min..=max).contains(&level) {
             let message = format!(
                 "Unable to register because the controller does not support finalized version {level} of {name}. The \
@@ -72,6 +105,7 @@ fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), A
             return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
         }
     }
+
     Ok(())
 }
 
@@ -83,12 +117,14 @@ fn record_of(request: &ControllerRegistrationRequest) -> RegisterControllerRecor
         security_protocol: listener.security_protocol,
         ..Default::default()
     });
+
     let features = request.features.iter().map(|feature| ControllerFeature {
         name: feature.name.detached(),
         min_supported_version: feature.min_supported_version,
         max_supported_version: feature.max_supported_version,
         ..Default::default()
     });
+
     RegisterControllerRecord {
         controller_id: request.controller_id,
         incarnation_id: request.incarnation_id,
@@ -135,8 +171,16 @@ mod tests {
         let mut image = Image::new();
         let (decision, reply) = register_controller(&image, &request((7, 33)));
         assert_eq!(reply.error_code, 0);
-        decision.records.iter().zip(0..).for_each(|(record, at)| image.apply(record, Offset(at)));
-        let known: Vec<_> = image.controllers().map(|one| (one.id, one.endpoints[0].port)).collect();
+        decision
+            .records
+            .iter()
+            .zip(0..)
+            .for_each(|(record, at)| image.apply(record, Offset(at)));
+
+        let known: Vec<_> = image
+            .controllers()
+            .map(|one| (one.id, one.endpoints[0].port))
+            .collect();
         assert_eq!(known, [(NodeId(7), 9093)]);
         assert_eq!(
             register_controller(&image, &request((7, 33))).0.records,
@@ -154,13 +198,18 @@ mod tests {
             ..Default::default()
         };
         image.apply(&MetadataRecord::FeatureLevel(level), Offset(0));
+
         let code = |request| register_controller(&image, &request).1.error_code;
         assert_eq!(code(request((7, 29))), ErrorCode::UnsupportedVersion.code());
         assert_eq!(code(request((7, 30))), 0);
         let mut twice = request((7, 30));
         twice.listeners.push(twice.listeners[0].clone());
         assert_eq!(code(twice), ErrorCode::InvalidRegistration.code());
-        let negative = ControllerRegistrationRequest { controller_id: -1, ..request((7, 30)) };
+
+        let negative = ControllerRegistrationRequest {
+            controller_id: -1,
+            ..request((7, 30))
+        };
         assert_eq!(code(negative), ErrorCode::InvalidRequest.code());
     }
 }

@@ -23,39 +23,54 @@ pub(crate) fn unregister_controller(
 ) -> (Decision, UnregisterControllerResponse) {
     let id = NodeId(request.controller_id);
     if let Err(error) = check(image, id, quorum) {
-        let (error_code, error_message) = (error.code.code(), error.text());
-        let response = UnregisterControllerResponse { error_code, error_message, ..Default::default() };
+        let error_code = error.code.code();
+        let error_message = error.text();
+        let response = UnregisterControllerResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        };
         return (Decision::nothing(), response);
     }
+
     sometimes!("a controller was unregistered");
     let mut decision = Decision::nothing();
     decision.note(format!("controller {id} is unregistered"));
-    decision.records.push(MetadataRecord::UnregisterController(UnregisterControllerRecord {
-        controller_id: id.get(),
-        ..Default::default()
-    }));
+    decision.records.push(MetadataRecord::UnregisterController(
+        UnregisterControllerRecord {
+            controller_id: id.get(),
+            ..Default::default()
+        },
+    ));
     (decision, UnregisterControllerResponse::default())
 }
 
 fn check(image: &Image, id: NodeId, quorum: Option<&Quorum>) -> Result<(), ApiError> {
     let Some(quorum) = quorum else {
-        return Err(ApiError::new(ErrorCode::NotController, "This controller is not the active one."));
+        return Err(ApiError::new(
+            ErrorCode::NotController,
+            "This controller is not the active one.",
+        ));
     };
+
     if quorum.own == id {
         let message = "Controller cannot unregister itself while it is active.";
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
     if quorum.others.contains(&id) {
-        let message = format!("Cannot unregister controller {id} because it is part of the voter set.");
+        let message =
+            format!("Cannot unregister controller {id} because it is part of the voter set.");
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
     if image.feature(METADATA_VERSION) < UNREGISTER_CONTROLLER_SINCE {
-        let message = "The current MetadataVersion is too old to support controller unregistration.";
+        let message =
+            "The current MetadataVersion is too old to support controller unregistration.";
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
     if !image.controllers().any(|controller| controller.id == id) {
         let message = format!("Controller ID {id} is not currently registered.");
         return Err(ApiError::new(ErrorCode::ControllerIdNotRegistered, message));
     }
+
     Ok(())
 }

@@ -13,7 +13,9 @@ use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::messages::feature_level_record::FeatureLevelRecord;
 use milena_wire::messages::partition_change_record::PartitionChangeRecord;
 use milena_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
-use milena_wire::messages::update_features_response::{UpdatableFeatureResult, UpdateFeaturesResponse};
+use milena_wire::messages::update_features_response::{
+    UpdatableFeatureResult, UpdateFeaturesResponse,
+};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::api_error::ApiError;
@@ -22,7 +24,9 @@ use crate::features::{
     ELIGIBLE_LEADER_REPLICAS, ELIGIBLE_SINCE, KRAFT_VERSION, METADATA_VERSION, changes_metadata,
     supported_levels,
 };
-use crate::image::{BrokerFeature, ConfigResource, Image, MIN_INSYNC_REPLICAS, cluster_config, ids};
+use crate::image::{
+    BrokerFeature, ConfigResource, Image, MIN_INSYNC_REPLICAS, cluster_config, ids,
+};
 use crate::quorum::Quorum;
 use crate::settings::Settings;
 
@@ -43,6 +47,7 @@ pub(crate) fn update_features(
         KRAFT_VERSION => quorum.map_or(0, |quorum| quorum.kraft_version),
         name => image.feature(name),
     };
+
     let others = quorum.map_or(&[][..], |quorum| &quorum.others);
     let records = check_voters(image, request, others)
         .and_then(|()| check_kraft_version(request, quorum))
@@ -50,9 +55,14 @@ pub(crate) fn update_features(
     let error = match records {
         Ok(records) if !request.validate_only => {
             for update in &request.feature_updates {
-                let (name, level) = (&update.feature, update.max_version_level);
-                decision.note(format!("the level of {name} is now {level}; it was {}", before(name)));
+                let name = &update.feature;
+                let level = update.max_version_level;
+                decision.note(format!(
+                    "the level of {name} is now {level}; it was {}",
+                    before(name)
+                ));
             }
+
             sometimes!("a feature level was changed", !records.is_empty());
             decision.records = records;
             None
@@ -64,15 +74,22 @@ pub(crate) fn update_features(
 }
 
 /// The response, with the same result for every feature.
-pub(crate) fn answer(request: &UpdateFeaturesRequest, error: Option<&ApiError>) -> UpdateFeaturesResponse {
+pub(crate) fn answer(
+    request: &UpdateFeaturesRequest,
+    error: Option<&ApiError>,
+) -> UpdateFeaturesResponse {
     let error_code = error.map_or(ErrorCode::None, |error| error.code).code();
     let error_message = error.and_then(ApiError::text);
-    let results = request.feature_updates.iter().map(|update| UpdatableFeatureResult {
-        feature: update.feature.detached(),
-        error_code,
-        error_message: error_message.clone(),
-        ..Default::default()
-    });
+    let results = request
+        .feature_updates
+        .iter()
+        .map(|update| UpdatableFeatureResult {
+            feature: update.feature.detached(),
+            error_code,
+            error_message: error_message.clone(),
+            ..Default::default()
+        });
+
     UpdateFeaturesResponse {
         error_code,
         error_message: error_message.clone(),
@@ -82,18 +99,32 @@ pub(crate) fn answer(request: &UpdateFeaturesRequest, error: Option<&ApiError>) 
 }
 
 fn invalid(update: &FeatureUpdateKey, why: impl std::fmt::Display) -> ApiError {
-    let (feature, level) = (&update.feature, update.max_version_level);
+    let feature = &update.feature;
+    let level = update.max_version_level;
     let message = format!("Invalid update version {level} for feature {feature}. {why}");
     ApiError::new(ErrorCode::InvalidUpdateVersion, message)
 }
 
 /// All other voters must have registered their features: any of them may become the leader and must be able
 /// to read the log.
-fn check_voters(image: &Image, request: &UpdateFeaturesRequest, others: &[NodeId]) -> Result<(), ApiError> {
-    let is_known = |voter: &&NodeId| image.controllers().any(|controller| controller.id == **voter);
-    match (request.feature_updates.first(), others.iter().find(|voter| !is_known(voter))) {
+fn check_voters(
+    image: &Image,
+    request: &UpdateFeaturesRequest,
+    others: &[NodeId],
+) -> Result<(), ApiError> {
+    let is_known = |voter: &&NodeId| {
+        image
+            .controllers()
+            .any(|controller| controller.id == **voter)
+    };
+
+    match (
+        request.feature_updates.first(),
+        others.iter().find(|voter| !is_known(voter)),
+    ) {
         (Some(update), Some(voter)) => {
-            let why = format!("controller {voter} has not registered, and may not support this feature");
+            let why =
+                format!("controller {voter} has not registered, and may not support this feature");
             Err(invalid(update, why))
         }
         _ => Ok(()),
@@ -103,16 +134,31 @@ fn check_voters(image: &Image, request: &UpdateFeaturesRequest, others: &[NodeId
 /// Checks an update of `kraft.version`. Its level is stored in the quorum's control records, which contain
 /// the voters' directory ids since level 1 (KIP-853). The shell first sends the request with `validate_only`,
 /// then raises the level in the quorum, and then sends the request again.
-fn check_kraft_version(request: &UpdateFeaturesRequest, quorum: Option<&Quorum>) -> Result<(), ApiError> {
-    let Some(update) = request.feature_updates.iter().find(|update| update.feature == *KRAFT_VERSION) else {
+fn check_kraft_version(
+    request: &UpdateFeaturesRequest,
+    quorum: Option<&Quorum>,
+) -> Result<(), ApiError> {
+    let Some(update) = request
+        .feature_updates
+        .iter()
+        .find(|update| update.feature == *KRAFT_VERSION)
+    else {
         return Ok(());
     };
-    let Some(Quorum { kraft_version, unready, .. }) = quorum else {
+
+    let Some(Quorum {
+        kraft_version,
+        unready,
+        ..
+    }) = quorum
+    else {
         return Err(invalid(update, "The quorum has no leader here."));
     };
+
     if update.max_version_level <= *kraft_version {
         return Ok(());
     }
+
     if !unready.is_empty() {
         let voters: Vec<String> = unready.iter().map(NodeId::to_string).collect();
         let voters = voters.join(", ");
@@ -122,9 +168,14 @@ fn check_kraft_version(request: &UpdateFeaturesRequest, quorum: Option<&Quorum>)
         );
         return Err(invalid(update, why));
     }
+
     if !request.validate_only {
-        return Err(invalid(update, "The quorum has not changed its level; try again."));
+        return Err(invalid(
+            update,
+            "The quorum has not changed its level; try again.",
+        ));
     }
+
     Ok(())
 }
 
@@ -137,23 +188,33 @@ fn records_of(
     let updates = &request.feature_updates;
     let distinct: BTreeSet<&Str> = updates.iter().map(|update| &update.feature).collect();
     if distinct.len() != updates.len() {
-        return Err(ApiError::new(ErrorCode::InvalidRequest, "The request names a feature twice."));
+        return Err(ApiError::new(
+            ErrorCode::InvalidRequest,
+            "The request names a feature twice.",
+        ));
     }
-    let proposed: BTreeMap<&str, i16> =
-        updates.iter().map(|update| (update.feature.as_str(), update.max_version_level)).collect();
+
+    let proposed: BTreeMap<&str, i16> = updates
+        .iter()
+        .map(|update| (update.feature.as_str(), update.max_version_level))
+        .collect();
+
     let mut records = Vec::new();
     for update in updates {
-        let (name, level) = (update.feature.as_str(), update.max_version_level);
+        let name = update.feature.as_str();
+        let level = update.max_version_level;
         check(image, update, &proposed, before(name))?;
         always!(supported_levels(name).is_some_and(|levels| levels.contains(&level)));
         if name == KRAFT_VERSION {
             continue;
         }
+
         records.push(MetadataRecord::FeatureLevel(FeatureLevelRecord {
             name: update.feature.detached(),
             feature_level: level,
             ..Default::default()
         }));
+
         if name == ELIGIBLE_LEADER_REPLICAS && level != before(name) {
             if level == 0 {
                 records.extend(disable_elr(image));
@@ -163,6 +224,7 @@ fn records_of(
             }
         }
     }
+
     Ok(records)
 }
 
@@ -170,10 +232,23 @@ fn records_of(
 /// feature.
 fn disable_elr(image: &Image) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
-    for (topic, index, partition) in image.partitions().filter(|(.., partition)| partition.isr.is_empty()) {
-        let last = if partition.elr.is_empty() { &partition.last_known_elr } else { &partition.elr };
+    for (topic, index, partition) in image
+        .partitions()
+        .filter(|(.., partition)| partition.isr.is_empty())
+    {
+        let last = if partition.elr.is_empty() {
+            &partition.last_known_elr
+        } else {
+            &partition.elr
+        };
+
         // the last leader may no longer be a replica, after a cancelled reassignment
-        let last: Vec<NodeId> = last.iter().copied().filter(|one| partition.replicas.contains(one)).collect();
+        let last: Vec<NodeId> = last
+            .iter()
+            .copied()
+            .filter(|one| partition.replicas.contains(one))
+            .collect();
+
         records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
             partition_id: index.get(),
             topic_id: topic,
@@ -182,21 +257,26 @@ fn disable_elr(image: &Image) -> Vec<MetadataRecord> {
             ..Default::default()
         }));
     }
+
     records.push(MetadataRecord::ClearElr(ClearElrRecord::default()));
     records
 }
 
 /// For partitions without a leader, the last member of the ISR is the best candidate.
 fn set_last_known_elr(image: &Image) -> impl Iterator<Item = MetadataRecord> {
-    let leaderless = image.partitions().filter(|(.., partition)| partition.leader.is_none());
-    leaderless.filter(|(.., partition)| partition.isr.len() == 1).map(|(topic, index, partition)| {
-        MetadataRecord::PartitionChange(PartitionChangeRecord {
-            partition_id: index.get(),
-            topic_id: topic,
-            last_known_elr: Some(ids(&partition.isr)),
-            ..Default::default()
+    let leaderless = image
+        .partitions()
+        .filter(|(.., partition)| partition.leader.is_none());
+    leaderless
+        .filter(|(.., partition)| partition.isr.len() == 1)
+        .map(|(topic, index, partition)| {
+            MetadataRecord::PartitionChange(PartitionChangeRecord {
+                partition_id: index.get(),
+                topic_id: topic,
+                last_known_elr: Some(ids(&partition.isr)),
+                ..Default::default()
+            })
         })
-    })
 }
 
 /// The ELR needs one `min.insync.replicas` that all nodes know: sets the cluster's default and removes the
@@ -206,6 +286,7 @@ fn set_cluster_min_isr(image: &Image, settings: &Settings) -> Vec<MetadataRecord
         let is_one = resource.kind == ConfigResource::BROKER && !resource.name.is_empty();
         is_one && overrides.contains_key(MIN_INSYNC_REPLICAS)
     });
+
     let delete = |resource: &ConfigResource| ConfigRecord {
         resource_type: resource.kind,
         resource_name: Str::copy_from(&resource.name),
@@ -213,11 +294,17 @@ fn set_cluster_min_isr(image: &Image, settings: &Settings) -> Vec<MetadataRecord
         value: None,
         ..Default::default()
     };
-    let mut records: Vec<MetadataRecord> =
-        own.map(|(resource, _)| MetadataRecord::Config(delete(resource))).collect();
+
+    let mut records: Vec<MetadataRecord> = own
+        .map(|(resource, _)| MetadataRecord::Config(delete(resource)))
+        .collect();
     if !image.cluster_overrides().contains_key(MIN_INSYNC_REPLICAS) {
-        records.push(cluster_config(MIN_INSYNC_REPLICAS, settings.min_insync_replicas.to_string()));
+        records.push(cluster_config(
+            MIN_INSYNC_REPLICAS,
+            settings.min_insync_replicas.to_string(),
+        ));
     }
+
     records
 }
 
@@ -228,15 +315,26 @@ fn check(
     proposed: &BTreeMap<&str, i16>,
     current: i16,
 ) -> Result<(), ApiError> {
-    let (name, level) = (update.feature.as_str(), update.max_version_level);
+    let name = update.feature.as_str();
+    let level = update.max_version_level;
+
     // version 0 of the request has a flag instead of the upgrade type
-    let upgrade_type = if update.allow_downgrade { SAFE_DOWNGRADE } else { update.upgrade_type };
+    let upgrade_type = if update.allow_downgrade {
+        SAFE_DOWNGRADE
+    } else {
+        update.upgrade_type
+    };
     if !(UPGRADE..=UNSAFE_DOWNGRADE).contains(&upgrade_type) {
-        return Err(invalid(update, "The controller does not support the given upgrade type."));
+        return Err(invalid(
+            update,
+            "The controller does not support the given upgrade type.",
+        ));
     }
+
     if level < 0 {
         return Err(invalid(update, "A feature version cannot be less than 0."));
     }
+
     check_support(image, update)?;
     if level < current && upgrade_type == UPGRADE {
         let why = "Can't downgrade the version of this feature without setting the upgrade type to either safe or \
@@ -246,19 +344,29 @@ fn check(
     if level > current && upgrade_type != UPGRADE {
         return Err(invalid(update, "Can't downgrade to a newer version."));
     }
+
     if name == KRAFT_VERSION && level < current {
-        return Err(invalid(update, "The level of kraft.version cannot be lowered."));
+        return Err(invalid(
+            update,
+            "The level of kraft.version cannot be lowered.",
+        ));
     }
+
     if name == METADATA_VERSION {
         return check_metadata_version(current, level, upgrade_type);
     }
-    let metadata_version = proposed.get(METADATA_VERSION).copied().unwrap_or(image.feature(METADATA_VERSION));
+
+    let metadata_version = proposed
+        .get(METADATA_VERSION)
+        .copied()
+        .unwrap_or(image.feature(METADATA_VERSION));
     if name == ELIGIBLE_LEADER_REPLICAS && level > 0 && metadata_version < ELIGIBLE_SINCE {
         let why = format!(
             "{name} could not be set to {level} because it depends on {METADATA_VERSION} level {ELIGIBLE_SINCE}"
         );
         return Err(invalid(update, why));
     }
+
     Ok(())
 }
 
@@ -269,6 +377,7 @@ fn check_support(image: &Image, update: &FeatureUpdateKey) -> Result<(), ApiErro
         if levels.contains(&update.max_version_level) {
             return Ok(());
         }
+
         Err(invalid(
             update,
             match *levels.end() {
@@ -277,18 +386,32 @@ fn check_support(image: &Image, update: &FeatureUpdateKey) -> Result<(), ApiErro
             },
         ))
     };
+
     let name = update.feature.as_str();
     let Some(own) = supported_levels(name) else {
-        return Err(invalid(update, "The active controller does not support this feature."));
+        return Err(invalid(
+            update,
+            "The active controller does not support this feature.",
+        ));
     };
+
     let range = |feature: Option<&BrokerFeature>| feature.map(|levels| levels.min..=levels.max);
     check("The active controller".to_owned(), Some(own))?;
+
     for broker in image.brokers() {
-        check(format!("Broker {}", broker.id), range(broker.features.get(name)))?;
+        check(
+            format!("Broker {}", broker.id),
+            range(broker.features.get(name)),
+        )?;
     }
+
     for controller in image.controllers() {
-        check(format!("Controller {}", controller.id), range(controller.features.get(name)))?;
+        check(
+            format!("Controller {}", controller.id),
+            range(controller.features.get(name)),
+        )?;
     }
+
     Ok(())
 }
 
@@ -298,10 +421,14 @@ fn check_metadata_version(current: i16, level: i16, upgrade_type: i8) -> Result<
     if level >= current || !changes_metadata(level, current) {
         return Ok(());
     }
+
     let why = match upgrade_type {
         UNSAFE_DOWNGRADE => "Unsafe metadata downgrade is not supported in this version.",
-        _ => "Refusing to perform the requested downgrade because it might delete metadata information.",
+        _ => {
+            "Refusing to perform the requested downgrade because it might delete metadata information."
+        }
     };
-    let message = format!("Unsupported metadata.version downgrade from {current} to {level}. {why}");
+    let message =
+        format!("Unsupported metadata.version downgrade from {current} to {level}. {why}");
     Err(ApiError::new(ErrorCode::InvalidUpdateVersion, message))
 }

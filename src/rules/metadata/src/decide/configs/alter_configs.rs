@@ -75,16 +75,23 @@ pub(crate) fn alter_configs(
 ) -> (Decision, IncrementalAlterConfigsResponse) {
     let mut decision = Decision::nothing();
     let mut responses = Vec::with_capacity(request.resources.len());
+
     let mut seen = BTreeMap::new();
     for resource in &request.resources {
-        *seen.entry((resource.resource_type, resource.resource_name.clone())).or_insert(0) += 1;
+        *seen
+            .entry((resource.resource_type, resource.resource_name.clone()))
+            .or_insert(0) += 1;
     }
+
     for resource in &request.resources {
         let times = seen[&(resource.resource_type, resource.resource_name.clone())];
         let altered = match times {
             1 => alter(image, settings, access, resource),
-            _ => Err(invalid_request("Each resource must appear at most once.".to_owned())),
+            _ => Err(invalid_request(
+                "Each resource must appear at most once.".to_owned(),
+            )),
         };
+
         responses.push(match altered {
             Ok(records) => {
                 decision.records.extend(records);
@@ -93,17 +100,30 @@ pub(crate) fn alter_configs(
             Err(error) => answer(resource, Some(&error)),
         });
     }
+
     if decision.records.len() > RECORDS_MAX {
         sometimes!("a request for too many changes of configuration was refused");
         let message = "Excessively large number of changes per request.";
         let error = ApiError::new(ErrorCode::PolicyViolation, message);
-        responses = request.resources.iter().map(|resource| answer(resource, Some(&error))).collect();
+        responses = request
+            .resources
+            .iter()
+            .map(|resource| answer(resource, Some(&error)))
+            .collect();
         decision = Decision::nothing();
     }
+
     if request.validate_only {
         decision = Decision::nothing();
     }
-    (decision, IncrementalAlterConfigsResponse { responses, ..Default::default() })
+
+    (
+        decision,
+        IncrementalAlterConfigsResponse {
+            responses,
+            ..Default::default()
+        },
+    )
 }
 
 /// The result for one resource.
@@ -131,7 +151,13 @@ fn alter(
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     check_form(resource)?;
-    check_config(access, acl::Operation::AlterConfigs, resource.resource_type, &resource.resource_name)?;
+    check_config(
+        access,
+        acl::Operation::AlterConfigs,
+        resource.resource_type,
+        &resource.resource_name,
+    )?;
+
     match resource.resource_type {
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
         ConfigResource::BROKER => alter_broker(image, settings, resource),
@@ -148,6 +174,7 @@ pub(crate) fn check_size(value: &str) -> Result<(), ApiError> {
     if value.len() <= VALUE_BYTES_MAX {
         return Ok(());
     }
+
     let message = format!(
         "The configuration value cannot be added because it exceeds the maximum value size of {VALUE_BYTES_MAX} bytes."
     );
@@ -169,6 +196,7 @@ fn altered(
             None => drop(after.remove(config.name.as_str())),
         }
     }
+
     Ok(after)
 }
 
@@ -180,10 +208,14 @@ fn alter_topic(
     let name = &resource.resource_name;
     let before = image.topic_overrides(name);
     let after = altered(settings, before, resource)?;
+
     // Kafka checks the values before it checks whether the topic exists
     if name.is_empty() {
-        return Err(invalid_request("Default topic resources are not allowed.".to_owned()));
+        return Err(invalid_request(
+            "Default topic resources are not allowed.".to_owned(),
+        ));
     }
+
     check_topic_name(name)?;
     let checked = settings.rules.check_topic_change(before, &after);
     checked.map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))?;
@@ -191,6 +223,7 @@ fn alter_topic(
         let message = format!("The topic '{name}' does not exist.");
         return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
     };
+
     sometimes!("a topic's configuration was altered", after != *before);
     Ok(records(image, resource, before, &after, &[topic]))
 }
@@ -202,8 +235,11 @@ fn alter_group(
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     if resource.resource_name.is_empty() {
-        return Err(invalid_request("Default group resources are not allowed.".to_owned()));
+        return Err(invalid_request(
+            "Default group resources are not allowed.".to_owned(),
+        ));
     }
+
     let before = image.overrides(&ConfigResource::group(&resource.resource_name));
     let after = altered(settings, before, resource)?;
     let checked = settings.rules.check_group_change(before, &after);
@@ -219,17 +255,31 @@ fn alter_broker(
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     let name = resource.resource_name.as_str();
     if !name.is_empty() && name.parse::<i32>().is_err() {
-        return Err(invalid_request("Unable to parse broker name as a base 10 number.".to_owned()));
+        return Err(invalid_request(
+            "Unable to parse broker name as a base 10 number.".to_owned(),
+        ));
     }
-    let own = ConfigResource { kind: ConfigResource::BROKER, name: name.to_owned() };
+
+    let own = ConfigResource {
+        kind: ConfigResource::BROKER,
+        name: name.to_owned(),
+    };
     let before = image.overrides(&own);
     let after = altered(settings, before, resource)?;
     if image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
         check_min_insync_replicas(resource, &after)?;
     }
+
     let is_new = |(key, value): &(&String, &String)| before.get(*key) != Some(*value);
-    let changed = after.iter().filter(is_new).map(|(key, value)| (key.clone(), value.clone())).collect();
-    settings.rules.check_broker(&changed).map_err(invalid_request)?;
+    let changed = after
+        .iter()
+        .filter(is_new)
+        .map(|(key, value)| (key.clone(), value.clone()))
+        .collect();
+    settings
+        .rules
+        .check_broker(&changed)
+        .map_err(invalid_request)?;
     sometimes!("a broker's configuration was altered", after != *before);
     let topics: Vec<&Topic> = image.topics().collect();
     Ok(records(image, resource, before, &after, &topics))
@@ -240,29 +290,53 @@ fn check_min_insync_replicas(
     resource: &AlterConfigsResource,
     after: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
-    let is_named = resource.configs.iter().any(|config| config.name.as_str() == MIN_INSYNC_REPLICAS);
+    let is_named = resource
+        .configs
+        .iter()
+        .any(|config| config.name.as_str() == MIN_INSYNC_REPLICAS);
     let message = match resource.resource_name.is_empty() {
         false => "Broker-level min.insync.replicas cannot be altered while ELR is enabled.",
         true if after.contains_key(MIN_INSYNC_REPLICAS) => return Ok(()),
         true => "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.",
     };
-    if is_named { Err(ApiError::new(ErrorCode::InvalidConfig, message)) } else { Ok(()) }
+
+    if is_named {
+        Err(ApiError::new(ErrorCode::InvalidConfig, message))
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks that apply to all resource types.
 fn check_form(resource: &AlterConfigsResource) -> Result<(), ApiError> {
     let mut names = BTreeSet::new();
-    if !resource.configs.iter().all(|config| names.insert(config.name.as_str())) {
-        return Err(invalid_request("Error due to duplicate config keys".to_owned()));
+    if !resource
+        .configs
+        .iter()
+        .all(|config| names.insert(config.name.as_str()))
+    {
+        return Err(invalid_request(
+            "Error due to duplicate config keys".to_owned(),
+        ));
     }
+
     let is_null = |config: &&AlterableConfig| {
         config.value.is_none() && Operation::of(config.config_operation) != Ok(Operation::Delete)
     };
-    let nulls: Vec<&str> =
-        resource.configs.iter().filter(is_null).map(|config| config.name.as_str()).collect();
-    match nulls.is_empty() {
-        true => Ok(()),
-        false => Err(invalid_request(format!("Null value not supported for : {}", nulls.join(", ")))),
+    let nulls: Vec<&str> = resource
+        .configs
+        .iter()
+        .filter(is_null)
+        .map(|config| config.name.as_str())
+        .collect();
+
+    if nulls.is_empty() {
+        Ok(())
+    } else {
+        Err(invalid_request(format!(
+            "Null value not supported for : {}",
+            nulls.join(", ")
+        )))
     }
 }
 
@@ -279,11 +353,16 @@ fn new_value(
         Operation::Delete => return Ok(None),
         Operation::Append | Operation::Subtract => {}
     }
+
     let name = config.name.as_str();
     let Some(default) = settings.rules.list_default(name) else {
-        let message = format!("Can't {} to key {name} because its type is not LIST.", operation.name());
+        let message = format!(
+            "Can't {} to key {name} because its type is not LIST.",
+            operation.name()
+        );
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     };
+
     let parts = current.map_or(default, String::clone);
     let mut parts: Vec<&str> = parts.split(',').filter(|part| !part.is_empty()).collect();
     for item in given.split(',') {
@@ -294,6 +373,7 @@ fn new_value(
             _ => {}
         }
     }
+
     Ok(Some(parts.join(",")))
 }
 
@@ -306,7 +386,9 @@ fn records(
     topics: &[&Topic],
 ) -> Vec<MetadataRecord> {
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
+    let changed = names
+        .into_iter()
+        .filter(|name| before.get(*name) != after.get(*name));
     let mut records = Vec::new();
     let mut has_new_min_isr = false;
     for name in changed {
@@ -319,22 +401,32 @@ fn records(
             ..Default::default()
         }));
     }
+
     // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966); an empty name stands for
     // all topics
     if has_new_min_isr && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
-        let clear = ClearElrRecord { topic_name: resource.resource_name.detached(), ..Default::default() };
+        let clear = ClearElrRecord {
+            topic_name: resource.resource_name.detached(),
+            ..Default::default()
+        };
         records.push(MetadataRecord::ClearElr(clear));
         records.extend(topics.iter().copied().flat_map(restored_elr));
     }
+
     records
 }
 
 /// Restores the ELR of partitions with an empty ISR: since it became empty, nothing was committed, so those
 /// replicas stay eligible under any `min.insync.replicas`.
 fn restored_elr(topic: &Topic) -> impl Iterator<Item = MetadataRecord> {
-    let has_elr = |partition: &Partition| !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
+    let has_elr =
+        |partition: &Partition| !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
     let is_kept = move |partition: &Partition| partition.isr.is_empty() && has_elr(partition);
-    let kept = topic.partitions.iter().filter(move |(_, partition)| is_kept(partition));
+    let kept = topic
+        .partitions
+        .iter()
+        .filter(move |(_, partition)| is_kept(partition));
+
     kept.map(|(index, partition)| {
         MetadataRecord::PartitionChange(PartitionChangeRecord {
             partition_id: index.get(),

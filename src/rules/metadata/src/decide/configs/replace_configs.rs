@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use milena_security::acl::Access;
 use milena_wire::Str;
 use milena_wire::messages::alter_configs_request::{AlterConfigsRequest, AlterConfigsResource};
-use milena_wire::messages::alter_configs_response::{AlterConfigsResourceResponse, AlterConfigsResponse};
+use milena_wire::messages::alter_configs_response::{
+    AlterConfigsResourceResponse, AlterConfigsResponse,
+};
 use milena_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource as Changes, AlterableConfig as Change, IncrementalAlterConfigsRequest,
 };
@@ -36,15 +38,26 @@ pub(crate) fn replace_configs(
         validate_only: request.validate_only,
         ..Default::default()
     };
+
     let (decision, response) = alter_configs(image, settings, access, incremental);
-    let responses = response.responses.into_iter().map(|one| AlterConfigsResourceResponse {
-        error_code: one.error_code,
-        error_message: one.error_message,
-        resource_type: one.resource_type,
-        resource_name: one.resource_name,
-        ..Default::default()
-    });
-    (decision, AlterConfigsResponse { responses: responses.collect(), ..Default::default() })
+    let responses = response
+        .responses
+        .into_iter()
+        .map(|one| AlterConfigsResourceResponse {
+            error_code: one.error_code,
+            error_message: one.error_message,
+            resource_type: one.resource_type,
+            resource_name: one.resource_name,
+            ..Default::default()
+        });
+
+    (
+        decision,
+        AlterConfigsResponse {
+            responses: responses.collect(),
+            ..Default::default()
+        },
+    )
 }
 
 /// The result for one resource.
@@ -63,12 +76,29 @@ pub(crate) fn answer(
 
 /// Sets the named keys. `with_deletions` also deletes all others.
 fn changes(image: &Image, resource: &AlterConfigsResource, with_deletions: bool) -> Changes {
-    let change =
-        |name, config_operation, value| Change { name, config_operation, value, ..Default::default() };
-    let named: BTreeSet<&str> = resource.configs.iter().map(|config| config.name.as_str()).collect();
-    let set = resource.configs.iter().map(|config| change(config.name.clone(), SET, config.value.clone()));
-    let own = ConfigResource { kind: resource.resource_type, name: resource.resource_name.to_string() };
-    let others = image.overrides(&own).keys().filter(|name| with_deletions && !named.contains(name.as_str()));
+    let change = |name, config_operation, value| Change {
+        name,
+        config_operation,
+        value,
+        ..Default::default()
+    };
+    let named: BTreeSet<&str> = resource
+        .configs
+        .iter()
+        .map(|config| config.name.as_str())
+        .collect();
+    let set = resource
+        .configs
+        .iter()
+        .map(|config| change(config.name.clone(), SET, config.value.clone()));
+    let own = ConfigResource {
+        kind: resource.resource_type,
+        name: resource.resource_name.to_string(),
+    };
+    let others = image
+        .overrides(&own)
+        .keys()
+        .filter(|name| with_deletions && !named.contains(name.as_str()));
     let deleted = others.map(|name| change(Str::copy_from(name), DELETE, None));
     Changes {
         resource_type: resource.resource_type,

@@ -39,33 +39,67 @@ pub(crate) fn alter_partition(
     let leader = NodeId(request.broker_id);
     if let Err(error) = check_broker_epoch(image, leader, BrokerEpoch(request.broker_epoch)) {
         let error_code = error.code.code();
-        return (Decision::nothing(), AlterPartitionResponse { error_code, ..Default::default() });
+        return (
+            Decision::nothing(),
+            AlterPartitionResponse {
+                error_code,
+                ..Default::default()
+            },
+        );
     }
+
     let mut decision = Decision::nothing();
     let mut seen = BTreeSet::new();
     let mut answer = |topic: &milena_wire::messages::alter_partition_request::TopicData,
                       requested: &PartitionData| {
         let index = PartitionIndex(requested.partition_index);
+
         // the image does not change within a request, so a second change of a partition would use an outdated
         // state
-        let altered = match seen.insert((topic.topic_id, index)) {
-            true => {
-                alter(image, settings, leader, image.topic_by_id(topic.topic_id), requested, &mut decision)
-            }
-            false => Err(ErrorCode::InvalidRequest),
+        let altered = if seen.insert((topic.topic_id, index)) {
+            alter(
+                image,
+                settings,
+                leader,
+                image.topic_by_id(topic.topic_id),
+                requested,
+                &mut decision,
+            )
+        } else {
+            Err(ErrorCode::InvalidRequest)
         };
         altered.unwrap_or_else(|code| partition_error(requested, code))
     };
+
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
-        let partitions = topic.partitions.iter().map(|requested| answer(topic, requested)).collect();
-        topics.push(TopicData { topic_id: topic.topic_id, partitions, ..Default::default() });
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|requested| answer(topic, requested))
+            .collect();
+        topics.push(TopicData {
+            topic_id: topic.topic_id,
+            partitions,
+            ..Default::default()
+        });
     }
-    (decision, AlterPartitionResponse { topics, ..Default::default() })
+
+    (
+        decision,
+        AlterPartitionResponse {
+            topics,
+            ..Default::default()
+        },
+    )
 }
 
 fn partition_error(requested: &PartitionData, code: ErrorCode) -> Altered {
-    Altered { partition_index: requested.partition_index, error_code: code.code(), ..Default::default() }
+    Altered {
+        partition_index: requested.partition_index,
+        error_code: code.code(),
+        ..Default::default()
+    }
 }
 
 fn alter(
@@ -78,8 +112,11 @@ fn alter(
 ) -> Result<Altered, ErrorCode> {
     let topic = topic.ok_or(ErrorCode::UnknownTopicId)?;
     let index = PartitionIndex(data.partition_index);
-    let partition = topic.partition(index).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let partition = topic
+        .partition(index)
+        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let requested = check(image, leader, partition, data)?;
+
     // a leader that an operator elected after its log was lost reports its directory only later
     let is_there = |replica| replica == leader || online_directory(image, partition, replica);
     let acceptable = |replica| image.is_active(replica) && is_there(replica);
@@ -97,18 +134,26 @@ fn alter(
         election: Election::configured(image.unclean_leader_election(name, settings)),
         leader_recovery: requested.leader_recovery,
     };
+
     let mut after = partition.clone();
     if let Some(record) = change.decide() {
         after = changed(partition, &record);
-        always!(after.partition_epoch > partition.partition_epoch, "C10: {record:?}");
+        always!(
+            after.partition_epoch > partition.partition_epoch,
+            "C10: {record:?}"
+        );
         sometimes!("an ISR grew", after.isr.len() > partition.isr.len());
         sometimes!("an ISR shrank", after.isr.len() < partition.isr.len());
+
         let elected = record.leader != NO_LEADER_CHANGE && record.leader != leader.get();
-        decision.records.push(MetadataRecord::PartitionChange(record));
+        decision
+            .records
+            .push(MetadataRecord::PartitionChange(record));
         if elected {
             return Err(ErrorCode::NewLeaderElected);
         }
     }
+
     Ok(Altered {
         partition_index: data.partition_index,
         error_code: ErrorCode::None.code(),
@@ -145,37 +190,58 @@ fn check(
         sometimes!("an AlterPartition of an earlier state was refused");
         return Err(ErrorCode::InvalidUpdateVersion);
     }
+
     let isr = requested_isr(data);
     let distinct: BTreeSet<NodeId> = isr.iter().map(|(replica, _)| *replica).collect();
-    let within = distinct.iter().all(|replica| partition.replicas.contains(replica));
+    let within = distinct
+        .iter()
+        .all(|replica| partition.replicas.contains(replica));
     if distinct.len() != isr.len() || !within || !distinct.contains(&leader) {
         return Err(ErrorCode::InvalidRequest);
     }
+
     let leader_recovery =
         LeaderRecovery::from_code(data.leader_recovery_state).ok_or(ErrorCode::InvalidRequest)?;
+
     // a recovering leader must be alone in the ISR, and a recovered one cannot go back (KIP-704)
     if leader_recovery == LeaderRecovery::Recovering
         && (isr.len() > 1 || partition.leader_recovery == LeaderRecovery::Recovered)
     {
         return Err(ErrorCode::InvalidRequest);
     }
+
     // a new member must be in the directory that the metadata names; after a restart its broker must first
     // report where it is
-    let is_known = |replica| partition.isr.contains(&replica) || online_directory(image, partition, replica);
-    if !isr.iter().all(|(replica, epoch)| is_eligible(image, *replica, *epoch) && is_known(*replica)) {
+    let is_known =
+        |replica| partition.isr.contains(&replica) || online_directory(image, partition, replica);
+    if !isr
+        .iter()
+        .all(|(replica, epoch)| is_eligible(image, *replica, *epoch) && is_known(*replica))
+    {
         sometimes!("a replica was kept out of the ISR by the controller");
         return Err(ErrorCode::IneligibleReplica);
     }
-    Ok(Requested { isr, leader_recovery })
+
+    Ok(Requested {
+        isr,
+        leader_recovery,
+    })
 }
 
 /// The requested ISR. Broker epochs exist since version 3.
 fn requested_isr(data: &PartitionData) -> Vec<(NodeId, BrokerEpoch)> {
     if data.new_isr_with_epochs.is_empty() {
-        return data.new_isr.iter().map(|replica| (NodeId(*replica), EPOCH_UNKNOWN)).collect();
+        return data
+            .new_isr
+            .iter()
+            .map(|replica| (NodeId(*replica), EPOCH_UNKNOWN))
+            .collect();
     }
+
     let with_epochs = data.new_isr_with_epochs.iter();
-    with_epochs.map(|state| (NodeId(state.broker_id), BrokerEpoch(state.broker_epoch))).collect()
+    with_epochs
+        .map(|state| (NodeId(state.broker_id), BrokerEpoch(state.broker_epoch)))
+        .collect()
 }
 
 /// Whether the replica is active, in the incarnation that the leader saw.

@@ -39,33 +39,56 @@ pub(crate) fn alter_reassignments(
         error_message: None,
         ..Default::default()
     };
-    if request.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() > RECORDS_MAX {
+
+    if request
+        .topics
+        .iter()
+        .map(|topic| topic.partitions.len())
+        .sum::<usize>()
+        > RECORDS_MAX
+    {
         let message = Str::from("Excessively large number of partitions per request.");
-        let (error_code, error_message) = (ErrorCode::PolicyViolation.code(), Some(message));
-        let rejected = AlterPartitionReassignmentsResponse { error_code, error_message, ..response };
+        let error_code = ErrorCode::PolicyViolation.code();
+        let error_message = Some(message);
+        let rejected = AlterPartitionReassignmentsResponse {
+            error_code,
+            error_message,
+            ..response
+        };
         return (Decision::nothing(), rejected);
     }
+
     let mut decision = Decision::nothing();
     let mut seen = BTreeSet::new();
     let mut responses = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for requested in &topic.partitions {
-            let altered = match seen.insert((topic.name.clone(), requested.partition_index)) {
-                true => alter(image, settings, &topic.name, requested, allowed),
-                false => {
-                    Err(ApiError::new(ErrorCode::InvalidRequest, "Each partition must appear at most once."))
-                }
+            let altered = if seen.insert((topic.name.clone(), requested.partition_index)) {
+                alter(image, settings, &topic.name, requested, allowed)
+            } else {
+                Err(ApiError::new(
+                    ErrorCode::InvalidRequest,
+                    "Each partition must appear at most once.",
+                ))
             };
             partitions.push(answer(requested.partition_index, altered, &mut decision));
         }
+
         responses.push(ReassignableTopicResponse {
             name: topic.name.detached(),
             partitions,
             ..Default::default()
         });
     }
-    (decision, AlterPartitionReassignmentsResponse { responses, ..response })
+
+    (
+        decision,
+        AlterPartitionReassignmentsResponse {
+            responses,
+            ..response
+        },
+    )
 }
 
 fn answer(
@@ -75,7 +98,9 @@ fn answer(
 ) -> ReassignablePartitionResponse {
     let error = match altered {
         Ok(record) => {
-            decision.records.extend(record.map(MetadataRecord::PartitionChange));
+            decision
+                .records
+                .extend(record.map(MetadataRecord::PartitionChange));
             return ReassignablePartitionResponse {
                 partition_index,
                 error_message: None,
@@ -84,6 +109,7 @@ fn answer(
         }
         Err(error) => error,
     };
+
     ReassignablePartitionResponse {
         partition_index,
         error_code: error.code.code(),
@@ -100,37 +126,63 @@ fn alter(
     may_resize: bool,
 ) -> Result<Option<PartitionChangeRecord>, ApiError> {
     let unknown = |message| ApiError::new(ErrorCode::UnknownTopicOrPartition, message);
-    let topic = image.topic(name).ok_or_else(|| unknown(format!("Unable to find a topic named {name}.")))?;
+    let topic = image
+        .topic(name)
+        .ok_or_else(|| unknown(format!("Unable to find a topic named {name}.")))?;
     let index = PartitionIndex(requested.partition_index);
-    let partition =
-        topic.partition(index).ok_or_else(|| unknown(format!("Unable to find partition {name}:{index}.")))?;
+    let partition = topic
+        .partition(index)
+        .ok_or_else(|| unknown(format!("Unable to find partition {name}:{index}.")))?;
+
     match &requested.replicas {
         None => cancel(image, settings, topic, index, partition),
         Some(target) => {
             let target: Vec<NodeId> = target.iter().copied().map(NodeId).collect();
             check_assignment(image, &target, None)?;
             check_size(partition, target.len(), may_resize)?;
-            sometimes!("a reassignment replaced one under way", partition.is_reassigning());
+            sometimes!(
+                "a reassignment replaced one under way",
+                partition.is_reassigning()
+            );
+
             // replicas that were being added and are not in the new target are removed at once, if enough
             // others have their records
-            let dropped: Vec<NodeId> =
-                partition.adding.iter().copied().filter(|one| !target.contains(one)).collect();
+            let dropped: Vec<NodeId> = partition
+                .adding
+                .iter()
+                .copied()
+                .filter(|one| !target.contains(one))
+                .collect();
             let (dropped, isr) = match without(image, topic, partition, &dropped) {
                 Ok(isr) => (dropped, isr),
                 Err(_) => (Vec::new(), partition.isr.clone()),
             };
+
             let assignment = Assignment::towards(image, partition, &target, &dropped);
-            Ok(change(image, topic, index, partition, assignment, isr, Election::Online))
+            Ok(change(
+                image,
+                topic,
+                index,
+                partition,
+                assignment,
+                isr,
+                Election::Online,
+            ))
         }
     }
 }
 
 /// An operator may forbid changes of the replication factor (KIP-860).
 fn check_size(partition: &Partition, target: usize, may_resize: bool) -> Result<(), ApiError> {
-    let stays = partition.replicas.iter().filter(|replica| !partition.removing.contains(replica)).count();
+    let stays = partition
+        .replicas
+        .iter()
+        .filter(|replica| !partition.removing.contains(replica))
+        .count();
     if may_resize || stays == target {
         return Ok(());
     }
+
     let message = format!("The replication factor is changed from {stays} to {target}");
     Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message))
 }
@@ -146,30 +198,49 @@ fn cancel(
         let message = "No partition reassignment is in progress.";
         return Err(ApiError::new(ErrorCode::NoReassignmentInProgress, message));
     }
+
     let before = Assignment::before(partition);
     let impossible = |why: &str| {
-        let message =
-            format!("Unable to revert partition assignment for {}:{index} because {why}.", topic.name);
+        let message = format!(
+            "Unable to revert partition assignment for {}:{index} because {why}.",
+            topic.name
+        );
         Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message))
     };
+
     let isr = match without(image, topic, partition, &partition.adding) {
         Ok(isr) => isr,
         Err(0) => Vec::new(),
         Err(left) => {
             sometimes!("a reassignment could not be cancelled");
-            return impossible(&format!("only {left} of the original replicas are in sync: try again later"));
+            return impossible(&format!(
+                "only {left} of the original replicas are in sync: try again later"
+            ));
         }
     };
-    let may_lead =
-        |replica: &NodeId| image.is_active(*replica) && online_directory(image, partition, *replica);
+
+    let may_lead = |replica: &NodeId| {
+        image.is_active(*replica) && online_directory(image, partition, *replica)
+    };
     let allowed = image.unclean_leader_election(topic.name.as_str(), settings);
     let replica_ids = before.replica_ids();
-    let has_all_records = replica_ids.iter().any(|replica| partition.elr.contains(replica));
+    let has_all_records = replica_ids
+        .iter()
+        .any(|replica| partition.elr.contains(replica));
     if isr.is_empty() && !has_all_records && !(allowed && replica_ids.iter().any(may_lead)) {
         return impossible("it would require an unclean leader election");
     }
+
     sometimes!("a reassignment was cancelled");
-    Ok(change(image, topic, index, partition, before, isr, Election::configured(allowed)))
+    Ok(change(
+        image,
+        topic,
+        index,
+        partition,
+        before,
+        isr,
+        Election::configured(allowed),
+    ))
 }
 
 /// The ISR without `removed`, if the acknowledged records stay on enough replicas. Otherwise the number of
@@ -180,12 +251,25 @@ fn without(
     partition: &Partition,
     removed: &[NodeId],
 ) -> Result<Vec<NodeId>, usize> {
-    let isr: Vec<NodeId> = partition.isr.iter().copied().filter(|one| !removed.contains(one)).collect();
-    let replica_ids = partition.replicas.iter().filter(|one| !removed.contains(one)).count();
-    let enough = image.min_insync_replicas(topic.name.as_str()).min(replica_ids);
-    match isr.len() == partition.isr.len() || (isr.len() >= enough && !isr.is_empty()) {
-        true => Ok(isr),
-        false => Err(isr.len()),
+    let isr: Vec<NodeId> = partition
+        .isr
+        .iter()
+        .copied()
+        .filter(|one| !removed.contains(one))
+        .collect();
+    let replica_ids = partition
+        .replicas
+        .iter()
+        .filter(|one| !removed.contains(one))
+        .count();
+
+    let enough = image
+        .min_insync_replicas(topic.name.as_str())
+        .min(replica_ids);
+    if isr.len() == partition.isr.len() || (isr.len() >= enough && !isr.is_empty()) {
+        Ok(isr)
+    } else {
+        Err(isr.len())
     }
 }
 

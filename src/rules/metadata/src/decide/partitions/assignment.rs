@@ -31,6 +31,7 @@ pub(crate) fn new_partitions(
         let message = "Number of partitions was set to an invalid non-positive value.";
         return Err(ApiError::new(ErrorCode::InvalidPartitions, message));
     }
+
     let partitions = partition_count(settings, topic);
     let replicas = match topic.replication_factor {
         -1 => settings.default_replication_factor,
@@ -46,12 +47,17 @@ pub(crate) fn placed_partitions(
     replicas: usize,
     seed: u64,
 ) -> Result<Vec<Partition>, ApiError> {
-    let shutting_down = |id: NodeId| image.broker(id).is_some_and(|broker| broker.in_controlled_shutdown);
+    let shutting_down = |id: NodeId| {
+        image
+            .broker(id)
+            .is_some_and(|broker| broker.in_controlled_shutdown)
+    };
     let usable: Vec<Usable> = image
         .brokers()
         .filter(|broker| broker.takes_partitions() && !shutting_down(broker.id))
         .map(Usable::of)
         .collect();
+
     let placed = placement::place(&usable, partitions, replicas, seed)?;
     let built = placed.into_iter().map(|assigned| {
         new_partition(image, assigned).ok_or_else(|| {
@@ -86,6 +92,7 @@ fn as_assigned(image: &Image, topic: &CreatableTopic) -> Result<Vec<Partition>, 
             "A manual partition assignment was specified, but numPartitions was not set to -1.",
         );
     }
+
     let mut partitions = BTreeMap::new();
     let mut replication_factor = None;
     for assignment in &topic.assignments {
@@ -95,14 +102,25 @@ fn as_assigned(image: &Image, topic: &CreatableTopic) -> Result<Vec<Partition>, 
                 "Found multiple manual partition assignments for partition {index}"
             )));
         }
+
         let replicas: Vec<NodeId> = assignment.broker_ids.iter().copied().map(NodeId).collect();
         let count = replicas.len();
-        partitions.insert(index, assigned_partition(image, index, replicas, replication_factor)?);
+        partitions.insert(
+            index,
+            assigned_partition(image, index, replicas, replication_factor)?,
+        );
         replication_factor = Some(count);
     }
-    if !(0..).zip(partitions.keys()).all(|(expected, index)| expected == *index) {
-        return Err(invalid("partitions should be a consecutive 0-based integer sequence"));
+
+    if !(0..)
+        .zip(partitions.keys())
+        .all(|(expected, index)| expected == *index)
+    {
+        return Err(invalid(
+            "partitions should be a consecutive 0-based integer sequence",
+        ));
     }
+
     Ok(partitions.into_values().collect())
 }
 
@@ -133,8 +151,11 @@ pub(super) fn check_assignment(
     replication_factor: Option<usize>,
 ) -> Result<(), ApiError> {
     if brokers.is_empty() {
-        return Err(invalid("The manual partition assignment includes an empty replica list."));
+        return Err(invalid(
+            "The manual partition assignment includes an empty replica list.",
+        ));
     }
+
     let distinct: BTreeSet<NodeId> = brokers.iter().copied().collect();
     for id in &distinct {
         if image.broker(*id).is_none() {
@@ -148,6 +169,7 @@ pub(super) fn check_assignment(
             )));
         }
     }
+
     match replication_factor {
         Some(before) if before != brokers.len() => Err(invalid(format!(
             "The manual partition assignment includes a partition with {} replica(s), but this is not consistent \
@@ -161,10 +183,18 @@ pub(super) fn check_assignment(
 /// A new partition on `replicas`. All active brokers are in the ISR. `None` if there are none.
 fn new_partition(image: &Image, replicas: Vec<NodeId>) -> Option<Partition> {
     always!(!replicas.is_empty(), "a partition has at least one replica");
-    let isr: Vec<NodeId> = replicas.iter().copied().filter(|replica| image.is_active(*replica)).collect();
+    let isr: Vec<NodeId> = replicas
+        .iter()
+        .copied()
+        .filter(|replica| image.is_active(*replica))
+        .collect();
+
     let leader = *isr.first()?;
     Some(Partition {
-        directories: replicas.iter().map(|replica| directory_on(image, *replica)).collect(),
+        directories: replicas
+            .iter()
+            .map(|replica| directory_on(image, *replica))
+            .collect(),
         replicas,
         isr,
         elr: Vec::new(),
@@ -185,9 +215,13 @@ pub(crate) fn fill_elr(image: &Image, min_insync_replicas: usize, partitions: &m
     if image.feature(ELIGIBLE_LEADER_REPLICAS) == 0 {
         return;
     }
+
     for partition in partitions {
         if partition.isr.len() < min_insync_replicas.min(partition.replicas.len()) {
-            let others = partition.replicas.iter().filter(|replica| !partition.isr.contains(replica));
+            let others = partition
+                .replicas
+                .iter()
+                .filter(|replica| !partition.isr.contains(replica));
             partition.elr = others.copied().collect();
             partition.elr.sort_unstable();
         }
@@ -196,7 +230,10 @@ pub(crate) fn fill_elr(image: &Image, min_insync_replicas: usize, partitions: &m
 
 /// The directory of a new replica. A broker with several directories chooses one later (KIP-858).
 pub(super) fn directory_on(image: &Image, broker: NodeId) -> DirectoryId {
-    match image.broker(broker).map(|broker| broker.log_dirs.as_slice()) {
+    match image
+        .broker(broker)
+        .map(|broker| broker.log_dirs.as_slice())
+    {
         Some([only]) => *only,
         Some([]) => directory::MIGRATING,
         Some(_) | None => directory::UNASSIGNED,

@@ -22,13 +22,21 @@ pub(crate) fn balance_leaders(image: &Image) -> Decision {
         });
         led.map(move |(index, _)| (topic, *index))
     });
-    let elected =
-        candidates.filter_map(|(topic, index)| elect(image, Election::Preferred, topic, index).ok());
-    decision.records.extend(elected.take(ELECTIONS_MAX).map(MetadataRecord::PartitionChange));
+    let elected = candidates
+        .filter_map(|(topic, index)| elect(image, Election::Preferred, topic, index).ok());
+    decision.records.extend(
+        elected
+            .take(ELECTIONS_MAX)
+            .map(MetadataRecord::PartitionChange),
+    );
+
     if !decision.records.is_empty() {
         sometimes!("leadership returned to preferred replicas");
-        decision
-            .note(format!("{} partitions are led by their preferred replicas again", decision.records.len()));
+        decision.note(format!(
+            "{} partitions are led by their preferred replicas again",
+            decision.records.len()
+        ));
     }
+
     decision
 }

@@ -30,8 +30,14 @@ pub(crate) fn elect_leaders(
     let election = match request.election_type {
         0 => Election::Preferred,
         1 => Election::Forced,
-        _ => return (Decision::nothing(), error_response(ErrorCode::InvalidRequest)),
+        _ => {
+            return (
+                Decision::nothing(),
+                error_response(ErrorCode::InvalidRequest),
+            );
+        }
     };
+
     let mut decision = Decision::nothing();
     let mut results = Vec::new();
     match &request.topic_partitions {
@@ -57,18 +63,36 @@ pub(crate) fn elect_leaders(
             }
         }
     }
+
     if decision.records.len() > RECORDS_MAX {
-        return (Decision::nothing(), error_response(ErrorCode::PolicyViolation));
+        return (
+            Decision::nothing(),
+            error_response(ErrorCode::PolicyViolation),
+        );
     }
-    (decision, ElectLeadersResponse { replica_election_results: results, ..Default::default() })
+
+    (
+        decision,
+        ElectLeadersResponse {
+            replica_election_results: results,
+            ..Default::default()
+        },
+    )
 }
 
 fn error_response(code: ErrorCode) -> ElectLeadersResponse {
-    ElectLeadersResponse { error_code: code.code(), ..Default::default() }
+    ElectLeadersResponse {
+        error_code: code.code(),
+        ..Default::default()
+    }
 }
 
 fn result(topic: &Str, partition_result: Vec<PartitionResult>) -> ReplicaElectionResult {
-    ReplicaElectionResult { topic: topic.detached(), partition_result, ..Default::default() }
+    ReplicaElectionResult {
+        topic: topic.detached(),
+        partition_result,
+        ..Default::default()
+    }
 }
 
 fn answer(
@@ -79,8 +103,13 @@ fn answer(
     match elected {
         Ok(record) => {
             sometimes!("an operator's election moved a leader");
-            decision.records.push(MetadataRecord::PartitionChange(record));
-            PartitionResult { partition_id, ..Default::default() }
+            decision
+                .records
+                .push(MetadataRecord::PartitionChange(record));
+            PartitionResult {
+                partition_id,
+                ..Default::default()
+            }
         }
         Err(error) => PartitionResult {
             partition_id,
@@ -98,7 +127,9 @@ fn elect_named(
     index: i32,
 ) -> Result<PartitionChangeRecord, ApiError> {
     let unknown = |message| ApiError::new(ErrorCode::UnknownTopicOrPartition, message);
-    let topic = image.topic(name).ok_or_else(|| unknown(format!("No such topic as {name}")))?;
+    let topic = image
+        .topic(name)
+        .ok_or_else(|| unknown(format!("No such topic as {name}")))?;
     if topic.partition(PartitionIndex(index)).is_none() {
         return Err(unknown(format!("No such partition as {name}-{index}")));
     }
@@ -111,7 +142,9 @@ pub(super) fn elect(
     topic: &Topic,
     index: PartitionIndex,
 ) -> Result<PartitionChangeRecord, ApiError> {
-    let partition = topic.partition(index).expect("the caller checked the partition");
+    let partition = topic
+        .partition(index)
+        .expect("the caller checked the partition");
     let not_needed = match election {
         Election::Preferred => partition.leader == partition.replicas.first().copied(),
         Election::Forced | Election::Unclean | Election::Online => partition.leader.is_some(),
@@ -122,11 +155,16 @@ pub(super) fn elect(
             "Leader election not needed for topic partition.",
         ));
     }
-    let is_able = |replica: NodeId| image.is_active(replica) && online_directory(image, partition, replica);
+
+    let is_able =
+        |replica: NodeId| image.is_active(replica) && online_directory(image, partition, replica);
+
     // a broker with a new, empty disk reports no directory while the partition has no leader; an operator may
     // still elect it
-    let is_last_resort = election == Election::Forced && !partition.replicas.iter().copied().any(is_able);
-    let acceptable = |replica: NodeId| is_able(replica) || (is_last_resort && image.is_active(replica));
+    let is_last_resort =
+        election == Election::Forced && !partition.replicas.iter().copied().any(is_able);
+    let acceptable =
+        |replica: NodeId| is_able(replica) || (is_last_resort && image.is_active(replica));
     let change = Change {
         topic: topic.id,
         index,
@@ -140,11 +178,13 @@ pub(super) fn elect(
         election,
         leader_recovery: partition.leader_recovery,
     };
+
     let record = change.decide();
     record.ok_or_else(|| match election {
-        Election::Preferred => {
-            ApiError::new(ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.")
-        }
+        Election::Preferred => ApiError::new(
+            ErrorCode::PreferredLeaderNotAvailable,
+            "The preferred leader was not available.",
+        ),
         Election::Forced | Election::Unclean | Election::Online => ApiError::new(
             ErrorCode::EligibleLeadersNotAvailable,
             "Eligible topic partition leaders are not available.",

@@ -50,24 +50,36 @@ pub(crate) enum Records {
 }
 
 /// The records for all partitions that `event` changes.
-pub(crate) fn partition_changes(image: &Image, settings: &Settings, event: Event<'_>) -> Vec<MetadataRecord> {
+pub(crate) fn partition_changes(
+    image: &Image,
+    settings: &Settings,
+    event: Event<'_>,
+) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     for topic in image.topics.values() {
         let unclean_election = image.unclean_leader_election(topic.name.as_str(), settings);
         let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
         let syncs_before_ack = image.syncs_before_ack(topic.name.as_str());
+
         for (index, partition) in &topic.partitions {
             if !is_affected(event, partition) {
                 continue;
             }
-            let acceptable =
-                |replica| may_lead(image, event, replica) && online_directory(image, partition, replica);
+
+            let acceptable = |replica| {
+                may_lead(image, event, replica) && online_directory(image, partition, replica)
+            };
             let change = Change {
                 topic: topic.id,
                 index: *index,
                 partition,
                 assignment: Assignment::of(partition),
-                isr: partition.isr.iter().copied().filter(|replica| !leaves_isr(event, *replica)).collect(),
+                isr: partition
+                    .isr
+                    .iter()
+                    .copied()
+                    .filter(|replica| !leaves_isr(event, *replica))
+                    .collect(),
                 unclean_shutdown: match event {
                     Event::Restarted(broker, retained) => {
                         // a missing directory may come back with all committed records; until then the
@@ -75,7 +87,8 @@ pub(crate) fn partition_changes(image: &Image, settings: &Settings, event: Event
                         // directory. If the topic does not sync before it acknowledges, only the last leader
                         // is worth waiting for
                         let may_return = |dir: DirectoryId| {
-                            retained.directories.contains(&dir) || (syncs_before_ack && !dir.is_reserved())
+                            retained.directories.contains(&dir)
+                                || (syncs_before_ack && !dir.is_reserved())
                         };
                         let has_all = partition.directory_of(broker).is_some_and(may_return)
                             && match retained.records {
@@ -99,12 +112,19 @@ pub(crate) fn partition_changes(image: &Image, settings: &Settings, event: Event
                 leader_recovery: partition.leader_recovery,
             };
             let record = change.decide();
-            let still_leads = partition.leader.is_some_and(|leader| leaves_isr(event, leader))
+            let still_leads = partition
+                .leader
+                .is_some_and(|leader| leaves_isr(event, leader))
                 && record.as_ref().is_none_or(|r| r.leader < -1);
-            always!(!still_leads, "{}-{index} keeps its leader after {event:?}", topic.name);
+            always!(
+                !still_leads,
+                "{}-{index} keeps its leader after {event:?}",
+                topic.name
+            );
             records.extend(record.map(MetadataRecord::PartitionChange));
         }
     }
+
     records
 }
 
@@ -112,9 +132,9 @@ pub(crate) fn partition_changes(image: &Image, settings: &Settings, event: Event
 fn leaves_isr(event: Event<'_>, replica: NodeId) -> bool {
     match event {
         Event::Inactive(brokers) => brokers.contains(&replica),
-        Event::Restarted(broker, _) | Event::Unregistered(broker) | Event::DirectoryFailed(broker, _) => {
-            broker == replica
-        }
+        Event::Restarted(broker, _)
+        | Event::Unregistered(broker)
+        | Event::DirectoryFailed(broker, _) => broker == replica,
         Event::Unfenced(_) => false,
     }
 }

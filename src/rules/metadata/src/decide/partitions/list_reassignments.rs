@@ -27,7 +27,12 @@ pub(crate) fn list_reassignments(
             })
             .collect(),
     };
-    ListPartitionReassignmentsResponse { topics, error_message: None, ..Default::default() }
+
+    ListPartitionReassignmentsResponse {
+        topics,
+        error_message: None,
+        ..Default::default()
+    }
 }
 
 fn reassignments(
@@ -35,15 +40,24 @@ fn reassignments(
     indexes: impl Iterator<Item = PartitionIndex>,
 ) -> Option<OngoingTopicReassignment> {
     let ongoing = indexes.filter_map(|index| {
-        let partition = topic.partition(index).filter(|partition| partition.is_reassigning())?;
+        let partition = topic
+            .partition(index)
+            .filter(|partition| partition.is_reassigning())?;
         Some(partition_reassignment(index, partition))
     });
     let partitions: Vec<OngoingPartitionReassignment> = ongoing.collect();
     let name = Str::from(&topic.name);
-    (!partitions.is_empty()).then(|| OngoingTopicReassignment { name, partitions, ..Default::default() })
+    (!partitions.is_empty()).then(|| OngoingTopicReassignment {
+        name,
+        partitions,
+        ..Default::default()
+    })
 }
 
-fn partition_reassignment(index: PartitionIndex, partition: &Partition) -> OngoingPartitionReassignment {
+fn partition_reassignment(
+    index: PartitionIndex,
+    partition: &Partition,
+) -> OngoingPartitionReassignment {
     OngoingPartitionReassignment {
         partition_index: index.get(),
         replicas: ids(&partition.replicas),

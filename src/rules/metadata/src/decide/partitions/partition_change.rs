@@ -54,7 +54,11 @@ pub(crate) enum Election {
 impl Election {
     /// The election that a topic's configuration allows.
     pub(crate) fn configured(unclean_allowed: bool) -> Election {
-        if unclean_allowed { Election::Unclean } else { Election::Online }
+        if unclean_allowed {
+            Election::Unclean
+        } else {
+            Election::Online
+        }
     }
 }
 
@@ -70,17 +74,24 @@ enum Elected {
 /// Adds the changes of replicas and directories to `record`.
 fn reassign(before: &Partition, assignment: Assignment, record: &mut PartitionChangeRecord) {
     let replica_ids = assignment.replica_ids();
-    let directories: Vec<DirectoryId> = assignment.replicas.iter().map(|(_, directory)| *directory).collect();
+    let directories: Vec<DirectoryId> = assignment
+        .replicas
+        .iter()
+        .map(|(_, directory)| *directory)
+        .collect();
     let is_moved = replica_ids != before.replicas;
     if is_moved || directories != before.directories {
         record.directories = Some(directories);
     }
+
     if is_moved {
         record.replicas = Some(ids(&replica_ids));
     }
+
     if assignment.adding != before.adding {
         record.adding_replicas = Some(ids(&assignment.adding));
     }
+
     if assignment.removing != before.removing {
         record.removing_replicas = Some(ids(&assignment.removing));
     }
@@ -95,11 +106,17 @@ impl Change<'_> {
             topic_id: self.topic,
             ..Default::default()
         };
-        let completed = self.assignment.completed(&self.isr, self.min_insync_replicas);
+        let completed = self
+            .assignment
+            .completed(&self.isr, self.min_insync_replicas);
+
         // a replica on a new disk can catch up, but the partition must keep a replica that can lead
-        let completed = completed.filter(|(_, isr)| isr.iter().any(|replica| (self.acceptable)(*replica)));
+        let completed =
+            completed.filter(|(_, isr)| isr.iter().any(|replica| (self.acceptable)(*replica)));
         sometimes!("a reassignment was completed", completed.is_some());
-        let (assignment, mut isr) = completed.unwrap_or_else(|| (self.assignment.clone(), self.isr.clone()));
+
+        let (assignment, mut isr) =
+            completed.unwrap_or_else(|| (self.assignment.clone(), self.isr.clone()));
         let replica_ids = assignment.replica_ids();
         let mut elr = self.eligible(&isr, &replica_ids);
         match self.elect(&isr, &elr, &assignment) {
@@ -126,22 +143,31 @@ impl Change<'_> {
             Elected::None if before.leader.is_some() => record.leader = NodeId::NONE.get(),
             Elected::Clean(_) | Elected::Unclean(_) | Elected::None => {}
         }
+
         if !self.remember_eligible {
             elr.clear();
         }
+
         if elr != before.elr {
             record.eligible_leader_replicas = Some(ids(&elr));
         }
-        if record.isr.is_none() && isr != before.isr && (!isr.is_empty() || self.remember_eligible) {
+
+        if record.isr.is_none() && isr != before.isr && (!isr.is_empty() || self.remember_eligible)
+        {
             record.isr = Some(ids(&isr));
         }
+
         if self.leader_recovery != before.leader_recovery && record.leader_recovery_state < 0 {
             record.leader_recovery_state = self.leader_recovery.code();
         }
+
         // a new leader epoch, so that removed replicas cannot be taken for followers
-        if record.leader == NO_LEADER_CHANGE && !before.replicas.iter().all(|one| replica_ids.contains(one)) {
+        if record.leader == NO_LEADER_CHANGE
+            && !before.replicas.iter().all(|one| replica_ids.contains(one))
+        {
             record.leader = before.leader.unwrap_or(NodeId::NONE).get();
         }
+
         self.remember_last_leader(&mut record);
         reassign(before, assignment, &mut record);
         let unchanged = PartitionChangeRecord {
@@ -152,6 +178,7 @@ impl Change<'_> {
         if record == unchanged {
             return None;
         }
+
         self.check_record(&record);
         Some(record)
     }
@@ -165,24 +192,37 @@ impl Change<'_> {
         if isr.len() >= self.min_insync_replicas.min(replica_ids.len()) {
             return Vec::new();
         }
-        let candidates: BTreeSet<NodeId> =
-            self.partition.elr.iter().chain(&self.partition.isr).copied().collect();
-        let eligible =
-            candidates.into_iter().filter(|replica| !isr.contains(replica) && replica_ids.contains(replica));
-        eligible.filter(|replica| Some(*replica) != self.unclean_shutdown).collect()
+
+        let candidates: BTreeSet<NodeId> = self
+            .partition
+            .elr
+            .iter()
+            .chain(&self.partition.isr)
+            .copied()
+            .collect();
+        let eligible = candidates
+            .into_iter()
+            .filter(|replica| !isr.contains(replica) && replica_ids.contains(replica));
+        eligible
+            .filter(|replica| Some(*replica) != self.unclean_shutdown)
+            .collect()
     }
 
     /// Elects the preferred leader if requested, otherwise the current leader if it can stay, otherwise the
     /// first replica that can lead.
     fn elect(&self, isr: &[NodeId], elr: &[NodeId], assignment: &Assignment) -> Elected {
         let replica_ids = &assignment.replica_ids();
-        let in_sync = |replica: &NodeId| isr.contains(replica) || (isr.is_empty() && elr.contains(replica));
+        let in_sync =
+            |replica: &NodeId| isr.contains(replica) || (isr.is_empty() && elr.contains(replica));
         let able = |replica: &&NodeId| in_sync(replica) && (self.acceptable)(**replica);
-        let preferred = replica_ids.first().filter(|_| self.election == Election::Preferred);
+        let preferred = replica_ids
+            .first()
+            .filter(|_| self.election == Election::Preferred);
         let first = preferred.into_iter().chain(&self.partition.leader);
         if let Some(leader) = first.chain(replica_ids).find(able) {
             return Elected::Clean(*leader);
         }
+
         // without any replica that is known to be complete, the last leader probably has the most records
         if self.remember_eligible
             && isr.is_empty()
@@ -193,7 +233,12 @@ impl Change<'_> {
         {
             return Elected::Unclean(last);
         }
-        let able = || replica_ids.iter().filter(|replica| (self.acceptable)(**replica));
+
+        let able = || {
+            replica_ids
+                .iter()
+                .filter(|replica| (self.acceptable)(**replica))
+        };
         let held_before = able().find(|replica| !assignment.adding.contains(replica));
         let any = match self.election {
             Election::Unclean => held_before,
@@ -207,6 +252,7 @@ impl Change<'_> {
         if !self.remember_eligible {
             return;
         }
+
         let none_known = self.partition.last_known_elr.is_empty();
         if record.leader == NodeId::NONE.get() && none_known {
             record.last_known_elr = self.partition.leader.map(|leader| vec![leader.get()]);
@@ -217,19 +263,32 @@ impl Change<'_> {
 
     fn check_record(&self, record: &PartitionChangeRecord) {
         let after = changed(self.partition, record);
-        let fenced = after.leader.is_some_and(|leader| !(self.acceptable)(leader));
+        let fenced = after
+            .leader
+            .is_some_and(|leader| !(self.acceptable)(leader));
         always!(
             !fenced || record.leader == NO_LEADER_CHANGE,
             "elected a replica that cannot lead: {record:?}"
         );
-        let in_sync = after.leader.is_none_or(|leader| after.isr.contains(&leader));
+
+        let in_sync = after
+            .leader
+            .is_none_or(|leader| after.isr.contains(&leader));
         always!(in_sync, "L12: {after:?} from {record:?}");
         let disjoint = after.elr.iter().all(|replica| !after.isr.contains(replica));
         always!(disjoint, "L12: {after:?} from {record:?}");
+
         if let Some(unclean) = self.unclean_shutdown {
-            always!(after.leader != Some(unclean), "elected a replica after its unclean shutdown: {after:?}");
+            always!(
+                after.leader != Some(unclean),
+                "elected a replica after its unclean shutdown: {after:?}"
+            );
+
             let is_eligible = after.elr.contains(&unclean) || after.isr.contains(&unclean);
-            always!(!is_eligible || !self.remember_eligible, "KIP-966: {after:?}");
+            always!(
+                !is_eligible || !self.remember_eligible,
+                "KIP-966: {after:?}"
+            );
         }
     }
 }

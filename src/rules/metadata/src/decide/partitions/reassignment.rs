@@ -22,7 +22,12 @@ impl Assignment {
     pub(crate) fn of(partition: &Partition) -> Assignment {
         let directories = partition.directories.iter().copied();
         Assignment {
-            replicas: partition.replicas.iter().copied().zip(directories).collect(),
+            replicas: partition
+                .replicas
+                .iter()
+                .copied()
+                .zip(directories)
+                .collect(),
             adding: partition.adding.clone(),
             removing: partition.removing.clone(),
         }
@@ -41,13 +46,20 @@ impl Assignment {
             chosen.sort_unstable();
             chosen
         };
-        let is_removed = |replica: &&NodeId| !target.contains(replica) && !dropped.contains(replica);
+        let is_removed =
+            |replica: &&NodeId| !target.contains(replica) && !dropped.contains(replica);
         let removing = sorted(&mut partition.replicas.iter().filter(is_removed));
-        let is_new = |node: &&NodeId| !partition.replicas.contains(node) || partition.adding.contains(node);
+        let is_new =
+            |node: &&NodeId| !partition.replicas.contains(node) || partition.adding.contains(node);
+
         let directory = |replica: &NodeId| {
             let known = partition.directory_of(*replica);
-            (*replica, known.unwrap_or_else(|| directory_on(image, *replica)))
+            (
+                *replica,
+                known.unwrap_or_else(|| directory_on(image, *replica)),
+            )
         };
+
         Assignment {
             replicas: target.iter().chain(&removing).map(directory).collect(),
             adding: sorted(&mut target.iter().filter(is_new)),
@@ -68,8 +80,15 @@ impl Assignment {
 
     /// The assignment without `removed` and without a reassignment.
     fn without(self, removed: &[NodeId]) -> Assignment {
-        let remaining = self.replicas.into_iter().filter(|(replica, _)| !removed.contains(replica));
-        Assignment { replicas: remaining.collect(), adding: Vec::new(), removing: Vec::new() }
+        let remaining = self
+            .replicas
+            .into_iter()
+            .filter(|(replica, _)| !removed.contains(replica));
+        Assignment {
+            replicas: remaining.collect(),
+            adding: Vec::new(),
+            removing: Vec::new(),
+        }
     }
 
     /// The assignment and the ISR after completion. `None` if there is no reassignment or if it cannot
@@ -79,13 +98,22 @@ impl Assignment {
     /// Kafka. In addition, at least `min.insync.replicas` of the remaining ones must be in sync. Kafka does
     /// not require that: it may remove replicas although the acknowledged records are then on fewer disks
     /// than promised.
-    pub(crate) fn completed(&self, isr: &[NodeId], min_insync: usize) -> Option<(Assignment, Vec<NodeId>)> {
+    pub(crate) fn completed(
+        &self,
+        isr: &[NodeId],
+        min_insync: usize,
+    ) -> Option<(Assignment, Vec<NodeId>)> {
         if self.adding.is_empty() && self.removing.is_empty() {
             return None;
         }
+
         let target = self.clone().without(&self.removing);
         let replica_ids = target.replica_ids();
-        let isr: Vec<NodeId> = isr.iter().copied().filter(|replica| replica_ids.contains(replica)).collect();
+        let isr: Vec<NodeId> = isr
+            .iter()
+            .copied()
+            .filter(|replica| replica_ids.contains(replica))
+            .collect();
         let has_all = |wanted: &[NodeId]| wanted.iter().all(|replica| isr.contains(replica));
         let is_smaller = self.adding.len() < self.removing.len();
         let is_complete = isr.len() >= min_insync.clamp(1, replica_ids.len().max(1))
@@ -123,7 +151,12 @@ mod tests {
     }
 
     /// Replicas and ISR after a reassignment from `from` to `to` completed with `isr`.
-    fn complete(from: &[i32], to: &[i32], isr: &[i32], min: usize) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
+    fn complete(
+        from: &[i32],
+        to: &[i32],
+        isr: &[i32],
+        min: usize,
+    ) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
         let under_way = Assignment::towards(&Image::new(), &partition(from), &nodes(to), &[]);
         let (done, isr) = under_way.completed(&nodes(isr), min)?;
         assert_eq!((done.adding.len(), done.removing.len()), (0, 0));
@@ -132,17 +165,28 @@ mod tests {
 
     #[test]
     fn old_replicas_stay_until_the_new_ones_are_in_sync() {
-        let under_way = Assignment::towards(&Image::new(), &partition(&[3, 1, 2]), &nodes(&[4, 1]), &[]);
+        let under_way =
+            Assignment::towards(&Image::new(), &partition(&[3, 1, 2]), &nodes(&[4, 1]), &[]);
         assert_eq!(under_way.replica_ids(), nodes(&[4, 1, 2, 3]));
-        assert_eq!((&under_way.adding, &under_way.removing), (&nodes(&[4]), &nodes(&[2, 3])));
+        assert_eq!(
+            (&under_way.adding, &under_way.removing),
+            (&nodes(&[4]), &nodes(&[2, 3]))
+        );
         assert_eq!(complete(&[1, 2], &[1, 3], &[1, 2], 1), None);
-        assert_eq!(complete(&[1, 2], &[1, 3], &[1, 2, 3], 1), Some((nodes(&[1, 3]), nodes(&[1, 3]))));
+        assert_eq!(
+            complete(&[1, 2], &[1, 3], &[1, 2, 3], 1),
+            Some((nodes(&[1, 3]), nodes(&[1, 3])))
+        );
     }
 
     #[test]
     fn fewer_replicas_must_all_be_in_sync() {
         // otherwise an ISR of two could shrink to one
-        assert_eq!(complete(&[0, 1, 2, 3, 4], &[2, 3, 4, 5], &[0, 1, 5], 1), None);
+        assert_eq!(
+            complete(&[0, 1, 2, 3, 4], &[2, 3, 4, 5], &[0, 1, 5], 1),
+            None
+        );
+
         let all = [0, 2, 3, 4, 5];
         assert_eq!(
             complete(&[0, 1, 2, 3, 4], &[2, 3, 4, 5], &all, 1),
@@ -154,9 +198,16 @@ mod tests {
     fn enough_remaining_replicas_must_be_in_sync() {
         // 1 is offline, so the records that 2 and 3 acknowledged would be only on 3
         assert_eq!(complete(&[1, 2], &[1, 3], &[2, 3], 2), None);
-        assert_eq!(complete(&[1, 2], &[1, 3], &[2, 3], 1), Some((nodes(&[1, 3]), nodes(&[3]))));
+        assert_eq!(
+            complete(&[1, 2], &[1, 3], &[2, 3], 1),
+            Some((nodes(&[1, 3]), nodes(&[3])))
+        );
+
         // a minimum above the number of replicas counts as that number
-        assert_eq!(complete(&[1], &[2], &[1, 2], 3), Some((nodes(&[2]), nodes(&[2]))));
+        assert_eq!(
+            complete(&[1], &[2], &[1, 2], 3),
+            Some((nodes(&[2]), nodes(&[2])))
+        );
     }
 
     #[test]
@@ -165,8 +216,16 @@ mod tests {
         under_way.adding = nodes(&[4]);
         under_way.removing = nodes(&[2]);
         under_way.directories[1] = directory::UNASSIGNED;
+
         let before = Assignment::before(&under_way);
-        assert_eq!(before.replicas, [(NodeId(1), directory::UNASSIGNED), (NodeId(2), directory::MIGRATING)]);
+        assert_eq!(
+            before.replicas,
+            [
+                (NodeId(1), directory::UNASSIGNED),
+                (NodeId(2), directory::MIGRATING)
+            ]
+        );
+
         assert!(before.adding.is_empty() && before.removing.is_empty());
     }
 }

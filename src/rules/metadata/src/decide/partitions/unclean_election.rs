@@ -16,13 +16,22 @@ use crate::settings::Settings;
 pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
     let mut decision = Decision::nothing();
     let leaderless = image.topics().flat_map(|topic| {
-        let indices = topic.partitions.iter().filter(|(_, partition)| partition.leader.is_none());
+        let indices = topic
+            .partitions
+            .iter()
+            .filter(|(_, partition)| partition.leader.is_none());
         indices.map(move |(index, _)| (topic, *index))
     });
-    let allowed =
-        leaderless.filter(|(topic, _)| image.unclean_leader_election(topic.name.as_str(), settings));
-    let elected = allowed.filter_map(|(topic, index)| elect(image, Election::Unclean, topic, index).ok());
-    decision.records.extend(elected.take(ELECTIONS_MAX).map(MetadataRecord::PartitionChange));
+    let allowed = leaderless
+        .filter(|(topic, _)| image.unclean_leader_election(topic.name.as_str(), settings));
+    let elected =
+        allowed.filter_map(|(topic, index)| elect(image, Election::Unclean, topic, index).ok());
+    decision.records.extend(
+        elected
+            .take(ELECTIONS_MAX)
+            .map(MetadataRecord::PartitionChange),
+    );
+
     if !decision.records.is_empty() {
         sometimes!("an unclean election was allowed for a leaderless partition");
         let count = decision.records.len();
@@ -30,6 +39,7 @@ pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
             "{count} partitions without a leader got one that may lack records, as their topics allow"
         ));
     }
+
     decision
 }
 

@@ -37,22 +37,35 @@ pub(crate) fn create_acls(
     entropy: &[u64],
 ) -> Result<(Decision, CreateAclsResponse), ApiError> {
     check_authorizer(settings)?;
-    let (mut new, mut results) = (BTreeSet::new(), Vec::with_capacity(request.creations.len()));
+    let mut new = BTreeSet::new();
+    let mut results = Vec::with_capacity(request.creations.len());
     for creation in &request.creations {
         let acl = AclBinding::from_creation(creation);
         let checked = check_new(image, &acl);
         if checked.is_ok() && !image.acls().contains(&acl) {
             new.insert(acl);
         }
+
         if new.len() > RECORDS_MAX {
             return Err(too_many_records());
         }
         results.push(created(checked.err().as_ref()));
     }
+
     let ids = (0..).map(|step| Uuid::from_entropy(entropy[0], entropy[1].wrapping_add(step)));
     let free = ids.filter(|id| image.acls().get(*id).is_none());
-    let records = new.iter().zip(free).map(|(acl, id)| MetadataRecord::AccessControlEntry(acl.to_record(id)));
-    Ok((Decision::of(records.collect()), CreateAclsResponse { results, ..Default::default() }))
+    let records = new
+        .iter()
+        .zip(free)
+        .map(|(acl, id)| MetadataRecord::AccessControlEntry(acl.to_record(id)));
+
+    Ok((
+        Decision::of(records.collect()),
+        CreateAclsResponse {
+            results,
+            ..Default::default()
+        },
+    ))
 }
 
 /// The result for one ACL.
@@ -67,7 +80,10 @@ pub(crate) fn created(error: Option<&ApiError>) -> AclCreationResult {
 fn check_authorizer(settings: &Settings) -> Result<(), ApiError> {
     match settings.security.authorizer {
         Some(_) => Ok(()),
-        None => Err(ApiError::new(ErrorCode::SecurityDisabled, "No Authorizer is configured.")),
+        None => Err(ApiError::new(
+            ErrorCode::SecurityDisabled,
+            "No Authorizer is configured.",
+        )),
     }
 }
 
@@ -77,24 +93,37 @@ fn invalid<T>(message: impl Into<String>) -> Result<T, ApiError> {
 
 fn check_new(image: &Image, acl: &AclBinding) -> Result<(), ApiError> {
     if acl.resource_type == ResourceType::Cluster && acl.name != CLUSTER_NAME {
-        return invalid(format!("The only valid name for the CLUSTER resource is {CLUSTER_NAME}"));
+        return invalid(format!(
+            "The only valid name for the CLUSTER resource is {CLUSTER_NAME}"
+        ));
     }
     if acl.name.is_empty() {
         return invalid("Invalid empty resource name");
     }
-    let invalid_field = |field: &str, name: &str| invalid(format!("Invalid {field} {}", constant_name(name)));
-    if matches!(acl.resource_type, ResourceType::Any | ResourceType::Unknown(_)) {
+
+    let invalid_field =
+        |field: &str, name: &str| invalid(format!("Invalid {field} {}", constant_name(name)));
+    if matches!(
+        acl.resource_type,
+        ResourceType::Any | ResourceType::Unknown(_)
+    ) {
         return invalid_field("resourceType", acl.resource_type.name());
     }
-    if !matches!(acl.pattern_type, PatternType::Literal | PatternType::Prefixed) {
+
+    if !matches!(
+        acl.pattern_type,
+        PatternType::Literal | PatternType::Prefixed
+    ) {
         return invalid_field("patternType", acl.pattern_type.name());
     }
+
     if matches!(acl.operation, Operation::Any | Operation::Unknown(_)) {
         return invalid_field("operation", acl.operation.name());
     }
     if !matches!(acl.permission, Permission::Allow | Permission::Deny) {
         return invalid_field("permissionType", acl.permission.name());
     }
+
     if !acl.principal.contains(':') {
         return invalid(format!(
             "Could not parse principal from `{}` (no colon is present separating the principal type from the \
@@ -102,6 +131,7 @@ fn check_new(image: &Image, acl: &AclBinding) -> Result<(), ApiError> {
             acl.principal
         ));
     }
+
     check_host(image, &acl.host)
 }
 
@@ -117,11 +147,12 @@ fn check_host(image: &Image, host: &str) -> Result<(), ApiError> {
         let message = "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.";
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
+
     match host.parse::<Cidr>() {
         Ok(_) => Ok(()),
-        Err(_) => {
-            invalid(format!("Invalid CIDR notation '{host}': expected address/bits, such as 10.0.0.0/8"))
-        }
+        Err(_) => invalid(format!(
+            "Invalid CIDR notation '{host}': expected address/bits, such as 10.0.0.0/8"
+        )),
     }
 }
 
@@ -135,14 +166,20 @@ pub(crate) fn delete_acls(
     let filters: Vec<AclFilter> = request.filters.iter().map(AclFilter::from_delete).collect();
     let scans = filters.iter().filter(|filter| reads_all(filter)).count();
     if scans > 1 && scans.saturating_mul(image.acls().len()) > COMPARISONS_MAX {
-        return invalid("Too many filters lack a resource or principal; send fewer filters per request.");
+        return invalid(
+            "Too many filters lack a resource or principal; send fewer filters per request.",
+        );
     }
-    let (mut removed, mut matches, mut filter_results) = (BTreeSet::new(), 0, Vec::new());
+
+    let mut removed = BTreeSet::new();
+    let mut matches = 0;
+    let mut filter_results = Vec::new();
     for filter in &filters {
         if let Err(error) = check_filter(filter) {
             filter_results.push(failed_filter(&error));
             continue;
         }
+
         let found = image.acls().matching(filter);
         removed.extend(found.iter().map(|(id, _)| *id));
         matches += found.len();
@@ -152,8 +189,11 @@ pub(crate) fn delete_acls(
             ));
         }
         if matches > MATCHES_MAX {
-            return invalid("Too many filters match the same ACLs; send fewer filters per request.");
+            return invalid(
+                "Too many filters match the same ACLs; send fewer filters per request.",
+            );
         }
+
         let matching_acls = found.iter().map(|(_, acl)| matching(acl)).collect();
         filter_results.push(DeleteAclsFilterResult {
             error_message: None,
@@ -161,9 +201,23 @@ pub(crate) fn delete_acls(
             ..Default::default()
         });
     }
-    let record = |id| RemoveAccessControlEntryRecord { id, ..Default::default() };
-    let records = removed.into_iter().map(record).map(MetadataRecord::RemoveAccessControlEntry);
-    Ok((Decision::of(records.collect()), DeleteAclsResponse { filter_results, ..Default::default() }))
+
+    let record = |id| RemoveAccessControlEntryRecord {
+        id,
+        ..Default::default()
+    };
+    let records = removed
+        .into_iter()
+        .map(record)
+        .map(MetadataRecord::RemoveAccessControlEntry);
+
+    Ok((
+        Decision::of(records.collect()),
+        DeleteAclsResponse {
+            filter_results,
+            ..Default::default()
+        },
+    ))
 }
 
 /// The result of a filter that deleted nothing because of `error`.

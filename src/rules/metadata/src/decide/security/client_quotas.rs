@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use milena_security::quota::{Entity, Kind};
 use milena_types::ErrorCode;
 use milena_wire::Str;
-use milena_wire::messages::alter_client_quotas_request::{AlterClientQuotasRequest, EntryData, OpData};
+use milena_wire::messages::alter_client_quotas_request::{
+    AlterClientQuotasRequest, EntryData, OpData,
+};
 use milena_wire::messages::alter_client_quotas_response::{
     AlterClientQuotasResponse, EntityData, EntryData as EntryResult,
 };
@@ -26,26 +28,38 @@ pub(crate) fn alter_client_quotas(
     image: &Image,
     request: &AlterClientQuotasRequest,
 ) -> Result<(Decision, AlterClientQuotasResponse), ApiError> {
-    let (mut decision, mut results) = (Decision::nothing(), BTreeMap::new());
+    let mut decision = Decision::nothing();
+    let mut results = BTreeMap::new();
     for entry in &request.entries {
         let parts = parts(entry);
         let mut keys = BTreeSet::new();
+
         // Kafka has one message for both, and keeps the first change of a repeated entity
-        let altered = match results.contains_key(&parts) || !entry.ops.iter().all(|op| keys.insert(&op.key)) {
-            true => invalid(format!("Ignoring duplicate entity {}", entity_text(&parts))),
-            false => alter(image, &parts, &entry.ops),
-        };
+        let altered =
+            if results.contains_key(&parts) || !entry.ops.iter().all(|op| keys.insert(&op.key)) {
+                invalid(format!("Ignoring duplicate entity {}", entity_text(&parts)))
+            } else {
+                alter(image, &parts, &entry.ops)
+            };
         results.insert(parts, answer(entry, altered.as_ref().err()));
         decision.records.extend(altered.unwrap_or_default());
         if decision.records.len() > RECORDS_MAX {
             return Err(too_many_records());
         }
     }
+
     if request.validate_only {
         decision = Decision::nothing();
     }
+
     let entries = results.into_values().collect();
-    Ok((decision, AlterClientQuotasResponse { entries, ..Default::default() }))
+    Ok((
+        decision,
+        AlterClientQuotasResponse {
+            entries,
+            ..Default::default()
+        },
+    ))
 }
 
 /// The result for one entity.
@@ -64,38 +78,57 @@ pub(crate) fn answer(entry: &EntryData, error: Option<&ApiError>) -> EntryResult
 }
 
 fn parts(entry: &EntryData) -> Parts<'_> {
-    entry.entity.iter().map(|part| (part.entity_type.as_str(), part.entity_name.as_deref())).collect()
+    entry
+        .entity
+        .iter()
+        .map(|part| (part.entity_type.as_str(), part.entity_name.as_deref()))
+        .collect()
 }
 
 fn entity_text(parts: &Parts<'_>) -> String {
-    let parts = parts.iter().map(|(kind, name)| format!("{kind}={}", name.unwrap_or("null")));
-    format!("ClientQuotaEntity(entries={{{}}})", parts.collect::<Vec<_>>().join(", "))
+    let parts = parts
+        .iter()
+        .map(|(kind, name)| format!("{kind}={}", name.unwrap_or("null")));
+    format!(
+        "ClientQuotaEntity(entries={{{}}})",
+        parts.collect::<Vec<_>>().join(", ")
+    )
 }
 
 fn invalid<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err(ApiError::new(ErrorCode::InvalidRequest, message))
 }
 
-fn alter(image: &Image, parts: &Parts<'_>, ops: &[OpData]) -> Result<Vec<MetadataRecord>, ApiError> {
+fn alter(
+    image: &Image,
+    parts: &Parts<'_>,
+    ops: &[OpData],
+) -> Result<Vec<MetadataRecord>, ApiError> {
     let entity = check_entity(parts)?;
     let stored = |op: &OpData| image.client_quotas().get(&entity, &op.key);
+
     // Apache Kafka may have stored a host name, which must stay removable
     if let Entity::Ip(Some(name)) = &entity
         && name.trim_matches(['[', ']']).parse::<IpAddr>().is_err()
         && !ops.iter().all(|op| op.remove && stored(op).is_some())
     {
-        return invalid(format!("{name} is not a valid IP address. Host names are not resolved."));
+        return invalid(format!(
+            "{name} is not a valid IP address. Host names are not resolved."
+        ));
     }
+
     let mut records = Vec::new();
     for op in ops {
         let value = (!op.remove).then_some(op.value);
         if !op.remove {
             check_value(&entity, &op.key, op.value)?;
         }
+
         if value != stored(op) {
             records.push(record(&entity, &op.key, value));
         }
     }
+
     Ok(records)
 }
 
@@ -103,6 +136,7 @@ fn check_entity(parts: &Parts<'_>) -> Result<Entity, ApiError> {
     if parts.is_empty() {
         return invalid("Invalid empty client quota entity");
     }
+
     for (kind, name) in parts {
         if ![Entity::USER, Entity::CLIENT_ID, Entity::IP].contains(kind) {
             return invalid(format!("Unhandled client quota entity type: {kind}"));
@@ -111,6 +145,7 @@ fn check_entity(parts: &Parts<'_>) -> Result<Entity, ApiError> {
             return invalid(format!("Empty {kind} not supported"));
         }
     }
+
     match Entity::from_parts(parts.clone()) {
         Some(entity) => Ok(entity),
         None => invalid(
@@ -130,17 +165,21 @@ fn check_value(entity: &Entity, key: &str, value: f64) -> Result<(), ApiError> {
     if value <= 0.0 {
         return invalid(format!("Quota {key} must be greater than 0"));
     }
+
     let (most, type_name) = match kind {
         Kind::Produce | Kind::Fetch => (i64::MAX as f64, "a LONG"),
         Kind::Connection => (f64::from(i32::MAX), "an INT"),
         Kind::Request | Kind::Mutation => return Ok(()),
     };
     if value > most {
-        return invalid(format!("Proposed value for {key} is too large for {type_name}."));
+        return invalid(format!(
+            "Proposed value for {key} is too large for {type_name}."
+        ));
     }
     if value.fract() > 1e-6 {
         return invalid(format!("{key} cannot be a fractional value."));
     }
+
     Ok(())
 }
 
@@ -150,6 +189,7 @@ fn record(entity: &Entity, key: &Str, value: Option<f64>) -> MetadataRecord {
         entity_name: name.map(Str::copy_from),
         ..Default::default()
     });
+
     MetadataRecord::ClientQuota(ClientQuotaRecord {
         entity: entity.collect(),
         key: key.detached(),

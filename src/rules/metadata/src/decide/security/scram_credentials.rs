@@ -29,8 +29,16 @@ pub(crate) fn alter_scram_credentials(
     if request.deletions.len() + request.upsertions.len() > RECORDS_MAX {
         return Err(too_many_records());
     }
-    let deletions = request.deletions.iter().map(|one| (&one.name, delete(image, one)));
-    let upsertions = request.upsertions.iter().map(|one| (&one.name, upsert(image, one)));
+
+    let deletions = request
+        .deletions
+        .iter()
+        .map(|one| (&one.name, delete(image, one)));
+    let upsertions = request
+        .upsertions
+        .iter()
+        .map(|one| (&one.name, upsert(image, one)));
+
     let mut users = BTreeMap::<&Str, Result<MetadataRecord, ApiError>>::new();
     for (user, change) in deletions.chain(upsertions) {
         match users.get(user) {
@@ -39,13 +47,27 @@ pub(crate) fn alter_scram_credentials(
             // even with two mechanisms, as in Kafka
             Some(Ok(_)) => {
                 let message = "A user credential cannot be altered twice in the same request";
-                users.insert(user, Err(ApiError::new(ErrorCode::DuplicateResource, message)));
+                users.insert(
+                    user,
+                    Err(ApiError::new(ErrorCode::DuplicateResource, message)),
+                );
             }
         }
     }
-    let results = users.iter().map(|(user, change)| answer(user, change.as_ref().err())).collect();
+
+    let results = users
+        .iter()
+        .map(|(user, change)| answer(user, change.as_ref().err()))
+        .collect();
+
     let decision = Decision::of(users.into_values().flatten().collect());
-    Ok((decision, AlterUserScramCredentialsResponse { results, ..Default::default() }))
+    Ok((
+        decision,
+        AlterUserScramCredentialsResponse {
+            results,
+            ..Default::default()
+        },
+    ))
 }
 
 /// The result for one user.
@@ -70,7 +92,13 @@ fn check(image: &Image, user: &str, mechanism: i8) -> Result<ScramMechanism, Api
     if user.is_empty() {
         return unacceptable("Username must not be empty");
     }
-    let unknown = || ApiError::new(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism");
+
+    let unknown = || {
+        ApiError::new(
+            ErrorCode::UnsupportedSaslMechanism,
+            "Unknown SCRAM mechanism",
+        )
+    };
     ScramMechanism::from_code(mechanism).ok_or_else(unknown)
 }
 
@@ -80,15 +108,24 @@ fn delete(image: &Image, deletion: &ScramCredentialDeletion) -> Result<MetadataR
         let message = "Attempt to delete a user credential that does not exist";
         return Err(ApiError::new(ErrorCode::ResourceNotFound, message));
     }
-    Ok(MetadataRecord::RemoveUserScramCredential(RemoveUserScramCredentialRecord {
-        name: deletion.name.detached(),
-        mechanism: deletion.mechanism,
-        ..Default::default()
-    }))
+
+    Ok(MetadataRecord::RemoveUserScramCredential(
+        RemoveUserScramCredentialRecord {
+            name: deletion.name.detached(),
+            mechanism: deletion.mechanism,
+            ..Default::default()
+        },
+    ))
 }
 
 fn upsert(image: &Image, upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
-    let ScramCredentialUpsertion { name, iterations, salt, salted_password, .. } = upsertion;
+    let ScramCredentialUpsertion {
+        name,
+        iterations,
+        salt,
+        salted_password,
+        ..
+    } = upsertion;
     let mechanism = check(image, name, upsertion.mechanism)?;
     if *iterations < ScramMechanism::MIN_ITERATIONS {
         return unacceptable("Too few iterations");
@@ -99,7 +136,11 @@ fn upsert(image: &Image, upsertion: &ScramCredentialUpsertion) -> Result<Metadat
     if salted_password.is_empty() {
         return unacceptable("The salted password must not be empty");
     }
+
     let salt = Bytes::copy_from_slice(salt);
-    let credential = ScramCredential::from_salted_password(mechanism, salted_password, salt, *iterations);
-    Ok(MetadataRecord::UserScramCredential(credential.to_record(name, mechanism)))
+    let credential =
+        ScramCredential::from_salted_password(mechanism, salted_password, salt, *iterations);
+    Ok(MetadataRecord::UserScramCredential(
+        credential.to_record(name, mechanism),
+    ))
 }

@@ -39,7 +39,10 @@ impl TokenIndex {
     /// The index of the tokens in `image`.
     pub(crate) fn of(image: &Image, key: &TokenKey) -> TokenIndex {
         TokenIndex(
-            image.tokens().map(|token| (digest(key, &key.hmac(&token.id)), token.id.clone())).collect(),
+            image
+                .tokens()
+                .map(|token| (digest(key, &key.hmac(&token.id)), token.id.clone()))
+                .collect(),
         )
     }
 
@@ -47,7 +50,10 @@ impl TokenIndex {
     pub(crate) fn apply(&mut self, key: &TokenKey, record: &MetadataRecord) {
         match record {
             MetadataRecord::DelegationToken(token) => {
-                self.0.insert(digest(key, &key.hmac(&token.token_id)), token.token_id.to_string());
+                self.0.insert(
+                    digest(key, &key.hmac(&token.token_id)),
+                    token.token_id.to_string(),
+                );
             }
             MetadataRecord::RemoveDelegationToken(token) => {
                 self.0.remove(&digest(key, &key.hmac(&token.token_id)));
@@ -66,7 +72,14 @@ impl fmt::Debug for TokenIndex {
 /// Hides an HMAC with the key, so that the time of a search tells nothing about the stored ones.
 fn digest(key: &TokenKey, hmac: &[u8]) -> Vec<u8> {
     // one byte more than a real HMAC is enough to find nothing
-    key.hmac(&hmac.iter().take(65).copied().map(char::from).collect::<String>())
+    key.hmac(
+        &hmac
+            .iter()
+            .take(65)
+            .copied()
+            .map(char::from)
+            .collect::<String>(),
+    )
 }
 
 /// The inputs of a decision about tokens.
@@ -91,16 +104,26 @@ impl Tokens<'_> {
         let requester = &self.identity.principal;
         let owner = match request.owner_principal_name.as_deref() {
             None | Some("") => requester.clone(),
-            Some(name) => Principal::new(request.owner_principal_type.as_deref().unwrap_or(""), name),
+            Some(name) => {
+                Principal::new(request.owner_principal_type.as_deref().unwrap_or(""), name)
+            }
         };
+
         let response = token_response(&owner, requester);
         let (token, rules) = match self.new_token(access, request, owner, entropy) {
             Ok(created) => created,
             Err(code) => {
                 let error_code = code.code();
-                return (Decision::nothing(), CreateDelegationTokenResponse { error_code, ..response });
+                return (
+                    Decision::nothing(),
+                    CreateDelegationTokenResponse {
+                        error_code,
+                        ..response
+                    },
+                );
             }
         };
+
         let response = CreateDelegationTokenResponse {
             issue_timestamp_ms: token.issued.get(),
             expiry_timestamp_ms: token.expires.get(),
@@ -109,7 +132,11 @@ impl Tokens<'_> {
             hmac: Bytes::from(rules.key.hmac(&token.id)),
             ..response
         };
-        (Decision::of(vec![MetadataRecord::DelegationToken(token.to_record())]), response)
+
+        (
+            Decision::of(vec![MetadataRecord::DelegationToken(token.to_record())]),
+            response,
+        )
     }
 
     fn new_token(
@@ -123,19 +150,44 @@ impl Tokens<'_> {
         if owner != requester && !self.identity.is_token {
             access.check(Operation::CreateTokens, ResourceType::User, owner.as_str())?;
         }
+
         let rules = self.rules()?;
+
         // other types belong to the node's own services, which may do everything
-        let has_valid_types =
-            owner.kind() == USER && request.renewers.iter().all(|renewer| renewer.principal_type == USER);
+        let has_valid_types = owner.kind() == USER
+            && request
+                .renewers
+                .iter()
+                .all(|renewer| renewer.principal_type == USER);
         if !has_valid_types {
             return Err(ErrorCode::InvalidPrincipalType);
         }
-        let renewers = request.renewers.iter().map(|one| Principal::user(&one.principal_name)).collect();
-        let ids = (0..).map(|step| Uuid::from_entropy(entropy[0], entropy[1].wrapping_add(step)).to_string());
-        let id = { ids }.find(|id| self.image.token(id).is_none()).expect("there are more ids than tokens");
+
+        let renewers = request
+            .renewers
+            .iter()
+            .map(|one| Principal::user(&one.principal_name))
+            .collect();
+
+        let ids = (0..)
+            .map(|step| Uuid::from_entropy(entropy[0], entropy[1].wrapping_add(step)).to_string());
+        let id = { ids }
+            .find(|id| self.image.token(id).is_none())
+            .expect("there are more ids than tokens");
         let max = self.after(rules.max_lifetime, request.max_lifetime_ms);
         let expires = max.min(self.after(rules.expiry_time, 0));
-        Ok((DelegationToken { id, owner, requester, renewers, issued: self.now, max, expires }, rules))
+        Ok((
+            DelegationToken {
+                id,
+                owner,
+                requester,
+                renewers,
+                issued: self.now,
+                max,
+                expires,
+            },
+            rules,
+        ))
     }
 
     /// Extends the validity of a token, up to its maximum lifetime.
@@ -146,10 +198,21 @@ impl Tokens<'_> {
         let renewed = self.find(&request.hmac).and_then(|(token, rules)| {
             self.check_valid(&token)?;
             self.check_renewer(&token)?;
-            Ok(valid_until(token, self.after(rules.expiry_time, request.renew_period_ms)))
+            Ok(valid_until(
+                token,
+                self.after(rules.expiry_time, request.renew_period_ms),
+            ))
         });
+
         let (decision, error_code, expiry_timestamp_ms) = result(renewed);
-        (decision, RenewDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
+        (
+            decision,
+            RenewDelegationTokenResponse {
+                error_code,
+                expiry_timestamp_ms,
+                ..Default::default()
+            },
+        )
     }
 
     /// Sets the end of a token's validity. A negative period removes the token.
@@ -162,11 +225,23 @@ impl Tokens<'_> {
             if request.expiry_time_period_ms < 0 {
                 return Ok((removal(&token), self.now));
             }
+
             self.check_valid(&token)?;
-            Ok(valid_until(token, Timestamp(self.now.get().saturating_add(request.expiry_time_period_ms))))
+            Ok(valid_until(
+                token,
+                Timestamp(self.now.get().saturating_add(request.expiry_time_period_ms)),
+            ))
         });
+
         let (decision, error_code, expiry_timestamp_ms) = result(expired);
-        (decision, ExpireDelegationTokenResponse { error_code, expiry_timestamp_ms, ..Default::default() })
+        (
+            decision,
+            ExpireDelegationTokenResponse {
+                error_code,
+                expiry_timestamp_ms,
+                ..Default::default()
+            },
+        )
     }
 
     /// The rules, if this sender can manage tokens in this cluster.
@@ -174,41 +249,59 @@ impl Tokens<'_> {
         if self.identity.is_token {
             return Err(ErrorCode::DelegationTokenRequestNotAllowed);
         }
+
         let rules = self.rules.ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
-        match self.image.feature(METADATA_VERSION) >= TOKENS_SINCE {
-            true => Ok(rules),
-            false => Err(ErrorCode::UnsupportedVersion),
+        if self.image.feature(METADATA_VERSION) >= TOKENS_SINCE {
+            Ok(rules)
+        } else {
+            Err(ErrorCode::UnsupportedVersion)
         }
     }
 
     fn find(&self, hmac: &[u8]) -> Result<(DelegationToken, &TokenRules), ErrorCode> {
         let rules = self.rules()?;
-        let token = self.index.0.get(&digest(&rules.key, hmac)).and_then(|id| self.image.token(id));
+        let token = self
+            .index
+            .0
+            .get(&digest(&rules.key, hmac))
+            .and_then(|id| self.image.token(id));
         Ok((token.ok_or(ErrorCode::DelegationTokenNotFound)?, rules))
     }
 
     fn check_valid(&self, token: &DelegationToken) -> Result<(), ErrorCode> {
-        if token.is_expired(self.now) { Err(ErrorCode::DelegationTokenExpired) } else { Ok(()) }
+        if token.is_expired(self.now) {
+            Err(ErrorCode::DelegationTokenExpired)
+        } else {
+            Ok(())
+        }
     }
 
     /// As in Kafka, it is not enough to have requested the token for its owner.
     fn check_renewer(&self, token: &DelegationToken) -> Result<(), ErrorCode> {
         let sender = &self.identity.principal;
-        match token.owner == *sender || token.renewers.contains(sender) {
-            true => Ok(()),
-            false => Err(ErrorCode::DelegationTokenOwnerMismatch),
+        if token.owner == *sender || token.renewers.contains(sender) {
+            Ok(())
+        } else {
+            Err(ErrorCode::DelegationTokenOwnerMismatch)
         }
     }
 
     /// The time after `wanted_ms` if that is above zero, but after `most` at the latest.
     fn after(&self, most: Duration, wanted_ms: i64) -> Timestamp {
         let most = i64::try_from(most.as_millis()).unwrap_or(i64::MAX);
-        Timestamp(self.now.get().saturating_add(if wanted_ms > 0 { wanted_ms.min(most) } else { most }))
+        Timestamp(self.now.get().saturating_add(if wanted_ms > 0 {
+            wanted_ms.min(most)
+        } else {
+            most
+        }))
     }
 }
 
 /// The response to CreateDelegationToken without a token.
-pub(crate) fn token_response(owner: &Principal, requester: &Principal) -> CreateDelegationTokenResponse {
+pub(crate) fn token_response(
+    owner: &Principal,
+    requester: &Principal,
+) -> CreateDelegationTokenResponse {
     CreateDelegationTokenResponse {
         principal_type: Str::copy_from(owner.kind()),
         principal_name: Str::copy_from(owner.name()),
@@ -223,18 +316,28 @@ pub(crate) fn token_response(owner: &Principal, requester: &Principal) -> Create
 
 fn valid_until(token: DelegationToken, wanted: Timestamp) -> (MetadataRecord, Timestamp) {
     let expires = wanted.min(token.max);
-    (MetadataRecord::DelegationToken(DelegationToken { expires, ..token }.to_record()), expires)
+    (
+        MetadataRecord::DelegationToken(DelegationToken { expires, ..token }.to_record()),
+        expires,
+    )
 }
 
 fn removal(token: &DelegationToken) -> MetadataRecord {
     let token_id = Str::copy_from(&token.id);
-    MetadataRecord::RemoveDelegationToken(RemoveDelegationTokenRecord { token_id, ..Default::default() })
+    MetadataRecord::RemoveDelegationToken(RemoveDelegationTokenRecord {
+        token_id,
+        ..Default::default()
+    })
 }
 
 /// The decision, the error code and the expiry time of the response.
 fn result(changed: Result<(MetadataRecord, Timestamp), ErrorCode>) -> (Decision, i16, i64) {
     match changed {
-        Ok((record, expires)) => (Decision::of(vec![record]), ErrorCode::None.code(), expires.get()),
+        Ok((record, expires)) => (
+            Decision::of(vec![record]),
+            ErrorCode::None.code(),
+            expires.get(),
+        ),
         // Kafka has -1 only for this error
         Err(code @ ErrorCode::DelegationTokenRequestNotAllowed) => {
             (Decision::nothing(), code.code(), Timestamp::NONE.get())
@@ -245,10 +348,18 @@ fn result(changed: Result<(MetadataRecord, Timestamp), ErrorCode>) -> (Decision,
 
 /// Removes up to [`REMOVALS_MAX`] expired tokens.
 pub(crate) fn remove_expired_tokens(image: &Image, now: Timestamp) -> Decision {
-    let expired = image.tokens().filter(|token| token.is_expired(now)).take(REMOVALS_MAX);
+    let expired = image
+        .tokens()
+        .filter(|token| token.is_expired(now))
+        .take(REMOVALS_MAX);
+
     let mut decision = Decision::of(expired.map(removal).collect());
     if !decision.records.is_empty() {
-        decision.note(format!("{} expired delegation tokens are removed", decision.records.len()));
+        decision.note(format!(
+            "{} expired delegation tokens are removed",
+            decision.records.len()
+        ));
     }
+
     decision
 }

@@ -7,7 +7,9 @@ use milena_probe::{always, sometimes};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
-use milena_wire::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
+use milena_wire::messages::create_partitions_request::{
+    CreatePartitionsRequest, CreatePartitionsTopic,
+};
 use milena_wire::messages::create_partitions_response::{
     CreatePartitionsResponse, CreatePartitionsTopicResult,
 };
@@ -29,15 +31,30 @@ pub(crate) fn create_partitions(
     request: &CreatePartitionsRequest,
     entropy: &[u64],
 ) -> (Decision, CreatePartitionsResponse) {
-    always!(entropy.len() >= request.topics.len(), "too little entropy for {} topics", request.topics.len());
+    always!(
+        entropy.len() >= request.topics.len(),
+        "too little entropy for {} topics",
+        request.topics.len()
+    );
+
     let mut decision = Decision::nothing();
     let mut results = Vec::with_capacity(request.topics.len());
     let mut seen = BTreeSet::new();
-    let again: BTreeSet<&Str> =
-        request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
+    let again: BTreeSet<&Str> = request
+        .topics
+        .iter()
+        .map(|topic| &topic.name)
+        .filter(|name| !seen.insert(*name))
+        .collect();
     let duplicate = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
     results.extend(again.iter().map(|name| answer(name, Some(&duplicate))));
-    let once = request.topics.iter().zip(entropy).filter(|(topic, _)| !again.contains(&topic.name));
+
+    let once = request
+        .topics
+        .iter()
+        .zip(entropy)
+        .filter(|(topic, _)| !again.contains(&topic.name));
+
     for (requested, seed) in once {
         if let Err(code) = access.check(Operation::Alter, ResourceType::Topic, &requested.name) {
             results.push(CreatePartitionsTopicResult {
@@ -46,6 +63,7 @@ pub(crate) fn create_partitions(
             });
             continue;
         }
+
         let room = PARTITIONS_MAX - decision.records.len();
         results.push(match create(image, quota, requested, room, *seed) {
             Ok(records) => {
@@ -55,11 +73,20 @@ pub(crate) fn create_partitions(
             Err(error) => answer(&requested.name, Some(&error)),
         });
     }
+
     if request.validate_only {
         decision = Decision::nothing();
     }
+
     let throttle_time_ms = quota.throttle_time_ms();
-    (decision, CreatePartitionsResponse { results, throttle_time_ms, ..Default::default() })
+    (
+        decision,
+        CreatePartitionsResponse {
+            results,
+            throttle_time_ms,
+            ..Default::default()
+        },
+    )
 }
 
 /// The result for one topic.
@@ -80,7 +107,10 @@ fn create(
     seed: u64,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     let unknown = || {
-        ApiError::new(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition.")
+        ApiError::new(
+            ErrorCode::UnknownTopicOrPartition,
+            "This server does not host this topic-partition.",
+        )
     };
     let topic = image.topic(&requested.name).ok_or_else(unknown)?;
     let existing = topic.partitions.len();
@@ -89,6 +119,7 @@ fn create(
         let message = "Excessively large number of partitions per request.";
         return Err(ApiError::new(ErrorCode::PolicyViolation, message));
     }
+
     let mut new = match &requested.assignments {
         Some(assignments) if assignments.len() != additional => {
             let message = format!(
@@ -100,17 +131,28 @@ fn create(
         Some(assignments) => {
             let replicas = Some(topic.replication_factor());
             let built = (existing..).zip(assignments).map(|(index, assignment)| {
-                let brokers: Vec<NodeId> = assignment.broker_ids.iter().copied().map(NodeId).collect();
+                let brokers: Vec<NodeId> =
+                    assignment.broker_ids.iter().copied().map(NodeId).collect();
                 assigned_partition(image, index as i32, brokers, replicas)
             });
             built.collect::<Result<Vec<Partition>, ApiError>>()?
         }
         None => placed_partitions(image, additional, topic.replication_factor(), seed)?,
     };
-    always!(new.len() == additional, "{} partitions instead of {additional}", new.len());
+
+    always!(
+        new.len() == additional,
+        "{} partitions instead of {additional}",
+        new.len()
+    );
     quota.take(additional)?;
-    fill_elr(image, image.min_insync_replicas(topic.name.as_str()), &mut new);
+    fill_elr(
+        image,
+        image.min_insync_replicas(topic.name.as_str()),
+        &mut new,
+    );
     sometimes!("a topic got more partitions");
+
     let records = (existing..).zip(&new).map(|(index, partition)| {
         MetadataRecord::Partition(partition_record(topic.id, index as i32, partition))
     });
@@ -119,17 +161,20 @@ fn create(
 
 /// The number of partitions to add.
 fn additional(topic: &Topic, requested: &CreatePartitionsTopic) -> Result<usize, ApiError> {
-    let (existing, count) = (topic.partitions.len(), requested.count);
+    let existing = topic.partitions.len();
+    let count = requested.count;
     let wanted = usize::try_from(count).unwrap_or(0);
     let invalid = |message| Err(ApiError::new(ErrorCode::InvalidPartitions, message));
     if wanted == existing {
         return invalid(format!("Topic already has {existing} partition(s)."));
     }
+
     if wanted < existing {
         let name = &requested.name;
         return invalid(format!(
             "The topic {name} currently has {existing} partition(s); {count} would not be an increase."
         ));
     }
+
     Ok(wanted - existing)
 }

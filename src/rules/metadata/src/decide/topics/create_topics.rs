@@ -43,62 +43,117 @@ pub(crate) fn create_topics(
         "too little entropy for {} topics",
         request.topics.len()
     );
+
     let may_create_all = access.allows_cluster(Operation::Create);
     let denial = |topic: &CreatableTopic| {
-        let checked = || access.check(Operation::Create, ResourceType::Topic, &topic.name).err();
+        let checked = || {
+            access
+                .check(Operation::Create, ResourceType::Topic, &topic.name)
+                .err()
+        };
         if may_create_all { None } else { checked() }
     };
     let denials: Vec<Option<ErrorCode>> = request.topics.iter().map(denial).collect();
-    let allowed = request.topics.iter().zip(&denials).filter(|(_, denial)| denial.is_none());
-    let requested: usize = allowed.map(|(topic, _)| partition_count(settings, topic)).sum();
+    let allowed = request
+        .topics
+        .iter()
+        .zip(&denials)
+        .filter(|(_, denial)| denial.is_none());
+
+    let requested: usize = allowed
+        .map(|(topic, _)| partition_count(settings, topic))
+        .sum();
     if requested > PARTITIONS_MAX {
         sometimes!("a request for too many partitions was refused");
         let message = "Excessively large number of partitions per request.";
         let error = ApiError::new(ErrorCode::PolicyViolation, message);
-        let topics = request.topics.iter().map(|topic| failed_topic(&topic.name, &error)).collect();
-        return (Decision::nothing(), CreateTopicsResponse { topics, ..Default::default() });
+        let topics = request
+            .topics
+            .iter()
+            .map(|topic| failed_topic(&topic.name, &error))
+            .collect();
+
+        return (
+            Decision::nothing(),
+            CreateTopicsResponse {
+                topics,
+                ..Default::default()
+            },
+        );
     }
+
     let duplicates = duplicate_names(&request);
     let mut decision = Decision::nothing();
     let mut ids = BTreeSet::new();
     let mut topics = Vec::with_capacity(request.topics.len());
-    for ((topic, denial), entropy) in request.topics.iter().zip(denials).zip(entropy.chunks_exact(3)) {
+    for ((topic, denial), entropy) in request
+        .topics
+        .iter()
+        .zip(denials)
+        .zip(entropy.chunks_exact(3))
+    {
         if duplicates.contains(&topic.name) || topic.name == CLUSTER_METADATA {
             continue;
         }
+
         if let Some(code) = denial {
-            topics.push(failed_topic(&topic.name, &ApiError::new(code, "Authorization failed.")));
+            topics.push(failed_topic(
+                &topic.name,
+                &ApiError::new(code, "Authorization failed."),
+            ));
             continue;
         }
+
         let id = fresh_id(image, &mut ids, entropy[0], entropy[1]);
-        topics.push(match create_topic(image, settings, quota, topic, id, entropy[2]) {
-            Ok((records, result)) => {
-                decision.records.extend(records);
-                visible_part(access, result)
-            }
-            Err(error) => failed_topic(&topic.name, &error),
-        });
+        topics.push(
+            match create_topic(image, settings, quota, topic, id, entropy[2]) {
+                Ok((records, result)) => {
+                    decision.records.extend(records);
+                    visible_part(access, result)
+                }
+                Err(error) => failed_topic(&topic.name, &error),
+            },
+        );
     }
+
     let duplicate = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
     topics.extend(duplicates.iter().map(|name| failed_topic(name, &duplicate)));
-    let asks_for_metadata = request.topics.iter().any(|topic| topic.name == CLUSTER_METADATA);
+    let asks_for_metadata = request
+        .topics
+        .iter()
+        .any(|topic| topic.name == CLUSTER_METADATA);
+
     if asks_for_metadata && !duplicates.contains(CLUSTER_METADATA) {
         let message = format!("Creation of internal topic {CLUSTER_METADATA} is prohibited.");
         let error = ApiError::new(ErrorCode::InvalidRequest, message);
         topics.push(failed_topic(&Str::from(CLUSTER_METADATA), &error));
     }
+
     if request.validate_only {
         decision = Decision::nothing();
     }
+
     let throttle_time_ms = quota.throttle_time_ms();
-    (decision, CreateTopicsResponse { topics, throttle_time_ms, ..Default::default() })
+    (
+        decision,
+        CreateTopicsResponse {
+            topics,
+            throttle_time_ms,
+            ..Default::default()
+        },
+    )
 }
 
 /// Leaves out the configuration of a new topic, unless the client may describe it (KIP-525).
 fn visible_part(access: &Access, result: CreatableTopicResult) -> CreatableTopicResult {
-    if access.allows(Operation::DescribeConfigs, ResourceType::Topic, &result.name) {
+    if access.allows(
+        Operation::DescribeConfigs,
+        ResourceType::Topic,
+        &result.name,
+    ) {
         return result;
     }
+
     CreatableTopicResult {
         topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code(),
         num_partitions: -1,
@@ -123,7 +178,10 @@ pub(crate) fn failed_topic(name: &Str, error: &ApiError) -> CreatableTopicResult
 
 fn duplicate_names(request: &CreateTopicsRequest) -> BTreeSet<Str> {
     let mut seen = BTreeSet::new();
-    let again = request.topics.iter().filter(|topic| !seen.insert(&topic.name));
+    let again = request
+        .topics
+        .iter()
+        .filter(|topic| !seen.insert(&topic.name));
     again.map(|topic| topic.name.clone()).collect()
 }
 
@@ -149,12 +207,19 @@ fn create_topic(
     let overrides = check_overrides(settings, topic)?;
     let mut partitions = new_partitions(image, settings, topic, seed)?;
     quota.take(partitions.len())?;
-    let min_insync_replicas = overrides.get(MIN_INSYNC_REPLICAS).and_then(|value| value.trim().parse().ok());
-    let min_insync_replicas = min_insync_replicas.unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
+
+    let min_insync_replicas = overrides
+        .get(MIN_INSYNC_REPLICAS)
+        .and_then(|value| value.trim().parse().ok());
+    let min_insync_replicas =
+        min_insync_replicas.unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
     fill_elr(image, min_insync_replicas, &mut partitions);
     always!(!partitions.is_empty(), "a topic has partitions");
     let records = records_of(image, &name, id, &overrides, &partitions);
-    let effective = settings.rules.effective_topic(&overrides, image.cluster_overrides());
+
+    let effective = settings
+        .rules
+        .effective_topic(&overrides, image.cluster_overrides());
     let configs = effective.into_iter().map(|entry| CreatableTopicConfigs {
         name: Str::from(entry.name),
         value: entry.value.filter(|_| !entry.sensitive).map(Str::from),
@@ -163,6 +228,7 @@ fn create_topic(
         is_sensitive: entry.sensitive,
         ..Default::default()
     });
+
     let result = CreatableTopicResult {
         name: Str::from(&name),
         topic_id: id,
@@ -178,14 +244,20 @@ fn create_topic(
 
 fn check_name(image: &Image, name: &str) -> Result<TopicName, ApiError> {
     let legal = check_topic_name(name)?;
+
     // Kafka checks for the same name first, because the name also collides with itself
     if image.topic(name).is_some() {
-        return Err(ApiError::new(ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
+        return Err(ApiError::new(
+            ErrorCode::TopicAlreadyExists,
+            format!("Topic '{name}' already exists."),
+        ));
     }
+
     if let Some(other) = image.metric_collision(name) {
         let message = format!("Topic '{name}' collides with existing topic: {other}");
         return Err(ApiError::new(ErrorCode::InvalidTopicException, message));
     }
+
     Ok(legal)
 }
 
@@ -201,12 +273,18 @@ fn check_overrides(
         .map(|config| config.name.as_str())
         .collect();
     if !nulls.is_empty() {
-        return Err(invalid(format!("Null value not supported for topic configs: {}", nulls.join(","))));
+        return Err(invalid(format!(
+            "Null value not supported for topic configs: {}",
+            nulls.join(",")
+        )));
     }
-    let set = topic
-        .configs
-        .iter()
-        .filter_map(|config| config.value.as_ref().map(|value| (config.name.to_string(), value.to_string())));
+
+    let set = topic.configs.iter().filter_map(|config| {
+        config
+            .value
+            .as_ref()
+            .map(|value| (config.name.to_string(), value.to_string()))
+    });
     let overrides: BTreeMap<String, String> = set.collect();
     overrides.values().try_for_each(|value| check_size(value))?;
     settings.rules.check_topic(&overrides).map_err(invalid)?;
@@ -221,7 +299,12 @@ fn records_of(
     overrides: &BTreeMap<String, String>,
     partitions: &[Partition],
 ) -> Vec<MetadataRecord> {
-    let topic = TopicRecord { name: Str::from(name), topic_id: id, ..Default::default() };
+    let topic = TopicRecord {
+        name: Str::from(name),
+        topic_id: id,
+        ..Default::default()
+    };
+
     let mut records = vec![MetadataRecord::Topic(topic)];
     records.extend(overrides.iter().map(|(key, value)| {
         MetadataRecord::Config(ConfigRecord {
@@ -232,15 +315,19 @@ fn records_of(
             ..Default::default()
         })
     }));
+
     // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966)
     if overrides.contains_key(MIN_INSYNC_REPLICAS) && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
-        let clear = ClearElrRecord { topic_name: Str::from(name), ..Default::default() };
+        let clear = ClearElrRecord {
+            topic_name: Str::from(name),
+            ..Default::default()
+        };
         records.push(MetadataRecord::ClearElr(clear));
     }
+
     let partitions = (0..).zip(partitions);
-    records.extend(
-        partitions
-            .map(|(index, partition)| MetadataRecord::Partition(partition_record(id, index, partition))),
-    );
+    records.extend(partitions.map(|(index, partition)| {
+        MetadataRecord::Partition(partition_record(id, index, partition))
+    }));
     records
 }

@@ -35,6 +35,7 @@ pub(crate) fn delete_topics(
     for name in &request.topic_names {
         *names.entry(name.clone()).or_insert(0) += 1;
     }
+
     for topic in &request.topics {
         match &topic.name {
             None if topic.topic_id.is_zero() => responses.push(failure(
@@ -53,18 +54,44 @@ pub(crate) fn delete_topics(
             )),
         }
     }
-    let access = if access.allows_cluster(Operation::Delete) { &Access::OPEN } else { access };
-    let mut deletion = Deletion { image, settings, access, quota, removed: BTreeSet::new() };
+
+    let access = if access.allows_cluster(Operation::Delete) {
+        &Access::OPEN
+    } else {
+        access
+    };
+
+    let mut deletion = Deletion {
+        image,
+        settings,
+        access,
+        quota,
+        removed: BTreeSet::new(),
+    };
+
     // a topic that the request names twice is not deleted, so the names come first
-    let by_name: Vec<_> =
-        names.iter().map(|(name, times)| deletion.by_name(name, *times, &mut ids)).collect();
+    let by_name: Vec<_> = names
+        .iter()
+        .map(|(name, times)| deletion.by_name(name, *times, &mut ids))
+        .collect();
     responses.extend(ids.into_iter().map(|(id, times)| deletion.by_id(id, times)));
     responses.extend(by_name);
+
     let throttle_time_ms = deletion.quota.throttle_time_ms();
-    let record = |topic_id| MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id, ..Default::default() });
+    let record = |topic_id| {
+        MetadataRecord::RemoveTopic(RemoveTopicRecord {
+            topic_id,
+            ..Default::default()
+        })
+    };
+
     (
         Decision::of(deletion.removed.into_iter().map(record).collect()),
-        DeleteTopicsResponse { responses, throttle_time_ms, ..Default::default() },
+        DeleteTopicsResponse {
+            responses,
+            throttle_time_ms,
+            ..Default::default()
+        },
     )
 }
 
@@ -78,15 +105,27 @@ struct Deletion<'a, 'q> {
 
 impl Deletion<'_, '_> {
     /// Takes the topic out of `ids` if it is there as well.
-    fn by_name(&mut self, name: &Str, times: u32, ids: &mut BTreeMap<TopicId, u32>) -> DeletableTopicResult {
+    fn by_name(
+        &mut self,
+        name: &Str,
+        times: u32,
+        ids: &mut BTreeMap<TopicId, u32>,
+    ) -> DeletableTopicResult {
         if times > 1 {
-            return failure(Some(name), TopicId::ZERO, ErrorCode::InvalidRequest, "Duplicate topic name.");
+            return failure(
+                Some(name),
+                TopicId::ZERO,
+                ErrorCode::InvalidRequest,
+                "Duplicate topic name.",
+            );
         }
+
         let checked = self.check(Operation::Describe, name).and_then(|()| {
             let unknown = || ApiError::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_NAME);
             let topic = self.image.topic(name).ok_or_else(unknown)?;
             self.check(Operation::Delete, name).map(|()| topic)
         });
+
         match checked {
             Err(error) => failure(Some(name), TopicId::ZERO, error.code, &error.message),
             Ok(topic) if ids.remove(&topic.id).is_some() => {
@@ -104,35 +143,58 @@ impl Deletion<'_, '_> {
         let Some(topic) = self.image.topic_by_id(id) else {
             return failure(None, id, ErrorCode::UnknownTopicId, UNKNOWN_ID);
         };
+
         let name = Str::from(&topic.name);
         match self.check(Operation::Delete, &name) {
             Ok(()) => self.remove(topic),
             Err(error) => {
-                let is_visible = self.access.allows(Operation::Describe, ResourceType::Topic, &name);
+                let is_visible =
+                    self.access
+                        .allows(Operation::Describe, ResourceType::Topic, &name);
                 failure(is_visible.then_some(&name), id, error.code, &error.message)
             }
         }
     }
 
     fn check(&self, operation: Operation, name: &str) -> Result<(), ApiError> {
-        self.access.check(operation, ResourceType::Topic, name).map_err(denied)
+        self.access
+            .check(operation, ResourceType::Topic, name)
+            .map_err(denied)
     }
 
     fn remove(&mut self, topic: &Topic) -> DeletableTopicResult {
-        let (name, topic_id) = (Str::from(&topic.name), topic.id);
+        let name = Str::from(&topic.name);
+        let topic_id = topic.id;
+
         if !self.settings.delete_topics {
             let message = "Topic deletion is disabled.";
-            return failure(Some(&name), topic_id, ErrorCode::TopicDeletionDisabled, message);
+            return failure(
+                Some(&name),
+                topic_id,
+                ErrorCode::TopicDeletionDisabled,
+                message,
+            );
         }
+
         if let Err(error) = self.quota.take(topic.partitions.len()) {
             return failure(Some(&name), topic_id, error.code, &error.message);
         }
+
         self.removed.insert(topic_id);
-        DeletableTopicResult { name: Some(name), topic_id, ..Default::default() }
+        DeletableTopicResult {
+            name: Some(name),
+            topic_id,
+            ..Default::default()
+        }
     }
 }
 
-fn failure(name: Option<&Str>, topic_id: TopicId, code: ErrorCode, message: &str) -> DeletableTopicResult {
+fn failure(
+    name: Option<&Str>,
+    topic_id: TopicId,
+    code: ErrorCode,
+    message: &str,
+) -> DeletableTopicResult {
     DeletableTopicResult {
         name: name.map(Str::detached),
         topic_id,

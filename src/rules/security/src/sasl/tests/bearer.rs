@@ -35,11 +35,20 @@ impl KeySource for Fixed {
 }
 
 fn fixed(json: &str) -> Arc<Fixed> {
-    Arc::new(Fixed(Arc::new(KeySet::parse(json.as_bytes()).unwrap()), AtomicUsize::new(0)))
+    Arc::new(Fixed(
+        Arc::new(KeySet::parse(json.as_bytes()).unwrap()),
+        AtomicUsize::new(0),
+    ))
 }
 
 fn listener(keys: &Arc<Fixed>, values: &[(&str, &str)]) -> Result<SaslServer, SettingsError> {
-    server(settings("OAUTHBEARER", values), ServerParts { keys: Some(keys.clone()), ..Default::default() })
+    server(
+        settings("OAUTHBEARER", values),
+        ServerParts {
+            keys: Some(keys.clone()),
+            ..Default::default()
+        },
+    )
 }
 
 /// The name and the expiry, or the reason.
@@ -72,20 +81,40 @@ fn changed(mut base: Value, changes: Value) -> Value {
 
 fn token(header: Value, claims: Value) -> String {
     let header = changed(json!({"alg": "EdDSA", "kid": "own"}), header);
-    let claims =
-        changed(json!({"iss": ISSUER.1, "aud": "kafka", "sub": "ann", "iat": 1000, "exp": 2000}), claims);
-    let signed = [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-    format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(own_key().sign(signed.as_bytes())))
+    let claims = changed(
+        json!({"iss": ISSUER.1, "aud": "kafka", "sub": "ann", "iat": 1000, "exp": 2000}),
+        claims,
+    );
+    let signed = [header, claims]
+        .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()))
+        .join(".");
+    format!(
+        "{signed}.{}",
+        BASE64_URL_SAFE_NO_PAD.encode(own_key().sign(signed.as_bytes()))
+    )
 }
 
 #[test]
 fn the_message_of_rfc_7628_is_read() {
     let message = "n,a=user@example.com,\x01host=server.example.com\x01port=143\x01\
                    auth=Bearer vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==\x01\x01";
-    let expected = (Some("user@example.com".to_owned()), "vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==");
+    let expected = (
+        Some("user@example.com".to_owned()),
+        "vF9dft4qmTc2Nvb3RlckBhbHRhdmlzdGEuY29tCg==",
+    );
     assert_eq!(parse_first_message(message.as_bytes()), Some(expected));
-    for (from, to) in [("Bearer", "Basic"), ("auth=", "other="), ("\x01\x01", "\x01"), ("n,a", "p=x,a")] {
-        assert_eq!(parse_first_message(message.replace(from, to).as_bytes()), None, "{to}");
+
+    for (from, to) in [
+        ("Bearer", "Basic"),
+        ("auth=", "other="),
+        ("\x01\x01", "\x01"),
+        ("n,a", "p=x,a"),
+    ] {
+        assert_eq!(
+            parse_first_message(message.replace(from, to).as_bytes()),
+            None,
+            "{to}"
+        );
     }
 }
 
@@ -94,22 +123,33 @@ fn the_signature_of_rfc_8037_is_accepted() {
     let keys = fixed(
         r#"{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#,
     );
-    let signature =
-        decode("hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg")
-            .unwrap();
+    let signature = decode(
+        "hgyY0il_MGCjP0JzlnLWG1PPOt7-09PGcvMg3AIbQR6dWbhijcNR4ki4iylGjg5BhVsPt9g7sVvpAr_MuM0KAg",
+    )
+    .unwrap();
     let signed = b"eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc";
-    assert!(keys.0.verify(None, Algorithm::from_name("EdDSA").unwrap(), signed, &signature));
+    assert!(keys.0.verify(
+        None,
+        Algorithm::from_name("EdDSA").unwrap(),
+        signed,
+        &signature
+    ));
 }
 
 #[test]
 fn every_algorithm_accepts_the_signature_of_openssl_and_no_other_claims() {
     let server = listener(&fixed(SIGNED_BY_OPENSSL), &[URL, ISSUER, AUDIENCE]).unwrap();
     let file: Value = serde_json::from_str(SIGNED_BY_OPENSSL).unwrap();
-    let (tokens, other) = (file["tokens"].as_array().unwrap(), token(json!({}), json!({"sub": "admin"})));
+    let tokens = file["tokens"].as_array().unwrap();
+    let other = token(json!({}), json!({"sub": "admin"}));
     assert_eq!(tokens.len(), 8);
+
     for token in tokens.iter().map(|token| token.as_str().unwrap()) {
         assert_eq!(outcome(&server, token), "User:ann until 2000000");
-        let forged = token.replace(token.split('.').nth(1).unwrap(), other.split('.').nth(1).unwrap());
+        let forged = token.replace(
+            token.split('.').nth(1).unwrap(),
+            other.split('.').nth(1).unwrap(),
+        );
         assert_eq!(outcome(&server, &forged), "the token's signature is wrong");
     }
 }
@@ -118,7 +158,10 @@ fn every_algorithm_accepts_the_signature_of_openssl_and_no_other_claims() {
 fn claims_are_checked_with_the_skew() {
     let server = listener(&own_keys(json!({})), &[URL, ISSUER, AUDIENCE]).unwrap();
     for (claims, expected) in [
-        (json!({"aud": ["x", "other"], "sub": " bob ", "exp": 2000.5}), "User:bob until 2000500"),
+        (
+            json!({"aud": ["x", "other"], "sub": " bob ", "exp": 2000.5}),
+            "User:bob until 2000500",
+        ),
         (json!({"exp": 1471}), "User:ann until 1501000"),
         (json!({"exp": 1470}), "expired 30 s ago"),
         (json!({"exp": null}), "no `exp`"),
@@ -136,9 +179,24 @@ fn claims_are_checked_with_the_skew() {
         let outcome = outcome(&server, &token(json!({}), claims.clone()));
         assert!(outcome.contains(expected), "{claims}: {outcome}");
     }
-    let by_email =
-        listener(&own_keys(json!({})), &[URL, ISSUER, AUDIENCE, ("oauthbearer.sub.claim.name", "email")]);
-    assert!(outcome(&by_email.unwrap(), &token(json!({}), json!({"email": "a@b"}))).starts_with("User:a@b "));
+
+    let by_email = listener(
+        &own_keys(json!({})),
+        &[
+            URL,
+            ISSUER,
+            AUDIENCE,
+            ("oauthbearer.sub.claim.name", "email"),
+        ],
+    );
+
+    assert!(
+        outcome(
+            &by_email.unwrap(),
+            &token(json!({}), json!({"email": "a@b"}))
+        )
+        .starts_with("User:a@b ")
+    );
 }
 
 #[test]
@@ -154,7 +212,12 @@ fn the_header_cannot_choose_a_weaker_check() {
     assert_eq!(keys.1.load(Ordering::Relaxed), 0);
     assert!(with(json!({"kid": "new"})).contains("no key `new`"));
     assert_eq!(keys.1.load(Ordering::Relaxed), 1);
-    for restriction in [json!({"use": "enc"}), json!({"key_ops": ["encrypt"]}), json!({"alg": "RS256"})] {
+
+    for restriction in [
+        json!({"use": "enc"}),
+        json!({"key_ops": ["encrypt"]}),
+        json!({"alg": "RS256"}),
+    ] {
         let server = listener(&own_keys(restriction), &[URL, ISSUER, AUDIENCE]).unwrap();
         assert!(!outcome(&server, &token(json!({}), json!({}))).starts_with("User:"));
     }
@@ -165,16 +228,32 @@ fn unsecured_tokens_need_a_listener_without_a_key_set() {
     let jaas = "OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=ann unsecuredLoginListClaim_scope=\"|a|b\" \
                 unsecuredLoginLifetimeSeconds=60 unsecuredLoginExtension_trace=1 unsecuredValidatorRequiredScope=";
     let client = SaslClient::new(&with_jaas("OAUTHBEARER", &format!("{jaas}b"))).unwrap();
-    let open =
-        |scope| server(with_jaas("OAUTHBEARER", &format!("{jaas}{scope}")), ServerParts::default()).unwrap();
+
+    let open = |scope| {
+        server(
+            with_jaas("OAUTHBEARER", &format!("{jaas}{scope}")),
+            ServerParts::default(),
+        )
+        .unwrap()
+    };
     assert!(open("b").warnings()[0].contains("any client can log in under any name"));
-    assert_eq!(log_in(&client, &open("b"), &NoCredentials).unwrap().1, Some(Timestamp(1_560_000)));
+    assert_eq!(
+        log_in(&client, &open("b"), &NoCredentials).unwrap().1,
+        Some(Timestamp(1_560_000))
+    );
+
     let lacking = log_in(&client, &open("c"), &NoCredentials).unwrap_err();
-    assert_eq!(lacking.message.unwrap(), r#"{"status":"insufficient_scope", "scope":"[c]"}"#);
+    assert_eq!(
+        lacking.message.unwrap(),
+        r#"{"status":"insufficient_scope", "scope":"[c]"}"#
+    );
     assert!(outcome(&open("b"), &token(json!({}), json!({}))).contains("the token is signed"));
-    let closed =
-        listener(&own_keys(json!({})), &[URL, ISSUER, AUDIENCE, ("jaas.config", &format!("{jaas}b"))])
-            .unwrap();
+
+    let closed = listener(
+        &own_keys(json!({})),
+        &[URL, ISSUER, AUDIENCE, ("jaas.config", &format!("{jaas}b"))],
+    )
+    .unwrap();
     assert!(closed.warnings().is_empty() && log_in(&client, &closed, &NoCredentials).is_err());
 }
 
@@ -183,6 +262,7 @@ fn a_forgotten_setting_does_not_open_the_listener() {
     let keys = own_keys(json!({}));
     let error = |values: &[(&str, &str)]| listener(&keys, values).unwrap_err().0;
     let module = ("jaas.config", "OAuthBearerLoginModule required;");
+
     for package in [
         "",
         "org.apache.kafka.common.security.oauthbearer.",
@@ -193,11 +273,21 @@ fn a_forgotten_setting_does_not_open_the_listener() {
         assert!(error(&[module, handler]).contains("cannot be checked without"));
         assert!(listener(&keys, &[module, handler, URL, ISSUER, AUDIENCE]).is_ok());
     }
+
     assert!(error(&[]).contains("set sasl.oauthbearer.jwks.endpoint.url"));
     assert!(error(&[module, ISSUER]).contains("cannot be checked without"));
     assert!(error(&[URL, ISSUER]).contains("set sasl.oauthbearer.expected.audience"));
     assert!(error(&[URL, AUDIENCE]).contains("set sasl.oauthbearer.expected.issuer"));
-    let waived = listener(&keys, &[URL, ISSUER, ("oauthbearer.allow.unverified.audience", "true")]).unwrap();
+
+    let waived = listener(
+        &keys,
+        &[
+            URL,
+            ISSUER,
+            ("oauthbearer.allow.unverified.audience", "true"),
+        ],
+    )
+    .unwrap();
     assert!(waived.warnings()[0].contains("any audience"));
     assert!(outcome(&waived, &token(json!({}), json!({"aud": "x"}))).starts_with("User:ann"));
 }

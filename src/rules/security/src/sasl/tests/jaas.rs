@@ -31,7 +31,11 @@ fn pasted_forms_are_accepted() {
         r#"org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="a#b";"#,
         "\u{feff}Client { a.Digest required password=\"no\"; };\nKafkaClient {\n M required username=ann password=\"a#b\"\n}",
     ] {
-        assert_eq!(sent(&text.replace("M ", &format!("{MODULE} "))).as_deref(), Ok("ann:a#b"), "{text}");
+        assert_eq!(
+            sent(&text.replace("M ", &format!("{MODULE} "))).as_deref(),
+            Ok("ann:a#b"),
+            "{text}"
+        );
     }
 }
 
@@ -42,13 +46,22 @@ fn errors_give_a_place_and_no_secret() {
             "M required\n username=ann password=\"hunter2",
             "does not end on its line starts at line 2, column 24",
         ),
-        ("M required username=ann password=my hunter2;", "expected a login module"),
-        ("M required username=ann password=\"my\"hunter2\";", "expected a login module"),
+        (
+            "M required username=ann password=my hunter2;",
+            "expected a login module",
+        ),
+        (
+            "M required username=ann password=\"my\"hunter2\";",
+            "expected a login module",
+        ),
         ("M required username=hunter2 password=;", "expected a value"),
         ("M required password=hunter2 /*", "comment without an end"),
         ("KafkaClient { M required password=hunter2;", "expected `}`"),
         ("M required password=hunter2;", "username=\"NAME\""),
-        ("KafkaServer { M required username=a password=hunter2; };", "section KafkaClient"),
+        (
+            "KafkaServer { M required username=a password=hunter2; };",
+            "section KafkaClient",
+        ),
         (
             "com.sun.security.auth.module.Krb5LoginModule required password=hunter2;",
             "has com.sun.security.auth.module.Krb5LoginModule",
@@ -59,7 +72,10 @@ fn errors_give_a_place_and_no_secret() {
         ),
     ] {
         let error = sent(&text.replace("M ", &format!("{MODULE} "))).unwrap_err();
-        assert!(error.contains(expected) && !error.contains("hunter2"), "{text}: {error}");
+        assert!(
+            error.contains(expected) && !error.contains("hunter2"),
+            "{text}: {error}"
+        );
     }
 }
 
@@ -69,10 +85,16 @@ fn a_listener_takes_its_own_section_before_the_general_one() {
         "KafkaServer {{ ScramLoginModule required username=s password=s; {MODULE} required username=all password=x user_all=x; }};\n\
          outside.KafkaServer {{ {MODULE} required username=out password=x user_out=x; }};"
     );
+
     let settings = [with_jaas("PLAIN", &file)];
     let works = |client: &str, listener: &str| {
         let server = SaslServer::new(listener, &settings, ServerParts::default()).unwrap();
-        log_in(&SaslClient::of_listener(&settings[0], client).unwrap(), &server, &NoCredentials).is_ok()
+        log_in(
+            &SaslClient::of_listener(&settings[0], client).unwrap(),
+            &server,
+            &NoCredentials,
+        )
+        .is_ok()
     };
     assert!(works("OUTSIDE", "OUTSIDE") && works("INSIDE", "INSIDE"));
     assert!(!works("OUTSIDE", "INSIDE") && !works("INSIDE", "OUTSIDE"));
@@ -88,7 +110,12 @@ fn unusable_listeners_are_refused_with_the_key_to_change() {
         error(settings("SCRAM-SHA-256", &custom))
             .contains("sasl.server.callback.handler.class is com.example.Ldap")
     );
-    let no_users = server(with_jaas("PLAIN", "PlainLoginModule required;"), ServerParts::default()).unwrap();
+
+    let no_users = server(
+        with_jaas("PLAIN", "PlainLoginModule required;"),
+        ServerParts::default(),
+    )
+    .unwrap();
     assert!(no_users.warnings()[0].contains("every login fails"));
 }
 

@@ -15,8 +15,15 @@ use super::*;
 const NOW: Timestamp = Timestamp(1_500_000);
 
 fn settings(mechanism: &str, values: &[(&str, &str)]) -> SaslSettings {
-    let values = values.iter().map(|(key, value)| (format!("sasl.{key}"), (*value).to_owned())).collect();
-    SaslSettings { mechanism: mechanism.to_owned(), values, ..Default::default() }
+    let values = values
+        .iter()
+        .map(|(key, value)| (format!("sasl.{key}"), (*value).to_owned()))
+        .collect();
+    SaslSettings {
+        mechanism: mechanism.to_owned(),
+        values,
+        ..Default::default()
+    }
 }
 
 fn with_jaas(mechanism: &str, jaas: &str) -> SaslSettings {
@@ -40,7 +47,9 @@ fn log_in(
     server: &SaslServer,
     credentials: &dyn Credentials,
 ) -> Result<(crate::Identity, Option<Timestamp>), Failure> {
-    let mut exchange = server.start(client.mechanism().name(), [1, 2, 3, 4]).unwrap();
+    let mut exchange = server
+        .start(client.mechanism().name(), [1, 2, 3, 4])
+        .unwrap();
     let (mut own, mut message) = ready(client.start(NOW, [5, 6, 7, 8])).unwrap();
     loop {
         ready(exchange.prepare(&message));
@@ -49,7 +58,11 @@ fn log_in(
                 ClientStep::Send(next) => message = next,
                 ClientStep::Done => panic!("the client ended before the server"),
             },
-            ServerStep::Done { reply, identity, expires } => {
+            ServerStep::Done {
+                reply,
+                identity,
+                expires,
+            } => {
                 assert_eq!(own.step(&reply), Ok(ClientStep::Done));
                 return Ok((identity, expires));
             }

@@ -30,7 +30,12 @@ struct Stored(&'static str, ScramMechanism, ScramCredential, Timestamp);
 impl Stored {
     fn new(user: &'static str, mechanism: ScramMechanism) -> Stored {
         let salt = BASE64_STANDARD.decode(SALT).unwrap().into();
-        Stored(user, mechanism, ScramCredential::from_password(mechanism, "pencil", salt, 4096), NOW)
+        Stored(
+            user,
+            mechanism,
+            ScramCredential::from_password(mechanism, "pencil", salt, 4096),
+            NOW,
+        )
     }
 }
 
@@ -40,8 +45,12 @@ impl Credentials for Stored {
     }
 
     fn token(&self, id: &str) -> Option<DelegationToken> {
-        let (owner, requester, renewers) = (Principal::user("owner"), Principal::user("other"), Vec::new());
-        let (issued, max, expires) = (Timestamp(0), Timestamp(i64::MAX), self.3);
+        let owner = Principal::user("owner");
+        let requester = Principal::user("other");
+        let renewers = Vec::new();
+        let issued = Timestamp(0);
+        let max = Timestamp(i64::MAX);
+        let expires = self.3;
         (id == "id").then(|| DelegationToken {
             id: id.to_owned(),
             owner,
@@ -55,21 +64,32 @@ impl Credentials for Stored {
 }
 
 fn scram(mechanism: ScramMechanism, salt_seed: &str) -> SaslServer {
-    let parts =
-        ServerParts { token_key: Some(TokenKey::new("key")), salt_seed: salt_seed.to_owned(), keys: None };
+    let parts = ServerParts {
+        token_key: Some(TokenKey::new("key")),
+        salt_seed: salt_seed.to_owned(),
+        keys: None,
+    };
     server(settings(mechanism.name(), &[]), parts).unwrap()
 }
 
 fn rfc_client() -> ScramClient {
-    let login =
-        ScramLogin { mechanism: SHA256, user: "user".into(), password: "pencil".into(), is_token: false };
+    let login = ScramLogin {
+        mechanism: SHA256,
+        user: "user".into(),
+        password: "pencil".into(),
+        is_token: false,
+    };
     let (client, first) = ScramClient::start(Arc::new(login), CLIENT_NONCE.to_owned());
     assert_eq!(first, MESSAGES[0].as_bytes());
     client
 }
 
 fn challenged_rfc_server(stored: &Stored) -> ScramServer {
-    let mut server = ScramServer::new(SHA256, Arc::new(ScramKeys::new("", None)), SERVER_NONCE.to_owned());
+    let mut server = ScramServer::new(
+        SHA256,
+        Arc::new(ScramKeys::new("", None)),
+        SERVER_NONCE.to_owned(),
+    );
     assert_eq!(
         server.step(MESSAGES[0].as_bytes(), stored, NOW),
         Ok(ServerStep::Challenge(MESSAGES[1].into()))
@@ -81,12 +101,26 @@ fn challenged_rfc_server(stored: &Stored) -> ScramServer {
 fn both_sides_follow_the_example_of_rfc_7677() {
     let stored = Stored::new("user", SHA256);
     let identity = Identity::of(Principal::user("user"));
-    let done = ServerStep::Done { reply: MESSAGES[3].into(), identity, expires: None };
-    assert_eq!(challenged_rfc_server(&stored).step(MESSAGES[2].as_bytes(), &stored, NOW), Ok(done));
+    let done = ServerStep::Done {
+        reply: MESSAGES[3].into(),
+        identity,
+        expires: None,
+    };
+    assert_eq!(
+        challenged_rfc_server(&stored).step(MESSAGES[2].as_bytes(), &stored, NOW),
+        Ok(done)
+    );
+
     let mut client = rfc_client();
-    assert_eq!(client.step(MESSAGES[1].as_bytes()), Ok(ClientStep::Send(MESSAGES[2].into())));
+    assert_eq!(
+        client.step(MESSAGES[1].as_bytes()),
+        Ok(ClientStep::Send(MESSAGES[2].into()))
+    );
     assert!(
-        client.step(MESSAGES[3].replace("v=6", "v=7").as_bytes()).unwrap_err().contains("could not prove")
+        client
+            .step(MESSAGES[3].replace("v=6", "v=7").as_bytes())
+            .unwrap_err()
+            .contains("could not prove")
     );
     assert_eq!(client.step(MESSAGES[3].as_bytes()), Ok(ClientStep::Done));
 }
@@ -101,8 +135,11 @@ fn a_changed_final_message_is_refused() {
         ("$k0", "$k1", "another nonce"),
         (",p=", ",q=", "malformed"),
     ] {
-        let failure =
-            challenged_rfc_server(&stored).step(MESSAGES[2].replace(from, to).as_bytes(), &stored, NOW);
+        let failure = challenged_rfc_server(&stored).step(
+            MESSAGES[2].replace(from, to).as_bytes(),
+            &stored,
+            NOW,
+        );
         assert!(failure.unwrap_err().reason.contains(reason), "{to}");
     }
 }
@@ -116,7 +153,10 @@ fn the_client_refuses_foreign_nonces_and_iterations_beyond_the_limits() {
         (SERVER_NONCE, "", "nonce"),
     ] {
         assert!(
-            rfc_client().step(MESSAGES[1].replace(from, to).as_bytes()).unwrap_err().contains(reason),
+            rfc_client()
+                .step(MESSAGES[1].replace(from, to).as_bytes())
+                .unwrap_err()
+                .contains(reason),
             "{to}"
         );
     }
@@ -125,26 +165,48 @@ fn the_client_refuses_foreign_nonces_and_iterations_beyond_the_limits() {
 #[test]
 fn an_unknown_user_fails_like_a_wrong_password() {
     for mechanism in ScramMechanism::ALL {
-        let (mut stored, server) = (Stored::new("a,b=2C", mechanism), scram(mechanism, "seed"));
+        let mut stored = Stored::new("a,b=2C", mechanism);
+        let server = scram(mechanism, "seed");
         let attempt = |user, password, stored: &Stored| {
-            log_in(&SaslClient::with_password(Mechanism::Scram(mechanism), user, password), &server, stored)
+            log_in(
+                &SaslClient::with_password(Mechanism::Scram(mechanism), user, password),
+                &server,
+                stored,
+            )
         };
-        assert_eq!(attempt("a,b=2C", "pencil", &stored), Ok((Identity::of(Principal::user("a,b=2C")), None)));
-        let (wrong, unknown) =
-            (attempt("a,b=2C", "pen", &stored).unwrap_err(), attempt("x\ny", "pencil", &stored).unwrap_err());
-        assert_eq!((wrong.message, unknown.message, unknown.user.as_deref()), (None, None, Some("x?y")));
+
+        assert_eq!(
+            attempt("a,b=2C", "pencil", &stored),
+            Ok((Identity::of(Principal::user("a,b=2C")), None))
+        );
+
+        let wrong = attempt("a,b=2C", "pen", &stored).unwrap_err();
+        let unknown = attempt("x\ny", "pencil", &stored).unwrap_err();
+        assert_eq!(
+            (wrong.message, unknown.message, unknown.user.as_deref()),
+            (None, None, Some("x?y"))
+        );
         assert_ne!(wrong.reason, unknown.reason);
         stored.2.iterations = 4095;
-        assert!(attempt("a,b=2C", "pencil", &stored).unwrap_err().reason.contains("too few iterations"));
+        assert!(
+            attempt("a,b=2C", "pencil", &stored)
+                .unwrap_err()
+                .reason
+                .contains("too few iterations")
+        );
     }
 }
 
 #[test]
 fn the_salt_of_an_unknown_user_is_stable_and_looks_real() {
     let salt = |seed, user: &str, random| {
-        let mut exchange = scram(SHA256, seed).start(SHA256.name(), [random; 4]).unwrap();
+        let mut exchange = scram(SHA256, seed)
+            .start(SHA256.name(), [random; 4])
+            .unwrap();
         let step = exchange.step(format!("n,,n={user},r=x").as_bytes(), &NoCredentials, NOW);
-        let ServerStep::Challenge(challenge) = step else { panic!("{step:?}") };
+        let ServerStep::Challenge(challenge) = step else {
+            panic!("{step:?}")
+        };
         ServerFirst::parse(&challenge).unwrap().salt
     };
     let first = salt("seed", "ann", 1);
@@ -156,19 +218,42 @@ fn the_salt_of_an_unknown_user_is_stable_and_looks_real() {
 
 #[test]
 fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
-    let (mut stored, server) = (Stored::new("user", SHA256), scram(SHA256, ""));
+    let mut stored = Stored::new("user", SHA256);
+    let server = scram(SHA256, "");
     let attempt = |id: &str, password: &str, is_token: bool, stored: &Stored| {
-        let jaas =
-            format!("ScramLoginModule required username={id} password=\"{password}\" tokenauth={is_token};");
-        log_in(&SaslClient::new(&with_jaas(SHA256.name(), &jaas)).unwrap(), &server, stored)
+        let jaas = format!(
+            "ScramLoginModule required username={id} password=\"{password}\" tokenauth={is_token};"
+        );
+        log_in(
+            &SaslClient::new(&with_jaas(SHA256.name(), &jaas)).unwrap(),
+            &server,
+            stored,
+        )
     };
+
     let password = TokenKey::new("key").password("id");
-    let owner = Identity { principal: Principal::user("owner"), is_token: true };
-    assert_eq!(attempt("id", &password, true, &stored), Ok((owner, Some(NOW))));
+    let owner = Identity {
+        principal: Principal::user("owner"),
+        is_token: true,
+    };
+    assert_eq!(
+        attempt("id", &password, true, &stored),
+        Ok((owner, Some(NOW)))
+    );
     assert!(attempt("id", &password, false, &stored).is_err());
     assert!(attempt("user", "pencil", true, &stored).is_err());
     assert!(attempt("id", &TokenKey::new("other").password("id"), true, &stored).is_err());
-    assert!(attempt("gone", &TokenKey::new("key").password("gone"), true, &stored).is_err());
+
+    assert!(
+        attempt(
+            "gone",
+            &TokenKey::new("key").password("gone"),
+            true,
+            &stored
+        )
+        .is_err()
+    );
+
     stored.3 = Timestamp(NOW.get() - 1);
     assert_eq!(
         attempt("id", &password, true, &stored).unwrap_err().reason,
@@ -179,7 +264,8 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
 #[test]
 fn the_secret_of_a_token_is_hmac_sha_512() {
     // RFC 4231, section 4.3
-    let (key, id) = (TokenKey::new("Jefe"), "what do ya want for nothing?");
+    let key = TokenKey::new("Jefe");
+    let id = "what do ya want for nothing?";
     assert_eq!(key.hmac(id)[..8], 0x164b_7a7b_fcf8_19e2_u64.to_be_bytes());
     assert!(key.matches(id, &key.hmac(id)) && !key.matches(id, &key.hmac(id)[..63]));
 }
@@ -197,13 +283,19 @@ fn plain_checks_the_users_of_the_jaas_text() {
         ServerStep::Failed(failure) => failure.message.unwrap(),
         other => panic!("{other:?}"),
     };
+
     // the examples of RFC 4616, section 4
     assert_eq!(answer("\0tim\0tanstaaftanstaaf"), "User:tim");
     assert!(answer("Ursel\0Kurt\0xipj3plmq").contains("authorization id"));
     assert_eq!(answer("Kurt\0Kurt\0xipj3plmq"), "User:Kurt");
+
     for wrong in ["\0tim\0xipj3plmq", "\0own\0x", "\0Tim\0tanstaaftanstaaf"] {
-        assert_eq!(answer(wrong), "Authentication failed: Invalid username or password");
+        assert_eq!(
+            answer(wrong),
+            "Authentication failed: Invalid username or password"
+        );
     }
+
     assert!(answer("\0unknown\0").contains("password not specified"));
     assert!(answer("\0tim\0tanstaaftanstaaf\0").contains("got 4"));
     assert!(server.start("SCRAM-SHA-256", [0; 4]).is_none());
@@ -213,9 +305,21 @@ fn plain_checks_the_users_of_the_jaas_text() {
 fn add_scram_gives_the_same_credential_for_a_password_and_its_salted_form() {
     let record = |text: &str| text.parse::<AddScram>().unwrap().to_record(|| 1);
     let expected = Stored::new("user", SHA256).2.to_record("user", SHA256);
-    assert_eq!(record(&format!("SCRAM-SHA-256=[name=user,salt=\"{SALT}\",password=pencil]")), expected);
+    assert_eq!(
+        record(&format!(
+            "SCRAM-SHA-256=[name=user,salt=\"{SALT}\",password=pencil]"
+        )),
+        expected
+    );
+
     let salted = BASE64_STANDARD.encode(SHA256.salted_password("pencil", &expected.salt, 4096));
-    assert_eq!(record(&format!("SCRAM-SHA-256=[name=user,saltedpassword={salted},salt={SALT}]")), expected);
+    assert_eq!(
+        record(&format!(
+            "SCRAM-SHA-256=[name=user,saltedpassword={salted},salt={SALT}]"
+        )),
+        expected
+    );
+
     let other = record("SCRAM-SHA-512=[password=\"a,b=]\",iterations=4097,name=\"ann\"]");
     let credential =
         ScramCredential::from_password(ScramMechanism::Sha512, "a,b=]", other.salt.clone(), 4097);
@@ -232,10 +336,17 @@ fn errors_of_add_scram_show_no_password() {
         "name=a,salt=c2FsdA==,saltedpassword=",
         "name=a",
     ] {
-        let error = format!("SCRAM-SHA-256=[{list}]").parse::<AddScram>().unwrap_err();
+        let error = format!("SCRAM-SHA-256=[{list}]")
+            .parse::<AddScram>()
+            .unwrap_err();
         assert!(!error.contains("hunter2"), "{error}");
     }
-    assert!("SCRAM-SHA-1=[name=a,password=b]".parse::<AddScram>().is_err());
+
+    assert!(
+        "SCRAM-SHA-1=[name=a,password=b]"
+            .parse::<AddScram>()
+            .is_err()
+    );
 }
 
 proptest! {

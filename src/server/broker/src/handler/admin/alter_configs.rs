@@ -27,8 +27,12 @@ pub async fn handle_incremental(broker: &Arc<Broker>, request: Request) -> Reply
 }
 
 async fn forward(broker: &Broker, request: &Request, wanted: ControllerRequest) -> ReplyFuture {
-    let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
+    let unreachable = ApiError::new(
+        ErrorCode::NotController,
+        "No active controller could be reached.",
+    );
     let otherwise = wanted.error_reply(&unreachable);
+
     // the requests have no timeout, and their responses no error for a change that this broker does not show yet
     match broker
         .controller
@@ -38,6 +42,9 @@ async fn forward(broker: &Broker, request: &Request, wanted: ControllerRequest) 
     {
         ControllerReply::ReplaceConfigs(response) => Reply::of(request, &response).ready(),
         ControllerReply::AlterConfigs(response) => Reply::of(request, &response).ready(),
-        _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),
+        _ => Reply::Close {
+            reason: "the controller sent an unexpected reply".to_owned(),
+        }
+        .ready(),
     }
 }

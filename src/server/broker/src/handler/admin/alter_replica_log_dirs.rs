@@ -24,7 +24,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let snapshot = broker.snapshot().await;
     let allowed = access.check_cluster(Operation::Alter);
-    let (mut results, mut seen) = (Vec::new(), BTreeSet::new());
+
+    let mut results = Vec::new();
+    let mut seen = BTreeSet::new();
     for dir in &asked.dirs {
         let to = allowed.and_then(|()| directory(broker, &dir.path));
         for topic in &dir.topics {
@@ -34,6 +36,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 if !seen.insert((topic.name.as_bytes(), *index)) {
                     continue;
                 }
+
                 let moved = match to {
                     Ok(to) => start_move(broker, &snapshot, &topic.name, *index, to).await,
                     Err(code) => Err(code),
@@ -45,23 +48,49 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                     ..Default::default()
                 });
             }
+
             let topic_name = topic.name.detached();
-            results.push(AlterReplicaLogDirTopicResult { topic_name, partitions, ..Default::default() });
+            results.push(AlterReplicaLogDirTopicResult {
+                topic_name,
+                partitions,
+                ..Default::default()
+            });
         }
     }
-    Reply::of(&request, &AlterReplicaLogDirsResponse { results, ..Default::default() }).ready()
+
+    Reply::of(
+        &request,
+        &AlterReplicaLogDirsResponse {
+            results,
+            ..Default::default()
+        },
+    )
+    .ready()
 }
 
 /// The directory that DescribeLogDirs calls `path`.
 fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
     let directories = &broker.directories;
     let is_path = |one: &str| one.trim_end_matches('/') == path.trim_end_matches('/');
-    if directories.offline_at_start().iter().any(|one| is_path(one)) {
+    if directories
+        .offline_at_start()
+        .iter()
+        .any(|one| is_path(one))
+    {
         return Err(ErrorCode::KafkaStorageError);
     }
-    let found = directories.all().iter().find(|one| one.role().partitions && is_path(one.disk().path()));
+
+    let found = directories
+        .all()
+        .iter()
+        .find(|one| one.role().partitions && is_path(one.disk().path()));
+
     let found = found.ok_or(ErrorCode::LogDirNotFound)?;
-    if found.has_failed() { Err(ErrorCode::KafkaStorageError) } else { Ok(found.id()) }
+    if found.has_failed() {
+        Err(ErrorCode::KafkaStorageError)
+    } else {
+        Ok(found.id())
+    }
 }
 
 async fn start_move(
@@ -73,8 +102,15 @@ async fn start_move(
 ) -> Result<(), ErrorCode> {
     let topic = snapshot.topic_named(topic)?;
     let partition = PartitionIndex(index);
-    topic.partition(partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    let id = TopicIdPartition { topic_id: topic.id, partition };
+    topic
+        .partition(partition)
+        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+
+    let id = TopicIdPartition {
+        topic_id: topic.id,
+        partition,
+    };
+
     match snapshot.hosted.get(&id) {
         Some(Hosted::Online(partition)) if partition.directory().has_failed() => {
             Err(ErrorCode::KafkaStorageError)

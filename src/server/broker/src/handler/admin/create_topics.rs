@@ -23,12 +23,28 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     Reply::of(&request, &response).ready()
 }
 
-async fn create(broker: &Broker, from: &Request, request: CreateTopicsRequest) -> CreateTopicsResponse {
+async fn create(
+    broker: &Broker,
+    from: &Request,
+    request: CreateTopicsRequest,
+) -> CreateTopicsResponse {
     let validate_only = request.validate_only;
     let timeout = timeout(request.timeout_ms);
-    let names: Vec<Str> = request.topics.iter().map(|topic| topic.name.clone()).collect();
-    match broker.controller.change_for(from, ControllerRequest::CreateTopics(request), timeout).await {
-        Ok(Changed { reply: ControllerReply::CreateTopics(mut response), is_shown }) => {
+    let names: Vec<Str> = request
+        .topics
+        .iter()
+        .map(|topic| topic.name.clone())
+        .collect();
+
+    match broker
+        .controller
+        .change_for(from, ControllerRequest::CreateTopics(request), timeout)
+        .await
+    {
+        Ok(Changed {
+            reply: ControllerReply::CreateTopics(mut response),
+            is_shown,
+        }) => {
             if !validate_only && !is_shown {
                 mark_late(broker, &mut response).await;
             }
@@ -52,7 +68,8 @@ async fn create(broker: &Broker, from: &Request, request: CreateTopicsRequest) -
 async fn mark_late(broker: &Broker, response: &mut CreateTopicsResponse) {
     let snapshot = broker.snapshot().await;
     for topic in &mut response.topics {
-        if topic.error_code == ErrorCode::None.code() && snapshot.image.topic_by_id(topic.topic_id).is_none()
+        if topic.error_code == ErrorCode::None.code()
+            && snapshot.image.topic_by_id(topic.topic_id).is_none()
         {
             topic.error_code = ErrorCode::RequestTimedOut.code();
         }

@@ -49,8 +49,12 @@ async fn change(broker: &Broker, request: &Request) -> Result<Reply, DecodeError
         ApiKey::RenewDelegationToken => ControllerRequest::RenewToken(request.decode()?),
         _ => ControllerRequest::ExpireToken(request.decode()?),
     };
+
     let reply = if may_ask(&request.connection) {
-        let unreachable = ApiError::new(ErrorCode::RequestTimedOut, "No active controller could be reached.");
+        let unreachable = ApiError::new(
+            ErrorCode::RequestTimedOut,
+            "No active controller could be reached.",
+        );
         let otherwise = wanted.error_reply(&unreachable);
         broker
             .controller
@@ -60,6 +64,7 @@ async fn change(broker: &Broker, request: &Request) -> Result<Reply, DecodeError
     } else {
         not_allowed(&wanted, &request.connection.identity.principal)
     };
+
     Ok(match reply {
         ControllerReply::CreateToken(mut response) => {
             if request.version < REQUESTER_SINCE {
@@ -70,7 +75,9 @@ async fn change(broker: &Broker, request: &Request) -> Result<Reply, DecodeError
         }
         ControllerReply::RenewToken(response) => Reply::of(request, &response),
         ControllerReply::ExpireToken(response) => Reply::of(request, &response),
-        _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() },
+        _ => Reply::Close {
+            reason: "the controller sent an unexpected reply".to_owned(),
+        },
     })
 }
 
@@ -81,11 +88,13 @@ fn not_allowed(wanted: &ControllerRequest, requester: &Principal) -> ControllerR
         (ControllerRequest::CreateToken(asked), ControllerReply::CreateToken(refusal)) => {
             let (requester_type, requester_name) = parts(requester);
             let (principal_type, principal_name) = match &asked.owner_principal_name {
-                Some(name) if !name.is_empty() => {
-                    (asked.owner_principal_type.clone().unwrap_or_default(), name.clone())
-                }
+                Some(name) if !name.is_empty() => (
+                    asked.owner_principal_type.clone().unwrap_or_default(),
+                    name.clone(),
+                ),
                 _ => parts(requester),
             };
+
             ControllerReply::CreateToken(CreateDelegationTokenResponse {
                 principal_type,
                 principal_name,
@@ -98,12 +107,19 @@ fn not_allowed(wanted: &ControllerRequest, requester: &Principal) -> ControllerR
     }
 }
 
-async fn describe(broker: &Broker, access: &Access, request: &Request) -> Result<Reply, DecodeError> {
+async fn describe(
+    broker: &Broker,
+    access: &Access,
+    request: &Request,
+) -> Result<Reply, DecodeError> {
     let asked: DescribeDelegationTokenRequest = request.decode()?;
     let refusal = |code: ErrorCode| {
         Ok(Reply::of(
             request,
-            &DescribeDelegationTokenResponse { error_code: code.code(), ..Default::default() },
+            &DescribeDelegationTokenResponse {
+                error_code: code.code(),
+                ..Default::default()
+            },
         ))
     };
     if !may_ask(&request.connection) {
@@ -112,33 +128,70 @@ async fn describe(broker: &Broker, access: &Access, request: &Request) -> Result
     let Some(secret) = &broker.config.server.security.tokens.secret_key else {
         return refusal(ErrorCode::DelegationTokenAuthDisabled);
     };
+
     let owners: Option<BTreeSet<Principal>> = asked.owners.map(|owners| {
-        owners.iter().map(|owner| Principal::new(&owner.principal_type, &owner.principal_name)).collect()
+        owners
+            .iter()
+            .map(|owner| Principal::new(&owner.principal_type, &owner.principal_name))
+            .collect()
     });
+
     let is_wanted = |token: &DelegationToken| {
-        let mut principals = [&token.owner, &token.requester].into_iter().chain(&token.renewers);
-        owners.as_ref().is_none_or(|owners| principals.any(|principal| owners.contains(principal)))
+        let mut principals = [&token.owner, &token.requester]
+            .into_iter()
+            .chain(&token.renewers);
+        owners
+            .as_ref()
+            .is_none_or(|owners| principals.any(|principal| owners.contains(principal)))
     };
+
     let is_visible = |token: &DelegationToken| {
         token.is_owner_or_renewer(&request.connection.identity.principal)
-            || access.allows(Operation::Describe, ResourceType::DelegationToken, &token.id)
-            || access.allows(Operation::DescribeTokens, ResourceType::User, token.owner.as_str())
+            || access.allows(
+                Operation::Describe,
+                ResourceType::DelegationToken,
+                &token.id,
+            )
+            || access.allows(
+                Operation::DescribeTokens,
+                ResourceType::User,
+                token.owner.as_str(),
+            )
     };
-    let (key, snapshot) = (TokenKey::new(secret.expose()), broker.snapshot().await);
-    let tokens = snapshot.image.tokens().filter(|token| is_wanted(token) && is_visible(token));
-    let tokens = tokens.map(|token| described(token, &key, request.version)).collect();
-    Ok(Reply::of(request, &DescribeDelegationTokenResponse { tokens, ..Default::default() }))
+
+    let key = TokenKey::new(secret.expose());
+    let snapshot = broker.snapshot().await;
+    let tokens = snapshot
+        .image
+        .tokens()
+        .filter(|token| is_wanted(token) && is_visible(token));
+
+    let tokens = tokens
+        .map(|token| described(token, &key, request.version))
+        .collect();
+    Ok(Reply::of(
+        request,
+        &DescribeDelegationTokenResponse {
+            tokens,
+            ..Default::default()
+        },
+    ))
 }
 
 fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> DescribedDelegationToken {
     let (principal_type, principal_name) = parts(&token.owner);
     let (token_requester_principal_type, token_requester_principal_name) =
-        if version < REQUESTER_SINCE { Default::default() } else { parts(&token.requester) };
+        if version < REQUESTER_SINCE {
+            Default::default()
+        } else {
+            parts(&token.requester)
+        };
     let renewer = |(principal_type, principal_name)| DescribedDelegationTokenRenewer {
         principal_type,
         principal_name,
         ..Default::default()
     };
+
     DescribedDelegationToken {
         principal_type,
         principal_name,
@@ -155,5 +208,8 @@ fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> Described
 }
 
 fn parts(principal: &Principal) -> (Str, Str) {
-    (Str::copy_from(principal.kind()), Str::copy_from(principal.name()))
+    (
+        Str::copy_from(principal.kind()),
+        Str::copy_from(principal.name()),
+    )
 }

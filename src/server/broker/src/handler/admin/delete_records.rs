@@ -33,31 +33,47 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let wait = Duration::from_millis(u64::try_from(asked.timeout_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
     let snapshot = broker.snapshot().await;
-    let (mut response, mut pending) = (DeleteRecordsResponse::default(), Vec::new());
+
+    let mut response = DeleteRecordsResponse::default();
+    let mut pending = Vec::new();
     for topic in &asked.topics {
-        let mut answers = DeleteRecordsTopicResult { name: topic.name.detached(), ..Default::default() };
+        let mut answers = DeleteRecordsTopicResult {
+            name: topic.name.detached(),
+            ..Default::default()
+        };
         let of = snapshot.allowed_topic_named(access, Operation::Delete, &topic.name);
+
         for partition in &topic.partitions {
-            let (index, to) = (partition.partition_index, Offset(partition.offset));
+            let index = partition.partition_index;
+            let to = Offset(partition.offset);
             let place = (response.topics.len(), answers.partitions.len());
             let deleted = delete(&snapshot, of, index, to).await;
-            answers
-                .partitions
-                .push(DeleteRecordsPartitionResult { partition_index: index, ..Default::default() });
+            answers.partitions.push(DeleteRecordsPartitionResult {
+                partition_index: index,
+                ..Default::default()
+            });
+
             match deleted {
                 Ok((partition, to)) => pending.push((place, partition, to)),
                 Err(code) => answer(&mut answers.partitions[place.1], Err(code)),
             }
         }
+
         response.topics.push(answers);
     }
+
     // the memory of the request is freed before the wait, because it counts against the limit for all requests
-    let (broker, ticket) = (broker.clone(), request.ticket());
+    let broker = broker.clone();
+    let ticket = request.ticket();
     Box::pin(async move {
         for ((topic, partition), deleted, to) in pending {
             let low_watermark = until_deleted(&broker, &deleted, to, deadline).await;
-            answer(&mut response.topics[topic].partitions[partition], low_watermark);
+            answer(
+                &mut response.topics[topic].partitions[partition],
+                low_watermark,
+            );
         }
+
         Reply::of(ticket, &response)
     })
 }
@@ -78,14 +94,23 @@ async fn until_deleted(
     if low_watermark >= to {
         return Ok(low_watermark);
     }
+
     sometimes!("DeleteRecords waited for followers");
-    let waiting = broker.purgatory.add(Kind::Replication, vec![partition.id], deadline).await;
+    let waiting = broker
+        .purgatory
+        .add(Kind::Replication, vec![partition.id], deadline)
+        .await;
+
     loop {
         low_watermark = partition.low_watermark().await?.offset();
         if low_watermark >= to {
             return Ok(low_watermark);
         }
-        waiting.changed().await.map_err(|_| ErrorCode::RequestTimedOut)?;
+
+        waiting
+            .changed()
+            .await
+            .map_err(|_| ErrorCode::RequestTimedOut)?;
     }
 }
 
@@ -99,11 +124,13 @@ async fn delete(
     if is_internal(topic.name.as_str()) && topic.partition(PartitionIndex(index)).is_some() {
         return Err(ErrorCode::InvalidTopicException);
     }
+
     let (partition, settings) = snapshot.partition_of(topic, index)?;
     let policy = settings.cleanup_policy;
     if policy.compact && !policy.delete {
         return Err(ErrorCode::PolicyViolation);
     }
+
     let to = partition.delete_records(to).await?;
     Ok((partition, to))
 }

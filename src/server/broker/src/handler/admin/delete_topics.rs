@@ -18,18 +18,26 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (timeout, unanswered) = (timeout(asked.timeout_ms), no_controller(&asked));
-    let response =
-        match broker.controller.change_for(&request, ControllerRequest::DeleteTopics(asked), timeout).await {
-            Ok(Changed { reply: ControllerReply::DeleteTopics(mut response), is_shown }) => {
-                adapt_errors(request.version, &mut response);
-                if !is_shown {
-                    mark_late(broker, &mut response).await;
-                }
-                response
+
+    let timeout = timeout(asked.timeout_ms);
+    let unanswered = no_controller(&asked);
+    let response = match broker
+        .controller
+        .change_for(&request, ControllerRequest::DeleteTopics(asked), timeout)
+        .await
+    {
+        Ok(Changed {
+            reply: ControllerReply::DeleteTopics(mut response),
+            is_shown,
+        }) => {
+            adapt_errors(request.version, &mut response);
+            if !is_shown {
+                mark_late(broker, &mut response).await;
             }
-            _ => unanswered,
-        };
+            response
+        }
+        _ => unanswered,
+    };
     Reply::of(&request, &response).ready()
 }
 
@@ -50,16 +58,27 @@ fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
         error_code: ErrorCode::NotController.code(),
         ..Default::default()
     };
-    let by_name = asked.topic_names.iter().map(|name| result(Some(name.clone()), TopicId::ZERO));
-    let by_either = asked.topics.iter().map(|topic| result(topic.name.clone(), topic.topic_id));
-    DeleteTopicsResponse { responses: by_name.chain(by_either).collect(), ..Default::default() }
+    let by_name = asked
+        .topic_names
+        .iter()
+        .map(|name| result(Some(name.clone()), TopicId::ZERO));
+    let by_either = asked
+        .topics
+        .iter()
+        .map(|topic| result(topic.name.clone(), topic.topic_id));
+    DeleteTopicsResponse {
+        responses: by_name.chain(by_either).collect(),
+        ..Default::default()
+    }
 }
 
 /// Topics that this broker still shows get REQUEST_TIMED_OUT, as in Kafka, although they are deleted.
 async fn mark_late(broker: &Broker, response: &mut DeleteTopicsResponse) {
     let snapshot = broker.snapshot().await;
     for one in &mut response.responses {
-        if one.error_code == ErrorCode::None.code() && snapshot.image.topic_by_id(one.topic_id).is_some() {
+        if one.error_code == ErrorCode::None.code()
+            && snapshot.image.topic_by_id(one.topic_id).is_some()
+        {
             one.error_code = ErrorCode::RequestTimedOut.code();
         }
     }

@@ -66,8 +66,11 @@ fn credentials(image: &Image, access: &Access, request: &Request) -> Result<Repl
         Ok(()) => describe_scram_credentials(image, &asked),
         Err(code) => {
             let error_code = code.code();
-            let result =
-                DescribeUserScramCredentialsResult { error_code, error_message: None, ..Default::default() };
+            let result = DescribeUserScramCredentialsResult {
+                error_code,
+                error_message: None,
+                ..Default::default()
+            };
             let results = vec![result; asked.users.as_ref().map_or(0, Vec::len)];
             DescribeUserScramCredentialsResponse {
                 error_code,
@@ -80,11 +83,20 @@ fn credentials(image: &Image, access: &Access, request: &Request) -> Result<Repl
     Ok(Reply::of(request, &response))
 }
 
-fn config_resources(image: &Image, access: &Access, request: &Request) -> Result<Reply, DecodeError> {
+fn config_resources(
+    image: &Image,
+    access: &Access,
+    request: &Request,
+) -> Result<Reply, DecodeError> {
     let asked = request.decode()?;
     let response = match access.check_cluster(Operation::DescribeConfigs) {
-        Ok(()) => list_config_resources(image, &request.connection.listener, request.version, &asked),
-        Err(code) => ListConfigResourcesResponse { error_code: code.code(), ..Default::default() },
+        Ok(()) => {
+            list_config_resources(image, &request.connection.listener, request.version, &asked)
+        }
+        Err(code) => ListConfigResourcesResponse {
+            error_code: code.code(),
+            ..Default::default()
+        },
     };
     Ok(Reply::of(request, &response))
 }

@@ -19,8 +19,12 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     };
     let timeout = timeout(asked.timeout_ms);
     let wanted = ControllerRequest::ElectLeaders(asked);
-    let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
+    let unreachable = ApiError::new(
+        ErrorCode::NotController,
+        "No active controller could be reached.",
+    );
     let otherwise = wanted.error_reply(&unreachable);
+
     // the elections are done, even if this broker does not show them in time
     match broker
         .controller
@@ -35,6 +39,9 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
             }
             Reply::of(&request, &response).ready()
         }
-        _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),
+        _ => Reply::Close {
+            reason: "the controller sent an unexpected reply".to_owned(),
+        }
+        .ready(),
     }
 }

@@ -29,9 +29,14 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 fn unanswered(asked: &Request) -> Result<Reply, milena_wire::DecodeError> {
     let late = ErrorCode::RequestTimedOut;
     Ok(match asked.key {
-        ApiKey::DescribeQuorum => Reply::of(asked, &describe_quorum::error_response(&asked.decode()?, late)),
+        ApiKey::DescribeQuorum => Reply::of(
+            asked,
+            &describe_quorum::error_response(&asked.decode()?, late),
+        ),
         ApiKey::AddRaftVoter => Reply::of(asked, &voters::add_response(late, NO_CONTROLLER)),
         ApiKey::RemoveRaftVoter => Reply::of(asked, &voters::remove_response(late, NO_CONTROLLER)),
-        other => Reply::Close { reason: format!("no active controller answered {}", other.name()) },
+        other => Reply::Close {
+            reason: format!("no active controller answered {}", other.name()),
+        },
     })
 }

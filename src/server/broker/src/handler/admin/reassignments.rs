@@ -18,19 +18,34 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let decoded = match request.key {
         ApiKey::AlterPartitionReassignments => {
             let asked = request.decode::<AlterPartitionReassignmentsRequest>();
-            asked.map(|asked| (timeout(asked.timeout_ms), ControllerRequest::AlterReassignments(asked)))
+            asked.map(|asked| {
+                (
+                    timeout(asked.timeout_ms),
+                    ControllerRequest::AlterReassignments(asked),
+                )
+            })
         }
         _ => {
             let asked = request.decode::<ListPartitionReassignmentsRequest>();
-            asked.map(|asked| (timeout(asked.timeout_ms), ControllerRequest::ListReassignments(asked)))
+            asked.map(|asked| {
+                (
+                    timeout(asked.timeout_ms),
+                    ControllerRequest::ListReassignments(asked),
+                )
+            })
         }
     };
+
     let (timeout, wanted) = match decoded {
         Ok(decoded) => decoded,
         Err(error) => return undecodable(&error),
     };
-    let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
+    let unreachable = ApiError::new(
+        ErrorCode::NotController,
+        "No active controller could be reached.",
+    );
     let otherwise = wanted.error_reply(&unreachable);
+
     // the reassignments have started, even if this broker does not show them in time
     match broker
         .controller
@@ -40,6 +55,9 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     {
         ControllerReply::AlterReassignments(response) => Reply::of(&request, &response).ready(),
         ControllerReply::ListReassignments(response) => Reply::of(&request, &response).ready(),
-        _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),
+        _ => Reply::Close {
+            reason: "the controller sent an unexpected reply".to_owned(),
+        }
+        .ready(),
     }
 }

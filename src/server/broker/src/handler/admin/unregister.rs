@@ -14,14 +14,20 @@ use crate::handler::undecodable;
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     let wanted = match request.key {
-        ApiKey::UnregisterController => request.decode().map(ControllerRequest::UnregisterController),
+        ApiKey::UnregisterController => request
+            .decode()
+            .map(ControllerRequest::UnregisterController),
         _ => request.decode().map(ControllerRequest::UnregisterBroker),
     };
     let wanted = match wanted {
         Ok(wanted) => wanted,
         Err(error) => return undecodable(&error),
     };
-    let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
+    let unreachable = ApiError::new(
+        ErrorCode::NotController,
+        "No active controller could be reached.",
+    );
+
     let otherwise = wanted.error_reply(&unreachable);
     match broker
         .controller
@@ -31,6 +37,9 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
     {
         ControllerReply::UnregisterBroker(response) => Reply::of(&request, &response).ready(),
         ControllerReply::UnregisterController(response) => Reply::of(&request, &response).ready(),
-        _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),
+        _ => Reply::Close {
+            reason: "the controller sent an unexpected reply".to_owned(),
+        }
+        .ready(),
     }
 }

@@ -7,7 +7,9 @@ use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::update_features_request::UpdateFeaturesRequest;
-use milena_wire::messages::update_features_response::{UpdatableFeatureResult, UpdateFeaturesResponse};
+use milena_wire::messages::update_features_response::{
+    UpdatableFeatureResult, UpdateFeaturesResponse,
+};
 
 use crate::broker::Broker;
 use crate::controller::client::timeout;
@@ -24,17 +26,27 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     for update in &mut asked.feature_updates {
         // version 0 has a flag instead of the upgrade type
         if std::mem::take(&mut update.allow_downgrade) {
             update.upgrade_type = SAFE_DOWNGRADE;
         }
     }
-    let features: Vec<Str> = asked.feature_updates.iter().map(|update| update.feature.clone()).collect();
+
+    let features: Vec<Str> = asked
+        .feature_updates
+        .iter()
+        .map(|update| update.feature.clone())
+        .collect();
     let timeout = timeout(asked.timeout_ms);
     let wanted = ControllerRequest::UpdateFeatures(asked);
-    let unreachable = ApiError::new(ErrorCode::NotController, "No active controller could be reached.");
+    let unreachable = ApiError::new(
+        ErrorCode::NotController,
+        "No active controller could be reached.",
+    );
     let otherwise = wanted.error_reply(&unreachable);
+
     // the levels are set, even if this broker does not show them in time
     match broker
         .controller
@@ -45,12 +57,19 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         ControllerReply::UpdateFeatures(response) => {
             Reply::of(&request, &adapt(request.version, &features, response)).ready()
         }
-        _ => Reply::Close { reason: "the controller sent an unexpected reply".to_owned() }.ready(),
+        _ => Reply::Close {
+            reason: "the controller sent an unexpected reply".to_owned(),
+        }
+        .ready(),
     }
 }
 
 /// Adapts the response, which has the newest version, to the version of the client.
-fn adapt(version: i16, features: &[Str], mut response: UpdateFeaturesResponse) -> UpdateFeaturesResponse {
+fn adapt(
+    version: i16,
+    features: &[Str],
+    mut response: UpdateFeaturesResponse,
+) -> UpdateFeaturesResponse {
     let result = |feature: &Str| UpdatableFeatureResult {
         feature: feature.clone(),
         error_code: response.error_code,
@@ -58,7 +77,10 @@ fn adapt(version: i16, features: &[Str], mut response: UpdateFeaturesResponse) -
         ..Default::default()
     };
     let is_denied = response.error_code == ErrorCode::ClusterAuthorizationFailed.code();
-    response.results =
-        if version < ONE_OUTCOME && !is_denied { features.iter().map(result).collect() } else { Vec::new() };
+    response.results = if version < ONE_OUTCOME && !is_denied {
+        features.iter().map(result).collect()
+    } else {
+        Vec::new()
+    };
     response
 }

@@ -46,18 +46,30 @@ impl Consumer {
         results: &mut FetchResults,
     ) -> Result<PartitionData, ErrorCode> {
         let nearest = self.nearest(server, image, partition, asked).await;
+
         // a consumer that is sent to another broker gets no records here
         let limit = match nearest {
-            Some(_) => ReadLimit { bytes: 0, at_least_one_batch: false },
+            Some(_) => ReadLimit {
+                bytes: 0,
+                at_least_one_batch: false,
+            },
             None => limit,
         };
-        let readable = match self.version >= RACKS_SINCE {
-            true => partition.readable_at_any_replica(asked.leader_epoch).await?,
-            false => partition.readable(asked.leader_epoch).await?,
+
+        let readable = if self.version >= RACKS_SINCE {
+            partition
+                .readable_at_any_replica(asked.leader_epoch)
+                .await?
+        } else {
+            partition.readable(asked.leader_epoch).await?
         };
-        let read = self.read_records(partition, &readable, asked, limit).await?;
+        let read = self
+            .read_records(partition, &readable, asked, limit)
+            .await?;
         results.waits_for.push(partition.id);
-        results.has_more |= nearest.is_some() || read.slice.as_ref().is_some_and(|slice| slice.more);
+        results.has_more |=
+            nearest.is_some() || read.slice.as_ref().is_some_and(|slice| slice.more);
+
         Ok(PartitionData {
             preferred_read_replica: nearest.unwrap_or(NodeId::NONE).get(),
             high_watermark: readable.high_watermark.offset().get(),
@@ -80,8 +92,14 @@ impl Consumer {
         if self.version < RACKS_SINCE || !server.rack_aware_reads || self.rack.is_empty() {
             return None;
         }
-        let nearest = partition.nearest(asked.from, &self.rack, image, server.node_id).await;
-        sometimes!("a consumer was sent to a follower in its rack", nearest.is_some());
+
+        let nearest = partition
+            .nearest(asked.from, &self.rack, image, server.node_id)
+            .await;
+        sometimes!(
+            "a consumer was sent to a follower in its rack",
+            nearest.is_some()
+        );
         nearest
     }
 
@@ -92,17 +110,23 @@ impl Consumer {
         asked: &PartitionFetch,
         limit: ReadLimit,
     ) -> Result<ReadRecords, ErrorCode> {
-        let (view, from) = (&readable.view, asked.from);
+        let view = &readable.view;
+        let from = asked.from;
         let below = readable.limit(self.isolation);
         if from < view.log_start_offset.offset() || from > view.log_end_offset.offset() {
             sometimes!("a fetch was out of range");
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        let mut bytes = usize::try_from(asked.max_bytes).unwrap_or(0).min(limit.bytes);
+
+        let mut bytes = usize::try_from(asked.max_bytes)
+            .unwrap_or(0)
+            .min(limit.bytes);
+
         // one batch at a time: consumers read everything, however small each response is
         if buggify!("fetch: a short answer") {
             bytes = bytes.min(1);
         }
+
         let failed = |error: ReadError| {
             if let ReadError::Io(error) = &error {
                 // consumers may not report it, but the operator must know
@@ -110,11 +134,17 @@ impl Consumer {
             }
             error.code()
         };
+
         let slice = if from < below && (bytes > 0 || limit.at_least_one_batch) {
-            Some(view.read(from, bytes, below, limit.at_least_one_batch).await.map_err(failed)?)
+            Some(
+                view.read(from, bytes, below, limit.at_least_one_batch)
+                    .await
+                    .map_err(failed)?,
+            )
         } else {
             None
         };
+
         let aborted = match (self.isolation, &slice) {
             (Isolation::ReadUncommitted, _) => None,
             (Isolation::ReadCommitted, None) => Some(Vec::new()),
@@ -132,7 +162,10 @@ async fn aborted_transactions(
     from: Offset,
     slice: &FileSlice,
 ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
-    let aborted = readable.view.aborted_transactions(from, slice.next_offset).await;
+    let aborted = readable
+        .view
+        .aborted_transactions(from, slice.next_offset)
+        .await;
     let aborted = aborted.map_err(|error| {
         // consumers notice a damaged batch themselves, but not a damaged index
         tracing::warn!(partition = %partition.name, offset = %from, %error, "the index of aborted transactions could not be read");

@@ -22,14 +22,25 @@ pub(super) struct Follower {
 impl Follower {
     /// The follower that sent `fetch`; `None` for a consumer.
     pub(super) fn of(fetch: &FetchRequest) -> Option<Follower> {
-        let ReplicaState { replica_id, replica_epoch, .. } = &fetch.replica_state;
+        let ReplicaState {
+            replica_id,
+            replica_epoch,
+            ..
+        } = &fetch.replica_state;
+
         match (fetch.replica_id, *replica_id) {
             // version 15 has the broker epoch (KIP-903), so a follower without one is not registered
             (_, id @ 0..) => {
                 let broker_epoch = BrokerEpoch(*replica_epoch).max(NOT_REGISTERED);
-                Some(Follower { id: NodeId(id), broker_epoch })
+                Some(Follower {
+                    id: NodeId(id),
+                    broker_epoch,
+                })
             }
-            (id @ 0.., _) => Some(Follower { id: NodeId(id), broker_epoch: BrokerEpoch(-1) }),
+            (id @ 0.., _) => Some(Follower {
+                id: NodeId(id),
+                broker_epoch: BrokerEpoch(-1),
+            }),
             _ => None,
         }
     }
@@ -42,7 +53,10 @@ impl Follower {
         limit: ReadLimit,
         results: &mut FetchResults,
     ) -> Result<PartitionData, ErrorCode> {
-        let bytes = usize::try_from(asked.max_bytes).unwrap_or(0).min(limit.bytes);
+        let bytes = usize::try_from(asked.max_bytes)
+            .unwrap_or(0)
+            .min(limit.bytes);
+
         let request = FollowerRequest {
             replica: self.id,
             broker_epoch: self.broker_epoch,
@@ -51,22 +65,29 @@ impl Follower {
             from: asked.from,
             log_start: LogStartOffset(asked.log_start),
         };
-        let answer = partition.serve_follower(request, bytes, limit.at_least_one_batch).await?;
+        let answer = partition
+            .serve_follower(request, bytes, limit.at_least_one_batch)
+            .await?;
         let high_watermark = answer.high_watermark.offset().get();
         results.waits_for.push(partition.id);
+
         // a follower that sends its high watermark gets a higher one immediately (KIP-1166)
         let known = asked.high_watermark;
         let is_outdated = known >= Offset::ZERO && known.get() < high_watermark;
+
         // but not while it is throttled, because it would fetch again immediately
         results.has_more |=
             answer.more || answer.diverging.is_some() || (is_outdated && !answer.is_throttled);
         results.bytes += answer.records.len();
-        let diverging_epoch =
-            answer.diverging.map_or_else(EpochEndOffset::default, |diverging| EpochEndOffset {
+
+        let diverging_epoch = answer
+            .diverging
+            .map_or_else(EpochEndOffset::default, |diverging| EpochEndOffset {
                 epoch: diverging.epoch.get(),
                 end_offset: diverging.end.get(),
                 ..Default::default()
             });
+
         Ok(PartitionData {
             high_watermark,
             last_stable_offset: high_watermark,

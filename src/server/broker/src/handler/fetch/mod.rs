@@ -59,23 +59,39 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error).into(),
     };
+
     let owner = access.caller().map(|caller| &caller.principal);
-    let (partitions, session) = match broker.fetch_sessions.open(&asked, request.version, owner).await {
+    let (partitions, session) = match broker
+        .fetch_sessions
+        .open(&asked, request.version, owner)
+        .await
+    {
         Ok(opened) => opened,
         Err(code) => {
-            let response = FetchResponse { error_code: code.code(), ..Default::default() };
+            let response = FetchResponse {
+                error_code: code.code(),
+                ..Default::default()
+            };
             return Call::ready(Reply::of(&request, &response));
         }
     };
+
     let consumer = || Consumer {
         isolation: Isolation::from_code(asked.isolation_level),
         rack: asked.rack_id.detached(),
         version: request.version,
     };
     let follower = Follower::of(&asked);
-    let account = if follower.is_some() { None } else { broker.quotas.consumer_account(&request) };
+    let account = if follower.is_some() {
+        None
+    } else {
+        broker.quotas.consumer_account(&request)
+    };
+
     // more than the quota of a whole window could not be sent, so it is neither read nor waited for
-    let quota_bytes = account.as_ref().map_or(usize::MAX, Account::fetch_bytes_max);
+    let quota_bytes = account
+        .as_ref()
+        .map_or(usize::MAX, Account::fetch_bytes_max);
     let within_quota = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(quota_bytes);
     let fetch = Fetch {
         partitions,
@@ -88,18 +104,26 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         min_bytes: within_quota(asked.min_bytes),
         max_bytes: within_quota(asked.max_bytes),
     };
+
     drop(asked);
     let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
     let results = read(broker, &fetch).await;
-    let (ticket, connection) = (request.ticket(), request.connection.clone());
+    let ticket = request.ticket();
+    let connection = request.connection.clone();
+
     // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more, answers immediately
     if is_enough(&results, &fetch) || buggify!("fetch: answered before there is enough") {
         return Call::ready(respond(broker, &connection.listener, ticket, fetch, results).await);
     }
+
     let broker = broker.clone();
     Call::barrier(Box::pin(async move {
-        let waiting = broker.purgatory.add(Kind::Fetch, results.waits_for, deadline).await;
+        let waiting = broker
+            .purgatory
+            .add(Kind::Fetch, results.waits_for, deadline)
+            .await;
+
         loop {
             let results = read(&broker, &fetch).await;
             if is_enough(&results, &fetch) || waiting.changed().await.is_err() {
@@ -121,6 +145,7 @@ async fn respond(
         let snapshot = broker.snapshot().await;
         leader_hints::of_fetch(&snapshot, listener, ticket.version, &mut results.response);
     }
+
     always!(
         results.files.iter().map(|file| file.len).sum::<usize>() <= results.bytes,
         "a fetch promises as many bytes as it has file ranges for"
@@ -128,25 +153,39 @@ async fn respond(
     if let Some(account) = &fetch.account {
         throttle(account, ticket, &mut fetch.session, &mut results);
     }
+
     if fetch.session != SessionUse::None {
         match results.errors {
             0..=ERRORS_MAX => fetch.partitions.answered(&results.response.responses),
             _ => fetch.partitions = SessionPartitions::default(),
         }
+
         // any client can claim to be a follower, but a real one fetches only partitions on this node
         let hosted = broker.snapshot().await.hosted.len();
         let is_follower = matches!(fetch.client, Client::Follower(_))
             && fetch.partitions.len() <= hosted
             && fetch.access.allows_cluster(Operation::ClusterAction);
         let owner = fetch.access.caller().map(|caller| &caller.principal);
-        results.response.session_id =
-            broker.fetch_sessions.close(fetch.session, fetch.partitions, is_follower, owner).await;
+        results.response.session_id = broker
+            .fetch_sessions
+            .close(fetch.session, fetch.partitions, is_follower, owner)
+            .await;
     }
-    Reply::from(Response::with_files(ticket, &results.response, results.files))
+
+    Reply::from(Response::with_files(
+        ticket,
+        &results.response,
+        results.files,
+    ))
 }
 
 /// Charges the response, and empties it if the consumer is above its quota.
-fn throttle(account: &Account, ticket: Ticket, session: &mut SessionUse, results: &mut FetchResults) {
+fn throttle(
+    account: &Account,
+    ticket: Ticket,
+    session: &mut SessionUse,
+    results: &mut FetchResults,
+) {
     let encoded = Response::with_files(ticket, &results.response, results.files.clone());
     let time = match account.charge_fetch(encoded.map_or(0, |encoded| encoded.len())) {
         FetchVerdict::Send(time) => time,
@@ -181,6 +220,7 @@ async fn read(broker: &Broker, fetch: &Fetch) -> FetchResults {
 
 async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
     let snapshot = broker.snapshot().await;
+
     // a fetch that has waited gets no records that were written after its permission was revoked
     let access = fetch.access.under(snapshot.image.acls());
     let is_broker = match fetch.client {
@@ -189,8 +229,10 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
     };
     let mut results = FetchResults::default();
     let limit = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
+
     // looked up once for consecutive partitions of the same topic, because a name can be as long as a request
-    let (mut known, mut budget) = (None, WorkBudget::new());
+    let mut known = None;
+    let mut budget = WorkBudget::new();
     for entry in fetch.partitions.iter() {
         budget.next_partition(&broker.runtime).await;
         let topic = match &known {
@@ -205,15 +247,28 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
             }
         };
         let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.asked.partition));
-        let limit =
-            ReadLimit { bytes: limit.saturating_sub(results.bytes), at_least_one_batch: results.bytes == 0 };
-        let data = read_partition(broker, &snapshot, &fetch.client, found, &entry.asked, limit, &mut results);
+        let limit = ReadLimit {
+            bytes: limit.saturating_sub(results.bytes),
+            at_least_one_batch: results.bytes == 0,
+        };
+
+        let data = read_partition(
+            broker,
+            &snapshot,
+            &fetch.client,
+            found,
+            &entry.asked,
+            limit,
+            &mut results,
+        );
         let data = data.await;
-        results.has_more |= matches!(fetch.client, Client::Follower(_)) && entry.starts_later(&data);
+        results.has_more |=
+            matches!(fetch.client, Client::Follower(_)) && entry.starts_later(&data);
         if entry.is_news(&data) {
             results.add(&entry.topic, data);
         }
     }
+
     results
 }
 
@@ -223,9 +278,10 @@ fn topic_of<'a>(
     topic: &NamedTopic,
     version: i16,
 ) -> Result<&'a Topic, ErrorCode> {
-    match version >= TOPIC_IDS_SINCE {
-        true => snapshot.allowed_topic_of_id(access, Operation::Read, topic.id),
-        false => snapshot.allowed_topic_named(access, Operation::Read, &topic.name),
+    if version >= TOPIC_IDS_SINCE {
+        snapshot.allowed_topic_of_id(access, Operation::Read, topic.id)
+    } else {
+        snapshot.allowed_topic_named(access, Operation::Read, &topic.name)
     }
 }
 
@@ -243,8 +299,11 @@ async fn read_partition(
             follower.read(&partition, asked, limit, results).await
         }
         (Ok((partition, _)), Client::Consumer(consumer)) => {
-            let (server, image) = (&broker.config.server, &snapshot.image);
-            consumer.read(server, image, &partition, asked, limit, results).await
+            let server = &broker.config.server;
+            let image = &snapshot.image;
+            consumer
+                .read(server, image, &partition, asked, limit, results)
+                .await
         }
         (Err(code), _) => Err(code),
     };

@@ -53,18 +53,31 @@ impl FetchResults {
     /// The answer for a partition with an error.
     pub(super) fn reject(&mut self, asked: &PartitionFetch, code: ErrorCode) -> PartitionData {
         self.errors += 1;
+
         // as in Kafka
         let aborted_transactions = (code == ErrorCode::TopicAuthorizationFailed).then(Vec::new);
-        PartitionData { error_code: code.code(), aborted_transactions, ..blank(asked) }
+        PartitionData {
+            error_code: code.code(),
+            aborted_transactions,
+            ..blank(asked)
+        }
     }
 
     /// Adds records that are sent from a file. Returns their placeholder in the response.
     pub(super) fn add_file(&mut self, slice: Option<FileSlice>) -> Records {
-        let Some(slice) = slice.filter(|slice| slice.len > 0) else { return Records::default() };
-        let id = u32::try_from(self.files.len()).expect("a request names fewer than 2^32 partitions");
+        let Some(slice) = slice.filter(|slice| slice.len > 0) else {
+            return Records::default();
+        };
+
+        let id =
+            u32::try_from(self.files.len()).expect("a request names fewer than 2^32 partitions");
         let len = u32::try_from(slice.len).expect("a fetch is bounded by fetch.max.bytes");
         self.bytes += slice.len;
-        self.files.push(FileRange { file: slice.file, offset: slice.position, len: slice.len });
+        self.files.push(FileRange {
+            file: slice.file,
+            offset: slice.position,
+            len: slice.len,
+        });
         Records::hole(id, len)
     }
 }

@@ -22,22 +22,41 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     if !is_enabled(broker, "consumer", "group.version").await {
         let error_code = ErrorCode::UnsupportedVersion.code();
-        let refused = |group_id| DescribedGroup { group_id, error_code, ..Default::default() };
+        let refused = |group_id| DescribedGroup {
+            group_id,
+            error_code,
+            ..Default::default()
+        };
+
         let groups = asked.group_ids.into_iter().map(refused).collect();
-        return Reply::of(&request, &ConsumerGroupDescribeResponse { groups, ..Default::default() }).ready();
+        return Reply::of(
+            &request,
+            &ConsumerGroupDescribeResponse {
+                groups,
+                ..Default::default()
+            },
+        )
+        .ready();
     }
+
     let ticket = request.ticket();
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for group_id in asked.group_ids.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
+    for group_id in asked
+        .group_ids
+        .iter()
+        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
+    {
         let describe = GroupRequest::DescribeConsumer(group_id.clone());
         answers.push((
             group_id.detached(),
             ask(broker, (access, Operation::Describe), group_id, describe).await,
         ));
     }
+
     let with_operations = asked.include_authorized_operations;
     let access = access.clone();
     Box::pin(async move {
@@ -45,25 +64,51 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         for (group_id, answer) in answers {
             let mut group = match answer.await {
                 Ok(GroupReply::DescribeConsumer(group)) => hide_denied(&access, group),
-                other => DescribedGroup { group_id, error_code: refusal(other), ..Default::default() },
+                other => DescribedGroup {
+                    group_id,
+                    error_code: refusal(other),
+                    ..Default::default()
+                },
             };
+
             if with_operations && group.error_code == ErrorCode::None.code() {
                 group.authorized_operations =
                     access.authorized_operations(ResourceType::Group, &group.group_id);
             }
+
             groups.push(group);
         }
-        Reply::of(ticket, &ConsumerGroupDescribeResponse { groups, ..Default::default() })
+
+        Reply::of(
+            ticket,
+            &ConsumerGroupDescribeResponse {
+                groups,
+                ..Default::default()
+            },
+        )
     })
 }
 
 /// Replaces a group by an error if the client may not describe a topic that is assigned in it.
 fn hide_denied(access: &Access, group: DescribedGroup) -> DescribedGroup {
-    let assignments = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
-    let topics =
-        assignments.flat_map(|assignment| &assignment.topic_partitions).map(|topic| &topic.topic_name);
-    let Err(code) = check_topics(access, topics) else { return group };
-    let error_message =
-        Some("The group has described topic(s) that the client is not authorized to describe.".into());
-    DescribedGroup { group_id: group.group_id, error_code: code.code(), error_message, ..Default::default() }
+    let assignments = group
+        .members
+        .iter()
+        .flat_map(|member| [&member.assignment, &member.target_assignment]);
+    let topics = assignments
+        .flat_map(|assignment| &assignment.topic_partitions)
+        .map(|topic| &topic.topic_name);
+    let Err(code) = check_topics(access, topics) else {
+        return group;
+    };
+
+    let error_message = Some(
+        "The group has described topic(s) that the client is not authorized to describe.".into(),
+    );
+    DescribedGroup {
+        group_id: group.group_id,
+        error_code: code.code(),
+        error_message,
+        ..Default::default()
+    }
 }

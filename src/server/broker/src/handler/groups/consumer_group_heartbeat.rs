@@ -20,24 +20,35 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let refused = |error_code| ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
+    let refused = |error_code| ConsumerGroupHeartbeatResponse {
+        error_code,
+        ..Default::default()
+    };
     if !is_enabled(broker, "consumer", "group.version").await {
         return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
     }
+
     let allowed = access.check(Operation::Read, ResourceType::Group, &asked.group_id);
     if let Err(code) =
         allowed.and_then(|()| check_topics(access, asked.subscribed_topic_names.iter().flatten()))
     {
         return Reply::of(&request, &refused(code.code())).ready();
     }
+
     let client = access.caller().map(|caller| Client {
         principal: Str::copy_from(caller.principal.as_str()),
         address: caller.address,
     });
-    let (ticket, caller, group) = (request.ticket(), caller(&request), asked.group_id.clone());
+    let ticket = request.ticket();
+    let caller = caller(&request);
+    let group = asked.group_id.clone();
     let entropy = broker.runtime.entropy.random();
-    let heartbeat =
-        GroupRequest::ConsumerHeartbeat { caller: Caller { client, ..caller }, entropy, request: asked };
+    let heartbeat = GroupRequest::ConsumerHeartbeat {
+        caller: Caller { client, ..caller },
+        entropy,
+        request: asked,
+    };
+
     let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;
     Box::pin(async move {
         let response = match answer.await {

@@ -20,22 +20,43 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for group_id in asked.groups_names.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
-        let answer =
-            ask(broker, (access, Operation::Delete), group_id, GroupRequest::DeleteGroup(group_id.clone()))
-                .await;
+    for group_id in asked
+        .groups_names
+        .iter()
+        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
+    {
+        let answer = ask(
+            broker,
+            (access, Operation::Delete),
+            group_id,
+            GroupRequest::DeleteGroup(group_id.clone()),
+        )
+        .await;
         answers.push((group_id.detached(), answer));
     }
+
     Box::pin(async move {
         let mut results = Vec::new();
         for (group_id, answer) in answers {
             results.push(match answer.await {
                 Ok(GroupReply::DeleteGroup(result)) => result,
-                other => DeletableGroupResult { group_id, error_code: refusal(other), ..Default::default() },
+                other => DeletableGroupResult {
+                    group_id,
+                    error_code: refusal(other),
+                    ..Default::default()
+                },
             });
         }
-        Reply::of(ticket, &DeleteGroupsResponse { results, ..Default::default() })
+
+        Reply::of(
+            ticket,
+            &DeleteGroupsResponse {
+                results,
+                ..Default::default()
+            },
+        )
     })
 }

@@ -21,15 +21,24 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for group_id in asked.groups.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
-        let describe = GroupRequest::DescribeGroup { version: request.version, group_id: group_id.clone() };
+    for group_id in asked
+        .groups
+        .iter()
+        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
+    {
+        let describe = GroupRequest::DescribeGroup {
+            version: request.version,
+            group_id: group_id.clone(),
+        };
         answers.push((
             group_id.detached(),
             ask(broker, (access, Operation::Describe), group_id, describe).await,
         ));
     }
+
     let with_operations = asked.include_authorized_operations;
     let access = access.clone();
     Box::pin(async move {
@@ -37,14 +46,27 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         for (group_id, answer) in answers {
             let mut group = match answer.await {
                 Ok(GroupReply::DescribeGroup(group)) => group,
-                other => DescribedGroup { group_id, error_code: refusal(other), ..Default::default() },
+                other => DescribedGroup {
+                    group_id,
+                    error_code: refusal(other),
+                    ..Default::default()
+                },
             };
+
             if with_operations && group.error_code == ErrorCode::None.code() {
                 group.authorized_operations =
                     access.authorized_operations(ResourceType::Group, &group.group_id);
             }
+
             groups.push(group);
         }
-        Reply::of(ticket, &DescribeGroupsResponse { groups, ..Default::default() })
+
+        Reply::of(
+            ticket,
+            &DescribeGroupsResponse {
+                groups,
+                ..Default::default()
+            },
+        )
     })
 }

@@ -19,14 +19,26 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, group) = (request.ticket(), asked.group_id.clone());
-    let answer = ask(broker, (access, Operation::Read), &group, GroupRequest::Heartbeat(asked)).await;
+    let ticket = request.ticket();
+
+    let group = asked.group_id.clone();
+    let answer = ask(
+        broker,
+        (access, Operation::Read),
+        &group,
+        GroupRequest::Heartbeat(asked),
+    )
+    .await;
+
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::Heartbeat(response)) => response,
             // all members get a full session after the load, so nothing is wrong
             Err(ErrorCode::CoordinatorLoadInProgress) => HeartbeatResponse::default(),
-            other => HeartbeatResponse { error_code: refusal(other), ..Default::default() },
+            other => HeartbeatResponse {
+                error_code: refusal(other),
+                ..Default::default()
+            },
         };
         Reply::of(ticket, &response)
     })

@@ -23,7 +23,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, member_id) = (request.ticket(), asked.member_id.detached());
+    let ticket = request.ticket();
+    let member_id = asked.member_id.detached();
+
     let caller = caller(&request);
     let entropy = broker.runtime.entropy.random();
     let group = asked.group_id.clone();
@@ -31,17 +33,30 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         broker,
         (access, Operation::Read),
         &group,
-        GroupRequest::JoinGroup { caller, entropy, request: asked },
+        GroupRequest::JoinGroup {
+            caller,
+            entropy,
+            request: asked,
+        },
     )
     .await;
+
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::JoinGroup(response)) => response,
             Err(code @ ErrorCode::GroupAuthorizationFailed) => {
                 let protocol_name = (ticket.version < NULL_PROTOCOL_SINCE).then(Str::new);
-                JoinGroupResponse { error_code: code.code(), protocol_name, ..Default::default() }
+                JoinGroupResponse {
+                    error_code: code.code(),
+                    protocol_name,
+                    ..Default::default()
+                }
             }
-            other => JoinGroupResponse { error_code: refusal(other), member_id, ..Default::default() },
+            other => JoinGroupResponse {
+                error_code: refusal(other),
+                member_id,
+                ..Default::default()
+            },
         };
         Reply::of(ticket, &response)
     })

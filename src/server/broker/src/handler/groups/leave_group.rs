@@ -18,13 +18,21 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, group) = (request.ticket(), asked.group_id.clone());
-    let leave = GroupRequest::LeaveGroup { version: request.version, request: asked };
+    let ticket = request.ticket();
+    let group = asked.group_id.clone();
+    let leave = GroupRequest::LeaveGroup {
+        version: request.version,
+        request: asked,
+    };
+
     let answer = ask(broker, (access, Operation::Read), &group, leave).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::LeaveGroup(response)) => response,
-            other => LeaveGroupResponse { error_code: refusal(other), ..Default::default() },
+            other => LeaveGroupResponse {
+                error_code: refusal(other),
+                ..Default::default()
+            },
         };
         Reply::of(ticket, &response)
     })

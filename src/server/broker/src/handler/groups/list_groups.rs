@@ -21,8 +21,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let ticket = request.ticket();
     let all = broker.coordinators.groups.all().await;
-    let answers: Vec<_> =
-        all.iter().map(|coordinator| coordinator.call(GroupRequest::ListGroups(asked.clone()))).collect();
+    let answers: Vec<_> = all
+        .iter()
+        .map(|coordinator| coordinator.call(GroupRequest::ListGroups(asked.clone())))
+        .collect();
+
     let access = access.clone();
     Box::pin(async move {
         let mut response = ListGroupsResponse::default();
@@ -32,16 +35,21 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 // another broker lists them
                 Err(ErrorCode::NotCoordinator) => {}
                 other => {
-                    response = ListGroupsResponse { error_code: refusal(other), ..Default::default() };
+                    response = ListGroupsResponse {
+                        error_code: refusal(other),
+                        ..Default::default()
+                    };
                     break;
                 }
             }
         }
+
         if !access.allows_cluster(Operation::Describe) {
-            response
-                .groups
-                .retain(|group| access.allows(Operation::Describe, ResourceType::Group, &group.group_id));
+            response.groups.retain(|group| {
+                access.allows(Operation::Describe, ResourceType::Group, &group.group_id)
+            });
         }
+
         Reply::of(ticket, &response)
     })
 }

@@ -29,8 +29,13 @@ use crate::coordinators::GroupAnswer;
 
 /// Whether `group.coordinator.rebalance.protocols` lists `protocol`, and the cluster has enabled its `feature`.
 async fn is_enabled(broker: &Broker, protocol: &str, feature: &str) -> bool {
-    let protocols = broker.config.server.settings.value("group.coordinator.rebalance.protocols");
-    protocols.list().iter().any(|name| name == protocol) && broker.snapshot().await.image.feature(feature) > 0
+    let protocols = broker
+        .config
+        .server
+        .settings
+        .value("group.coordinator.rebalance.protocols");
+    protocols.list().iter().any(|name| name == protocol)
+        && broker.snapshot().await.image.feature(feature) > 0
 }
 
 /// The client that sent `request`.
@@ -53,14 +58,21 @@ async fn ask(
 ) -> impl Future<Output = GroupAnswer> + Send + use<> {
     let snapshot = broker.snapshot().await;
     let sent = match access.check(operation, ResourceType::Group, group) {
-        Ok(()) => Ok(broker.coordinators.groups.ask(&snapshot, group, request).await),
+        Ok(()) => Ok(broker
+            .coordinators
+            .groups
+            .ask(&snapshot, group, request)
+            .await),
         Err(code) => Err(code),
     };
     async move { sent?.await }
 }
 
 /// Whether the client may describe all of `topics`.
-fn check_topics<'a>(access: &Access, topics: impl Iterator<Item = &'a Str>) -> Result<(), ErrorCode> {
+fn check_topics<'a>(
+    access: &Access,
+    topics: impl Iterator<Item = &'a Str>,
+) -> Result<(), ErrorCode> {
     if access.is_open() {
         return Ok(());
     }
@@ -90,7 +102,10 @@ mod tests {
             ("::ffff:10.0.0.1", "/10.0.0.1"),
             ("2001:db8::ff00:42:8329", "/2001:db8:0:0:0:ff00:42:8329"),
         ] {
-            assert_eq!(client_host(address.parse().expect("it is an address")), host);
+            assert_eq!(
+                client_host(address.parse().expect("it is an address")),
+                host
+            );
         }
     }
 }

@@ -28,44 +28,65 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, version) = (request.ticket(), request.version);
+    let ticket = request.ticket();
+    let version = request.version;
     if let Err(code) = access.check(Operation::Read, ResourceType::Group, &asked.group_id) {
         return Reply::of(ticket, &all_refused(&asked, code)).ready();
     }
+
     let mut answered = Answered::default();
     let snapshot = broker.snapshot().await;
     let has_ids = version >= TOPIC_IDS_SINCE;
-    asked.topics.retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
+    asked
+        .topics
+        .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
     if asked.topics.is_empty() {
         return Reply::of(ticket, &answered.response).ready();
     }
+
     let named: Vec<Named> = asked.topics.iter().map(Named::of).collect();
     let group = asked.group_id.clone();
     let answer = ask(
         broker,
         (access, Operation::Read),
         &group,
-        GroupRequest::OffsetCommit { version, request: asked },
+        GroupRequest::OffsetCommit {
+            version,
+            request: asked,
+        },
     )
     .await;
+
     Box::pin(async move {
         match answer.await {
             Ok(GroupReply::OffsetCommit(response)) => {
-                response.topics.into_iter().for_each(|topic| answered.add(topic));
+                response
+                    .topics
+                    .into_iter()
+                    .for_each(|topic| answered.add(topic));
             }
             other => {
                 let code = refusal(other);
-                named.into_iter().for_each(|topic| answered.add(topic.all_with(code)));
+                named
+                    .into_iter()
+                    .for_each(|topic| answered.add(topic.all_with(code)));
             }
         }
+
         Reply::of(ticket, &answered.response)
     })
 }
 
 /// The response with the same error for all partitions.
 pub(super) fn all_refused(asked: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
-    let topics = asked.topics.iter().map(|topic| Named::of(topic).all_with(code.code()));
-    OffsetCommitResponse { topics: topics.collect(), ..Default::default() }
+    let topics = asked
+        .topics
+        .iter()
+        .map(|topic| Named::of(topic).all_with(code.code()));
+    OffsetCommitResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    }
 }
 
 /// Sets the name and the id of `topic`, and moves unknown and denied partitions to the answers. Returns whether any are
@@ -77,10 +98,12 @@ pub(super) fn resolve(
     has_ids: bool,
     answered: &mut Answered,
 ) -> bool {
-    let known = match has_ids {
-        true => snapshot.allowed_topic_of_id(access, Operation::Read, topic.topic_id),
-        false => snapshot.allowed_topic_named(access, Operation::Read, &topic.name),
+    let known = if has_ids {
+        snapshot.allowed_topic_of_id(access, Operation::Read, topic.topic_id)
+    } else {
+        snapshot.allowed_topic_named(access, Operation::Read, &topic.name)
     };
+
     let known = match known {
         Ok(known) => known,
         Err(code) => {
@@ -92,17 +115,27 @@ pub(super) fn resolve(
     if has_ids {
         topic.name = Str::from(&known.name);
     }
-    let mut unknown = Named { name: topic.name.detached(), topic_id: topic.topic_id, partitions: Vec::new() };
+
+    let mut unknown = Named {
+        name: topic.name.detached(),
+        topic_id: topic.topic_id,
+        partitions: Vec::new(),
+    };
+
     topic.partitions.retain(|partition| {
-        let exists = known.partition(PartitionIndex(partition.partition_index)).is_some();
+        let exists = known
+            .partition(PartitionIndex(partition.partition_index))
+            .is_some();
         if !exists {
             unknown.partitions.push(partition.partition_index);
         }
         exists
     });
+
     if !unknown.partitions.is_empty() {
         answered.add(unknown.all_with(ErrorCode::UnknownTopicOrPartition.code()));
     }
+
     !topic.partitions.is_empty()
 }
 
@@ -115,8 +148,16 @@ pub(super) struct Named {
 
 impl Named {
     pub(super) fn of(topic: &OffsetCommitRequestTopic) -> Named {
-        let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
-        Named { name: topic.name.detached(), topic_id: topic.topic_id, partitions }
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|partition| partition.partition_index)
+            .collect();
+        Named {
+            name: topic.name.detached(),
+            topic_id: topic.topic_id,
+            partitions,
+        }
     }
 
     /// The answer with the same error code for all partitions.
@@ -146,7 +187,11 @@ pub(super) struct Answered {
 impl Answered {
     pub(super) fn add(&mut self, topic: OffsetCommitResponseTopic) {
         let topics = &mut self.response.topics;
-        let place = self.places.entry((topic.topic_id, topic.name.clone())).or_insert(topics.len());
+        let place = self
+            .places
+            .entry((topic.topic_id, topic.name.clone()))
+            .or_insert(topics.len());
+
         match topics.get_mut(*place) {
             Some(known) => known.partitions.extend(topic.partitions),
             None => topics.push(topic),

@@ -30,13 +30,25 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         unknown.extend(take_unknown(&snapshot, access, topic));
         !topic.partitions.is_empty()
     });
+
     let group = asked.group_id.clone();
-    let answer = ask(broker, (access, Operation::Delete), &group, GroupRequest::OffsetDelete(asked)).await;
+    let answer = ask(
+        broker,
+        (access, Operation::Delete),
+        &group,
+        GroupRequest::OffsetDelete(asked),
+    )
+    .await;
+
     Box::pin(async move {
         let mut response = match answer.await {
             Ok(GroupReply::OffsetDelete(response)) => response,
-            other => OffsetDeleteResponse { error_code: refusal(other), ..Default::default() },
+            other => OffsetDeleteResponse {
+                error_code: refusal(other),
+                ..Default::default()
+            },
         };
+
         // an error of the whole request has no topics
         if response.error_code == ErrorCode::None.code() {
             merge(&mut response, unknown);
@@ -59,18 +71,30 @@ fn take_unknown(
         if !exists {
             partitions.push(OffsetDeleteResponsePartition {
                 partition_index: partition.partition_index,
-                error_code: known.err().unwrap_or(ErrorCode::UnknownTopicOrPartition).code(),
+                error_code: known
+                    .err()
+                    .unwrap_or(ErrorCode::UnknownTopicOrPartition)
+                    .code(),
             });
         }
+
         exists
     });
-    (!partitions.is_empty()).then(|| OffsetDeleteResponseTopic { name: topic.name.detached(), partitions })
+
+    (!partitions.is_empty()).then(|| OffsetDeleteResponseTopic {
+        name: topic.name.detached(),
+        partitions,
+    })
 }
 
 /// Adds the answers for unknown partitions. Kafka has each topic once.
 fn merge(response: &mut OffsetDeleteResponse, unknown: Vec<OffsetDeleteResponseTopic>) {
     for topic in unknown {
-        match response.topics.iter_mut().find(|known| known.name == topic.name) {
+        match response
+            .topics
+            .iter_mut()
+            .find(|known| known.name == topic.name)
+        {
             Some(known) => known.partitions.extend(topic.partitions),
             None => response.topics.push(topic),
         }

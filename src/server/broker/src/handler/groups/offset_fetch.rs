@@ -36,51 +36,77 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, version, require_stable) = (request.ticket(), request.version, asked.require_stable);
+    let ticket = request.ticket();
+    let version = request.version;
+    let require_stable = asked.require_stable;
     let snapshot = broker.snapshot().await;
     let mut answers = Vec::new();
     let mut seen = BTreeSet::new();
+
     // each group and partition is answered once, so that a small request cannot cause a large response
-    for mut group in groups(asked, version).into_iter().filter(|group| seen.insert(group.group_id.clone())) {
+    for mut group in groups(asked, version)
+        .into_iter()
+        .filter(|group| seen.insert(group.group_id.clone()))
+    {
         let mut refused = Vec::new();
         if let Some(topics) = &mut group.topics {
             remove_repeated_partitions(topics);
         }
+
         // before version 2, an error needs the partitions
-        let named = if version < GROUP_ERROR_SINCE { group.topics.clone() } else { None };
+        let named = if version < GROUP_ERROR_SINCE {
+            group.topics.clone()
+        } else {
+            None
+        };
         if let Some(topics) = &mut group.topics {
             topics.retain_mut(|topic| resolve(&snapshot, access, topic, version, &mut refused));
         }
+
         let group_id = group.group_id.clone();
         let answer = ask(
             broker,
             (access, Operation::Describe),
             &group_id,
-            GroupRequest::OffsetFetch { group, require_stable },
+            GroupRequest::OffsetFetch {
+                group,
+                require_stable,
+            },
         )
         .await;
-        answers.push((group_id.detached(), refused, named.unwrap_or_default(), answer));
+
+        answers.push((
+            group_id.detached(),
+            refused,
+            named.unwrap_or_default(),
+            answer,
+        ));
     }
-    let (broker, access) = (broker.clone(), access.clone());
+
+    let broker = broker.clone();
+    let access = access.clone();
     Box::pin(async move {
         let mut groups = Vec::new();
         for (group_id, refused, named, answer) in answers {
             let mut group = group_of(group_id, answer.await);
             if group.error_code == ErrorCode::None.code() {
                 // for a request for all offsets
-                group
-                    .topics
-                    .retain(|topic| access.allows(Operation::Describe, ResourceType::Topic, &topic.name));
+                group.topics.retain(|topic| {
+                    access.allows(Operation::Describe, ResourceType::Topic, &topic.name)
+                });
                 group.topics.extend(refused);
             } else {
                 let code = group.error_code;
                 group.topics = named.iter().map(|topic| all_with(topic, code)).collect();
             }
+
             groups.push(group);
         }
+
         if version >= TOPIC_IDS_SINCE {
             add_topic_ids(&*broker.snapshot().await, &mut groups);
         }
+
         Reply::of(ticket, &response(groups, version))
     })
 }
@@ -88,7 +114,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 fn remove_repeated_partitions(topics: &mut [OffsetFetchRequestTopics]) {
     let mut seen = BTreeSet::new();
     for topic in topics {
-        topic.partition_indexes.retain(|index| seen.insert((topic.topic_id, topic.name.clone(), *index)));
+        topic
+            .partition_indexes
+            .retain(|index| seen.insert((topic.topic_id, topic.name.clone(), *index)));
     }
 }
 
@@ -97,6 +125,7 @@ fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGrou
     if version >= SEVERAL_GROUPS_SINCE {
         return asked.groups;
     }
+
     let topics = asked.topics.map(|topics| {
         let topics = topics.into_iter().map(|topic| OffsetFetchRequestTopics {
             name: topic.name,
@@ -105,7 +134,12 @@ fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGrou
         });
         topics.collect()
     });
-    vec![OffsetFetchRequestGroup { group_id: asked.group_id, topics, ..Default::default() }]
+
+    vec![OffsetFetchRequestGroup {
+        group_id: asked.group_id,
+        topics,
+        ..Default::default()
+    }]
 }
 
 /// Sets the name and the id of `topic`. A topic that is denied or only has an unknown id is refused; one with an unknown
@@ -122,13 +156,18 @@ fn resolve(
             refused.push(all_with(topic, code.code()));
             return false;
         }
-        topic.topic_id = snapshot.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
+
+        topic.topic_id = snapshot
+            .topic_named(&topic.name)
+            .map_or(Uuid::ZERO, |known| known.id);
         return true;
     }
+
     match snapshot.allowed_topic_of_id(access, Operation::Describe, topic.topic_id) {
         Ok(known) => topic.name = Str::from(&known.name),
         Err(code) => refused.push(all_with(topic, code.code())),
     }
+
     !topic.name.is_empty()
 }
 
@@ -142,6 +181,7 @@ fn all_with(topic: &OffsetFetchRequestTopics, error_code: i16) -> OffsetFetchRes
         error_code,
         ..Default::default()
     };
+
     OffsetFetchResponseTopics {
         name: topic.name.detached(),
         topic_id: topic.topic_id,
@@ -157,7 +197,11 @@ fn group_of(group_id: Str, answer: GroupAnswer) -> OffsetFetchResponseGroup {
         Err(ErrorCode::CoordinatorNotAvailable) => ErrorCode::NotCoordinator.code(),
         other => refusal(other),
     };
-    OffsetFetchResponseGroup { group_id, error_code, ..Default::default() }
+    OffsetFetchResponseGroup {
+        group_id,
+        error_code,
+        ..Default::default()
+    }
 }
 
 /// Sets the ids of topics whose offsets were committed without one. Topics that do not exist any more have none, and
@@ -166,7 +210,9 @@ fn add_topic_ids(snapshot: &Snapshot, groups: &mut [OffsetFetchResponseGroup]) {
     for group in groups {
         group.topics.retain_mut(|topic| {
             if topic.topic_id.is_zero() {
-                topic.topic_id = snapshot.topic_named(&topic.name).map_or(Uuid::ZERO, |known| known.id);
+                topic.topic_id = snapshot
+                    .topic_named(&topic.name)
+                    .map_or(Uuid::ZERO, |known| known.id);
             }
             !topic.topic_id.is_zero()
         });
@@ -175,9 +221,15 @@ fn add_topic_ids(snapshot: &Snapshot, groups: &mut [OffsetFetchResponseGroup]) {
 
 fn response(mut groups: Vec<OffsetFetchResponseGroup>, version: i16) -> OffsetFetchResponse {
     if version >= SEVERAL_GROUPS_SINCE {
-        return OffsetFetchResponse { groups, ..Default::default() };
+        return OffsetFetchResponse {
+            groups,
+            ..Default::default()
+        };
     }
-    let OffsetFetchResponseGroup { topics, error_code, .. } = groups.pop().unwrap_or_default();
+
+    let OffsetFetchResponseGroup {
+        topics, error_code, ..
+    } = groups.pop().unwrap_or_default();
     let partition = |of: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
         partition_index: of.partition_index,
         committed_offset: of.committed_offset,
@@ -186,10 +238,15 @@ fn response(mut groups: Vec<OffsetFetchResponseGroup>, version: i16) -> OffsetFe
         error_code: of.error_code,
         ..Default::default()
     };
+
     let topics = topics.into_iter().map(|topic| OffsetFetchResponseTopic {
         name: topic.name,
         partitions: topic.partitions.into_iter().map(partition).collect(),
         ..Default::default()
     });
-    OffsetFetchResponse { topics: topics.collect(), error_code, ..Default::default() }
+    OffsetFetchResponse {
+        topics: topics.collect(),
+        error_code,
+        ..Default::default()
+    }
 }

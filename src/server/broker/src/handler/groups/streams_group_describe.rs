@@ -8,7 +8,9 @@ use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
-use milena_wire::messages::streams_group_describe_response::{DescribedGroup, StreamsGroupDescribeResponse};
+use milena_wire::messages::streams_group_describe_response::{
+    DescribedGroup, StreamsGroupDescribeResponse,
+};
 
 use super::{ask, check_topics, is_enabled, refusal};
 use crate::broker::Broker;
@@ -24,10 +26,21 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
-    let refused = |group_id, error_code| DescribedGroup { group_id, error_code, ..Default::default() };
+    let refused = |group_id, error_code| DescribedGroup {
+        group_id,
+        error_code,
+        ..Default::default()
+    };
     let is_enabled = is_enabled(broker, "streams", "streams.version").await;
-    let (mut seen, mut answers, mut groups) = (BTreeSet::new(), Vec::new(), Vec::new());
-    for group_id in asked.group_ids.iter().filter(|group_id| seen.insert(group_id.as_bytes().clone())) {
+
+    let mut seen = BTreeSet::new();
+    let mut answers = Vec::new();
+    let mut groups = Vec::new();
+    for group_id in asked
+        .group_ids
+        .iter()
+        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
+    {
         if is_enabled {
             let describe = GroupRequest::StreamsDescribe(group_id.clone());
             answers.push((
@@ -35,11 +48,15 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 ask(broker, (access, Operation::Describe), group_id, describe).await,
             ));
         } else {
-            groups.push(refused(group_id.clone(), ErrorCode::UnsupportedVersion.code()));
+            groups.push(refused(
+                group_id.clone(),
+                ErrorCode::UnsupportedVersion.code(),
+            ));
         }
     }
-    let (with_operations, with_description) =
-        (asked.include_authorized_operations, asked.include_topology_description);
+
+    let with_operations = asked.include_authorized_operations;
+    let with_description = asked.include_topology_description;
     let access = access.clone();
     Box::pin(async move {
         for (group_id, answer) in answers {
@@ -47,32 +64,58 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 Ok(GroupReply::StreamsDescribe(group)) => hide_denied(&access, *group),
                 other => refused(group_id, refusal(other)),
             };
+
             let is_found = group.error_code == ErrorCode::None.code();
             if is_found && with_operations {
                 group.authorized_operations =
                     access.authorized_operations(ResourceType::Group, &group.group_id);
             }
+
             if is_found && with_description {
                 group.topology_description_status = DESCRIPTION_NOT_STORED;
             }
+
             groups.push(group);
         }
-        Reply::of(ticket, &StreamsGroupDescribeResponse { groups, ..Default::default() })
+
+        Reply::of(
+            ticket,
+            &StreamsGroupDescribeResponse {
+                groups,
+                ..Default::default()
+            },
+        )
     })
 }
 
 /// Replaces a group by an error if the client may not describe a topic of its topology.
 fn hide_denied(access: &Access, group: DescribedGroup) -> DescribedGroup {
-    let parts = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+    let parts = group
+        .topology
+        .iter()
+        .flat_map(|topology| topology.subtopologies.iter().flatten());
+
     let topics = parts.flat_map(|part| {
-        let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
+        let internal = part
+            .repartition_source_topics
+            .iter()
+            .chain(&part.state_changelog_topics);
         part.source_topics
             .iter()
             .chain(&part.repartition_sink_topics)
             .chain(internal.map(|topic| &topic.name))
     });
-    let Err(code) = check_topics(access, topics) else { return group };
-    let error_message =
-        Some("The described group uses topics that the client is not authorized to describe.".into());
-    DescribedGroup { group_id: group.group_id, error_code: code.code(), error_message, ..Default::default() }
+    let Err(code) = check_topics(access, topics) else {
+        return group;
+    };
+
+    let error_message = Some(
+        "The described group uses topics that the client is not authorized to describe.".into(),
+    );
+    DescribedGroup {
+        group_id: group.group_id,
+        error_code: code.code(),
+        error_message,
+        ..Default::default()
+    }
 }

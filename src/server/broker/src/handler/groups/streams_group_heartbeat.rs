@@ -25,35 +25,58 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let refused = |error_code| StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
+    let refused = |error_code| StreamsGroupHeartbeatResponse {
+        error_code,
+        ..Default::default()
+    };
     if !is_enabled(broker, "streams", "streams.version").await {
         return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
     }
+
     let allowed = access.check(Operation::Read, ResourceType::Group, &asked.group_id);
     if let Err(code) = allowed.and_then(|()| check_topology(access, &asked)) {
         return Reply::of(&request, &refused(code.code())).ready();
     }
-    let (ticket, group, creation) =
-        (request.ticket(), asked.group_id.clone(), broker.auto_topic_creation.clone());
-    let heartbeat = GroupRequest::StreamsHeartbeat { caller: caller(&request), request: Box::new(asked) };
+
+    let ticket = request.ticket();
+    let group = asked.group_id.clone();
+    let creation = broker.auto_topic_creation.clone();
+    let heartbeat = GroupRequest::StreamsHeartbeat {
+        caller: caller(&request),
+        request: Box::new(asked),
+    };
+
     let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;
-    let (access, requester) = (access.clone(), requester(&request));
+    let access = access.clone();
+    let requester = requester(&request);
     Box::pin(async move {
         let mut reply = match answer.await {
             Ok(GroupReply::StreamsHeartbeat(reply)) => reply,
             other => return Reply::of(ticket, &refused(refusal(other))),
         };
+
         let missing = reply.missing_topics.iter().map(|topic| topic.name.as_str());
-        let denied: Vec<&str> = missing.filter(|name| check_creation(&access, name).is_err()).collect();
+        let denied: Vec<&str> = missing
+            .filter(|name| check_creation(&access, name).is_err())
+            .collect();
         if !denied.is_empty() {
             let named = denied[..denied.len().min(NAMED_MAX)].join(", ");
-            let more = if denied.len() > NAMED_MAX { " and others" } else { "" };
-            reply.explain_missing_topics(&format!("Unauthorized to CREATE on topics {named}{more}."));
+            let more = if denied.len() > NAMED_MAX {
+                " and others"
+            } else {
+                ""
+            };
+            reply.explain_missing_topics(&format!(
+                "Unauthorized to CREATE on topics {named}{more}."
+            ));
         } else if !reply.missing_topics.is_empty()
-            && let Some(reason) = creation.begin_as_given(requester, &reply.missing_topics).await
+            && let Some(reason) = creation
+                .begin_as_given(requester, &reply.missing_topics)
+                .await
         {
             reply.explain_missing_topics(&reason);
         }
+
         Reply::of(ticket, &reply.response)
     })
 }
@@ -61,16 +84,28 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// Whether the client may describe all topics of the topology. As in Kafka, an invalid topology is reported first.
 fn check_topology(access: &Access, asked: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
     let topics = || {
-        asked.topology.iter().flat_map(|topology| &topology.subtopologies).flat_map(|part| {
-            let internal = part.repartition_source_topics.iter().chain(&part.state_changelog_topics);
-            part.source_topics
-                .iter()
-                .chain(&part.repartition_sink_topics)
-                .chain(internal.map(|topic| &topic.name))
-        })
+        asked
+            .topology
+            .iter()
+            .flat_map(|topology| &topology.subtopologies)
+            .flat_map(|part| {
+                let internal = part
+                    .repartition_source_topics
+                    .iter()
+                    .chain(&part.state_changelog_topics);
+                part.source_topics
+                    .iter()
+                    .chain(&part.repartition_sink_topics)
+                    .chain(internal.map(|topic| &topic.name))
+            })
     };
+
     check_topics(access, topics()).map_err(|code| {
         let is_invalid = topics().any(|name| is_internal(name) || TopicName::new(name).is_err());
-        if is_invalid { ErrorCode::StreamsInvalidTopology } else { code }
+        if is_invalid {
+            ErrorCode::StreamsInvalidTopology
+        } else {
+            code
+        }
     })
 }

@@ -23,17 +23,36 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+
     let has_protocol = asked.protocol_type.is_some() && asked.protocol_name.is_some();
     if request.version >= PROTOCOL_SINCE && !has_protocol {
         let error_code = ErrorCode::InconsistentGroupProtocol.code();
-        return Reply::of(ticket, &SyncGroupResponse { error_code, ..Default::default() }).ready();
+        return Reply::of(
+            ticket,
+            &SyncGroupResponse {
+                error_code,
+                ..Default::default()
+            },
+        )
+        .ready();
     }
+
     let group = asked.group_id.clone();
-    let answer = ask(broker, (access, Operation::Read), &group, GroupRequest::SyncGroup(asked)).await;
+    let answer = ask(
+        broker,
+        (access, Operation::Read),
+        &group,
+        GroupRequest::SyncGroup(asked),
+    )
+    .await;
+
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::SyncGroup(response)) => response,
-            other => SyncGroupResponse { error_code: refusal(other), ..Default::default() },
+            other => SyncGroupResponse {
+                error_code: refusal(other),
+                ..Default::default()
+            },
         };
         Reply::of(ticket, &response)
     })

@@ -43,33 +43,56 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, version) = (request.ticket(), request.version);
+    let ticket = request.ticket();
+    let version = request.version;
     let snapshot = broker.snapshot().await;
     let mut answered = Answered::default();
     let mut commit = commit_of(&asked);
-    let allowed = access.check(Operation::Write, ResourceType::TransactionalId, &asked.transactional_id);
+    let allowed = access.check(
+        Operation::Write,
+        ResourceType::TransactionalId,
+        &asked.transactional_id,
+    );
     if let Err(code) =
         allowed.and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id))
     {
         return Reply::of(ticket, &response_of(all_refused(&commit, code))).ready();
     }
-    commit
-        .topics
-        .retain_mut(|topic| resolve(&snapshot, access, topic, version >= TOPIC_IDS_SINCE, &mut answered));
+
+    commit.topics.retain_mut(|topic| {
+        resolve(
+            &snapshot,
+            access,
+            topic,
+            version >= TOPIC_IDS_SINCE,
+            &mut answered,
+        )
+    });
+
     let named: Vec<Named> = commit.topics.iter().map(Named::of).collect();
     let broker = broker.clone();
     Box::pin(async move {
         if !named.is_empty() {
             match ask(&broker, &snapshot, &asked, commit, version).await {
                 Ok(GroupReply::OffsetCommit(response)) => {
-                    response.topics.into_iter().for_each(|topic| answered.add(topic));
+                    response
+                        .topics
+                        .into_iter()
+                        .for_each(|topic| answered.add(topic));
                 }
                 other => {
-                    let code = told(other.err().unwrap_or(ErrorCode::UnknownServerError), version).code();
-                    named.into_iter().for_each(|topic| answered.add(topic.all_with(code)));
+                    let code = told(
+                        other.err().unwrap_or(ErrorCode::UnknownServerError),
+                        version,
+                    )
+                    .code();
+                    named
+                        .into_iter()
+                        .for_each(|topic| answered.add(topic.all_with(code)));
                 }
             }
         }
+
         Reply::of(ticket, &response_of(answered.response))
     })
 }
@@ -85,16 +108,29 @@ async fn ask(
     if asked.group_id.as_bytes().is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    let (producer_id, epoch) = (ProducerId(asked.producer_id), ProducerEpoch(asked.producer_epoch));
+
+    let producer_id = ProducerId(asked.producer_id);
+    let epoch = ProducerEpoch(asked.producer_epoch);
     if !producer_id.is_idempotent() || epoch.get() < 0 {
         return Err(ErrorCode::InvalidProducerIdMapping);
     }
-    let topic = snapshot.image.topic(CONSUMER_OFFSETS).ok_or(ErrorCode::NotCoordinator)?;
+
+    let topic = snapshot
+        .image
+        .topic(CONSUMER_OFFSETS)
+        .ok_or(ErrorCode::NotCoordinator)?;
     let index = partition_of(&asked.group_id, topic);
     let coordinator = broker.coordinators.groups.of_partition(index).await;
     let coordinator = coordinator.ok_or(ErrorCode::NotCoordinator)?;
-    let (partition, _) = snapshot.partition_of(topic, index.get()).map_err(|_| ErrorCode::NotCoordinator)?;
-    let batch = TransactionalBatch { producer_id, epoch, first_sequence: Sequence(0) };
+    let (partition, _) = snapshot
+        .partition_of(topic, index.get())
+        .map_err(|_| ErrorCode::NotCoordinator)?;
+    let batch = TransactionalBatch {
+        producer_id,
+        epoch,
+        first_sequence: Sequence(0),
+    };
+
     let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
     if !is_confirmed {
         let question = AddPartitionsToTxnTransaction {
@@ -109,16 +145,33 @@ async fn ask(
             }],
             ..Default::default()
         };
-        let result = broker.coordinators.transaction_requests.add_partitions(snapshot, question).await?;
-        let results = result.topic_results.first().and_then(|topic| topic.results_by_partition.first());
+
+        let result = broker
+            .coordinators
+            .transaction_requests
+            .add_partitions(snapshot, question)
+            .await?;
+        let results = result
+            .topic_results
+            .first()
+            .and_then(|topic| topic.results_by_partition.first());
+
         let code = results.and_then(|result| ErrorCode::from_wire(result.partition_error_code));
         match code.unwrap_or(ErrorCode::UnknownServerError) {
             ErrorCode::None => {}
             code => return Err(code),
         }
     }
-    let transaction = Transaction { producer_id, producer_epoch: epoch };
-    let request = GroupRequest::TransactionalCommit { transaction, request: commit };
+
+    let transaction = Transaction {
+        producer_id,
+        producer_epoch: epoch,
+    };
+    let request = GroupRequest::TransactionalCommit {
+        transaction,
+        request: commit,
+    };
+
     // the marker of the transaction is sent to the coordinator under the same lock
     match partition.with_verified(&verification, &batch, || coordinator.call(request)) {
         Ok(sent) => sent.await,
@@ -133,10 +186,12 @@ async fn ask(
 /// The code for the client. It retries `COORDINATOR_LOAD_IN_PROGRESS` without looking for another coordinator.
 fn told(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
-        ErrorCode::NetworkException | ErrorCode::ConcurrentTransactions | ErrorCode::NotEnoughReplicas => {
-            told(ErrorCode::CoordinatorLoadInProgress, version)
+        ErrorCode::NetworkException
+        | ErrorCode::ConcurrentTransactions
+        | ErrorCode::NotEnoughReplicas => told(ErrorCode::CoordinatorLoadInProgress, version),
+        ErrorCode::CoordinatorLoadInProgress if version < LOADING_SINCE => {
+            ErrorCode::CoordinatorNotAvailable
         }
-        ErrorCode::CoordinatorLoadInProgress if version < LOADING_SINCE => ErrorCode::CoordinatorNotAvailable,
         ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if version < ABORTABLE_SINCE => ErrorCode::InvalidTxnState,
@@ -147,13 +202,17 @@ fn told(code: ErrorCode, version: i16) -> ErrorCode {
 /// The request in the form of an ordinary commit.
 fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     let topics = asked.topics.iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|partition| OffsetCommitRequestPartition {
-            partition_index: partition.partition_index,
-            committed_offset: partition.committed_offset,
-            committed_leader_epoch: partition.committed_leader_epoch,
-            committed_metadata: partition.committed_metadata.clone(),
-            ..Default::default()
-        });
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|partition| OffsetCommitRequestPartition {
+                partition_index: partition.partition_index,
+                committed_offset: partition.committed_offset,
+                committed_leader_epoch: partition.committed_leader_epoch,
+                committed_metadata: partition.committed_metadata.clone(),
+                ..Default::default()
+            });
+
         OffsetCommitRequestTopic {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
@@ -161,6 +220,7 @@ fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
             ..Default::default()
         }
     });
+
     OffsetCommitRequest {
         group_id: asked.group_id.clone(),
         generation_id_or_member_epoch: asked.generation_id_or_member_epoch,
@@ -174,11 +234,16 @@ fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
 
 fn response_of(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
     let topics = response.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.into_iter().map(|partition| TxnOffsetCommitResponsePartition {
-            partition_index: partition.partition_index,
-            error_code: partition.error_code,
-            ..Default::default()
-        });
+        let partitions =
+            topic
+                .partitions
+                .into_iter()
+                .map(|partition| TxnOffsetCommitResponsePartition {
+                    partition_index: partition.partition_index,
+                    error_code: partition.error_code,
+                    ..Default::default()
+                });
+
         TxnOffsetCommitResponseTopic {
             name: topic.name,
             topic_id: topic.topic_id,
@@ -186,5 +251,9 @@ fn response_of(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
             ..Default::default()
         }
     });
-    TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() }
+
+    TxnOffsetCommitResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    }
 }

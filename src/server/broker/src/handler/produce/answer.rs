@@ -29,7 +29,10 @@ pub(super) struct MessageBudget {
 impl MessageBudget {
     /// The limits of a new response.
     pub(super) fn new() -> MessageBudget {
-        MessageBudget { records: RECORD_ERRORS_MAX, bytes: MESSAGES_MAX }
+        MessageBudget {
+            records: RECORD_ERRORS_MAX,
+            bytes: MESSAGES_MAX,
+        }
     }
 
     /// The message that `format` returns if it fits. After the first one that does not fit, no more messages are
@@ -38,11 +41,13 @@ impl MessageBudget {
         if self.bytes == 0 {
             return None;
         }
+
         let text = format()?;
         if let Some(left) = self.bytes.checked_sub(text.as_bytes().len()) {
             self.bytes = left;
             return Some(text);
         }
+
         sometimes!("a produce response reached its message limit");
         self.bytes = 0;
         None
@@ -79,7 +84,12 @@ pub(super) fn rejected(
     let faults = refused.records();
     let named = faults.len().min(messages.records);
     messages.records -= named;
-    let record_errors = faults[..named].iter().map(|fault| record_error(fault, messages)).collect();
+
+    let record_errors = faults[..named]
+        .iter()
+        .map(|fault| record_error(fault, messages))
+        .collect();
+
     PartitionProduceResponse {
         error_code: refused.code.code(),
         error_message,
@@ -91,14 +101,26 @@ pub(super) fn rejected(
 
 /// The response with the same error for all partitions.
 pub(super) fn all_rejected(produce: &ProduceRequest, code: ErrorCode) -> ProduceResponse {
-    let rejected = |index| PartitionProduceResponse { error_code: code.code(), ..blank(index) };
+    let rejected = |index| PartitionProduceResponse {
+        error_code: code.code(),
+        ..blank(index)
+    };
+
     let topics = produce.topic_data.iter().map(|topic| TopicProduceResponse {
         name: topic.name.detached(),
         topic_id: topic.topic_id,
-        partition_responses: topic.partition_data.iter().map(|data| rejected(data.index)).collect(),
+        partition_responses: topic
+            .partition_data
+            .iter()
+            .map(|data| rejected(data.index))
+            .collect(),
         ..Default::default()
     });
-    ProduceResponse { responses: topics.collect(), ..Default::default() }
+
+    ProduceResponse {
+        responses: topics.collect(),
+        ..Default::default()
+    }
 }
 
 fn record_error(fault: &RecordFault, messages: &mut MessageBudget) -> BatchIndexAndErrorMessage {
@@ -117,37 +139,63 @@ mod tests {
 
     fn message_bytes(answer: &PartitionProduceResponse) -> usize {
         let length = |text: &Option<Str>| text.as_ref().map_or(0, |text| text.as_bytes().len());
-        let of_records = answer.record_errors.iter().map(|error| length(&error.batch_index_error_message));
+        let of_records = answer
+            .record_errors
+            .iter()
+            .map(|error| length(&error.batch_index_error_message));
         length(&answer.error_message) + of_records.sum::<usize>()
     }
 
     fn answers(count: i32, why: &Refused) -> Vec<PartitionProduceResponse> {
         let mut messages = MessageBudget::new();
-        (0..count).map(|index| rejected(index, why, &mut messages)).collect()
+        (0..count)
+            .map(|index| rejected(index, why, &mut messages))
+            .collect()
     }
 
     #[test]
     fn error_messages_are_limited_and_error_codes_are_not() {
         let answers = answers(100_000, &Refused::from(BatchError::NoBatch));
         let bytes: usize = answers.iter().map(message_bytes).sum();
-        assert!((MESSAGES_MAX / 2..=MESSAGES_MAX).contains(&bytes), "{bytes}");
+        assert!(
+            (MESSAGES_MAX / 2..=MESSAGES_MAX).contains(&bytes),
+            "{bytes}"
+        );
         assert!(message_bytes(&answers[0]) > 0 && message_bytes(&answers[99_999]) == 0);
+
         for (index, answer) in answers.iter().enumerate() {
-            assert_eq!((answer.index, answer.error_code), (index as i32, ErrorCode::InvalidRecord.code()));
+            assert_eq!(
+                (answer.index, answer.error_code),
+                (index as i32, ErrorCode::InvalidRecord.code())
+            );
         }
     }
 
     #[test]
     fn the_number_of_invalid_records_in_a_response_is_limited() {
-        let fault = |index| RecordFault { index, reason: RecordReason::NoKey };
+        let fault = |index| RecordFault {
+            index,
+            reason: RecordReason::NoKey,
+        };
         let mut records = RefusedRecords::default();
         records.faults = (0..RECORD_FAULTS_MAX as i32).map(fault).collect();
         records.count = RECORD_FAULTS_MAX as u32;
+
         let answers = answers(15, &Refused::from(BatchError::Records(records)));
-        let named: Vec<_> = answers.iter().map(|answer| answer.record_errors.len()).collect();
+        let named: Vec<_> = answers
+            .iter()
+            .map(|answer| answer.record_errors.len())
+            .collect();
         assert_eq!(named, [[100; 10].as_slice(), &[0; 5]].concat());
-        assert!(answers.iter().all(|answer| answer.error_code == ErrorCode::InvalidRecord.code()));
-        assert!(answers.iter().all(|answer| answer.error_message.is_some()), "the messages fit");
+        assert!(
+            answers
+                .iter()
+                .all(|answer| answer.error_code == ErrorCode::InvalidRecord.code())
+        );
+        assert!(
+            answers.iter().all(|answer| answer.error_message.is_some()),
+            "the messages fit"
+        );
     }
 
     #[test]

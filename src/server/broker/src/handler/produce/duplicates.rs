@@ -19,12 +19,15 @@ pub(super) fn superseded(topics: &[TopicProduceData]) -> Vec<Place> {
             partitions.map(move |(at, data)| (rank, data.index, (topic as u32, at as u32)))
         })
     };
+
     let name = |(rank, index, _): &(u32, i32, Place)| (*rank, *index);
     if named().is_sorted_by(|one, next| name(one) < name(next)) {
         return Vec::new();
     }
+
     let mut named: Vec<_> = named().collect();
     named.sort_unstable();
+
     let mut superseded: Vec<Place> = named
         .windows(2)
         .filter(|pair| name(&pair[0]) == name(&pair[1]))
@@ -43,18 +46,23 @@ fn ranks(topics: &[TopicProduceData]) -> Vec<u32> {
     fn key(topic: &TopicProduceData) -> (Uuid, &[u8]) {
         (topic.topic_id, topic.name.as_bytes())
     }
+
     if topics.len() <= 1 {
         return Vec::new();
     }
+
     let mut order: Vec<u32> = (0..topics.len() as u32).collect();
     order.sort_unstable_by_key(|topic| key(&topics[*topic as usize]));
+
     let mut ranks = vec![0; topics.len()];
     let mut rank = 0;
     for pair in order.windows(2) {
-        let (one, next) = (pair[0] as usize, pair[1] as usize);
+        let one = pair[0] as usize;
+        let next = pair[1] as usize;
         rank += u32::from(key(&topics[one]) != key(&topics[next]));
         ranks[next] = rank;
     }
+
     ranks
 }
 
@@ -69,7 +77,10 @@ mod tests {
     use super::*;
 
     fn topic(name: &str, id: u8, partitions: &[i32]) -> TopicProduceData {
-        let partition = |index: &i32| PartitionProduceData { index: *index, ..Default::default() };
+        let partition = |index: &i32| PartitionProduceData {
+            index: *index,
+            ..Default::default()
+        };
         TopicProduceData {
             name: Str::copy_from(name),
             topic_id: Uuid([id; 16]),
@@ -82,7 +93,15 @@ mod tests {
     fn partitions_that_occur_once_are_not_superseded() {
         assert_eq!(superseded(&[]), []);
         assert_eq!(superseded(&[topic("a", 0, &[0, 1, 2])]), []);
-        assert_eq!(superseded(&[topic("b", 0, &[2, 0, 1]), topic("a", 0, &[0]), topic("", 1, &[0])]), []);
+
+        assert_eq!(
+            superseded(&[
+                topic("b", 0, &[2, 0, 1]),
+                topic("a", 0, &[0]),
+                topic("", 1, &[0])
+            ]),
+            []
+        );
     }
 
     #[test]

@@ -74,6 +74,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     if let Err(reason) = check_size(&produce) {
         return Reply::Close { reason }.ready();
     }
+
     let deadline = broker.runtime.clock.now().after(timeout_of(&produce));
     let acks = Acks::try_from(produce.acks);
     let is_admin = request.client_id.as_deref() == Some(ADMIN_CLIENT);
@@ -84,14 +85,22 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     if acks == Ok(Acks::None) {
         return unacknowledged(&response).ready();
     }
-    let (broker, ticket) = (broker.clone(), request.ticket());
+
+    let broker = broker.clone();
+    let ticket = request.ticket();
     let connection = request.connection.clone();
     Box::pin(async move {
         await_acknowledgements(&broker, pending, deadline, &mut response).await;
         if leader_hints::are_needed(&response) {
             let snapshot = broker.snapshot().await;
-            leader_hints::of_produce(&snapshot, &connection.listener, ticket.version, &mut response);
+            leader_hints::of_produce(
+                &snapshot,
+                &connection.listener,
+                ticket.version,
+                &mut response,
+            );
         }
+
         Reply::of(ticket, &response)
     })
 }
@@ -114,20 +123,27 @@ async fn append_all(
     let mut messages = MessageBudget::new();
     let mut budget = WorkBudget::new();
     let has_transaction = produce.transactional_id.is_some();
+
     for (at, topic) in (0..).zip(produce.topic_data) {
         // copied, so that the memory of the request is freed before the reply waits
         let name = Str::copy_from(&topic.name);
-        let mut answers = TopicProduceResponse { name, topic_id: topic.topic_id, ..Default::default() };
+        let mut answers = TopicProduceResponse {
+            name,
+            topic_id: topic.topic_id,
+            ..Default::default()
+        };
         let of = if version >= 13 {
             snapshot.allowed_topic_of_id(access, Operation::Write, topic.topic_id)
         } else {
             snapshot.allowed_topic_named(access, Operation::Write, &topic.name)
         };
+
         for (nth, data) in (0..).zip(&topic.partition_data) {
             if superseded.next_if_eq(&&(at, nth)).is_some() {
                 sometimes!("a request named a partition twice");
                 continue;
             }
+
             budget.next_partition(&broker.runtime).await;
             let appended = match verified.remove(&(at as usize, nth as usize)).transpose() {
                 Err(refused) => Err(refused),
@@ -135,25 +151,40 @@ async fn append_all(
                     Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
                 }
                 Ok(verification) => {
-                    let rules = AppendRules { version, acks, has_transaction, verification };
+                    let rules = AppendRules {
+                        version,
+                        acks,
+                        has_transaction,
+                        verification,
+                    };
                     append(broker, &snapshot, of, data, rules, &mut budget).await
                 }
             };
+
             let answer = match appended {
                 Err(refused) => answer::rejected(data.index, &refused, &mut messages),
                 Ok((partition, appended)) => {
                     let place = (response.responses.len(), answers.partition_responses.len());
-                    pending.push(Pending { place, partition, wait: appended.wait });
+                    pending.push(Pending {
+                        place,
+                        partition,
+                        wait: appended.wait,
+                    });
                     answer::appended(data.index, &appended)
                 }
             };
             answers.partition_responses.push(answer);
         }
+
         if !answers.partition_responses.is_empty() {
             response.responses.push(answers);
         }
     }
-    always!(superseded.next().is_none(), "all superseded partitions are skipped");
+
+    always!(
+        superseded.next().is_none(),
+        "all superseded partitions are skipped"
+    );
     (response, pending)
 }
 
@@ -164,12 +195,18 @@ fn is_of_internal_topic(of: Result<&Topic, ErrorCode>, index: i32) -> bool {
 }
 
 fn check_size(produce: &ProduceRequest) -> Result<(), String> {
-    let partitions = produce.topic_data.iter().map(|topic| topic.partition_data.len().max(1)).sum::<usize>();
-    match partitions > PARTITIONS_MAX {
-        true => {
-            Err(format!("a produce request names {partitions} partitions, and the limit is {PARTITIONS_MAX}"))
-        }
-        false => Ok(()),
+    let partitions = produce
+        .topic_data
+        .iter()
+        .map(|topic| topic.partition_data.len().max(1))
+        .sum::<usize>();
+
+    if partitions > PARTITIONS_MAX {
+        Err(format!(
+            "a produce request names {partitions} partitions, and the limit is {PARTITIONS_MAX}"
+        ))
+    } else {
+        Ok(())
     }
 }
 
@@ -187,26 +224,43 @@ async fn append(
     snapshot: &Snapshot,
     of: Result<&Topic, ErrorCode>,
     data: &PartitionProduceData,
-    AppendRules { version, acks, has_transaction, verification }: AppendRules,
+    AppendRules {
+        version,
+        acks,
+        has_transaction,
+        verification,
+    }: AppendRules,
     budget: &mut WorkBudget,
 ) -> Result<(Arc<Partition>, Appended), Refused> {
     let (partition, settings) = snapshot.partition_of(of?, data.index)?;
     let records = records_of(data)?;
+
     // zstd is allowed since version 7 (KIP-110)
     let rules = settings.produce_rules(broker.runtime.clock.wall(), version >= 7);
+
     // the topic first and then the batch's form, as in Kafka
     let Ok(acks) = acks else {
         check_form(records, &rules)?;
         return Err(Refused::because(ErrorCode::InvalidRequiredAcks, ACKS));
     };
+
     let appended = async {
         let batches = broker.validators.validate(records, rules, budget).await?;
-        if !has_transaction && batches.iter().any(|batch| batch.header.attributes.is_transactional()) {
+        if !has_transaction
+            && batches
+                .iter()
+                .any(|batch| batch.header.attributes.is_transactional())
+        {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
         }
-        broker.schemas.check(of?.name.as_str(), &settings, &batches).await?;
+
+        broker
+            .schemas
+            .check(of?.name.as_str(), &settings, &batches)
+            .await?;
         partition.append(batches, acks, verification).await
     };
+
     match appended.await {
         Ok(appended) => Ok((partition, appended)),
         Err(refused) => Err(refused.by(partition.log_start().await)),
@@ -215,12 +269,21 @@ async fn append(
 
 /// With acks=0 there is no reply. Kafka closes the connection after an error.
 fn unacknowledged(response: &ProduceResponse) -> Reply {
-    let answers = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-    match answers.map(|answer| answer.error_code).find(|code| *code != ErrorCode::None.code()) {
+    let answers = response
+        .responses
+        .iter()
+        .flat_map(|topic| &topic.partition_responses);
+
+    match answers
+        .map(|answer| answer.error_code)
+        .find(|code| *code != ErrorCode::None.code())
+    {
         None => Reply::Nothing,
         Some(code) => {
             let name = ErrorCode::from_wire(code).map_or("unknown", ErrorCode::name);
-            Reply::Close { reason: format!("a produce with acks=0 failed: {name}") }
+            Reply::Close {
+                reason: format!("a produce with acks=0 failed: {name}"),
+            }
         }
     }
 }
@@ -244,13 +307,26 @@ async fn await_acknowledgements(
     }
 }
 
-async fn acknowledged(broker: &Broker, one: &Pending, deadline: Instant) -> Result<ErrorCode, Expired> {
+async fn acknowledged(
+    broker: &Broker,
+    one: &Pending,
+    deadline: Instant,
+) -> Result<ErrorCode, Expired> {
     if let Acknowledgement::Done(code) = one.partition.acknowledgement(one.wait).await {
         return Ok(code);
     }
+
     // the batch is appended but not acknowledged in time, and the retry finds it in the log
-    let deadline = if buggify!("produce: no time to wait") { broker.runtime.clock.now() } else { deadline };
-    let waiting = broker.purgatory.add(Kind::Replication, vec![one.partition.id], deadline).await;
+    let deadline = if buggify!("produce: no time to wait") {
+        broker.runtime.clock.now()
+    } else {
+        deadline
+    };
+    let waiting = broker
+        .purgatory
+        .add(Kind::Replication, vec![one.partition.id], deadline)
+        .await;
+
     loop {
         if let Acknowledgement::Done(code) = one.partition.acknowledgement(one.wait).await {
             return Ok(code);
@@ -273,7 +349,8 @@ mod tests {
 
     #[test]
     fn null_records_are_rejected_with_a_message() {
-        let rejected = records_of(&PartitionProduceData::default()).expect_err("there are no records");
+        let rejected =
+            records_of(&PartitionProduceData::default()).expect_err("there are no records");
         assert_eq!(rejected.code, ErrorCode::InvalidRecord);
         assert_eq!(rejected.message(), Some(Str::from(NO_RECORDS)));
     }
@@ -282,26 +359,60 @@ mod tests {
     fn a_request_has_a_limit_for_topics_and_partitions() {
         let request = |topics, partitions| {
             let partition_data = vec![PartitionProduceData::default(); partitions];
-            let topic = TopicProduceData { partition_data, ..Default::default() };
-            ProduceRequest { topic_data: vec![topic; topics], ..Default::default() }
+            let topic = TopicProduceData {
+                partition_data,
+                ..Default::default()
+            };
+            ProduceRequest {
+                topic_data: vec![topic; topics],
+                ..Default::default()
+            }
         };
-        for (topics, partitions) in [(1, PARTITIONS_MAX), (PARTITIONS_MAX, 0), (PARTITIONS_MAX / 10, 10)] {
-            assert_eq!(check_size(&request(topics, partitions)), Ok(()), "{topics} of {partitions}");
+
+        for (topics, partitions) in [
+            (1, PARTITIONS_MAX),
+            (PARTITIONS_MAX, 0),
+            (PARTITIONS_MAX / 10, 10),
+        ] {
+            assert_eq!(
+                check_size(&request(topics, partitions)),
+                Ok(()),
+                "{topics} of {partitions}"
+            );
         }
-        for (topics, partitions) in
-            [(1, PARTITIONS_MAX + 1), (PARTITIONS_MAX + 1, 0), (PARTITIONS_MAX / 10 + 1, 10)]
-        {
-            assert!(check_size(&request(topics, partitions)).is_err(), "{topics} of {partitions}");
+
+        for (topics, partitions) in [
+            (1, PARTITIONS_MAX + 1),
+            (PARTITIONS_MAX + 1, 0),
+            (PARTITIONS_MAX / 10 + 1, 10),
+        ] {
+            assert!(
+                check_size(&request(topics, partitions)).is_err(),
+                "{topics} of {partitions}"
+            );
         }
     }
 
     #[test]
     fn a_partition_that_times_out_keeps_its_offset() {
-        let partition = PartitionProduceResponse { base_offset: 5, ..Default::default() };
-        let topic = TopicProduceResponse { partition_responses: vec![partition], ..Default::default() };
-        let mut response = ProduceResponse { responses: vec![topic], ..Default::default() };
+        let partition = PartitionProduceResponse {
+            base_offset: 5,
+            ..Default::default()
+        };
+        let topic = TopicProduceResponse {
+            partition_responses: vec![partition],
+            ..Default::default()
+        };
+        let mut response = ProduceResponse {
+            responses: vec![topic],
+            ..Default::default()
+        };
         set_error(&mut response, (0, 0), ErrorCode::RequestTimedOut);
+
         let answer = &response.responses[0].partition_responses[0];
-        assert_eq!((answer.error_code, answer.base_offset), (ErrorCode::RequestTimedOut.code(), 5));
+        assert_eq!(
+            (answer.error_code, answer.base_offset),
+            (ErrorCode::RequestTimedOut.code(), 5)
+        );
     }
 }

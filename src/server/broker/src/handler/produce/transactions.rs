@@ -45,16 +45,24 @@ struct Begun {
 
 /// A request with transactional batches needs a transactional id that the client may use. In any other request such an
 /// id is removed, so that it permits nothing.
-pub(super) fn check_transactional_id(access: &Access, produce: &mut ProduceRequest) -> Result<(), ErrorCode> {
+pub(super) fn check_transactional_id(
+    access: &Access,
+    produce: &mut ProduceRequest,
+) -> Result<(), ErrorCode> {
     let is_allowed = |id: &Str| access.allows(Operation::Write, ResourceType::TransactionalId, id);
     if access.is_open() || produce.transactional_id.as_ref().is_some_and(is_allowed) {
         return Ok(());
     }
+
     let denied = produce.transactional_id.take();
-    let mut partitions = produce.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let mut partitions = produce
+        .topic_data
+        .iter()
+        .flat_map(|topic| &topic.partition_data);
     if !partitions.any(|data| transactional_batch(data).is_some()) {
         return Ok(());
     }
+
     denied.map_or(Err(ErrorCode::TransactionalIdAuthorizationFailed), |id| {
         access.check(Operation::Write, ResourceType::TransactionalId, &id)
     })
@@ -69,49 +77,87 @@ pub(super) async fn verify(
     version: i16,
 ) -> Verified {
     let mut verified = Verified::new();
-    let Some(transactional_id) = &produce.transactional_id else { return verified };
-    let (mut begun, mut producer) = (Vec::new(), None);
+    let Some(transactional_id) = &produce.transactional_id else {
+        return verified;
+    };
+
+    let mut begun = Vec::new();
+    let mut producer = None;
     for (at, topic) in produce.topic_data.iter().enumerate() {
-        let of = match version >= 13 {
-            true => snapshot.topic_of_id(topic.topic_id),
-            false => snapshot.topic_named(&topic.name),
+        let of = if version >= 13 {
+            snapshot.topic_of_id(topic.topic_id)
+        } else {
+            snapshot.topic_named(&topic.name)
         };
+
         // the append rejects unknown and denied topics
-        let is_allowed = |of: &&Topic| access.allows(Operation::Write, ResourceType::Topic, of.name.as_str());
-        let Some(of) = of.ok().filter(is_allowed) else { continue };
+        let is_allowed =
+            |of: &&Topic| access.allows(Operation::Write, ResourceType::Topic, of.name.as_str());
+        let Some(of) = of.ok().filter(is_allowed) else {
+            continue;
+        };
+
         for (nth, data) in topic.partition_data.iter().enumerate() {
-            let Some(batch) = transactional_batch(data) else { continue };
-            let Ok((partition, _)) = snapshot.partition_of(of, data.index) else { continue };
+            let Some(batch) = transactional_batch(data) else {
+                continue;
+            };
+            let Ok((partition, _)) = snapshot.partition_of(of, data.index) else {
+                continue;
+            };
+
             let place = (at, nth);
             let own = (batch.producer_id, batch.epoch);
             if *producer.get_or_insert(own) != own {
-                let refused = Refused::because(ErrorCode::InvalidProducerIdMapping, SEVERAL_PRODUCERS);
+                let refused =
+                    Refused::because(ErrorCode::InvalidProducerIdMapping, SEVERAL_PRODUCERS);
                 verified.insert(place, Err(refused));
                 continue;
             }
+
             match partition.begin_verification(&batch).await {
                 Ok(None) => {}
                 Ok(Some(verification)) => {
                     let topic = Str::from(&of.name);
-                    begun.push(Begun { place, topic, index: data.index, verification });
+                    begun.push(Begun {
+                        place,
+                        topic,
+                        index: data.index,
+                        verification,
+                    });
                 }
                 Err(code) => drop(verified.insert(place, Err(code.into()))),
             }
         }
     }
+
     if let Some(producer) = producer.filter(|_| !begun.is_empty()) {
         let is_added = version >= ADDS_PARTITIONS_SINCE;
         let question = question(transactional_id, producer, &begun, !is_added);
-        let answer = broker.coordinators.transaction_requests.add_partitions(snapshot, question).await;
+        let answer = broker
+            .coordinators
+            .transaction_requests
+            .add_partitions(snapshot, question)
+            .await;
         let codes = answer.map(|result| codes_of(&result));
-        for Begun { place, topic, index, verification } in begun {
+
+        for Begun {
+            place,
+            topic,
+            index,
+            verification,
+        } in begun
+        {
             let code = match &codes {
-                Ok(codes) => codes.get(&(topic, index)).copied().unwrap_or(ErrorCode::UnknownServerError),
+                Ok(codes) => codes
+                    .get(&(topic, index))
+                    .copied()
+                    .unwrap_or(ErrorCode::UnknownServerError),
                 Err(code) => *code,
             };
             verified.insert(place, verdict(code, version).map(|()| verification));
         }
     }
+
     verified
 }
 
@@ -138,6 +184,7 @@ fn question(
             }),
         }
     }
+
     AddPartitionsToTxnTransaction {
         transactional_id: transactional_id.detached(),
         producer_id: producer_id.get(),
@@ -157,6 +204,7 @@ fn codes_of(result: &AddPartitionsToTxnResult) -> BTreeMap<(Str, i32), ErrorCode
             codes.insert(key, code.unwrap_or(ErrorCode::UnknownServerError));
         }
     }
+
     codes
 }
 
@@ -166,7 +214,9 @@ fn verdict(code: ErrorCode, version: i16) -> Result<(), Refused> {
     Err(match code {
         ErrorCode::None => return Ok(()),
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch.into(),
-        ErrorCode::TransactionAbortable if version >= ABORTABLE_SINCE => Refused::because(code, NOT_ADDED),
+        ErrorCode::TransactionAbortable if version >= ABORTABLE_SINCE => {
+            Refused::because(code, NOT_ADDED)
+        }
         ErrorCode::TransactionAbortable | ErrorCode::InvalidTxnState => {
             Refused::because(ErrorCode::InvalidTxnState, NOT_ADDED)
         }
@@ -193,15 +243,40 @@ mod tests {
     fn producers_get_the_errors_that_they_know() {
         let told = |code, version| verdict(code, version).err().map(|refused| refused.code);
         assert_eq!(told(ErrorCode::None, 9), None);
+
         for (code, version, expected) in [
-            (ErrorCode::TransactionAbortable, 10, ErrorCode::InvalidTxnState),
-            (ErrorCode::TransactionAbortable, 11, ErrorCode::TransactionAbortable),
-            (ErrorCode::ProducerFenced, 12, ErrorCode::InvalidProducerEpoch),
-            (ErrorCode::ConcurrentTransactions, 12, ErrorCode::NotEnoughReplicas),
+            (
+                ErrorCode::TransactionAbortable,
+                10,
+                ErrorCode::InvalidTxnState,
+            ),
+            (
+                ErrorCode::TransactionAbortable,
+                11,
+                ErrorCode::TransactionAbortable,
+            ),
+            (
+                ErrorCode::ProducerFenced,
+                12,
+                ErrorCode::InvalidProducerEpoch,
+            ),
+            (
+                ErrorCode::ConcurrentTransactions,
+                12,
+                ErrorCode::NotEnoughReplicas,
+            ),
             (ErrorCode::NotCoordinator, 9, ErrorCode::NotEnoughReplicas),
-            (ErrorCode::InvalidProducerIdMapping, 9, ErrorCode::InvalidProducerIdMapping),
+            (
+                ErrorCode::InvalidProducerIdMapping,
+                9,
+                ErrorCode::InvalidProducerIdMapping,
+            ),
         ] {
-            assert_eq!(told(code, version), Some(expected), "{code} in version {version}");
+            assert_eq!(
+                told(code, version),
+                Some(expected),
+                "{code} in version {version}"
+            );
         }
     }
 }

@@ -21,22 +21,38 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, version) = (request.ticket(), request.version);
-    let refused = |code: ErrorCode| AddOffsetsToTxnResponse { error_code: code.code(), ..Default::default() };
-    let allowed = access.check(Operation::Write, ResourceType::TransactionalId, &asked.transactional_id);
+    let ticket = request.ticket();
+    let version = request.version;
+    let refused = |code: ErrorCode| AddOffsetsToTxnResponse {
+        error_code: code.code(),
+        ..Default::default()
+    };
+    let allowed = access.check(
+        Operation::Write,
+        ResourceType::TransactionalId,
+        &asked.transactional_id,
+    );
     if let Err(code) =
         allowed.and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id))
     {
         return Reply::of(ticket, &refused(code)).ready();
     }
+
     let snapshot = broker.snapshot().await;
+
     // FindCoordinator for the group, which clients call next, creates the topic
     let Some(topic) = snapshot.image.topic(CONSUMER_OFFSETS) else {
         return Reply::of(ticket, &refused(ErrorCode::CoordinatorNotAvailable)).ready();
     };
+
     let partition = partition_of(&asked.group_id, topic);
     let id = asked.transactional_id.clone();
-    let add = TransactionRequest::AddOffsets { version, request: asked, partition };
+    let add = TransactionRequest::AddOffsets {
+        version,
+        request: asked,
+        partition,
+    };
+
     let answer = ask(broker, (access, Operation::Write), &id, add).await;
     Box::pin(async move {
         let response = match answer.await {

@@ -32,18 +32,25 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, version) = (request.ticket(), request.version);
+    let ticket = request.ticket();
+    let version = request.version;
+
     // a broker has checked the permissions of its client
-    let access = match version >= BROKERS_SINCE {
-        true => match access.check_cluster(Operation::ClusterAction) {
+    let access = if version >= BROKERS_SINCE {
+        match access.check_cluster(Operation::ClusterAction) {
             Ok(()) => &Access::OPEN,
             Err(code) => {
-                let response = AddPartitionsToTxnResponse { error_code: code.code(), ..Default::default() };
+                let response = AddPartitionsToTxnResponse {
+                    error_code: code.code(),
+                    ..Default::default()
+                };
                 return Reply::of(ticket, &response).ready();
             }
-        },
-        false => access,
+        }
+    } else {
+        access
     };
+
     let snapshot = broker.snapshot().await;
     let mut answers = Vec::new();
     for transaction in transactions_of(asked, version) {
@@ -51,10 +58,18 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             answers.push(Err(refused));
             continue;
         }
+
         let id = transaction.transactional_id.clone();
-        let add = TransactionRequest::AddPartitions { version, transaction: transaction.clone() };
-        answers.push(Ok((transaction, ask(broker, (access, Operation::Write), &id, add).await)));
+        let add = TransactionRequest::AddPartitions {
+            version,
+            transaction: transaction.clone(),
+        };
+        answers.push(Ok((
+            transaction,
+            ask(broker, (access, Operation::Write), &id, add).await,
+        )));
     }
+
     Box::pin(async move {
         let mut results = Vec::new();
         for answer in answers {
@@ -66,6 +81,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 },
             });
         }
+
         Reply::of(ticket, &response_with(results, version))
     })
 }
@@ -76,31 +92,50 @@ fn check(
     access: &Access,
     transaction: &AddPartitionsToTxnTransaction,
 ) -> Option<AddPartitionsToTxnResult> {
-    if let Err(code) =
-        access.check(Operation::Write, ResourceType::TransactionalId, &transaction.transactional_id)
-    {
+    if let Err(code) = access.check(
+        Operation::Write,
+        ResourceType::TransactionalId,
+        &transaction.transactional_id,
+    ) {
         return Some(refused(transaction, code));
     }
+
     // as in Kafka, no ACL lets a client add an internal topic
-    let is_denied =
-        |name: &&str| is_internal(name) || access.check(Operation::Write, ResourceType::Topic, name).is_err();
+    let is_denied = |name: &&str| {
+        is_internal(name)
+            || access
+                .check(Operation::Write, ResourceType::Topic, name)
+                .is_err()
+    };
+
     let names = transaction.topics.iter().map(|topic| topic.name.as_str());
-    let denied: BTreeSet<&str> = names.filter(|name| !access.is_open() && is_denied(name)).collect();
-    refuse_partitions(transaction, |name, index| match denied.contains(name) {
-        true => ErrorCode::TopicAuthorizationFailed,
-        false => exists(image, name, index),
+    let denied: BTreeSet<&str> = names
+        .filter(|name| !access.is_open() && is_denied(name))
+        .collect();
+    refuse_partitions(transaction, |name, index| {
+        if denied.contains(name) {
+            ErrorCode::TopicAuthorizationFailed
+        } else {
+            exists(image, name, index)
+        }
     })
 }
 
 fn exists(image: &Image, topic: &str, index: i32) -> ErrorCode {
-    match image.topic(topic).and_then(|topic| topic.partition(PartitionIndex(index))) {
+    match image
+        .topic(topic)
+        .and_then(|topic| topic.partition(PartitionIndex(index)))
+    {
         Some(_) => ErrorCode::None,
         None => ErrorCode::UnknownTopicOrPartition,
     }
 }
 
 /// The same error for all partitions.
-fn refused(transaction: &AddPartitionsToTxnTransaction, code: ErrorCode) -> AddPartitionsToTxnResult {
+fn refused(
+    transaction: &AddPartitionsToTxnTransaction,
+    code: ErrorCode,
+) -> AddPartitionsToTxnResult {
     refuse_partitions(transaction, |_, _| code).unwrap_or_else(|| AddPartitionsToTxnResult {
         transactional_id: transaction.transactional_id.clone(),
         ..Default::default()

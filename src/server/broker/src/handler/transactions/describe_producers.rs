@@ -25,6 +25,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
+
     // each partition once, so that a small request cannot cause a large response
     let mut seen = BTreeSet::new();
     let mut response = DescribeProducersResponse::default();
@@ -36,8 +37,14 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 partitions.push(describe(&snapshot, &topic.name, *index, allowed.clone()).await);
             }
         }
-        response.topics.push(TopicResponse { name: topic.name.detached(), partitions, ..Default::default() });
+
+        response.topics.push(TopicResponse {
+            name: topic.name.detached(),
+            partitions,
+            ..Default::default()
+        });
     }
+
     Reply::of(&request, &response).ready()
 }
 
@@ -47,7 +54,9 @@ type Failure = (ErrorCode, Option<String>);
 fn check(access: &Access, topic: &str) -> Result<(), Failure> {
     check_topic_name(topic).map_err(|refusal| (refusal.code, Some(refusal.message)))?;
     let denied = |code| (code, Some("Topic authorization failed.".to_owned()));
-    access.check(Operation::Read, ResourceType::Topic, topic).map_err(denied)
+    access
+        .check(Operation::Read, ResourceType::Topic, topic)
+        .map_err(denied)
 }
 
 async fn describe(
@@ -64,6 +73,7 @@ async fn describe(
         Ok(producers) => (ErrorCode::None, None, producers),
         Err((code, message)) => (code, message, Vec::new()),
     };
+
     PartitionResponse {
         partition_index,
         error_code: code.code(),
@@ -73,9 +83,17 @@ async fn describe(
     }
 }
 
-async fn producers(snapshot: &Snapshot, topic: &str, index: i32) -> Result<Vec<ProducerState>, Failure> {
-    let (partition, _) = snapshot.by_name(topic, index).map_err(|code| (code, None))?;
-    let known = partition.producers(|all| all.entries().map(|(id, entry)| state(id, entry)).collect()).await;
+async fn producers(
+    snapshot: &Snapshot,
+    topic: &str,
+    index: i32,
+) -> Result<Vec<ProducerState>, Failure> {
+    let (partition, _) = snapshot
+        .by_name(topic, index)
+        .map_err(|code| (code, None))?;
+    let known = partition
+        .producers(|all| all.entries().map(|(id, entry)| state(id, entry)).collect())
+        .await;
     known.ok_or((ErrorCode::NotLeaderOrFollower, None))
 }
 

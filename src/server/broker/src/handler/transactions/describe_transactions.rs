@@ -7,7 +7,9 @@ use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_transaction::{Reply as TransactionReply, Request as TransactionRequest};
 use milena_wire::messages::describe_transactions_request::DescribeTransactionsRequest;
-use milena_wire::messages::describe_transactions_response::{DescribeTransactionsResponse, TransactionState};
+use milena_wire::messages::describe_transactions_response::{
+    DescribeTransactionsResponse, TransactionState,
+};
 
 use super::{ask, refusal};
 use crate::broker::Broker;
@@ -20,21 +22,30 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for id in asked.transactional_ids.iter().filter(|id| seen.insert(id.as_bytes().clone())) {
+    for id in asked
+        .transactional_ids
+        .iter()
+        .filter(|id| seen.insert(id.as_bytes().clone()))
+    {
         let describe = TransactionRequest::DescribeTransaction(id.detached());
-        answers.push((id.detached(), ask(broker, (access, Operation::Describe), id, describe).await));
+        answers.push((
+            id.detached(),
+            ask(broker, (access, Operation::Describe), id, describe).await,
+        ));
     }
+
     let access = access.clone();
     Box::pin(async move {
         let mut transaction_states = Vec::new();
         for (transactional_id, answer) in answers {
             transaction_states.push(match answer.await {
                 Ok(TransactionReply::DescribeTransaction(mut state)) => {
-                    state
-                        .topics
-                        .retain(|of| access.allows(Operation::Describe, ResourceType::Topic, &of.topic));
+                    state.topics.retain(|of| {
+                        access.allows(Operation::Describe, ResourceType::Topic, &of.topic)
+                    });
                     state
                 }
                 other => TransactionState {
@@ -44,6 +55,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 },
             });
         }
-        Reply::of(ticket, &DescribeTransactionsResponse { transaction_states, ..Default::default() })
+
+        Reply::of(
+            ticket,
+            &DescribeTransactionsResponse {
+                transaction_states,
+                ..Default::default()
+            },
+        )
     })
 }

@@ -18,14 +18,28 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let (ticket, version, id) = (request.ticket(), request.version, asked.transactional_id.clone());
-    let answer =
-        ask(broker, (access, Operation::Write), &id, TransactionRequest::EndTxn { version, request: asked })
-            .await;
+    let ticket = request.ticket();
+
+    let version = request.version;
+    let id = asked.transactional_id.clone();
+    let answer = ask(
+        broker,
+        (access, Operation::Write),
+        &id,
+        TransactionRequest::EndTxn {
+            version,
+            request: asked,
+        },
+    )
+    .await;
+
     Box::pin(async move {
         let response = match answer.await {
             Ok(TransactionReply::EndTxn(response)) => response,
-            other => EndTxnResponse { error_code: refusal(other).code(), ..Default::default() },
+            other => EndTxnResponse {
+                error_code: refusal(other).code(),
+                ..Default::default()
+            },
         };
         Reply::of(ticket, &response)
     })

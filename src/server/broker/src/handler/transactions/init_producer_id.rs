@@ -22,19 +22,31 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     if let Err(code) = check(access, &asked) {
         return Reply::of(&request, &refused(code)).ready();
     }
+
     // a producer without a transactional id that wants to keep its id gets a new one: the used epochs of the old id are
     // not known (KIP-360)
     let id = match broker.producer_ids.next().await {
         Ok(id) => id,
         Err(code) => return Reply::of(&request, &refused(code)).ready(),
     };
+
     let Some(transactional_id) = asked.transactional_id.clone() else {
-        let response =
-            InitProducerIdResponse { producer_id: id.get(), producer_epoch: 0, ..Default::default() };
+        let response = InitProducerIdResponse {
+            producer_id: id.get(),
+            producer_epoch: 0,
+            ..Default::default()
+        };
         return Reply::of(&request, &response).ready();
     };
-    let (ticket, version) = (request.ticket(), request.version);
-    let init = TransactionRequest::InitProducerId { version, request: asked, new_producer_id: id };
+
+    let ticket = request.ticket();
+    let version = request.version;
+    let init = TransactionRequest::InitProducerId {
+        version,
+        request: asked,
+        new_producer_id: id,
+    };
+
     let answer = ask(broker, (access, Operation::Write), &transactional_id, init).await;
     Box::pin(async move {
         let response = match answer.await {
@@ -48,15 +60,18 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// Checked before a producer id is used up. An idempotent producer needs no more than a topic to write to (KIP-679).
 fn check(access: &Access, asked: &InitProducerIdRequest) -> Result<(), ErrorCode> {
     let Some(id) = &asked.transactional_id else {
-        return match access.allows_any(Operation::Write, ResourceType::Topic) {
-            true => Ok(()),
-            false => access.check_cluster(Operation::IdempotentWrite),
+        return if access.allows_any(Operation::Write, ResourceType::Topic) {
+            Ok(())
+        } else {
+            access.check_cluster(Operation::IdempotentWrite)
         };
     };
+
     access.check(Operation::Write, ResourceType::TransactionalId, id)?;
-    match asked.enable2_pc {
-        true => access.check(Operation::TwoPhaseCommit, ResourceType::TransactionalId, id),
-        false => Ok(()),
+    if asked.enable2_pc {
+        access.check(Operation::TwoPhaseCommit, ResourceType::TransactionalId, id)
+    } else {
+        Ok(())
     }
 }
 

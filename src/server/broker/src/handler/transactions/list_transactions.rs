@@ -22,14 +22,20 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ticket = request.ticket();
     let all = broker.coordinators.transactions.all().await;
     let list = || TransactionRequest::ListTransactions(asked.clone());
-    let answers: Vec<_> = all.iter().map(|coordinator| coordinator.call(list())).collect();
+    let answers: Vec<_> = all
+        .iter()
+        .map(|coordinator| coordinator.call(list()))
+        .collect();
+
     let access = access.clone();
     Box::pin(async move {
         let mut response = ListTransactionsResponse::default();
         for answer in answers {
             match answer.await {
                 Ok(TransactionReply::ListTransactions(listed)) if listed.error_code == 0 => {
-                    response.transaction_states.extend(listed.transaction_states);
+                    response
+                        .transaction_states
+                        .extend(listed.transaction_states);
                     response.unknown_state_filters = listed.unknown_state_filters;
                 }
                 Ok(TransactionReply::ListTransactions(refused)) => {
@@ -40,13 +46,20 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 Err(ErrorCode::NotCoordinator) => {}
                 other => {
                     let error_code = refusal(other).code();
-                    response = ListTransactionsResponse { error_code, ..Default::default() };
+                    response = ListTransactionsResponse {
+                        error_code,
+                        ..Default::default()
+                    };
                     break;
                 }
             }
         }
-        let is_visible = |id: &str| access.allows(Operation::Describe, ResourceType::TransactionalId, id);
-        response.transaction_states.retain(|state| is_visible(&state.transactional_id));
+
+        let is_visible =
+            |id: &str| access.allows(Operation::Describe, ResourceType::TransactionalId, id);
+        response
+            .transaction_states
+            .retain(|state| is_visible(&state.transactional_id));
         Reply::of(ticket, &response)
     })
 }

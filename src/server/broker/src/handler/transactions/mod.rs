@@ -26,7 +26,11 @@ async fn ask(
 ) -> impl Future<Output = TransactionAnswer> + Send + use<> {
     let snapshot = broker.snapshot().await;
     let sent = match access.check(operation, ResourceType::TransactionalId, transactional_id) {
-        Ok(()) => Ok(broker.coordinators.transactions.ask(&snapshot, transactional_id, request).await),
+        Ok(()) => Ok(broker
+            .coordinators
+            .transactions
+            .ask(&snapshot, transactional_id, request)
+            .await),
         Err(code) => Err(code),
     };
     async move { sent?.await }

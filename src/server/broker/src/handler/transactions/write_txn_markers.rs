@@ -34,19 +34,32 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+
     // operators abort hanging transactions with Alter (KIP-664); the audit log shows those, and not the markers of brokers
     let is_operator =
         !access.allows_cluster(Operation::ClusterAction) && access.allows_cluster(Operation::Alter);
-    let allowed = access.check_cluster(if is_operator { Operation::Alter } else { Operation::ClusterAction });
+    let allowed = access.check_cluster(if is_operator {
+        Operation::Alter
+    } else {
+        Operation::ClusterAction
+    });
     let mut left = WRITES_MAX;
-    let begun: Vec<_> =
-        asked.markers.iter().map(|marker| begin(broker, allowed, marker, &mut left)).collect();
+    let begun: Vec<_> = asked
+        .markers
+        .iter()
+        .map(|marker| begin(broker, allowed, marker, &mut left))
+        .collect();
+
     Box::pin(async move {
         let mut markers = Vec::new();
         for (producer_id, topics) in begun {
             let mut results = Vec::new();
             for (name, partitions) in topics {
-                let mut of_topic = WritableTxnMarkerTopicResult { name, ..Default::default() };
+                let mut of_topic = WritableTxnMarkerTopicResult {
+                    name,
+                    ..Default::default()
+                };
+
                 for (partition_index, written) in partitions {
                     let code = match written {
                         Ok(result) => result.await.unwrap_or(ErrorCode::UnknownServerError),
@@ -59,11 +72,24 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                         ..Default::default()
                     });
                 }
+
                 results.push(of_topic);
             }
-            markers.push(WritableTxnMarkerResult { producer_id, topics: results, ..Default::default() });
+
+            markers.push(WritableTxnMarkerResult {
+                producer_id,
+                topics: results,
+                ..Default::default()
+            });
         }
-        Reply::of(ticket, &WriteTxnMarkersResponse { markers, ..Default::default() })
+
+        Reply::of(
+            ticket,
+            &WriteTxnMarkersResponse {
+                markers,
+                ..Default::default()
+            },
+        )
     })
 }
 
@@ -84,18 +110,26 @@ fn begin(
             if let Err(code) = allowed {
                 return (*index, Err(code));
             }
-            let Ok(name) = &name else { return (*index, Err(ErrorCode::UnknownTopicOrPartition)) };
+            let Ok(name) = &name else {
+                return (*index, Err(ErrorCode::UnknownTopicOrPartition));
+            };
             if *left == 0 {
                 return (*index, Err(ErrorCode::RequestTimedOut));
             }
+
             *left -= 1;
             let (sender, receiver) = oneshot::channel();
-            let partition = TopicPartition { topic: name.clone(), partition: PartitionIndex(*index) };
+            let partition = TopicPartition {
+                topic: name.clone(),
+                partition: PartitionIndex(*index),
+            };
             let writer = broker.coordinators.marker_writer.clone();
-            broker.runtime.spawn(Lane::Data, "write-marker", async move {
-                // the client may have closed its connection
-                let _ = sender.send(writer.write(&partition, &new, deadline).await);
-            });
+            broker
+                .runtime
+                .spawn(Lane::Data, "write-marker", async move {
+                    // the client may have closed its connection
+                    let _ = sender.send(writer.write(&partition, &new, deadline).await);
+                });
             (*index, Ok(receiver))
         });
         (topic.name.detached(), partitions.collect())

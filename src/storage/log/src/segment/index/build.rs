@@ -57,13 +57,21 @@ impl IndexBuilder {
     ) -> IndexBuilder {
         let mut index = IndexBuilder::new(base, interval);
         offsets.iter().for_each(|entry| index.offsets.push(*entry));
-        index.max = times.last().map(|last| (last.timestamp, base.plus(i64::from(last.relative_offset))));
+        index.max = times
+            .last()
+            .map(|last| (last.timestamp, base.plus(i64::from(last.relative_offset))));
+
         // a time entry that was written with an offset entry has no later offset than it; any other was added
         // by `finish`
-        let is_finish =
-            |time: &TimeEntry| offsets.last().is_none_or(|last| time.relative_offset > last.relative_offset);
+        let is_finish = |time: &TimeEntry| {
+            offsets
+                .last()
+                .is_none_or(|last| time.relative_offset > last.relative_offset)
+        };
         let kept = times.len() - usize::from(times.last().is_some_and(is_finish));
-        times[..kept].iter().for_each(|entry| index.times.push(*entry));
+        times[..kept]
+            .iter()
+            .for_each(|entry| index.times.push(*entry));
         index.since_entry = u64::from(size - offsets.last().map_or(0, |last| last.position));
         index.first_timestamp = first_timestamp;
         index
@@ -75,21 +83,32 @@ impl IndexBuilder {
         if self.first_timestamp.is_none() {
             self.first_timestamp = Some(batch.max_timestamp);
         }
+
         // a batch without a timestamp does not change the largest one
         if batch.max_timestamp > self.max.map_or(Timestamp::NONE, |(timestamp, _)| timestamp) {
             self.max = Some((batch.max_timestamp, batch.last_offset));
         }
+
         if self.since_entry > u64::from(self.interval) {
             let entry = OffsetEntry {
                 relative_offset: relative(self.base, batch.last_offset),
                 position: batch.position,
             };
-            always!(self.offsets.last().is_none_or(|last| last.relative_offset < entry.relative_offset));
-            always!(self.offsets.last().is_none_or(|last| last.position < entry.position));
+            always!(
+                self.offsets
+                    .last()
+                    .is_none_or(|last| last.relative_offset < entry.relative_offset)
+            );
+            always!(
+                self.offsets
+                    .last()
+                    .is_none_or(|last| last.position < entry.position)
+            );
             self.offsets.push(entry);
             self.time_entry();
             self.since_entry = 0;
         }
+
         self.since_entry += u64::from(batch.len);
     }
 
@@ -99,9 +118,19 @@ impl IndexBuilder {
     }
 
     fn time_entry(&mut self) {
-        let Some((timestamp, offset)) = self.max else { return };
-        if self.times.last().is_none_or(|last| timestamp > last.timestamp) {
-            self.times.push(TimeEntry { timestamp, relative_offset: relative(self.base, offset) });
+        let Some((timestamp, offset)) = self.max else {
+            return;
+        };
+
+        if self
+            .times
+            .last()
+            .is_none_or(|last| timestamp > last.timestamp)
+        {
+            self.times.push(TimeEntry {
+                timestamp,
+                relative_offset: relative(self.base, offset),
+            });
         }
     }
 
@@ -150,10 +179,24 @@ mod tests {
         for n in 0..6 {
             index.batch(batch(n * 60, 100 + i64::from(n), 1000 + i64::from(n % 3)));
         }
-        let entries: Vec<_> = index.offsets().iter().map(|e| (e.relative_offset, e.position)).collect();
+
+        let entries: Vec<_> = index
+            .offsets()
+            .iter()
+            .map(|e| (e.relative_offset, e.position))
+            .collect();
         assert_eq!(entries, [(2, 120), (4, 240)]);
-        let times: Vec<_> = index.times().iter().map(|e| (e.timestamp.get(), e.relative_offset)).collect();
-        assert_eq!(times, [(1002, 2)], "the time index gets an entry only for a larger timestamp");
+
+        let times: Vec<_> = index
+            .times()
+            .iter()
+            .map(|e| (e.timestamp.get(), e.relative_offset))
+            .collect();
+        assert_eq!(
+            times,
+            [(1002, 2)],
+            "the time index gets an entry only for a larger timestamp"
+        );
         assert_eq!(index.max(), Some((Timestamp(1002), Offset(102))));
         assert_eq!(index.first_timestamp(), Some(Timestamp(1000)));
     }
@@ -165,8 +208,15 @@ mod tests {
         assert!(index.times().is_empty());
         index.finish();
         index.finish();
+
         let times: Vec<_> = index.times().iter().collect();
-        assert_eq!(times, [TimeEntry { timestamp: Timestamp(7), relative_offset: 0 }]);
+        assert_eq!(
+            times,
+            [TimeEntry {
+                timestamp: Timestamp(7),
+                relative_offset: 0
+            }]
+        );
     }
 
     #[test]
@@ -175,6 +225,7 @@ mod tests {
         for n in 0..3 {
             index.batch(batch(n * 60, i64::from(n), -1));
         }
+
         index.finish();
         assert!(index.times().is_empty());
         assert_eq!((index.max(), index.offsets().len()), (None, 2));

@@ -11,7 +11,8 @@ use milena_runtime::{Disk, File, Open, io};
 use milena_types::{Offset, Timestamp};
 
 use super::{
-    IndexBuilder, OFFSET_ENTRY_LEN, OffsetEntry, TIME_ENTRY_LEN, TimeEntry, encode_offsets, encode_times,
+    IndexBuilder, OFFSET_ENTRY_LEN, OffsetEntry, TIME_ENTRY_LEN, TimeEntry, encode_offsets,
+    encode_times,
 };
 use crate::names::{SegmentFile, join, segment_file};
 
@@ -41,7 +42,10 @@ impl Entry for OffsetEntry {
     const LEN: usize = OFFSET_ENTRY_LEN;
 
     fn decode(bytes: &[u8]) -> OffsetEntry {
-        OffsetEntry { relative_offset: u32_at(bytes, 0), position: u32_at(bytes, 4) }
+        OffsetEntry {
+            relative_offset: u32_at(bytes, 0),
+            position: u32_at(bytes, 4),
+        }
     }
 }
 
@@ -50,7 +54,10 @@ impl Entry for TimeEntry {
 
     fn decode(bytes: &[u8]) -> TimeEntry {
         let timestamp = i64::from(u32_at(bytes, 0)) << 32 | i64::from(u32_at(bytes, 4));
-        TimeEntry { timestamp: Timestamp(timestamp), relative_offset: u32_at(bytes, 8) }
+        TimeEntry {
+            timestamp: Timestamp(timestamp),
+            relative_offset: u32_at(bytes, 8),
+        }
     }
 }
 
@@ -71,14 +78,20 @@ pub struct Entries<T> {
 impl<T: Entry> Entries<T> {
     /// The first `len` entries of `file`.
     pub fn new(file: Arc<dyn File>, len: u32) -> Entries<T> {
-        Entries { file, len, kind: std::marker::PhantomData }
+        Entries {
+            file,
+            len,
+            kind: std::marker::PhantomData,
+        }
     }
 
     /// The entry at `index`, which must be below `len`. `UnexpectedEof` if the file has become shorter.
     pub async fn get(&self, index: u32) -> io::Result<T> {
         always!(index < self.len);
         let mut bytes = [0; 16];
-        self.file.read_exact_at(u64::from(index) * T::LEN as u64, &mut bytes[..T::LEN]).await?;
+        self.file
+            .read_exact_at(u64::from(index) * T::LEN as u64, &mut bytes[..T::LEN])
+            .await?;
         Ok(T::decode(&bytes))
     }
 
@@ -99,7 +112,8 @@ impl<T: Entry> Entries<T> {
 
     /// The last entry for which `holds` is true. It must be true for a prefix of the entries only.
     pub async fn last_where(&self, holds: impl Fn(T) -> bool) -> io::Result<Option<T>> {
-        let (mut low, mut high) = (0, self.len);
+        let mut low = 0;
+        let mut high = self.len;
         let mut found = None;
         let mut block = Vec::new();
         let mut block_at = 0;
@@ -112,6 +126,7 @@ impl<T: Entry> Entries<T> {
                 let at = u64::from(block_at) * T::LEN as u64;
                 self.file.read_exact_at(at, &mut block).await?;
             }
+
             let entry = T::decode(&block[(middle - block_at) as usize * T::LEN..]);
             if holds(entry) {
                 found = Some(entry);
@@ -120,6 +135,7 @@ impl<T: Entry> Entries<T> {
                 high = middle;
             }
         }
+
         Ok(found)
     }
 }
@@ -127,7 +143,11 @@ impl<T: Entry> Entries<T> {
 impl IndexFiles {
     /// Writes both index files of a complete segment and replaces their old content. The caller syncs the
     /// files.
-    pub async fn write(disk: &Arc<dyn Disk>, dir: &str, index: &IndexBuilder) -> io::Result<IndexFiles> {
+    pub async fn write(
+        disk: &Arc<dyn Disk>,
+        dir: &str,
+        index: &IndexBuilder,
+    ) -> io::Result<IndexFiles> {
         IndexFiles::write_as(disk, dir, index, "").await
     }
 
@@ -164,7 +184,12 @@ impl IndexFiles {
     ) -> io::Result<IndexFiles> {
         let last = times.last().await?;
         let max = last.map(|last| (last.timestamp, base.plus(i64::from(last.relative_offset))));
-        Ok(IndexFiles { offsets, times, first_timestamp, max })
+        Ok(IndexFiles {
+            offsets,
+            times,
+            first_timestamp,
+            max,
+        })
     }
 
     /// Offset → position.

@@ -15,7 +15,10 @@ pub struct Growing<T> {
 
 impl<T> Default for Growing<T> {
     fn default() -> Self {
-        Growing { full: Arc::default(), last: Arc::default() }
+        Growing {
+            full: Arc::default(),
+            last: Arc::default(),
+        }
     }
 }
 
@@ -60,13 +63,18 @@ impl<T: Copy> Growing<T> {
 
     /// All entries in order.
     pub fn iter(&self) -> impl Iterator<Item = T> + '_ {
-        self.full.iter().flat_map(|block| block.iter()).chain(self.last.iter()).copied()
+        self.full
+            .iter()
+            .flat_map(|block| block.iter())
+            .chain(self.last.iter())
+            .copied()
     }
 
     /// The number of entries at the front for which `holds` is true. It must be true for a prefix of the
     /// entries only.
     pub fn partition_point(&self, holds: impl Fn(T) -> bool) -> usize {
-        let (mut low, mut high) = (0, self.len());
+        let mut low = 0;
+        let mut high = self.len();
         while low < high {
             let middle = low + (high - low) / 2;
             if holds(self.get(middle)) {
@@ -75,6 +83,7 @@ impl<T: Copy> Growing<T> {
                 high = middle;
             }
         }
+
         low
     }
 }
@@ -91,6 +100,7 @@ mod tests {
             snapshots.push(list.clone());
             list.push(n);
         }
+
         for (n, snapshot) in snapshots.iter().enumerate() {
             assert!(snapshot.iter().eq(0..n));
             assert_eq!(snapshot.last(), n.checked_sub(1));
@@ -104,9 +114,13 @@ mod tests {
         for n in 0..300 {
             list.push(n * 2);
         }
+
         for bound in -1..=601 {
             let slice: Vec<i32> = list.iter().collect();
-            assert_eq!(list.partition_point(|n| n < bound), slice.partition_point(|n| *n < bound));
+            assert_eq!(
+                list.partition_point(|n| n < bound),
+                slice.partition_point(|n| *n < bound)
+            );
         }
     }
 }

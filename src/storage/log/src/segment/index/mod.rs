@@ -50,9 +50,14 @@ pub fn relative(base: Offset, offset: Offset) -> u32 {
 }
 
 /// The last indexed batch that starts at or before `offset`.
-pub fn entry_for(entries: &Growing<OffsetEntry>, base: Offset, offset: Offset) -> Option<OffsetEntry> {
+pub fn entry_for(
+    entries: &Growing<OffsetEntry>,
+    base: Offset,
+    offset: Offset,
+) -> Option<OffsetEntry> {
     // an entry has the last offset of its batch, so a batch with an entry up to `offset` starts no later
-    let before = entries.partition_point(|entry| base.plus(i64::from(entry.relative_offset)) <= offset);
+    let before =
+        entries.partition_point(|entry| base.plus(i64::from(entry.relative_offset)) <= offset);
     before.checked_sub(1).map(|last| entries.get(last))
 }
 
@@ -62,9 +67,15 @@ pub fn position_for(entries: &Growing<OffsetEntry>, base: Offset, offset: Offset
 }
 
 /// The offset where a scan for the first record with at least this timestamp starts.
-pub fn offset_for_timestamp(entries: &Growing<TimeEntry>, base: Offset, timestamp: Timestamp) -> Offset {
+pub fn offset_for_timestamp(
+    entries: &Growing<TimeEntry>,
+    base: Offset,
+    timestamp: Timestamp,
+) -> Offset {
     let before = entries.partition_point(|entry| entry.timestamp <= timestamp);
-    before.checked_sub(1).map_or(base, |last| base.plus(i64::from(entries.get(last).relative_offset)))
+    before.checked_sub(1).map_or(base, |last| {
+        base.plus(i64::from(entries.get(last).relative_offset))
+    })
 }
 
 /// The content of an `.index` file.
@@ -94,7 +105,10 @@ mod tests {
     fn growing(entries: &[(u32, u32)]) -> Growing<OffsetEntry> {
         let mut growing = Growing::default();
         for (relative_offset, position) in entries {
-            growing.push(OffsetEntry { relative_offset: *relative_offset, position: *position });
+            growing.push(OffsetEntry {
+                relative_offset: *relative_offset,
+                position: *position,
+            });
         }
         growing
     }
@@ -104,25 +118,49 @@ mod tests {
         let entries = growing(&[(9, 100), (19, 200), (29, 300)]);
         let find = |offset| position_for(&entries, Offset(1000), Offset(offset));
         assert_eq!(
-            [find(1000), find(1008), find(1009), find(1018), find(1019), find(5000)],
+            [
+                find(1000),
+                find(1008),
+                find(1009),
+                find(1018),
+                find(1019),
+                find(5000)
+            ],
             [0, 0, 100, 100, 200, 300]
         );
     }
 
     #[test]
     fn index_files_have_kafkas_format() {
-        assert_eq!(encode_offsets(&growing(&[(1, 2)])), [0, 0, 0, 1, 0, 0, 0, 2]);
+        assert_eq!(
+            encode_offsets(&growing(&[(1, 2)])),
+            [0, 0, 0, 1, 0, 0, 0, 2]
+        );
+
         let mut times = Growing::default();
-        times.push(TimeEntry { timestamp: Timestamp(258), relative_offset: 3 });
+        times.push(TimeEntry {
+            timestamp: Timestamp(258),
+            relative_offset: 3,
+        });
         assert_eq!(encode_times(&times), [0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 0, 3]);
     }
 
     #[test]
     fn a_timestamp_lookup_starts_at_the_last_entry_up_to_that_timestamp() {
         let mut times = Growing::default();
-        times.push(TimeEntry { timestamp: Timestamp(100), relative_offset: 3 });
-        times.push(TimeEntry { timestamp: Timestamp(200), relative_offset: 7 });
+        times.push(TimeEntry {
+            timestamp: Timestamp(100),
+            relative_offset: 3,
+        });
+        times.push(TimeEntry {
+            timestamp: Timestamp(200),
+            relative_offset: 7,
+        });
+
         let find = |ts| offset_for_timestamp(&times, Offset(10), Timestamp(ts)).get();
-        assert_eq!([find(99), find(100), find(199), find(200), find(900)], [10, 13, 13, 17, 17]);
+        assert_eq!(
+            [find(99), find(100), find(199), find(200), find(900)],
+            [10, 13, 13, 17, 17]
+        );
     }
 }

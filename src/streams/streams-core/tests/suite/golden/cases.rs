@@ -71,7 +71,11 @@ fn reduce(sum: String, value: &Text) -> String {
 }
 
 fn outer(left: Option<&String>, right: Option<&String>) -> String {
-    format!("{}|{}", left.map_or("null", String::as_str), right.map_or("null", String::as_str))
+    format!(
+        "{}|{}",
+        left.map_or("null", String::as_str),
+        right.map_or("null", String::as_str)
+    )
 }
 
 fn left(left: &Text, right: Option<&String>) -> String {
@@ -83,18 +87,34 @@ fn pair(left: &Text, right: &Text) -> String {
 }
 
 pub const STREAMS: &[Case] = &[
-    ("filter", |b| stream(b, "a").filter(|k, v| k.is_none() || low(v)).peek(|_, _| {}).to("out")),
-    ("map", |b| stream(b, "a").map(|k, v| (v, k)).map_values(|v| v.to_uppercase()).to("out")),
+    ("filter", |b| {
+        stream(b, "a")
+            .filter(|k, v| k.is_none() || low(v))
+            .peek(|_, _| {})
+            .to("out")
+    }),
+    ("map", |b| {
+        stream(b, "a")
+            .map(|k, v| (v, k))
+            .map_values(|v| v.to_uppercase())
+            .to("out")
+    }),
     ("flat_map", |b| {
         stream(b, "a")
-            .flat_map(|k, v| if low(v.as_ref()) { vec![(k.clone(), v.clone()), (v, k)] } else { Vec::new() })
+            .flat_map(|k, v| {
+                if low(v.as_ref()) {
+                    vec![(k.clone(), v.clone()), (v, k)]
+                } else {
+                    Vec::new()
+                }
+            })
             .flat_map_values(|v| [v.clone(), v.to_uppercase()])
             .to("out");
     }),
     ("branch", |b| {
         let split = stream(b, "a").merge(&stream(b, "b")).split();
-        let (first, second) =
-            (split.branch(|_, v| low(v)), split.branch(|k, _| k.is_some_and(|k| k == "k1")));
+        let first = split.branch(|_, v| low(v));
+        let second = split.branch(|k, _| k.is_some_and(|k| k == "k1"));
         let rest = split.otherwise();
         first.to("out");
         second.map_values(|v| v.to_uppercase()).to("out");
@@ -108,7 +128,8 @@ pub const STREAMS: &[Case] = &[
     }),
     ("repartition", |b| {
         let once = retargeted(b, "a").repartition(Repartitioned::default());
-        once.repartition(Repartitioned::named("again").partitions(1)).to("out");
+        once.repartition(Repartitioned::named("again").partitions(1))
+            .to("out");
     }),
     ("timestamps", |b| {
         let shifted = stream(b, "a").timestamps(|_, v, time| if low(v) { time - 30 } else { time });
@@ -116,7 +137,13 @@ pub const STREAMS: &[Case] = &[
     }),
     ("dead_letters", |b| {
         b.stream("a", Serde::string(), Serde::integer())
-            .try_map_values(|v| if v % 2 == 0 { Err("even".into()) } else { Ok(f64::from(v) / 2.0) })
+            .try_map_values(|v| {
+                if v % 2 == 0 {
+                    Err("even".into())
+                } else {
+                    Ok(f64::from(v) / 2.0)
+                }
+            })
             .to("out");
     }),
 ];
@@ -138,7 +165,9 @@ fn sessions() -> SessionWindows {
 }
 
 fn both(b: &Builder) -> Cogroup<String, String> {
-    values(b, "a").cogroup(start, append).and(&values(b, "b"), append_key)
+    values(b, "a")
+        .cogroup(start, append)
+        .and(&values(b, "b"), append_key)
 }
 
 fn kept<V>() -> Materialized<V> {
@@ -146,14 +175,20 @@ fn kept<V>() -> Materialized<V> {
 }
 
 fn reduced<W: Windowing>(b: &Builder, topic: &str, windows: W) -> Table<W::Key<String>, String> {
-    values(b, topic).windowed_by(windows).reduce(reduce, unnamed())
+    values(b, topic)
+        .windowed_by(windows)
+        .reduce(reduce, unnamed())
 }
 
 pub const AGGREGATES: &[Case] = &[
     ("count", |b| out(grouped(b, "a").count(unnamed()))),
     ("reduce", |b| out(grouped(b, "a").reduce(reduce, unnamed()))),
-    ("aggregate", |b| out(grouped(b, "a").aggregate(start, append_key, "sums"))),
-    ("group_by", |b| out(retargeted(b, "a").group_by_key().count(unnamed()))),
+    ("aggregate", |b| {
+        out(grouped(b, "a").aggregate(start, append_key, "sums"))
+    }),
+    ("group_by", |b| {
+        out(retargeted(b, "a").group_by_key().count(unnamed()))
+    }),
     ("group_by_named", |b| {
         let groups = retargeted(b, "a").group_by_key().named("targets");
         out(groups.reduce(reduce, unnamed()));
@@ -161,45 +196,104 @@ pub const AGGREGATES: &[Case] = &[
     }),
     ("cogroup", |b| {
         let first = grouped(b, "a").cogroup(start, append);
-        out(first.and(&retargeted(b, "b").group_by_key(), append_key).aggregate(unnamed()));
+        out(first
+            .and(&retargeted(b, "b").group_by_key(), append_key)
+            .aggregate(unnamed()));
     }),
-    ("cogroup_hopping", |b| out(both(b).windowed_by(hopping()).aggregate(unnamed()))),
-    ("cogroup_sliding", |b| out(both(b).windowed_by(sliding()).aggregate(unnamed()))),
-    ("cogroup_session", |b| out(both(b).windowed_by(sessions()).aggregate(merge, unnamed()))),
-    ("tumbling", |b| out(grouped(b, "a").windowed_by(tumbling()).count(unnamed()))),
-    ("tumbling_no_grace", |b| out(reduced(b, "a", TimeWindows::tumbling(ms(10))))),
-    ("hopping", |b| out(values(b, "a").windowed_by(hopping()).aggregate(start, append_key, unnamed()))),
-    ("sliding", |b| out(grouped(b, "a").windowed_by(sliding()).aggregate(start, append, unnamed()))),
+    ("cogroup_hopping", |b| {
+        out(both(b).windowed_by(hopping()).aggregate(unnamed()))
+    }),
+    ("cogroup_sliding", |b| {
+        out(both(b).windowed_by(sliding()).aggregate(unnamed()))
+    }),
+    ("cogroup_session", |b| {
+        out(both(b).windowed_by(sessions()).aggregate(merge, unnamed()))
+    }),
+    ("tumbling", |b| {
+        out(grouped(b, "a").windowed_by(tumbling()).count(unnamed()))
+    }),
+    ("tumbling_no_grace", |b| {
+        out(reduced(b, "a", TimeWindows::tumbling(ms(10))))
+    }),
+    ("hopping", |b| {
+        out(values(b, "a")
+            .windowed_by(hopping())
+            .aggregate(start, append_key, unnamed()))
+    }),
+    ("sliding", |b| {
+        out(grouped(b, "a")
+            .windowed_by(sliding())
+            .aggregate(start, append, unnamed()))
+    }),
     ("sliding_no_grace", |b| {
-        out(grouped(b, "a").windowed_by(SlidingWindows::of(ms(9))).reduce(reduce, unnamed()))
+        out(grouped(b, "a")
+            .windowed_by(SlidingWindows::of(ms(9)))
+            .reduce(reduce, unnamed()))
     }),
     ("sliding_early", |b| {
-        out(grouped(b, "a").windowed_by(SlidingWindows::of(ms(90)).grace(ms(20))).count(unnamed()))
+        out(grouped(b, "a")
+            .windowed_by(SlidingWindows::of(ms(90)).grace(ms(20)))
+            .count(unnamed()))
     }),
-    ("session", |b| out(values(b, "a").windowed_by(sessions()).aggregate(start, append, merge, unnamed()))),
-    ("session_count", |b| out(grouped(b, "a").windowed_by(sessions()).count(unnamed()))),
-    ("session_no_grace", |b| out(reduced(b, "a", SessionWindows::with_gap(ms(10))))),
-    ("tumbling_close", |b| out(grouped(b, "a").windowed_by(tumbling()).emit_on_close().count(kept()))),
-    ("hopping_close", |b| out(values(b, "a").windowed_by(hopping()).emit_on_close().reduce(reduce, kept()))),
-    ("sliding_close", |b| out(grouped(b, "a").windowed_by(sliding()).emit_on_close().count(kept()))),
-    ("session_close", |b| out(grouped(b, "a").windowed_by(sessions()).emit_on_close().count(unnamed()))),
-    ("windowed_join", |b| out(reduced(b, "a", tumbling()).outer_join(&reduced(b, "b", tumbling()), outer))),
-    ("session_join", |b| out(reduced(b, "a", sessions()).left_join(&reduced(b, "b", sessions()), left))),
+    ("session", |b| {
+        out(values(b, "a")
+            .windowed_by(sessions())
+            .aggregate(start, append, merge, unnamed()))
+    }),
+    ("session_count", |b| {
+        out(grouped(b, "a").windowed_by(sessions()).count(unnamed()))
+    }),
+    ("session_no_grace", |b| {
+        out(reduced(b, "a", SessionWindows::with_gap(ms(10))))
+    }),
+    ("tumbling_close", |b| {
+        out(grouped(b, "a")
+            .windowed_by(tumbling())
+            .emit_on_close()
+            .count(kept()))
+    }),
+    ("hopping_close", |b| {
+        out(values(b, "a")
+            .windowed_by(hopping())
+            .emit_on_close()
+            .reduce(reduce, kept()))
+    }),
+    ("sliding_close", |b| {
+        out(grouped(b, "a")
+            .windowed_by(sliding())
+            .emit_on_close()
+            .count(kept()))
+    }),
+    ("session_close", |b| {
+        out(grouped(b, "a")
+            .windowed_by(sessions())
+            .emit_on_close()
+            .count(unnamed()))
+    }),
+    ("windowed_join", |b| {
+        out(reduced(b, "a", tumbling()).outer_join(&reduced(b, "b", tumbling()), outer))
+    }),
+    ("session_join", |b| {
+        out(reduced(b, "a", sessions()).left_join(&reduced(b, "b", sessions()), left))
+    }),
 ];
 
 pub const SUPPRESSION: &[Case] = &[
-    ("suppress_time", |b| out(table(b, "a").suppress_for(ms(15), Buffer::default()))),
+    ("suppress_time", |b| {
+        out(table(b, "a").suppress_for(ms(15), Buffer::default()))
+    }),
     ("suppress_records", |b| {
         out(table(b, "a").suppress_for(ms(40), Buffer::named("held").max_records(2).emit_early()))
     }),
     ("suppress_bytes", |b| {
         out(table(b, "a").suppress_for(ms(40), Buffer::default().max_bytes(110).emit_early()))
     }),
-    ("suppress_hopping", |b| out(reduced(b, "a", hopping()).suppress_until_window_closes(Buffer::default()))),
-    (
-        "suppress_session",
-        |b| out(reduced(b, "a", sessions()).suppress_until_window_closes(Buffer::default())),
-    ),
+    ("suppress_hopping", |b| {
+        out(reduced(b, "a", hopping()).suppress_until_window_closes(Buffer::default()))
+    }),
+    ("suppress_session", |b| {
+        out(reduced(b, "a", sessions()).suppress_until_window_closes(Buffer::default()))
+    }),
     ("suppress_join", |b| {
         stream(b, "b")
             .left_join_table(&table(b, "a").suppress_for(ms(15), Buffer::default()), left)
@@ -212,7 +306,11 @@ fn near() -> JoinWindows {
 }
 
 fn uneven() -> JoinWindows {
-    JoinWindows::of(ms(8)).grace(ms(2)).before(ms(3)).after(ms(14)).named("pairs")
+    JoinWindows::of(ms(8))
+        .grace(ms(2))
+        .before(ms(3))
+        .after(ms(14))
+        .named("pairs")
 }
 
 fn eager() -> JoinWindows {
@@ -224,31 +322,75 @@ fn global(b: &Builder) -> GlobalTable<String, String> {
 }
 
 pub const STREAM_JOINS: &[Case] = &[
-    ("join", |b| stream(b, "a").join(&stream(b, "b"), near(), pair).to("out")),
-    ("left_join", |b| stream(b, "a").left_join(&stream(b, "b"), near(), left).to("out")),
-    ("outer_join", |b| stream(b, "a").outer_join(&stream(b, "b"), near(), outer).to("out")),
-    ("left_join_uneven", |b| stream(b, "a").left_join(&stream(b, "b"), uneven(), left).to("out")),
-    ("outer_join_uneven", |b| stream(b, "a").outer_join(&stream(b, "b"), uneven(), outer).to("out")),
-    ("outer_join_no_grace", |b| {
-        stream(b, "a").outer_join(&stream(b, "b"), JoinWindows::of(ms(5)), outer).to("out")
+    ("join", |b| {
+        stream(b, "a").join(&stream(b, "b"), near(), pair).to("out")
     }),
-    ("left_join_eager", |b| stream(b, "a").left_join(&stream(b, "b"), eager(), left).to("out")),
-    ("outer_join_eager", |b| stream(b, "a").outer_join(&stream(b, "b"), eager(), outer).to("out")),
+    ("left_join", |b| {
+        stream(b, "a")
+            .left_join(&stream(b, "b"), near(), left)
+            .to("out")
+    }),
+    ("outer_join", |b| {
+        stream(b, "a")
+            .outer_join(&stream(b, "b"), near(), outer)
+            .to("out")
+    }),
+    ("left_join_uneven", |b| {
+        stream(b, "a")
+            .left_join(&stream(b, "b"), uneven(), left)
+            .to("out")
+    }),
+    ("outer_join_uneven", |b| {
+        stream(b, "a")
+            .outer_join(&stream(b, "b"), uneven(), outer)
+            .to("out")
+    }),
+    ("outer_join_no_grace", |b| {
+        stream(b, "a")
+            .outer_join(&stream(b, "b"), JoinWindows::of(ms(5)), outer)
+            .to("out")
+    }),
+    ("left_join_eager", |b| {
+        stream(b, "a")
+            .left_join(&stream(b, "b"), eager(), left)
+            .to("out")
+    }),
+    ("outer_join_eager", |b| {
+        stream(b, "a")
+            .outer_join(&stream(b, "b"), eager(), outer)
+            .to("out")
+    }),
     ("self_join", |b| {
         let a = stream(b, "a");
         a.join(&a, near(), pair).to("out");
     }),
     ("join_rekeyed", |b| {
         retargeted(b, "a")
-            .join(&stream(b, "b").select_key(|k, _| k.cloned()), near().named("pairs"), pair)
+            .join(
+                &stream(b, "b").select_key(|k, _| k.cloned()),
+                near().named("pairs"),
+                pair,
+            )
             .to("out");
     }),
-    ("left_join_rekeyed", |b| retargeted(b, "a").left_join(&stream(b, "b"), near(), left).to("out")),
-    ("stream_table", |b| stream(b, "a").join_table(&table(b, "b"), pair).to("out")),
-    ("stream_table_left", |b| {
-        retargeted(b, "a").left_join_table(&upper(only_low(table(b, "b"))), left).to("out")
+    ("left_join_rekeyed", |b| {
+        retargeted(b, "a")
+            .left_join(&stream(b, "b"), near(), left)
+            .to("out")
     }),
-    ("stream_global", |b| stream(b, "a").join_global(&global(b), |_, v| target(v), pair).to("out")),
+    ("stream_table", |b| {
+        stream(b, "a").join_table(&table(b, "b"), pair).to("out")
+    }),
+    ("stream_table_left", |b| {
+        retargeted(b, "a")
+            .left_join_table(&upper(only_low(table(b, "b"))), left)
+            .to("out")
+    }),
+    ("stream_global", |b| {
+        stream(b, "a")
+            .join_global(&global(b), |_, v| target(v), pair)
+            .to("out")
+    }),
     ("stream_global_left", |b| {
         let joined = stream(b, "a").left_join_global(&global(b), |_, v| target(v), left);
         out(joined.group_by_key().reduce(reduce, unnamed()));
@@ -262,13 +404,24 @@ fn by_target(rows: Rows) -> GroupedTable<String, String> {
 pub const TABLES: &[Case] = &[
     ("table", |b| out(table(b, "a"))),
     ("table_filter", |b| out(upper(only_low(table(b, "a"))))),
-    ("table_filter_stored", |b| out(only_low(b.table("a", Serde::string(), Serde::string(), "rows")))),
+    ("table_filter_stored", |b| {
+        out(only_low(b.table(
+            "a",
+            Serde::string(),
+            Serde::string(),
+            "rows",
+        )))
+    }),
     ("table_materialized", |b| {
-        out(by_target(upper(only_low(table(b, "a")).materialize("low")).materialize("upper"))
-            .count(unnamed()));
+        out(
+            by_target(upper(only_low(table(b, "a")).materialize("low")).materialize("upper"))
+                .count(unnamed()),
+        );
     }),
     ("to_table", |b| out(retargeted(b, "a").to_table("rows"))),
-    ("table_count", |b| out(by_target(stream(b, "a").to_table(unnamed())).count(unnamed()))),
+    ("table_count", |b| {
+        out(by_target(stream(b, "a").to_table(unnamed())).count(unnamed()))
+    }),
     ("table_reduce", |b| {
         out(by_target(table(b, "a")).reduce(reduce, |sum, v| reduce(sum + "-", v), unnamed()))
     }),
@@ -281,18 +434,33 @@ pub const TABLES: &[Case] = &[
             unnamed(),
         ));
     }),
-    ("table_join", |b| out(table(b, "a").join(&table(b, "b"), pair))),
-    ("table_left_join", |b| out(table(b, "a").left_join(&table(b, "b"), left))),
-    ("table_outer_join", |b| out(table(b, "a").outer_join(&table(b, "b"), outer).materialize("pairs"))),
+    ("table_join", |b| {
+        out(table(b, "a").join(&table(b, "b"), pair))
+    }),
+    ("table_left_join", |b| {
+        out(table(b, "a").left_join(&table(b, "b"), left))
+    }),
+    ("table_outer_join", |b| {
+        out(table(b, "a")
+            .outer_join(&table(b, "b"), outer)
+            .materialize("pairs"))
+    }),
     ("table_three_joins", |b| {
         let two = table(b, "a").left_join(&only_low(table(b, "b")), left);
         out(by_target(two.join(&upper(table(b, "c")), pair)).count(unnamed()));
     }),
     ("table_outer_chain", |b| {
-        out(table(b, "a").outer_join(&table(b, "b"), outer).outer_join(&table(b, "c"), outer))
+        out(table(b, "a")
+            .outer_join(&table(b, "b"), outer)
+            .outer_join(&table(b, "c"), outer))
     }),
     ("foreign_key", |b| {
-        out(table(b, "a").join_on(&table(b, "b"), |_, v| target(v), pair, ForeignKeyJoin::default()))
+        out(table(b, "a").join_on(
+            &table(b, "b"),
+            |_, v| target(v),
+            pair,
+            ForeignKeyJoin::default(),
+        ))
     }),
     ("foreign_key_left", |b| {
         let names = ForeignKeyJoin::named("link").materialized("pairs");
@@ -334,9 +502,16 @@ impl Processor<String, String> for Batch {
         record: StreamRecord<String, String>,
         context: &mut Context<'_>,
     ) -> Result<(), BoxError> {
-        let Some(key) = &record.key else { return Ok(()) };
+        let Some(key) = &record.key else {
+            return Ok(());
+        };
+
         let value = self.store.get(context, key).await?;
-        context.forward(StreamRecord { value, ..record.clone() });
+        context.forward(StreamRecord {
+            value,
+            ..record.clone()
+        });
+
         match &record.value {
             Some(value) => Ok(self.store.put(context, key, value)?),
             None => Ok(self.store.delete(context, key)?),
@@ -349,14 +524,25 @@ impl Processor<String, String> for Batch {
         time: i64,
         context: &mut Context<'_>,
     ) -> Result<(), BoxError> {
-        let (delete, keys) = (Some(timer) == self.wall_clock, ["k1", "k3"].map(String::from));
-        let [from, to] = if delete { [Bound::Unbounded; 2] } else { keys.each_ref().map(Bound::Included) };
-        for entry in self.store.range(context, from, to, delete, usize::MAX).await? {
+        let delete = Some(timer) == self.wall_clock;
+        let keys = ["k1", "k3"].map(String::from);
+        let [from, to] = if delete {
+            [Bound::Unbounded; 2]
+        } else {
+            keys.each_ref().map(Bound::Included)
+        };
+
+        for entry in self
+            .store
+            .range(context, from, to, delete, usize::MAX)
+            .await?
+        {
             if delete {
                 self.store.delete(context, &entry.key)?;
             }
             context.forward(StreamRecord::new(entry.key, entry.value, time));
         }
+
         Ok(())
     }
 }
@@ -373,24 +559,40 @@ impl Processor<String, String> for Near {
         record: StreamRecord<String, String>,
         context: &mut Context<'_>,
     ) -> Result<(), BoxError> {
-        let (Some(key), Near(windows, sessions)) = (&record.key, &*self) else { return Ok(()) };
-        let (time, start) = (record.timestamp, record.timestamp - record.timestamp % 4);
-        let mut text = windows.get(context, key, start).await?.unwrap_or("null".to_owned());
+        let (Some(key), Near(windows, sessions)) = (&record.key, &*self) else {
+            return Ok(());
+        };
+
+        let time = record.timestamp;
+        let start = record.timestamp - record.timestamp % 4;
+        let mut text = windows
+            .get(context, key, start)
+            .await?
+            .unwrap_or("null".to_owned());
         for (window, value) in windows.fetch(context, key, time - 15, time + 15).await? {
             text += &format!(" {}={value}", window.start);
         }
+
         for (Window { start, end }, value) in sessions.fetch(context, key, time - 10, time).await? {
             text += &format!(" {start}-{end}={value}");
         }
+
         let session = Window { start, end: time };
         match &record.value {
-            Some(value) => {
-                windows.put(context, key, start, value).and(sessions.put(context, key, session, value))?
-            }
-            None => windows.delete(context, key, start).and(sessions.delete(context, key, session))?,
+            Some(value) => windows
+                .put(context, key, start, value)
+                .and(sessions.put(context, key, session, value))?,
+            None => windows
+                .delete(context, key, start)
+                .and(sessions.delete(context, key, session))?,
         }
+
         // `process_values` puts the key back
-        context.forward(StreamRecord { key: None, value: Some(text), ..record });
+        context.forward(StreamRecord {
+            key: None,
+            value: Some(text),
+            ..record
+        });
         Ok(())
     }
 }
@@ -399,7 +601,10 @@ pub const PROCESSORS: &[Case] = &[
     ("punctuation", |b| {
         let store = b.key_value_store("last", Serde::string(), Serde::string());
         stream(b, "a")
-            .process(&[&store.clone()], move || Batch { store: store.clone(), wall_clock: None })
+            .process(&[&store.clone()], move || Batch {
+                store: store.clone(),
+                wall_clock: None,
+            })
             .to("out");
     }),
     ("processor_windows", |b| {

@@ -36,7 +36,10 @@ struct Recording {
 fn bytes(text: &str) -> Option<Bytes> {
     let digits = text.strip_prefix('x')?;
     Some(
-        (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect(),
+        (0..digits.len())
+            .step_by(2)
+            .map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap())
+            .collect(),
     )
 }
 
@@ -44,10 +47,23 @@ fn record(line: &str) -> (String, Raw) {
     let words = Vec::from_iter(line.split(' '));
     let header = |word: &&str| {
         let (key, value) = word.split_once('=').unwrap();
-        Header { key: key.to_owned().into(), value: bytes(value) }
+        Header {
+            key: key.to_owned().into(),
+            value: bytes(value),
+        }
     };
-    let (timestamp, headers) = (words[3].parse().unwrap_or(-1), words[4..].iter().map(header).collect());
-    (words[0].to_owned(), Raw { key: bytes(words[1]), value: bytes(words[2]), timestamp, headers })
+
+    let timestamp = words[3].parse().unwrap_or(-1);
+    let headers = words[4..].iter().map(header).collect();
+    (
+        words[0].to_owned(),
+        Raw {
+            key: bytes(words[1]),
+            value: bytes(words[2]),
+            timestamp,
+            headers,
+        },
+    )
 }
 
 fn recordings() -> Vec<Recording> {
@@ -55,57 +71,104 @@ fn recordings() -> Vec<Recording> {
         Ok(path) => std::fs::read(path).unwrap(),
         Err(_) => include_bytes!("kafka-streams.txt.gz").to_vec(),
     };
-    let (mut text, mut all, mut next) = (String::new(), Vec::new(), Recording::default());
-    flate2::read::GzDecoder::new(&file[..]).read_to_string(&mut text).unwrap();
+    let mut text = String::new();
+    let mut all = Vec::new();
+    let mut next = Recording::default();
+    flate2::read::GzDecoder::new(&file[..])
+        .read_to_string(&mut text)
+        .unwrap();
+
     for (kind, rest) in text.lines().map(|line| line.split_once(' ').unwrap()) {
         match kind {
             "case" => {
-                (next.name, next.seed) = rest.split_once(' ').map(|(a, b)| (a.into(), b.into())).unwrap()
+                (next.name, next.seed) = rest
+                    .split_once(' ')
+                    .map(|(a, b)| (a.into(), b.into()))
+                    .unwrap()
             }
             "layout" => _ = next.layout.insert(rest.to_owned()),
-            "wait" => next.steps.push((Action::Wait(rest.parse().unwrap()), Written::new())),
+            "wait" => next
+                .steps
+                .push((Action::Wait(rest.parse().unwrap()), Written::new())),
             ">" => {
                 let (topic, record) = record(rest);
-                next.steps.push((Action::Send(topic, record), Written::new()));
+                next.steps
+                    .push((Action::Send(topic, record), Written::new()));
             }
             "<" => {
                 let (topic, record) = record(rest);
-                next.steps.last_mut().unwrap().1.entry(topic).or_default().push(record);
+                next.steps
+                    .last_mut()
+                    .unwrap()
+                    .1
+                    .entry(topic)
+                    .or_default()
+                    .push(record);
             }
-            _ => all.push(Recording { dropped: rest.parse().unwrap(), ..std::mem::take(&mut next) }),
+            _ => all.push(Recording {
+                dropped: rest.parse().unwrap(),
+                ..std::mem::take(&mut next)
+            }),
         }
     }
+
     all
 }
 
 pub fn all_cases() -> Vec<Case> {
-    [STREAMS, AGGREGATES, SUPPRESSION, STREAM_JOINS, TABLES, PROCESSORS].concat()
+    [
+        STREAMS,
+        AGGREGATES,
+        SUPPRESSION,
+        STREAM_JOINS,
+        TABLES,
+        PROCESSORS,
+    ]
+    .concat()
 }
 
 /// Runs `check` on each recording of `cases`, and reports the first difference of each.
 fn check_all(cases: &[Case], check: impl Fn(&Recording, &Topology) -> Result<(), String>) {
     static ALL: LazyLock<Vec<Recording>> = LazyLock::new(recordings);
-    let (all, mut failures) = (&*ALL, Vec::new());
+
+    let all = &*ALL;
+    let mut failures = Vec::new();
     assert_eq!(
         BTreeSet::from_iter(all.iter().map(|it| &*it.name)),
         all_cases().iter().map(|it| it.0).collect()
     );
+
     for (name, build) in cases {
         for recording in all.iter().filter(|it| it.name == *name) {
             let result = check(recording, &topology(*build));
-            failures.extend(result.err().map(|why| format!("{name}, seed {}: {why}", recording.seed)));
+            failures.extend(
+                result
+                    .err()
+                    .map(|why| format!("{name}, seed {}: {why}", recording.seed)),
+            );
         }
     }
-    assert!(failures.is_empty(), "{} differ:\n{}", failures.len(), failures.join("\n"));
+
+    assert!(
+        failures.is_empty(),
+        "{} differ:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
 }
 
 fn same<T: PartialEq + std::fmt::Debug>(what: &str, ours: T, java: T) -> Result<(), String> {
-    if ours == java { Ok(()) } else { Err(format!("{what}\n  ours: {ours:?}\n  Java: {java:?}")) }
+    if ours == java {
+        Ok(())
+    } else {
+        Err(format!("{what}\n  ours: {ours:?}\n  Java: {java:?}"))
+    }
 }
 
 fn driver(recording: &Recording, topology: &Topology, mut options: TaskOptions) -> TestDriver {
     if recording.name == "dead_letters" {
-        options.on_error = ErrorPolicy::always(OnError::DeadLetter(TopicName::new("dead").unwrap()));
+        options.on_error =
+            ErrorPolicy::always(OnError::DeadLetter(TopicName::new("dead").unwrap()));
     }
     TestDriver::with_options(topology, options)
 }
@@ -124,28 +187,40 @@ fn comparable(case: &str, topic: &str, mut records: Vec<Raw>) -> Vec<Raw> {
     let buffer = changelog && (topic.contains("SUPPRESS") || topic.contains("held"));
     if buffer {
         // Java logs the last state of each changed key at the commit, in the order of a hash table
-        records =
-            BTreeMap::from_iter(records.into_iter().map(|it| (it.key.clone(), it))).into_values().collect();
+        records = BTreeMap::from_iter(records.into_iter().map(|it| (it.key.clone(), it)))
+            .into_values()
+            .collect();
     }
+
     for record in &mut records {
         // these entries have no time of their own, so restoring ignores that of the record
         if buffer || changelog && case.contains("session") {
             record.timestamp = 0;
         }
+
         // Java copies the headers of the input to the changelogs of joins, where nothing reads them
         if changelog && !buffer {
             record.headers.clear();
         }
+
         // Java does not tell the buffer the old value when a session of one instant gets another record
         if buffer && case == "suppress_session" {
             record.value = record.value.as_ref().map(|value| value.slice(..16));
         }
+
         // three headers of a dead letter describe a Java exception
         let java = |key: &Bytes| {
-            ["exception", "message", "stacktrace"].iter().any(|it| key.ends_with(it.as_bytes()))
+            ["exception", "message", "stacktrace"]
+                .iter()
+                .any(|it| key.ends_with(it.as_bytes()))
         };
-        record.headers.iter_mut().filter(|header| java(&header.key)).for_each(|header| header.value = None);
+        record
+            .headers
+            .iter_mut()
+            .filter(|header| java(&header.key))
+            .for_each(|header| header.value = None);
     }
+
     records
 }
 
@@ -159,16 +234,25 @@ fn replay(
         if restarts(step) {
             driver.restart().map_err(|error| error.to_string())?;
         }
+
         act(driver, action)?;
-        let topics =
-            driver.topics().into_iter().map(|topic| topic.to_string()).chain(written.keys().cloned());
+        let topics = driver
+            .topics()
+            .into_iter()
+            .map(|topic| topic.to_string())
+            .chain(written.keys().cloned());
+
         // the names of the inputs are single letters
         for topic in BTreeSet::from_iter(topics.filter(|topic| topic.len() > 1)) {
-            let both = [driver.read_raw(&topic), written.get(&topic).cloned().unwrap_or_default()];
+            let both = [
+                driver.read_raw(&topic),
+                written.get(&topic).cloned().unwrap_or_default(),
+            ];
             let [ours, java] = both.map(|records| comparable(&recording.name, &topic, records));
             same(&format!("{topic} after step {step}"), ours, java)?;
         }
     }
+
     Ok(())
 }
 
@@ -177,23 +261,44 @@ fn outputs_repartition_records_and_changelogs_equal_those_of_kafka_streams() {
     check_all(&all_cases(), |recording, topology| {
         let mut driver = driver(recording, topology, TaskOptions::default());
         replay(recording, &mut driver, |_| false)?;
+
         // Java does not count null keys before repartition topics, counts outdated responses of foreign-key joins,
         // and counts expired records only after a minute
-        if topology.subtopologies().iter().any(|part| !part.repartition_sinks.is_empty()) {
+        if topology
+            .subtopologies()
+            .iter()
+            .any(|part| !part.repartition_sinks.is_empty())
+        {
             return Ok(());
         }
-        same("dropped records", driver.counters().dropped() - driver.counters().expired, recording.dropped)
+
+        same(
+            "dropped records",
+            driver.counters().dropped() - driver.counters().expired,
+            recording.dropped,
+        )
     });
 }
 
 #[test]
 fn restarts_and_pauses_change_no_output() {
     check_all(&all_cases(), |recording, topology| {
-        let mut driver =
-            driver(recording, topology, TaskOptions { output_bytes: 0, ..TaskOptions::default() });
+        let mut driver = driver(
+            recording,
+            topology,
+            TaskOptions {
+                output_bytes: 0,
+                ..TaskOptions::default()
+            },
+        );
+
         let period = (recording.steps.len() / 11).max(9);
+
         // a restart moves wall-clock punctuations, so that case restarts only before the clock moves
-        let first_wait = recording.steps.iter().position(|(action, _)| matches!(action, Action::Wait(_)));
+        let first_wait = recording
+            .steps
+            .iter()
+            .position(|(action, _)| matches!(action, Action::Wait(_)));
         replay(recording, &mut driver, |step| {
             step % period == 4 && first_wait.is_none_or(|first| step <= first)
         })
@@ -202,17 +307,25 @@ fn restarts_and_pauses_change_no_output() {
 
 #[test]
 fn internal_topics_and_joined_topics_equal_those_of_kafka_streams() {
-    let list = |topics: BTreeSet<&TopicName>| Vec::from_iter(topics.iter().map(|it| it.as_str())).join(", ");
+    let list = |topics: BTreeSet<&TopicName>| {
+        Vec::from_iter(topics.iter().map(|it| it.as_str())).join(", ")
+    };
     let topic = |name: &TopicName, configs: &BTreeMap<String, String>| {
         let configs = Vec::from_iter(configs.iter().map(|(key, value)| format!("{key}={value}")));
         format!("topic {name} {{{}}}", configs.join(", "))
     };
+
     check_all(&all_cases(), |recording, topology| {
         let mut layout = BTreeSet::new();
         for part in topology.subtopologies() {
-            layout.insert(format!("sources [{}]", list(part.sources.iter().map(|it| &it.topic).collect())));
+            layout.insert(format!(
+                "sources [{}]",
+                list(part.sources.iter().map(|it| &it.topic).collect())
+            ));
             layout.extend(
-                part.copartitioned.iter().map(|it| format!("joined [{}]", list(it.iter().collect()))),
+                part.copartitioned
+                    .iter()
+                    .map(|it| format!("joined [{}]", list(it.iter().collect()))),
             );
             layout.extend(
                 part.sources
@@ -220,27 +333,36 @@ fn internal_topics_and_joined_topics_equal_those_of_kafka_streams() {
                     .filter_map(|it| Some(topic(&it.topic, &it.repartition.as_ref()?.configs))),
             );
             layout.extend(
-                part.stores.iter().flat_map(|it| &it.changelog).map(|it| topic(&it.topic, &it.configs)),
+                part.stores
+                    .iter()
+                    .flat_map(|it| &it.changelog)
+                    .map(|it| topic(&it.topic, &it.configs)),
             );
         }
+
         // here Java misses the topics that are really joined
         let joined = match &*recording.name {
-            "cogroup" => "joined [a, app-COGROUPKSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition]",
+            "cogroup" => {
+                "joined [a, app-COGROUPKSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition]"
+            }
             "suppress_join" => "joined [a, b]",
             _ => "",
         };
+
         let mut java = recording.layout.clone();
         if !joined.is_empty() {
             java.retain(|line| !line.starts_with("joined"));
             java.insert(joined.to_owned());
         }
+
         same("layout", &layout - &java, &java - &layout)
     });
 }
 
 /// The rows that a stream of updates leaves. An aggregate from which everything was subtracted counts as no row.
 fn rows(updates: impl IntoIterator<Item = Raw>) -> BTreeMap<Option<Bytes>, Option<Bytes>> {
-    let mut rows = BTreeMap::from_iter(updates.into_iter().map(|update| (update.key, update.value)));
+    let mut rows =
+        BTreeMap::from_iter(updates.into_iter().map(|update| (update.key, update.value)));
     rows.retain(|_, value| value.as_ref().is_some_and(|value| value[..] != [0; 8]));
     rows
 }
@@ -248,22 +370,48 @@ fn rows(updates: impl IntoIterator<Item = Raw>) -> BTreeMap<Option<Bytes>, Optio
 #[test]
 fn a_cache_changes_no_final_row_of_a_table() {
     // its subtractor does not undo its adder, so each update leaves a trace
-    let cases = Vec::from_iter([AGGREGATES, TABLES].concat().into_iter().filter(|it| it.0 != "table_reduce"));
+    let cases = Vec::from_iter(
+        [AGGREGATES, TABLES]
+            .concat()
+            .into_iter()
+            .filter(|it| it.0 != "table_reduce"),
+    );
+
     check_all(&cases, |recording, topology| {
-        let java =
-            rows(recording.steps.iter().flat_map(|(_, written)| written.get("out")).flatten().cloned());
+        let java = rows(
+            recording
+                .steps
+                .iter()
+                .flat_map(|(_, written)| written.get("out"))
+                .flatten()
+                .cloned(),
+        );
+
         for cache_bytes in [700, 1 << 20] {
-            let mut driver =
-                driver(recording, topology, TaskOptions { cache_bytes, ..TaskOptions::default() });
+            let mut driver = driver(
+                recording,
+                topology,
+                TaskOptions {
+                    cache_bytes,
+                    ..TaskOptions::default()
+                },
+            );
+
             for (step, (action, _)) in recording.steps.iter().enumerate() {
                 act(&mut driver, action)?;
                 if step > 0 && step % (recording.steps.len() / 3 + 1) == 0 {
                     driver.restart().unwrap();
                 }
             }
+
             driver.flush().unwrap();
-            same(&format!("rows with a cache of {cache_bytes} bytes"), &rows(driver.read_raw("out")), &java)?;
+            same(
+                &format!("rows with a cache of {cache_bytes} bytes"),
+                &rows(driver.read_raw("out")),
+                &java,
+            )?;
         }
+
         Ok(())
     });
 }

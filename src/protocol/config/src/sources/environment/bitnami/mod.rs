@@ -26,15 +26,24 @@ pub(crate) fn apply(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<ScramUser>, ConfigError> {
     let is_of_image = |key: &&str| {
-        let variable = layers.get(key).and_then(|setting| setting.origin.variable());
+        let variable = layers
+            .get(key)
+            .and_then(|setting| setting.origin.variable());
         variable.is_some_and(|name| name.starts_with("KAFKA_CFG_"))
     };
-    let sets_listeners = ["listeners", "listener.security.protocol.map"].iter().any(is_of_image);
+    let sets_listeners = ["listeners", "listener.security.protocol.map"]
+        .iter()
+        .any(is_of_image);
 
     let mounted = variables.read("KAFKA_MOUNTED_CONF_DIR")?;
     let uses_image = sets_listeners || mounted.is_some();
     let mounted = mounted.unwrap_or_else(|| "/bitnami/kafka/config".to_owned());
-    let mut image = Image { variables, network, layers, mounted };
+    let mut image = Image {
+        variables,
+        network,
+        layers,
+        mounted,
+    };
     if uses_image {
         image.refuse_unread_file()?;
     }
@@ -66,7 +75,9 @@ impl Image<'_, '_> {
     /// The path of the configuration file `name`. A file that cannot be read counts, so that its error is shown.
     fn find(&self, name: &str) -> Option<String> {
         let directories = [self.mounted.as_str(), "/opt/bitnami/kafka/config"];
-        let mut paths = directories.into_iter().map(|directory| format!("{directory}/{name}"));
+        let mut paths = directories
+            .into_iter()
+            .map(|directory| format!("{directory}/{name}"));
         paths.find(|path| self.variables.file(path) != Ok(None))
     }
 
@@ -76,19 +87,29 @@ impl Image<'_, '_> {
         if self.layers.has_file() || self.variables.file(&path) == Ok(None) {
             return Ok(());
         }
-        Err(ConfigError::Contradiction(format!("Bitnami's image would read {path}: name it with --config")))
+
+        Err(ConfigError::Contradiction(format!(
+            "Bitnami's image would read {path}: name it with --config"
+        )))
     }
 
     /// Fails if a variable that nothing has read looks like `variable`, whose key is `key`.
     fn refuse_misspelt(&self, variable: &str, key: &'static str) -> Result<(), ConfigError> {
         for (name, value) in self.variables.all() {
-            let Some(written) = key_of(&name.to_ascii_uppercase()) else { continue };
+            let Some(written) = key_of(&name.to_ascii_uppercase()) else {
+                continue;
+            };
+
             let written = written.strip_suffix(".file").unwrap_or(&written);
             let is_near = suggest::nearest(written, [key].into_iter()).is_some();
             if is_near && !value.trim().is_empty() && !self.variables.was_read(name) {
-                return Err(refuse(name, &format!("it has no effect; did you mean {variable}?")));
+                return Err(refuse(
+                    name,
+                    &format!("it has no effect; did you mean {variable}?"),
+                ));
             }
         }
+
         Ok(())
     }
 }

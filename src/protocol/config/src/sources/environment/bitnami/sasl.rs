@@ -58,7 +58,9 @@ impl Role {
 
 /// Whether one of the image's variables for users is set. The old names are too common to tell.
 pub(super) fn is_asked_for(variables: &Variables<'_>) -> bool {
-    [CLIENTS, BROKERS, CONTROLLERS].iter().any(|role| role.is_set(variables))
+    [CLIENTS, BROKERS, CONTROLLERS]
+        .iter()
+        .any(|role| role.is_set(variables))
 }
 
 #[derive(Clone)]
@@ -104,15 +106,29 @@ impl Image<'_, '_> {
 
         let mut scram_users = BTreeMap::new();
         let mut left_at_default = BTreeSet::new();
-        for (listener, _) in network.protocols().filter(|(_, protocol)| protocol.uses_sasl()) {
+        for (listener, _) in network
+            .protocols()
+            .filter(|(_, protocol)| protocol.uses_sasl())
+        {
             let logins = self.logins(listener, allows_default)?;
-            let Some(first) = logins.admitted.values().next() else { continue };
-            let origin = if first.has_default_password() { DEFAULT } else { first.variable };
+            let Some(first) = logins.admitted.values().next() else {
+                continue;
+            };
+            let origin = if first.has_default_password() {
+                DEFAULT
+            } else {
+                first.variable
+            };
 
             for mechanism in self.mechanisms(listener) {
                 if jaas_file.is_none() {
-                    let key = format!("{}{}{JAAS}", prefix(listener), mechanism.to_ascii_lowercase());
-                    self.layers.set_default(&key, &jaas_entry(mechanism, &logins), origin);
+                    let key = format!(
+                        "{}{}{JAAS}",
+                        prefix(listener),
+                        mechanism.to_ascii_lowercase()
+                    );
+                    self.layers
+                        .set_default(&key, &jaas_entry(mechanism, &logins), origin);
                 }
 
                 let users = logins.admitted.values();
@@ -138,7 +154,11 @@ impl Image<'_, '_> {
 
         let mut users = Vec::new();
         for ((mechanism, name), password) in scram_users {
-            users.push(ScramUser { mechanism, name, password: Secret::new(password) });
+            users.push(ScramUser {
+                mechanism,
+                name,
+                password: Secret::new(password),
+            });
         }
         Ok(users)
     }
@@ -154,14 +174,24 @@ impl Image<'_, '_> {
             return false;
         }
 
-        let is_controller =
-            self.layers.value("process.roles").is_none_or(|roles| roles.contains("controller"));
-        let has_peers =
-            !is_controller || self.network.controller_names.iter().any(|name| self.network.listens_at(name));
+        let is_controller = self
+            .layers
+            .value("process.roles")
+            .is_none_or(|roles| roles.contains("controller"));
+        let has_peers = !is_controller
+            || self
+                .network
+                .controller_names
+                .iter()
+                .any(|name| self.network.listens_at(name));
 
-        let mut listeners = self.network.protocols().filter(|(_, protocol)| protocol.uses_sasl());
+        let mut listeners = self
+            .network
+            .protocols()
+            .filter(|(_, protocol)| protocol.uses_sasl());
         listeners.any(|(listener, _)| {
-            let is_between_nodes = listener == self.network.inter_broker || self.is_of_controllers(listener);
+            let is_between_nodes =
+                listener == self.network.inter_broker || self.is_of_controllers(listener);
             (has_peers && is_between_nodes) || self.mechanisms(listener).contains(&"PLAIN")
         })
     }
@@ -179,30 +209,45 @@ impl Image<'_, '_> {
         const VARIABLE: &str = "KAFKA_CFG_SASL_ENABLED_MECHANISMS";
         if self.variables.has(&format!("{VARIABLE}_FILE")) {
             let mechanisms = self.variables.read(VARIABLE)?.unwrap_or_default();
-            self.layers.set_over_variables(ENABLED, &mechanisms, VARIABLE);
+            self.layers
+                .set_over_variables(ENABLED, &mechanisms, VARIABLE);
         }
         self.layers.set_default(ENABLED, IMAGE_MECHANISMS, DEFAULT);
 
-        let Some(only) = self.layers.value("sasl.mechanism.controller.protocol").map(str::to_owned) else {
+        let Some(only) = self
+            .layers
+            .value("sasl.mechanism.controller.protocol")
+            .map(str::to_owned)
+        else {
             return Ok(());
         };
         for (listener, protocol) in self.network.protocols() {
             if protocol.uses_sasl() && self.is_of_controllers(listener) {
-                self.layers.set_default(&format!("{}{ENABLED}", prefix(listener)), &only, DEFAULT);
+                self.layers
+                    .set_default(&format!("{}{ENABLED}", prefix(listener)), &only, DEFAULT);
             }
         }
         Ok(())
     }
 
     fn is_of_controllers(&self, listener: &str) -> bool {
-        self.network.controller_names.iter().any(|name| name == listener)
+        self.network
+            .controller_names
+            .iter()
+            .any(|name| name == listener)
     }
 
     /// The listener's mechanisms that have passwords. Unknown names are refused with the other settings.
     fn mechanisms(&self, listener: &str) -> Vec<&'static str> {
         let own = self.layers.value(&format!("{}{ENABLED}", prefix(listener)));
-        let names = own.or(self.layers.value(ENABLED)).unwrap_or_default().split(',');
-        names.filter_map(|name| mechanism(name.trim()).ok()).filter(|name| *name != "OAUTHBEARER").collect()
+        let names = own
+            .or(self.layers.value(ENABLED))
+            .unwrap_or_default()
+            .split(',');
+        names
+            .filter_map(|name| mechanism(name.trim()).ok())
+            .filter(|name| *name != "OAUTHBEARER")
+            .collect()
     }
 
     fn logins(&mut self, listener: &str, allows_default: bool) -> Result<Logins, ConfigError> {
@@ -217,11 +262,16 @@ impl Image<'_, '_> {
             }
         }
 
-        let mut admitted: BTreeMap<String, User> =
-            users.into_iter().map(|user| (user.name.clone(), user)).collect();
+        let mut admitted: BTreeMap<String, User> = users
+            .into_iter()
+            .map(|user| (user.name.clone(), user))
+            .collect();
         if let Some(own) = &mut own {
             // Clients and brokers have the same default name. The default password must not replace a chosen one.
-            if let Some(client) = admitted.get(&own.name).filter(|_| own.has_default_password()) {
+            if let Some(client) = admitted
+                .get(&own.name)
+                .filter(|_| own.has_default_password())
+            {
                 *own = client.clone();
             }
             admitted.insert(own.name.clone(), own.clone());
@@ -232,7 +282,9 @@ impl Image<'_, '_> {
     fn client_users(&mut self, allows_default: bool) -> Result<Vec<User>, ConfigError> {
         let has_old_names = !CLIENTS.is_set(self.variables) && OLD_CLIENTS.is_set(self.variables);
         let role = if has_old_names { OLD_CLIENTS } else { CLIENTS };
-        let Some((names, passwords)) = self.read_role(&role, allows_default)? else { return Ok(Vec::new()) };
+        let Some((names, passwords)) = self.read_role(&role, allows_default)? else {
+            return Ok(Vec::new());
+        };
 
         let names = items(&names);
         let passwords = items(&passwords);
@@ -246,14 +298,26 @@ impl Image<'_, '_> {
 
         let mut users = Vec::new();
         for (name, password) in names.into_iter().zip(passwords) {
-            users.push(User { name, password, variable: role.passwords });
+            users.push(User {
+                name,
+                password,
+                variable: role.passwords,
+            });
         }
         Ok(users)
     }
 
-    fn node_user(&mut self, role: &Role, allows_default: bool) -> Result<Option<User>, ConfigError> {
+    fn node_user(
+        &mut self,
+        role: &Role,
+        allows_default: bool,
+    ) -> Result<Option<User>, ConfigError> {
         let login = self.read_role(role, allows_default)?;
-        Ok(login.map(|(name, password)| User { name, password, variable: role.passwords }))
+        Ok(login.map(|(name, password)| User {
+            name,
+            password,
+            variable: role.passwords,
+        }))
     }
 
     /// The values of the role's two variables, or their defaults.
@@ -262,12 +326,16 @@ impl Image<'_, '_> {
         role: &Role,
         allows_default: bool,
     ) -> Result<Option<(String, String)>, ConfigError> {
-        let users = self.variables.read(role.users)?.unwrap_or_else(|| role.default_user.to_owned());
+        let users = self
+            .variables
+            .read(role.users)?
+            .unwrap_or_else(|| role.default_user.to_owned());
         let passwords = self.variables.read(role.passwords)?;
 
         // The image exports its defaults, so they are no choice of the operator even if they are set.
-        let is_default =
-            passwords.as_deref().is_none_or(|text| text == DEFAULT_PASSWORD && users == role.default_user);
+        let is_default = passwords
+            .as_deref()
+            .is_none_or(|text| text == DEFAULT_PASSWORD && users == role.default_user);
         if is_default && !allows_default {
             return Ok(None);
         }
@@ -290,24 +358,44 @@ fn prefix(listener: &str) -> String {
 
 fn items(list: &str) -> Vec<String> {
     let is_separator = |c: char| c == ',' || c == ';' || c.is_whitespace();
-    list.split(is_separator).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+    list.split(is_separator)
+        .filter(|item| !item.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn jaas_entry(mechanism: &str, logins: &Logins) -> String {
     let is_plain = mechanism == "PLAIN";
-    let module = if is_plain { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
+    let module = if is_plain {
+        "plain.PlainLoginModule"
+    } else {
+        "scram.ScramLoginModule"
+    };
     let mut entry = format!("org.apache.kafka.common.security.{module} required");
 
     if let Some(own) = &logins.own {
-        entry += &format!(" username={} password={}", quoted(&own.name), quoted(&own.password));
+        entry += &format!(
+            " username={} password={}",
+            quoted(&own.name),
+            quoted(&own.password)
+        );
     }
     for user in logins.admitted.values().filter(|_| is_plain) {
-        entry += &format!(" {}={}", quoted(&format!("user_{}", user.name)), quoted(&user.password));
+        entry += &format!(
+            " {}={}",
+            quoted(&format!("user_{}", user.name)),
+            quoted(&user.password)
+        );
     }
     entry + ";"
 }
 
 /// `text` as one word of JAAS, whatever characters it has.
 fn quoted(text: &str) -> String {
-    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+    format!(
+        "\"{}\"",
+        text.replace('\\', "\\\\")
+            .replace('"', "\\\"")
+            .replace('\n', "\\n")
+    )
 }

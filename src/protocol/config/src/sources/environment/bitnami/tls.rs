@@ -11,16 +11,23 @@ const TYPE: &str = "KAFKA_TLS_TYPE";
 
 /// Whether one of the image's variables for TLS is set.
 pub(super) fn is_asked_for(variables: &Variables<'_>) -> bool {
-    [CLIENT_AUTH, PASSWORD, TRUST_STORE, TYPE].iter().any(|name| variables.has(name))
+    [CLIENT_AUTH, PASSWORD, TRUST_STORE, TYPE]
+        .iter()
+        .any(|name| variables.has(name))
 }
 
 impl Image<'_, '_> {
     /// `KAFKA_TLS_NAME_CLIENT_AUTH` is no default of the image, so it counts also if there is no such listener.
     pub(super) fn set_client_auth_of_listeners(&mut self) {
         for (name, value) in self.variables.all().clone() {
-            let listener = name.strip_prefix("KAFKA_TLS_").and_then(|rest| rest.strip_suffix("_CLIENT_AUTH"));
+            let listener = name
+                .strip_prefix("KAFKA_TLS_")
+                .and_then(|rest| rest.strip_suffix("_CLIENT_AUTH"));
             if let Some(listener) = listener.filter(|_| !value.trim().is_empty()) {
-                let key = format!("listener.name.{}.ssl.client.auth", listener.to_ascii_lowercase());
+                let key = format!(
+                    "listener.name.{}.ssl.client.auth",
+                    listener.to_ascii_lowercase()
+                );
                 self.layers.set_over_file(&key, &value, &name);
                 self.variables.mark_as_read(&name);
             }
@@ -29,25 +36,41 @@ impl Image<'_, '_> {
 
     pub(super) fn configure_tls(&mut self) -> Result<(), ConfigError> {
         // The node's value does not apply to SASL_SSL listeners, so the default would only cause a warning there.
-        let has_ssl_listener =
-            self.network.protocols().any(|(_, protocol)| protocol == SecurityProtocol::Ssl);
+        let has_ssl_listener = self
+            .network
+            .protocols()
+            .any(|(_, protocol)| protocol == SecurityProtocol::Ssl);
         match self.variables.read(CLIENT_AUTH)? {
-            Some(value) => self.layers.set_over_file("ssl.client.auth", &value, CLIENT_AUTH),
-            None if has_ssl_listener => self.layers.set_default("ssl.client.auth", "required", DEFAULT),
+            Some(value) => self
+                .layers
+                .set_over_file("ssl.client.auth", &value, CLIENT_AUTH),
+            None if has_ssl_listener => {
+                self.layers
+                    .set_default("ssl.client.auth", "required", DEFAULT)
+            }
             None => {}
         }
 
-        let is_pem = match self.variables.read(TYPE)?.map(|kind| kind.to_ascii_uppercase()).as_deref() {
+        let is_pem = match self
+            .variables
+            .read(TYPE)?
+            .map(|kind| kind.to_ascii_uppercase())
+            .as_deref()
+        {
             None | Some("JKS") => false,
             Some("PEM") => true,
             Some(_) => return Err(refuse(TYPE, "it must be JKS or PEM")),
         };
 
         if let Some(password) = self.variables.read(PASSWORD)? {
-            self.layers.set_default("ssl.key.password", &password, PASSWORD);
+            self.layers
+                .set_default("ssl.key.password", &password, PASSWORD);
+
             if !is_pem {
-                self.layers.set_default("ssl.keystore.password", &password, PASSWORD);
-                self.layers.set_default("ssl.truststore.password", &password, PASSWORD);
+                self.layers
+                    .set_default("ssl.keystore.password", &password, PASSWORD);
+                self.layers
+                    .set_default("ssl.truststore.password", &password, PASSWORD);
             }
         }
 
@@ -62,15 +85,22 @@ impl Image<'_, '_> {
 
     fn has_key_store(&self, listener: &str) -> bool {
         let own = format!("listener.name.{}.", listener.to_ascii_lowercase());
-        let is_set =
-            |key: &&str| self.layers.value(key).or(self.layers.value(&format!("{own}{key}"))).is_some();
-        ["ssl.keystore.location", "ssl.keystore.key"].iter().any(is_set)
+        let is_set = |key: &&str| {
+            self.layers
+                .value(key)
+                .or(self.layers.value(&format!("{own}{key}")))
+                .is_some()
+        };
+        ["ssl.keystore.location", "ssl.keystore.key"]
+            .iter()
+            .any(is_set)
     }
 
     fn set_key_store(&mut self, is_pem: bool) -> Result<(), ConfigError> {
         if !is_pem {
             let path = self.need("kafka.keystore.jks", "ssl.keystore.location")?;
-            self.layers.set_default("ssl.keystore.location", &path, DEFAULT);
+            self.layers
+                .set_default("ssl.keystore.location", &path, DEFAULT);
             return Ok(());
         }
 
@@ -81,8 +111,10 @@ impl Image<'_, '_> {
         ] {
             let path = self.need(name, "ssl.keystore.location")?;
             let text = self.variables.file(&path);
-            let text = text.map_err(|error| ConfigError::Contradiction(format!("{path}: {error}")))?;
-            self.layers.set_default(key, &text.unwrap_or_default(), DEFAULT);
+            let text =
+                text.map_err(|error| ConfigError::Contradiction(format!("{path}: {error}")))?;
+            self.layers
+                .set_default(key, &text.unwrap_or_default(), DEFAULT);
         }
         Ok(())
     }
@@ -96,11 +128,18 @@ impl Image<'_, '_> {
         }
         self.refuse_misspelt(TRUST_STORE, "tls.truststore")?;
 
-        let has_text = self.layers.all().any(|setting| setting.key.ends_with("ssl.truststore.certificates"));
+        let has_text = self
+            .layers
+            .all()
+            .any(|setting| setting.key.ends_with("ssl.truststore.certificates"));
         if has_text || self.layers.get(KEY).is_some() {
             return Ok(());
         }
-        let name = if is_pem { "kafka.truststore.pem" } else { "kafka.truststore.jks" };
+        let name = if is_pem {
+            "kafka.truststore.pem"
+        } else {
+            "kafka.truststore.jks"
+        };
         match self.need(name, KEY) {
             Ok(path) => self.layers.set_default(KEY, &path, DEFAULT),
             Err(missing) if is_needed => return Err(missing),
